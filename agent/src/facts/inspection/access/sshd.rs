@@ -88,7 +88,8 @@ impl Sshd {
 
 /// Whether sshd's settings name other host keys than [`KEY`], which sshd was given.
 fn has_other_keys(text: &str) -> bool {
-    text.lines().filter_map(|line| line.strip_prefix("hostkey ")).any(|key| key.trim() != KEY)
+    let mut settings = text.lines().filter_map(|line| line.split_once(' '));
+    settings.any(|(name, key)| name.eq_ignore_ascii_case("hostkey") && key.trim() != KEY)
 }
 
 /// Some errors are no fault of the settings. They only keep sshd from answering.
@@ -105,8 +106,10 @@ fn refused(words: String) -> Sshd {
 fn options(text: &str) -> BTreeMap<String, Vec<String>> {
     let mut options: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (name, value) in text.lines().filter_map(|line| line.split_once(' ')) {
-        if OPTIONS.contains(&name) {
-            options.entry(name.to_owned()).or_default().push(value.trim().to_owned());
+        // The newest servers write the names with capitals.
+        let name = name.to_ascii_lowercase();
+        if OPTIONS.contains(&name.as_str()) {
+            options.entry(name).or_default().push(value.trim().to_owned());
         }
     }
     options
@@ -119,7 +122,7 @@ mod tests {
     #[test]
     fn options_that_matter_are_kept_with_all_their_values() {
         let options =
-            options("port 22\nallowusers pi\nallowusers maya@192.168.2.0/24\nmaxsessions 10\nbanner none\n");
+            options("port 22\nallowusers pi\nallowusers maya@192.168.2.0/24\nMaxSessions 10\nbanner none\n");
         let kept: Vec<_> =
             options.iter().map(|(name, values)| format!("{name}={}", values.join("+"))).collect();
         assert_eq!(kept, ["allowusers=pi+maya@192.168.2.0/24", "maxsessions=10"]);
@@ -129,7 +132,7 @@ mod tests {
     fn keys_that_the_settings_name_are_told_from_the_given_one() {
         for (text, others) in [
             ("port 22\nhostkey /etc/ssh/ssh_host_ed25519_key\nhostkeyagent none\n", false),
-            ("hostkey /etc/ssh/ssh_host_ed25519_key\nhostkey /etc/ssh/own_key\n", true),
+            ("hostkey /etc/ssh/ssh_host_ed25519_key\nHostKey /etc/ssh/own_key\n", true),
             ("", false),
         ] {
             assert_eq!(has_other_keys(text), others, "{text:?}");
