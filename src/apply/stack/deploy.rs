@@ -166,6 +166,10 @@ impl Rollout<'_> {
     async fn send(&self, work: &ServiceChange) -> Result<Value, Error> {
         let api = &self.manager.api;
         let mut spec = work.spec.clone();
+        // Without a placement, the leader's engine crashes if an update finds a task that is right already.
+        if spec["TaskTemplate"]["Placement"].is_null() {
+            spec["TaskTemplate"]["Placement"] = serde_json::json!({});
+        }
         for (section, list, name, id) in [
             ("configs", "Configs", "ConfigName", "ConfigID"),
             ("secrets", "Secrets", "SecretName", "SecretID"),
