@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use crate::host::{Host, text};
+use crate::host::{Host, systemd, text};
 
 /// The kernel's unit of time in `/proc/PID/stat`: USER_HZ is 100 on every architecture of Debian.
 const TICKS_PER_SECOND: i64 = 100;
@@ -62,7 +62,7 @@ pub(crate) fn words(host: &Host) -> Option<Vec<String>> {
 
 /// Whether a program of that name runs on the host itself, not in one of its containers.
 pub(crate) fn runs(host: &Host, name: &str) -> bool {
-    search(host, name).is_some()
+    !search(host, name).is_empty()
 }
 
 /// The consoles on which a login program let somebody in without a password, such as `/dev/tty1`. Only `login -f` does
@@ -104,11 +104,31 @@ pub(crate) fn rootless(host: &Host) -> Vec<u32> {
     users
 }
 
+/// The engine's process. Any user can give a process the engine's name, so the name only narrows the search. What
+/// decides is the engine's PID file, its socket or systemd, which only root can change.
 fn pid(host: &Host) -> Option<u32> {
     let recorded = text(host, "/run/docker.pid").trim().parse().ok();
-    recorded
-        .filter(|pid| Name::of(&host.path("/proc"), *pid).is_some_and(|name| name.is(ENGINE)))
-        .or_else(|| search(host, ENGINE))
+    recorded.filter(|pid| Name::of(&host.path("/proc"), *pid).is_some_and(|name| name.is(ENGINE))).or_else(
+        || search(host, ENGINE).into_iter().find(|pid| has_socket(host, *pid) || is_service(host, *pid)),
+    )
+}
+
+/// Whether a process has the server's end of the engine's socket. This does not connect, which would start the engine.
+fn has_socket(host: &Host, pid: u32) -> bool {
+    let link = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
+        [_, _, _, _, _, _, inode, "/run/docker.sock" | "/var/run/docker.sock"] => {
+            Some(PathBuf::from(format!("socket:[{inode}]")))
+        }
+        _ => None,
+    };
+    let sockets: Vec<PathBuf> = text(host, "/proc/net/unix").lines().filter_map(link).collect();
+    let mut open = fs::read_dir(host.path(format!("/proc/{pid}/fd"))).into_iter().flatten().flatten();
+    open.any(|file| fs::read_link(file.path()).is_ok_and(|target| sockets.contains(&target)))
+}
+
+/// Whether systemd runs a process as the engine. It may not have its socket yet.
+fn is_service(host: &Host, pid: u32) -> bool {
+    systemd::property(host, "docker.service", "MainPID").is_ok_and(|main| main.parse() == Ok(pid))
 }
 
 /// The IDs of all processes, the engine's first.
@@ -118,11 +138,11 @@ pub(crate) fn pids_engine_first(host: &Host) -> impl Iterator<Item = u32> + use<
     engine.into_iter().chain(others)
 }
 
-/// The process of the program with this name. Programs in other namespaces do not count: they belong to a container or
+/// The processes of the program with this name. Programs in other namespaces do not count: they belong to a container or
 /// to a user.
-fn search(host: &Host, name: &str) -> Option<u32> {
+fn search(host: &Host, name: &str) -> Vec<u32> {
     let own = Namespaces::of(host, "self");
-    processes(host).named(name).find(|pid| Namespaces::of(host, &pid.to_string()) == own)
+    processes(host).named(name).filter(|pid| Namespaces::of(host, &pid.to_string()) == own).collect()
 }
 
 fn processes(host: &Host) -> Arc<Processes> {
@@ -265,8 +285,18 @@ mod tests {
     }
 
     #[test]
-    fn an_engine_without_the_usual_pid_file_is_found() {
-        let (_root, host) = host(&[("proc/1/comm", "systemd\n"), ("proc/77/comm", "dockerd\n")]);
+    fn without_a_pid_file_systemd_or_the_socket_says_which_process_is_the_engine() {
+        let (_root, host) = host(&[
+            ("proc/77/comm", "dockerd\n"),
+            ("proc/77/fd/0", ""),
+            ("proc/net/unix", "0000: 00000002 00000000 00010000 0001 01 4711 /run/docker.sock\n"),
+            ("run/systemd/system/unit", ""),
+        ]);
+        crate::host::tests::program(&host, "systemctl", "echo MainPID=77");
+        assert!(find(&host).is_some());
+        crate::host::tests::program(&host, "systemctl", "echo MainPID=0");
+        assert_eq!(find(&host), None, "the name alone proves nothing");
+        std::os::unix::fs::symlink("socket:[4711]", host.path("/proc/77/fd/3")).expect("a link");
         assert_eq!(find(&host), Some(Process { pid: 77, started_unix_ms: 0 }));
     }
 }

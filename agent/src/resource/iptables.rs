@@ -328,6 +328,7 @@ mod tests {
         );
         program(host, "systemctl", &script);
         fs::create_dir_all(host.path("/run/systemd/system")).unwrap();
+        host.write_system_file("/run/docker.pid", "77").unwrap();
         for (path, text) in [("comm", "dockerd\n"), ("stat", &stat(1)), ("../stat", "btime 1000000000\n")] {
             host.write_system_file(format!("/proc/77/{path}"), text).unwrap();
         }
