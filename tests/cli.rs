@@ -391,3 +391,20 @@ fn a_defconfig_is_refused_with_the_files_to_take_instead() {
         }
     }
 }
+
+#[test]
+fn neither_program_can_dump_its_memory() {
+    let folder = folder();
+    // Each program waits for its input. The shell ends it once it has lowered its limit, or gives up after a minute.
+    let script = r#"ulimit -c "$(ulimit -Hc)"; mkfifo in; exec 3<>in; "$@" <in >/dev/null &
+        for try in $(seq 600); do grep -E '^Max core file size +0 ' /proc/$!/limits && break; sleep 0.1; done; kill -9 $!"#;
+    for (name, command) in [
+        ("skep", [env!("CARGO_BIN_EXE_skep"), "swarm", "restore", "--try", "in"].as_slice()),
+        ("agent", &[env!("CARGO_BIN_EXE_skep-agent"), "serve", "lock"]),
+    ] {
+        let mut shell = std::process::Command::new("sh");
+        let output =
+            shell.current_dir(folder.path()).args(["-c", script, "sh"]).args(command).output().unwrap();
+        assert!(output.stdout.starts_with(b"Max core"), "{name}");
+    }
+}

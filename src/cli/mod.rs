@@ -32,6 +32,7 @@ use crate::run::{exit, log, power};
 
 /// Parses the command line, runs the command, and prints at most one error.
 pub fn main() -> ExitCode {
+    crate::host::forbid_core_dumps();
     complete::answer();
     // clap's own exit code for usage errors is the same as [`exit::USAGE`].
     let arguments = Arguments::parse();

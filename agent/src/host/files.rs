@@ -1,10 +1,11 @@
 //! Reads files of the host as a whole and writes them atomically.
 
-use std::fs::{self, File, Metadata, Permissions};
-use std::io::{ErrorKind, Write};
-use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt, fchown};
+use std::fs::{self, File, Metadata};
+use std::io::ErrorKind;
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::Path;
 
+use crate::host::folder::Folder;
 use crate::host::{Fault, Host};
 
 impl Host {
@@ -70,21 +71,7 @@ impl Host {
             return Err(ErrorKind::InvalidFilename.into());
         };
         fs::create_dir_all(directory)?;
-        // The name is always the same, so that a file that a killed run left behind is overwritten. The dot keeps
-        // exports.d, sysctl.d and similar directories from reading the file.
-        let temporary = format!(".{}.skep", name.to_string_lossy());
-        match fs::remove_file(directory.join(&temporary)) {
-            Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
-            _ => {}
-        }
-        let mut file = tempfile::Builder::new().prefix(&temporary).rand_bytes(0).tempfile_in(directory)?;
-        file.write_all(bytes)?;
-        fchown(file.as_file(), Some(uid), Some(gid))?;
-        // After the owner, since a change of owner clears the set-id bits.
-        file.as_file().set_permissions(Permissions::from_mode(mode))?;
-        file.as_file().sync_all()?;
-        file.persist(&real)?;
-        File::open(directory)?.sync_all()
+        Folder::open(directory)?.write(name, bytes, mode, uid, gid)
     }
 
     /// Writes a system file: mode 0644, owned by root (or by the owner of the root directory).
@@ -146,6 +133,7 @@ pub(crate) fn kind_of(metadata: &Metadata) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::os::unix::fs::PermissionsExt;
 
     fn host() -> (tempfile::TempDir, Host) {
         let root = tempfile::tempdir().unwrap();

@@ -10,6 +10,7 @@ pub mod dpkg;
 pub mod engine_data;
 mod fault;
 mod files;
+pub(crate) mod folder;
 pub(crate) mod lines;
 mod look;
 pub mod mounts;
@@ -90,6 +91,14 @@ impl Host {
             .map(|directory| self.path(directory).join(program))
             .find(|path| path.is_file())
     }
+}
+
+/// Keeps the memory of this process, which holds keys and passwords, out of core dumps.
+pub fn forbid_core_dumps() {
+    use nix::sys::resource::{Resource, getrlimit, setrlimit};
+    // Child processes inherit the limit. A program that collects dumps may ignore it, but not the second setting.
+    let _ = getrlimit(Resource::RLIMIT_CORE).and_then(|(_, hard)| setrlimit(Resource::RLIMIT_CORE, 0, hard));
+    let _ = nix::sys::prctl::set_dumpable(false);
 }
 
 /// Milliseconds since 1970.

@@ -1,11 +1,10 @@
 //! A user who may become root, with the SSH keys of another user.
 
-use std::fs;
-use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use crate::host::folder::Missing;
 use crate::host::{Fault, Host};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 
@@ -220,31 +219,24 @@ fn copy_keys(from: &str, to: &str, host: &Host) -> Result<(), Fault> {
     if host.read_text(keys_file(&source.home))?.is_none() {
         return Err(Fault::new(what(), format!("{from} has no keys either")).help("run `skep up` again"));
     }
-    let folder = Path::new(&home).join(".ssh");
-    let made = (|| {
-        let real = host.path(&folder);
-        if !real.exists() {
-            fs::create_dir(&real)?;
+    let added = || {
+        let folder = host.folder(home.as_ref(), Missing::Fail)?.child(".ssh".as_ref(), Missing::Create)?;
+        folder.set_rights(0o700, uid, gid)?;
+        let file = "authorized_keys".as_ref();
+        let mut text = folder.read(file)?.unwrap_or_default();
+        if text.last().is_some_and(|last| *last != b'\n') {
+            text.push(b'\n');
         }
-        if fs::symlink_metadata(&real)?.uid() != uid {
-            chown(&real, Some(uid), Some(gid))?;
-        }
-        fs::set_permissions(&real, fs::Permissions::from_mode(0o700))
-    })();
-    made.map_err(|error| Fault::new(folder.display(), error))?;
-    let mut text = host.read_text(keys_file(&home))?.unwrap_or_default();
-    if !text.is_empty() && !text.ends_with('\n') {
-        text.push('\n');
-    }
-    for key in missing {
-        text += &key;
-        text.push('\n');
-    }
-    host.write_atomically(keys_file(&home), text.as_bytes(), 0o600, uid, gid)
+        text.extend(missing.iter().flat_map(|key| key.bytes().chain([b'\n'])));
+        folder.write(file, &text, 0o600, uid, gid)
+    };
+    added().map_err(|error| Fault::new(keys_file(&home).display(), error))
 }
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
     use super::*;
 
     #[test]

@@ -26,6 +26,7 @@ use crate::wire;
 
 /// Runs `skep-agent` with these arguments (without the program's name).
 pub fn main(arguments: &[OsString]) -> ExitCode {
+    crate::host::forbid_core_dumps();
     let words: Vec<_> = arguments.iter().map(|word| word.to_str().unwrap_or_default()).collect();
     let done = match words[..] {
         ["version"] => Streams::take().and_then(|mut streams| streams.hello()),
