@@ -78,9 +78,10 @@ pub struct Files {
     pub to: Option<Spot<String>>,
     /// The nodes that get it. Default: `[all]`.
     pub on: Option<Vec<Spot<String>>>,
-    /// Numeric owner on the nodes, `"1000:1000"`. Default: `"0:0"`.
+    /// Numeric owner on the nodes, `"1000:1000"`. Default: `"0:0"` for new files; others keep their owner.
     pub owner: Option<Spot<String>>,
-    /// Mode of the files, in octal. Default: `"0755"` for programs, else `"0644"`.
+    /// Mode of the files, in octal. Default: `"0755"` for programs, else `"0644"`. Private files stay private, and
+    /// files that were there before keep their mode.
     pub mode: Option<Spot<String>>,
     /// Whether the files are templates. They can use `node` (`name`, `address`, `role`, `labels`), `nodes` and `cluster`.
     /// Default: false.

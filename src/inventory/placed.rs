@@ -1,6 +1,7 @@
 //! Section `files`: files and folders of this computer that nodes get.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use super::diagnostic::Diagnostic;
@@ -34,9 +35,9 @@ pub struct Placed {
     pub to: PathBuf,
     /// The nodes that get it.
     pub on: Vec<NodeName>,
-    /// Who owns the files there.
-    pub owner: Owner,
-    /// The mode of the files. None: 0755 for programs, and 0644 for others.
+    /// Who owns the files there. None: root owns new files, and others keep their owner.
+    pub owner: Option<Owner>,
+    /// The mode of the files. None: new files get [`LocalFile::mode`], and others keep theirs.
     pub mode: Option<u32>,
     /// Whether the files are templates.
     pub template: bool,
@@ -57,8 +58,8 @@ pub struct LocalFile {
     pub path: PathBuf,
     /// Whether it is a folder.
     pub folder: bool,
-    /// Whether it may be run.
-    pub program: bool,
+    /// 0755 for folders and programs, else 0644. Group and others get nothing if they may not read it on this computer.
+    pub mode: u32,
     /// SHA-256 of its content. Empty for a folder.
     pub sha256: String,
     /// Its text, if it is short.
@@ -66,7 +67,7 @@ pub struct LocalFile {
 }
 
 impl Placed {
-    /// Reads what is in it. Links are followed.
+    /// Reads what is in it. Links are followed as long as they stay inside.
     pub(super) fn read(&mut self) -> Result<(), Box<Diagnostic>> {
         let about = |path: &Path, cause: String| {
             let key = match self.credentials {
@@ -76,12 +77,20 @@ impl Placed {
             let help = format!("check it with `ls -l {}`, or correct `{key}`", path.display());
             Box::new(Diagnostic::about_file(path, cause, help))
         };
+        let top = fs::canonicalize(&self.from).unwrap_or_default();
         let mut files = Vec::new();
         let mut open = vec![(String::new(), self.from.clone())];
         while let Some((name, path)) = open.pop() {
             let found =
                 fs::metadata(&path).map_err(|error| about(&path, format!("cannot read it: {error}")))?;
-            if files.len() == MOST {
+            if path.is_symlink() && !fs::canonicalize(&path).is_ok_and(|real| real.starts_with(&top)) {
+                let cause = format!("is a link that leaves {}", self.from.display());
+                let help = "replace the link by a copy, or give its target an entry of its own in `files`";
+                return Err(Box::new(Diagnostic::about_file(&path, cause, help.to_owned())));
+            }
+            let mode = mode_on_nodes(found.permissions().mode());
+            // The folder itself does not count.
+            if files.len() > MOST {
                 return Err(about(&self.from, format!("has more than {MOST} files and folders")));
             }
             if found.is_dir() {
@@ -93,14 +102,7 @@ impl Placed {
                     let name = if name.is_empty() { own } else { format!("{name}/{own}") };
                     open.push((name, entry.path()));
                 }
-                files.push(LocalFile {
-                    name,
-                    path,
-                    folder: true,
-                    program: true,
-                    sha256: String::new(),
-                    text: None,
-                });
+                files.push(LocalFile { name, path, folder: true, mode, sha256: String::new(), text: None });
                 continue;
             }
             if !found.is_file() || found.len() > LARGEST {
@@ -117,9 +119,7 @@ impl Placed {
                     "is not a text of at most 64 KiB, so it cannot be a template".to_owned(),
                 ));
             }
-            use std::os::unix::fs::PermissionsExt;
-            let program = found.permissions().mode() & 0o111 != 0;
-            files.push(LocalFile { name, path, folder: false, program, sha256, text });
+            files.push(LocalFile { name, path, folder: false, mode, sha256, text });
         }
         files.sort_by(|one, other| one.name.cmp(&other.name));
         if let Some(login) = files.first().filter(|_| self.credentials) {
@@ -151,6 +151,15 @@ impl Placed {
     }
 }
 
+fn mode_on_nodes(local: u32) -> u32 {
+    let usual = if local & 0o111 == 0 { 0o644 } else { 0o755 };
+    match local {
+        _ if local & 0o004 != 0 => usual,
+        _ if local & 0o040 != 0 => usual & 0o770,
+        _ => usual & 0o700,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -162,7 +171,7 @@ mod tests {
             from: from.to_owned(),
             to: "/srv/site".into(),
             on: Vec::new(),
-            owner: Owner { uid: 0, gid: 0 },
+            owner: None,
             mode: None,
             template,
             credentials: false,
@@ -185,5 +194,25 @@ mod tests {
         assert!(!site.is_file());
         assert!(placed(folder.path(), true).read().unwrap_err().to_string().contains("cannot be a template"));
         assert!(placed(&folder.path().join("none"), false).read().is_err());
+    }
+
+    #[test]
+    fn private_files_stay_private() {
+        let local = [0o664, 0o444, 0o775, 0o600, 0o400, 0o700, 0o660];
+        assert_eq!(local.map(mode_on_nodes), [0o644, 0o644, 0o755, 0o600, 0o600, 0o700, 0o640]);
+    }
+
+    #[test]
+    fn links_must_stay_in_the_folder() {
+        let folder = tempfile::tempdir().unwrap();
+        let link = |target, name| std::os::unix::fs::symlink(target, folder.path().join(name)).unwrap();
+        fs::create_dir(folder.path().join("site")).unwrap();
+        ["site/a", "key"].iter().for_each(|name| fs::write(folder.path().join(name), "x").unwrap());
+        link("a", "site/b");
+        link("site", "current");
+        let read = || placed(&folder.path().join("current"), false).read();
+        assert!(read().is_ok());
+        link("../key", "site/c");
+        assert!(format!("{:?}", read()).contains("is a link that leaves"));
     }
 }

@@ -362,10 +362,13 @@ impl Show<'_> {
             Entry::new("from", Value::text(self.path(from))),
             Entry::new("to", Value::text(to.display().to_string())),
             Entry::new("on", Value::texts(on.iter().map(|node| &node.0))),
-            Entry::new("owner", Value::text(format!("{}:{}", owner.uid, owner.gid))),
+            match owner {
+                Some(owner) => Entry::new("owner", Value::text(format!("{}:{}", owner.uid, owner.gid))),
+                None => Entry::comment("owner: 0:0 for new files"),
+            },
             match mode {
                 Some(mode) => Entry::new("mode", Value::text(format!("{mode:04o}"))),
-                None => Entry::comment("mode: 0755 for programs, else 0644"),
+                None => Entry::comment("mode: 0755 for programs, else 0644; private files stay private"),
             },
             Entry::new("template", Value::Plain((*template).into())),
             Entry::new("restart", Value::Plain((*restart).into())),

@@ -32,18 +32,20 @@ fn desired(inventory: &Inventory, node: &Node, placed: &Placed) -> tree::Desired
         };
         let mode = match placed.mode {
             Some(mode) if !file.folder => mode,
-            _ if file.folder || file.program => 0o755,
-            _ => 0o644,
+            // Users who may read the files must get through the folders.
+            Some(_) => 0o755,
+            None => file.mode,
         };
-        let (uid, gid) = (placed.owner.uid, placed.owner.gid);
+        let (uid, gid) = placed.owner.map_or((0, 0), |owner| (owner.uid, owner.gid));
         (file.name.clone(), Entry { sha256, mode, uid, gid })
     };
-    // What only its owner may read is not shown.
-    let is_public = placed.mode.is_none_or(|mode| mode & 0o004 != 0);
-    let only = placed.files.first().filter(|_| placed.is_file() && is_public);
+    // What is private on this computer is not shown, whatever its mode on the nodes.
+    let only = placed.files.first().filter(|file| placed.is_file() && file.mode & 0o004 != 0);
     tree::Desired {
         path: placed.to.clone(),
         entries: placed.files.iter().map(entry).collect(),
+        keep_owner: placed.owner.is_none(),
+        keep_mode: placed.mode.is_none(),
         text: only.and_then(|file| {
             rendered(inventory, node, placed, file).map(Cow::into_owned).or_else(|| file.text.clone())
         }),
@@ -175,7 +177,7 @@ pub fn on_nodes(files: &[Placed], local: &Path) -> Option<(PathBuf, Option<Strin
 mod tests {
     use super::*;
     use crate::cluster::world::World;
-    use crate::inventory::model::{Owner, Place};
+    use crate::inventory::model::Place;
     use crate::plan::tests::{on_settled_hosts, titles};
 
     fn file(name: &str, text: Option<&str>) -> LocalFile {
@@ -183,7 +185,7 @@ mod tests {
             name: name.to_owned(),
             path: name.into(),
             folder: text.is_none(),
-            program: text.is_none(),
+            mode: if text.is_none() { 0o755 } else { 0o644 },
             sha256: text.map_or_else(String::new, |text| sha256(text.as_bytes())),
             text: text.map(str::to_owned),
         }
@@ -197,7 +199,7 @@ mod tests {
             from: "/home/me/site".into(),
             to: "/srv/site".into(),
             on: vec!["n2".into()],
-            owner: Owner { uid: 0, gid: 0 },
+            owner: None,
             mode: None,
             template,
             credentials: false,

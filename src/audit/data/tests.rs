@@ -99,7 +99,7 @@ fn shares_and_files_of_the_inventory_are_the_same_everywhere() {
         from: "site".into(),
         to: "/srv/site".into(),
         on: on.iter().map(|name| (*name).into()).collect(),
-        owner: shares[0].owner,
+        owner: None,
         mode: None,
         template: false,
         credentials: false,

@@ -79,7 +79,7 @@ impl Checker<'_> {
                 from: self.local_path(path),
                 to: PathBuf::new(),
                 on: mount.on.clone(),
-                owner: Owner { uid: 0, gid: 0 },
+                owner: Some(Owner { uid: 0, gid: 0 }),
                 mode: Some(0o600),
                 template: false,
                 credentials: true,

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use super::Checker;
 use super::nodes::ALL;
 use crate::inventory::file;
-use crate::inventory::model::{NodeName, Owner};
+use crate::inventory::model::NodeName;
 use crate::inventory::placed::Placed;
 use crate::inventory::spot::Spot;
 
@@ -65,7 +65,7 @@ impl Checker<'_> {
             from: from.unwrap_or_default(),
             to,
             on: self.placed_on(files),
-            owner: files.owner.as_ref().map_or(Owner { uid: 0, gid: 0 }, |owner| self.numeric_owner(owner)),
+            owner: files.owner.as_ref().map(|owner| self.numeric_owner(owner)),
             mode: files.mode.as_ref().map(|mode| self.mode(mode)),
             template: files.template.unwrap_or_default(),
             credentials: false,

@@ -1,5 +1,6 @@
 //! Creates folders in shares, on their servers.
 
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::fleet::{self, HostSession, NoSession};
@@ -10,15 +11,17 @@ use crate::run::{Run, exit};
 use crate::stack::plan::Folder;
 use crate::words::shell_word;
 
-/// Shell function that creates a folder. It follows no links, because users of a share can make some.
+/// Shell function that creates a folder. Users of a share can replace any part of the path by a link, at any moment. So
+/// it enters each part, checks where it is, and then changes only its working directory.
 const MAKE: &str = r#"set -e
 make() {
-    [ ! -d "$1" ] || return 0
+    [ "$1" ] || { cd /; return; }
     make "${1%/*}"
-    [ "$(realpath -m -- "$1")" = "$1" ] || { echo "$1 is behind a link" >&2; exit 1; }
-    mkdir -- "$1"
-    chown --reference="${1%/*}" -- "$1"
-    chmod --reference="${1%/*}" -- "$1"
+    new=
+    [ -e "./${1##*/}" ] || { mkdir "./${1##*/}"; new=$(stat -c '%u:%g %a' .); }
+    cd -P "./${1##*/}"
+    [ "$(env pwd -P)" = "$1" ] || { echo "$1 is behind a link" >&2; exit 1; }
+    [ -z "$new" ] || { chown "${new% *}" .; chmod "${new#* }" .; }
 }
 "#;
 
@@ -32,9 +35,7 @@ pub(crate) async fn make(run: &Run<'_>, folders: &[Folder]) -> Result<(), Failur
     let nodes: Vec<Node> = nodes.cloned().collect();
     let make = |node: &Node, session: Result<HostSession, NoSession>| {
         let paths = folders.iter().filter(|folder| folder.node == node.name);
-        let paths: Vec<_> = paths.map(|folder| shell_word(&folder.path.to_string_lossy())).collect();
-        let (name, script) =
-            (node.name.clone(), format!("{MAKE}for path in {}; do make \"$path\"; done", paths.join(" ")));
+        let (name, script) = (node.name.clone(), script(paths.map(|folder| folder.path.as_path())));
         async move {
             let made = async {
                 let session = session?;
@@ -49,4 +50,36 @@ pub(crate) async fn make(run: &Run<'_>, folders: &[Folder]) -> Result<(), Failur
     };
     let made = fleet::connect_each(&nodes, &run.fleet_options(), Arc::new(|_| ()), make).await;
     made.unwrap_or_default().into_iter().collect()
+}
+
+fn script<'p>(paths: impl Iterator<Item = &'p Path>) -> String {
+    let call = |path: &Path| {
+        let plain: PathBuf = path.components().collect();
+        format!("make {}\n", shell_word(&plain.to_string_lossy()))
+    };
+    paths.map(call).fold(MAKE.to_owned(), |script, call| script + &call)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::os::unix::fs::{PermissionsExt, symlink};
+    use std::process::Command;
+
+    use super::*;
+
+    #[test]
+    fn folders_are_like_the_one_above_and_never_behind_a_link() {
+        let folder = tempfile::tempdir().unwrap();
+        let share = folder.path().canonicalize().unwrap();
+        fs::set_permissions(&share, fs::Permissions::from_mode(0o770)).unwrap();
+        let make = |name: &str| {
+            let script = script([share.join(name).as_path()].into_iter());
+            Command::new("sh").args(["-c", &script]).output().unwrap().status.success()
+        };
+        assert!(make("web/-a b/") && make("web/-a b"));
+        assert_eq!(fs::metadata(share.join("web/-a b")).unwrap().permissions().mode() & 0o777, 0o770);
+        symlink("web", share.join("link")).unwrap();
+        assert!(!make("link") && !make("link/new") && !share.join("web/new").exists());
+    }
 }

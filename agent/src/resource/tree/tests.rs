@@ -1,7 +1,11 @@
+use std::fs;
+use std::os::unix::fs::{PermissionsExt, symlink};
+
 use tempfile::TempDir;
 
 use super::*;
 use crate::host::tests::program;
+use crate::resource::file::sha256;
 
 /// A host with an archive of these files in `/var/lib/skep/NAME.tar.gz`.
 fn send(host: &Host, name: &str, files: &[(&str, &str)]) -> PathBuf {
@@ -27,7 +31,13 @@ fn desired(host: &Host, path: &str, files: &[(&str, &str)]) -> Desired {
         };
         ((*name).to_owned(), Entry { sha256, mode, uid, gid })
     };
-    Desired { path: path.into(), entries: files.iter().map(file).collect(), text: None }
+    Desired {
+        path: path.into(),
+        entries: files.iter().map(file).collect(),
+        text: None,
+        keep_owner: true,
+        keep_mode: true,
+    }
 }
 
 fn plan(desired: &Desired, host: &Host) -> Option<Change> {
@@ -126,8 +136,104 @@ fn nothing_is_written_over_what_was_changed_meanwhile() {
     // What has not arrived is never placed.
     let lacking = plan(&desired(&host, "/srv/other", &[("", "/"), ("z", "z")]), &host).unwrap();
     assert!(apply(&lacking, &host).is_err());
-    std::os::unix::fs::symlink("/etc", host.path("/srv/link")).unwrap();
+    symlink("/etc", host.path("/srv/link")).unwrap();
     let wanted = desired(&host, "/srv/link", &[("", "x")]);
     let observed = Tree::observe(&[Tree::key(&wanted)], &host).unwrap().remove(0);
     assert!(Tree::diff(&wanted, &observed).unwrap_err().message.contains("a symbolic link"));
+}
+
+fn remove_all(host: &Host, path: &str) {
+    apply(&Change { path: path.into(), remove_all: true, source: "r9".into(), ..Change::default() }, host)
+        .unwrap();
+}
+
+fn set_mode(host: &Host, path: &str, mode: u32) {
+    fs::set_permissions(host.path(path), fs::Permissions::from_mode(mode)).unwrap();
+}
+
+fn mode(host: &Host, path: &str) -> u32 {
+    fs::metadata(host.path(path)).unwrap().permissions().mode() & 0o7777
+}
+
+#[test]
+fn a_link_that_appears_after_the_plan_leads_nothing_elsewhere() {
+    let (_root, host) = host();
+    place(&host, "r1", "/srv/site", SITE);
+    let more = [SITE, &[("css/new.css", "n")]].concat();
+    let change = plan(&desired(&host, "/srv/site", &more), &host).unwrap();
+    fs::rename(host.path("/srv/site/css"), host.path("/srv/other")).unwrap();
+    symlink("../other", host.path("/srv/site/css")).unwrap();
+
+    let source = send(&host, "r2", &[("css/new.css", "n")]);
+    assert!(apply(&Change { source: source.clone(), ..change }, &host).is_err());
+    assert!(!host.path("/srv/other/new.css").exists() && !host.path(source).exists());
+    remove_all(&host, "/srv/site");
+    assert_eq!(text(&host, "/srv/other/x.css").as_deref(), Some("x"));
+}
+
+#[test]
+fn above_the_path_only_links_that_others_cannot_change_are_followed() {
+    let (_root, host) = host();
+    fs::create_dir_all(host.path("/mnt/disk")).unwrap();
+    fs::create_dir(host.path("/srv")).unwrap();
+    set_mode(&host, "/srv", 0o755);
+    symlink("/mnt/disk", host.path("/srv/data")).unwrap();
+    place(&host, "r1", "/srv/data/site", SITE);
+    assert_eq!(text(&host, "/mnt/disk/site/a.html").as_deref(), Some("a"));
+
+    set_mode(&host, "/srv", 0o777);
+    let wanted = desired(&host, "/srv/data/site", SITE);
+    let observed = Tree::observe(&[Tree::key(&wanted)], &host).unwrap().remove(0);
+    assert!(Tree::diff(&wanted, &observed).unwrap_err().message.contains("`data` is a symbolic link"));
+}
+
+#[test]
+fn what_was_there_keeps_its_mode_and_is_never_removed() {
+    let (_root, host) = host();
+    host.write_system_file("/home/pi/a.html", "old").unwrap();
+    fs::create_dir(host.path("/home/pi/css")).unwrap();
+    let before = [("/home/pi", 0o700), ("/home/pi/a.html", 0o600), ("/home/pi/css", 0o770)];
+    before.iter().for_each(|(path, mode)| set_mode(&host, path, *mode));
+    place(&host, "r1", "/home/pi", SITE);
+    remove_all(&host, "/home/pi");
+    assert_eq!(before.map(|(path, _)| (path, mode(&host, path))), before);
+    assert_eq!(text(&host, "/home/pi/css/x.css"), None);
+}
+
+#[test]
+fn private_content_does_not_get_the_open_mode_of_an_older_file() {
+    let (_root, host) = host();
+    host.write_system_file("/etc/app.conf", "old").unwrap();
+    let mut wanted = desired(&host, "/etc/app.conf", &[("", "new")]);
+    wanted.entries.get_mut(WHOLE).unwrap().mode = 0o600;
+    assert_eq!(plan(&wanted, &host).unwrap().put[WHOLE].mode, 0o600);
+}
+
+#[test]
+fn a_file_that_was_changed_on_the_host_stays_when_it_is_taken_out() {
+    let (_root, host) = host();
+    place(&host, "r1", "/srv/site", SITE);
+    host.write_system_file("/srv/site/css/x.css", "theirs").unwrap();
+    assert_eq!(plan(&desired(&host, "/srv/site", &SITE[..3]), &host), None);
+}
+
+#[test]
+fn what_a_failed_change_has_created_is_on_record() {
+    let (_root, host) = host();
+    let change = plan(&desired(&host, "/srv/site", SITE), &host).unwrap();
+    let source = send(&host, "r1", &[("a.html", "a")]);
+    assert!(apply(&Change { source, ..change }, &host).is_err());
+    remove_all(&host, "/srv/site");
+    assert!(!host.path("/srv/site").exists());
+}
+
+#[test]
+fn the_first_form_of_the_record_is_read_but_owns_no_home() {
+    let (_root, host) = host();
+    let sample = r#"{"version":1,"places":{"/home/pi":{"":{"sha256":"","size":4096,"changed":[1,2]},
+        "a":{"sha256":"ca978112ca1bbdcafac231b39a23dc4da786eff8147c4e72b9807785afee48bb","size":1,"changed":[1,2]}}}}"#;
+    host.write_system_file(record::PATH, sample).unwrap();
+    host.write_system_file("/home/pi/a", "a").unwrap();
+    remove_all(&host, "/home/pi");
+    assert_eq!(fs::read_dir(host.path("/home/pi")).unwrap().count(), 0);
 }
