@@ -1,22 +1,30 @@
 //! Hides what looks secret in text that skep shows or stores: files of hosts, and JSON lines that contain them.
 
+mod command;
+
 use std::ops::Range;
+
+pub(crate) use command::masked_arguments;
 
 const MASK: &str = "***";
 
 /// A key has a secret value if its name ends with one of these.
 const SECRET_KEYS: &[&str] = &["password", "passwd", "secret", "token", "auth"];
 
-/// The text with `***` for the user and password in URLs, and for the string values of JSON keys that look secret.
+/// The text with `***` for the user and password in URLs, and for the values of JSON keys and of `NAME=VALUE` that look
+/// secret.
 ///
 /// This also works in JSON inside JSON strings, at any depth. Valid JSON stays valid, and line breaks stay.
 pub(crate) fn masked(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     let (mut copied, mut at) = (0, 0);
-    while let Some(offset) = text[at..].find(['"', ':']) {
+    while let Some(offset) = text[at..].find(['"', ':', '=']) {
         at += offset;
-        let secret =
-            if text.as_bytes()[at] == b':' { userinfo(text, at) } else { secret_value(text, copied, at) };
+        let secret = match text.as_bytes()[at] {
+            b':' => userinfo(text, at),
+            b'=' => assigned_secret(text, at),
+            _ => secret_value(text, copied, at),
+        };
         if let Some(secret) = secret {
             shown.push_str(&text[copied..secret.start]);
             shown.push_str(MASK);
@@ -32,6 +40,11 @@ pub(crate) fn masked(text: &str) -> String {
 /// The places of users and passwords in the URLs of a text.
 pub(crate) fn userinfos(text: &str) -> impl Iterator<Item = Range<usize>> {
     text.match_indices(':').filter_map(|(colon, _)| userinfo(text, colon))
+}
+
+/// The places of the values of `NAME=VALUE` that look secret.
+pub(crate) fn assigned_secrets(text: &str) -> impl Iterator<Item = Range<usize>> {
+    text.match_indices('=').filter_map(|(sign, _)| assigned_secret(text, sign))
 }
 
 /// The place of the user and password in the URL whose scheme ends at `colon`. They end at the last `@` before the end
@@ -67,6 +80,21 @@ fn secret_value(text: &str, from: usize, quote: usize) -> Option<Range<usize>> {
     let value = value.strip_prefix(&text[quote - slashes..=quote])?;
     let start = text.len() - value.len();
     Some(start..start + string_end(value, slashes.trailing_ones()))
+}
+
+/// The place of the value after the `=` at `sign`, if its name looks secret: `password=x`, or `?api_key=x` in a URL.
+fn assigned_secret(text: &str, sign: usize) -> Option<Range<usize>> {
+    let before = text[..sign].trim_end_matches(|c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-');
+    let name = text[before.len()..sign].to_ascii_lowercase();
+    let in_url = before.ends_with(['?', '&']);
+    let is_secret = match in_url {
+        true => is_secret_name(&name) || name == "sig" || name.ends_with("signature"),
+        false => looks_secret(&name) && !name.ends_with("auth"),
+    };
+    let value = is_secret.then(|| &text[sign + 1..])?;
+    let ends = |c: char| c.is_whitespace() || "\"'`\\".contains(c) || (in_url && c == '&');
+    let length = value.find(ends).unwrap_or(value.len());
+    (length > 0).then_some(sign + 1..sign + 1 + length)
 }
 
 /// Whether a variable or label with this name likely holds a secret.

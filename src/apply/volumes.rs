@@ -45,13 +45,15 @@ impl Executor<'_> {
             }
             VolumeAction::Program { name, url, sha256, arguments, .. } => {
                 let [unit, first_use] = program::units(name, arguments);
+                let (url, login) = program::split_login(url);
                 let script = Script {
                     name: &format!("install {name}"),
                     text: program::INSTALL,
                     values: &[
                         ("@NAME@", name),
                         ("@PROGRAM@", &program::path(name)),
-                        ("@URL@", url),
+                        ("@URL@", &url),
+                        ("@LOGIN@", &login),
                         ("@SHA256@", sha256),
                         ("@UNIT@", &unit),
                         ("@FIRST_USE@", &first_use),

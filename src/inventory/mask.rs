@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use crate::mask::userinfos;
+use crate::mask::{assigned_secrets, userinfos};
 
 /// Whether the value of this key may be a secret. Misspelt keys (`passwrod`) count too.
 pub(super) fn is_secret_key(key: &str) -> bool {
@@ -18,7 +18,7 @@ pub(super) fn is_secret_key(key: &str) -> bool {
 /// in bytes.
 pub(super) fn mask(source: &str, hidden: Option<Range<usize>>) -> String {
     let mut ranges = secret_values(source);
-    ranges.extend(userinfos(source));
+    ranges.extend(userinfos(source).chain(assigned_secrets(source)));
     ranges.extend(hidden);
     let mut bytes = source.as_bytes().to_vec();
     for range in ranges {

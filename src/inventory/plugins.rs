@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::document::{Entry, Value};
-use crate::mask::masked;
+use crate::mask::{masked, masked_arguments};
 
 /// A volume plugin.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,7 +46,7 @@ impl Plugin {
     /// The plugin as it is written in an inventory.
     pub(super) fn show(&self) -> Entry {
         let list = |name: &str, texts: &[String]| {
-            let shown = || Value::texts(texts.iter().map(|text| masked(text)));
+            let shown = || Value::texts(masked_arguments(texts));
             (!texts.is_empty()).then(|| Entry::new(name, shown()))
         };
         let keys: Vec<Entry> = match &self.kind {

@@ -10,6 +10,7 @@ use super::{Action, Phase, PhaseName, Plan, Step};
 use crate::cluster::membership::Membership;
 use crate::cluster::{Finding, View};
 use crate::inventory::model::NodeName;
+use crate::mask::{masked, masked_arguments};
 use crate::plan::swarm::SwarmAction;
 use crate::resource::Description;
 use crate::words::list;
@@ -31,6 +32,7 @@ pub enum VolumeAction {
         /// Its image.
         image: String,
         /// Its settings, as `NAME=VALUE`.
+        #[serde(serialize_with = "without_secrets")]
         settings: Vec<String>,
         /// The rights that it wants, as engines list them.
         rights: Value,
@@ -46,10 +48,16 @@ pub enum VolumeAction {
         /// SHA-256 of the program, in hexadecimal.
         sha256: String,
         /// Its arguments.
+        #[serde(serialize_with = "without_secrets")]
         arguments: Vec<String>,
         /// Whether the node has it already.
         update: bool,
     },
+}
+
+/// A plan is only written for people and journals. No run is executed from that text.
+fn without_secrets<S: serde::Serializer>(arguments: &[String], serializer: S) -> Result<S::Ok, S::Error> {
+    masked_arguments(arguments).serialize(serializer)
 }
 
 impl VolumeAction {
@@ -66,7 +74,7 @@ impl VolumeAction {
                 self::rights(rights)
             ),
             Self::Program { name, url, update, .. } => {
-                format!("{} the volume plugin {name} from {url}", verb(update))
+                format!("{} the volume plugin {name} from {}", verb(update), masked(url))
             }
         })
     }

@@ -8,11 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use crate::mask::{is_secret_name, masked};
+use crate::mask::{is_secret_name, masked, masked_arguments};
 
 /// Mappings whose keys are chosen by the user. An empty value has a meaning there.
 const OPEN: [&str; 4] = ["Labels", "Options", "Sysctls", "DriverOpts"];
 
+/// Keys whose value is a command. Their parts are JSON, so that [`show`] knows where each argument ends.
+const COMMANDS: [&str; 3] = ["command", "entrypoint", "healthcheck.test"];
 /// Lists whose order has no meaning.
 const SETS: [&str; 10] = [
     "Aliases",
@@ -186,6 +188,9 @@ fn collect(prefix: &str, parent: &str, value: &Value, parts: &mut BTreeMap<Strin
                 collect(&named(prefix, parent, key), key, value, parts);
             }
         }
+        Value::Array(_) if COMMANDS.contains(&prefix) => {
+            drop(parts.insert(prefix.to_owned(), value.to_string()))
+        }
         Value::Array(items) if parent == "Env" => {
             for item in items.iter().filter_map(Value::as_str) {
                 let (name, value) = item.split_once('=').unwrap_or((item, ""));
@@ -339,6 +344,9 @@ fn text(value: &Value) -> String {
 
 /// The value as it is shown to users: with units, and with `***` if it looks like a secret.
 fn show(key: &str, value: &str) -> String {
+    if COMMANDS.contains(&key) {
+        return masked_arguments(&serde_json::from_str::<Vec<String>>(value).unwrap_or_default()).join(" ");
+    }
     let last = key.rsplit('.').next().unwrap_or(key);
     if (key.starts_with("environment.") || key.contains("labels.") || key.contains("options"))
         && is_secret_name(key.split_once('.').map_or(key, |(_, name)| name))

@@ -1,5 +1,8 @@
 //! Volume plugins that are programs beside the engine: how systemd runs them, and how they are installed.
 
+use percent_encoding::percent_decode_str;
+
+use crate::mask::userinfos;
 use crate::resource::file::sha256;
 
 /// Where the programs are.
@@ -12,7 +15,11 @@ units=/etc/systemd/system
 if [ "$(sha256sum 2>/dev/null <"$program" | cut -c-64)" != "$sum" ]; then
     mkdir -p "${program%/*}"
     rm -f "$program.new"
-    /usr/lib/apt/apt-helper -o APT::Sandbox::User=root download-file @URL@ "$program.new" >/dev/null
+    login=$(mktemp -p /run) && trap 'rm -f "$login"' EXIT
+    printf %s @LOGIN@ >"$login"
+    set --
+    [ ! -s "$login" ] || set -- -o Dir::Etc::netrc="$login"
+    /usr/lib/apt/apt-helper -o APT::Sandbox::User=root "$@" download-file @URL@ "$program.new" >/dev/null
     got=$(sha256sum <"$program.new" | cut -c-64)
     [ "$got" = "$sum" ] || { rm "$program.new"; echo "the file has the SHA-256 $got, not $sum" >&2; exit 1; }
     chmod 755 "$program.new"
@@ -28,6 +35,21 @@ systemctl start "skep-plugin-$name-use.service" || {
     exit 1
 }
 "#;
+
+/// Splits a URL into its address and a line for apt_auth.conf(5), which is empty if it has no login. Every user of a
+/// host can read the arguments of a program.
+pub fn split_login(url: &str) -> (String, String) {
+    let Some(place) = userinfos(url).next() else { return (url.to_owned(), String::new()) };
+    let (scheme, login, rest) = (&url[..place.start], &url[place.clone()], &url[place.end + 1..]);
+    let (user, password) = login.split_once(':').unwrap_or((login, ""));
+    let [user, password] = [user, password].map(|text| percent_decode_str(text).decode_utf8_lossy());
+    // That file cannot hold such a login.
+    if [&user, &password].iter().any(|text| text.is_empty() || text.contains(char::is_whitespace)) {
+        return (url.to_owned(), String::new());
+    }
+    let server = rest.split('/').next().unwrap_or(rest);
+    (format!("{scheme}{rest}"), format!("machine {scheme}{server} login {user} password {password}\n"))
+}
 
 /// Prints a line for each of these programs: its name, the sums of its file and its unit, and whether it runs.
 pub fn script(names: &[&str]) -> String {

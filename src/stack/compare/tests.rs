@@ -139,3 +139,14 @@ fn another_mode_means_another_service() {
         .replaces
     );
 }
+
+#[test]
+fn passwords_in_commands_are_not_shown() {
+    let spec = |password: &str, port: &str| {
+        let words = json!(["--requirepass", password, "--port", port]);
+        json!({ "TaskTemplate": { "ContainerSpec": { "Args": words, "Command": words, "Healthcheck": { "Test": words } } } })
+    };
+    let changes = compare_services(&spec("old", "1"), &spec("new one", "2"), &BTreeMap::new()).changes;
+    let shown: Vec<_> = changes.iter().map(|change| change.after.as_deref()).collect();
+    assert_eq!(shown, [Some("--requirepass *** --port 2"); 3]);
+}
