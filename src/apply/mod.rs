@@ -6,6 +6,7 @@
 //! skep stores no state to resume from. The next run looks at the hosts and the swarm again, and plans what is left.
 
 mod clones;
+mod effect;
 mod history;
 mod journal;
 mod leave;
@@ -36,19 +37,21 @@ use futures_util::future::join_all;
 use tokio::sync::Semaphore;
 use tracing::Instrument;
 
+use effect::{StepEffect, adds_manager, effect, engine_comes_back, turns};
 pub use history::{Ending, FindRunError, Record, find, list};
 pub use journal::{Journal, JournalError, LOG, state_dir};
 pub use leave::{encrypted_networks, holdings, services};
-pub use past_members::past_members;
+pub use past_members::{former_names, past_members};
 use state_files::StateFiles;
-pub use state_files::{ARCHIVE, NODE_KEY, fetch_state};
+pub use state_files::{ARCHIVE, NODE_KEY, fetch_state, remove_state_copies};
 pub use stop::Stop;
+pub use swarm::label_swarm;
 pub use swarm::unlock::{unlock, unlock_key};
 
 use crate::event::{Event, Sink};
 use crate::fleet::HostSession;
 use crate::host::Fault;
-use crate::inventory::model::{Inventory, NodeName, Role, When};
+use crate::inventory::model::{Inventory, NodeName, When};
 use crate::plan::swarm::{SwarmAction, SwarmReceipt};
 use crate::plan::{Action, Phase, PhaseName, Plan, Step};
 use crate::resource::{Change, Receipt, boot};
@@ -150,22 +153,6 @@ struct Done {
     swarm: Option<SwarmReceipt>,
 }
 
-/// How a step affects the steps of other nodes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum StepEffect {
-    /// It does not affect them.
-    Harmless,
-    /// It stops the engine for a while, so only one node does this at a time. If a node does not come back, no other
-    /// node does it.
-    Restart,
-    /// It changes which nodes are managers. If it fails, no other node changes its role.
-    Managers,
-    /// It changes the swarm in another way. If the swarm cannot be made, the other nodes have nothing to join.
-    Swarm,
-    /// It is a hook on this computer. It runs for all nodes, so if it fails, no node does anything more.
-    ControllerHook,
-}
-
 /// A step with its index in its phase.
 type Placed<'a> = (usize, &'a Step);
 
@@ -221,7 +208,7 @@ impl Executor<'_> {
             Err(fault) => {
                 self.hold_back_others(step);
                 if matches!(step.action, Action::Change(_) | Action::Volumes(_))
-                    && sort(step) == StepEffect::Restart
+                    && effect(step) == StepEffect::Restart
                 {
                     self.swarm.give_tasks_back(&node).await;
                 }
@@ -237,7 +224,7 @@ impl Executor<'_> {
                 let receipt = self.reboot(&step.node, change).await?;
                 Ok(Done { receipt: Some(receipt), swarm: None })
             }
-            Action::Change(change) if sort(step) == StepEffect::Restart && engine_comes_back(change) => {
+            Action::Change(change) if effect(step) == StepEffect::Restart && engine_comes_back(change) => {
                 let member = self.swarm.before_restart(&step.node).await;
                 let receipt = self.change(&step.node, change).await?;
                 let back = async |again| self.swarm.await_back(&step.node, member.as_deref(), again).await;
@@ -278,6 +265,10 @@ impl Executor<'_> {
             Action::Swarm(action) => {
                 let act = async |again| self.swarm.act(&step.node, action, again).await;
                 let swarm = self.through(&step.node, act).await?;
+                if adds_manager(action) {
+                    let votes = async |again| self.swarm.await_vote(&step.node, again).await;
+                    self.through(&step.node, votes).await?;
+                }
                 Ok(Done { receipt: None, swarm })
             }
             Action::Volumes(action) => {
@@ -315,13 +306,13 @@ impl Executor<'_> {
     /// Why a step is not tried. None if it can be tried.
     fn held_back(&self, step: &Step) -> Option<Fault> {
         let held_back = self.held_back.lock().unwrap_or_else(PoisonError::into_inner);
-        let holds = |of: StepEffect| of == StepEffect::ControllerHook || of == sort(step);
+        let holds = |of: StepEffect| of == StepEffect::ControllerHook || of == effect(step);
         held_back.iter().find(|(of, _)| holds(*of)).map(|(_, fault)| fault.clone())
     }
 
     /// Decides which steps of other nodes are not tried after a step has failed.
     fn hold_back_others(&self, failed: &Step) {
-        let (node, mut sort) = (&failed.node, sort(failed));
+        let (node, mut sort) = (&failed.node, effect(failed));
         if sort == StepEffect::Restart {
             // The swarm may lack this node now. Until that is known, no node joins, leaves or makes a swarm.
             self.hold_back(
@@ -381,70 +372,6 @@ impl Executor<'_> {
     fn account<T>(&self, node: &NodeName, with: impl FnOnce(&mut Account) -> T) -> T {
         let mut accounts = self.accounts.lock().unwrap_or_else(PoisonError::into_inner);
         with(accounts.entry(node.clone()).or_default())
-    }
-}
-
-/// Divides the steps of a phase into turns. Steps that follow each other and may run at the same time share a turn.
-/// Every other step has its own turn.
-fn turns<'a>(steps: &[Placed<'a>]) -> Vec<Vec<Placed<'a>>> {
-    let mut turns: Vec<Vec<Placed<'a>>> = Vec::new();
-    for step in steps {
-        match turns.last_mut() {
-            Some(turn) if turn.iter().chain([step]).all(|(_, step)| may_share_turn(step)) => turn.push(*step),
-            _ => turns.push(vec![*step]),
-        }
-    }
-    turns
-}
-
-/// Whether a step may run at the same time as steps of other nodes. Managers are changed one at a time, and engines are
-/// restarted one at a time. Workers take no part in the raft store, and all other steps affect only their own node.
-fn may_share_turn(step: &Step) -> bool {
-    match &step.action {
-        Action::Change(_) => sort(step) == StepEffect::Harmless,
-        Action::Swarm(action) => {
-            matches!(action, SwarmAction::Join { role: Role::Worker, .. } | SwarmAction::Label { .. })
-        }
-        // Nodes whose tasks would notice are drained before, and these steps have turns of their own.
-        Action::Volumes(_) => true,
-        Action::Local(_) => false,
-        Action::FirstLogin(_) => true,
-        Action::Repair(_) => sort(step) == StepEffect::Harmless,
-        Action::PowerOff => true,
-    }
-}
-
-fn sort(step: &Step) -> StepEffect {
-    match &step.action {
-        Action::Swarm(SwarmAction::Drain { .. } | SwarmAction::Undrain { .. }) | Action::Volumes(_) => {
-            StepEffect::Restart
-        }
-        Action::Swarm(action) if changes_managers(action) => StepEffect::Managers,
-        Action::Swarm(_) => StepEffect::Swarm,
-        Action::Local(_) => StepEffect::ControllerHook,
-        Action::FirstLogin(_) => StepEffect::Harmless,
-        Action::Repair(repair) if repair.describe().disrupts.is_some() => StepEffect::Restart,
-        Action::Repair(_) | Action::PowerOff => StepEffect::Harmless,
-        Action::Change(change) if change.describe().disrupts.is_some() => StepEffect::Restart,
-        Action::Change(_) => StepEffect::Harmless,
-    }
-}
-
-fn changes_managers(action: &SwarmAction) -> bool {
-    match action {
-        SwarmAction::Join { role, .. } | SwarmAction::Rejoin { role, .. } => *role == Role::Manager,
-        SwarmAction::Forget { manager, .. } => *manager,
-        SwarmAction::Promote { .. } | SwarmAction::Demote { .. } | SwarmAction::Remove { .. } => true,
-        _ => false,
-    }
-}
-
-/// Whether the engine runs again after a change that interrupts it. It does not if an undo removes the engine.
-fn engine_comes_back(change: &Change) -> bool {
-    match change {
-        Change::Daemon(_) | Change::Dropin(_) | Change::Iptables(_) | Change::Networkd(_) => true,
-        Change::Packages(packages) => !packages.install.is_empty(),
-        _ => false,
     }
 }
 

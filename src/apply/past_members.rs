@@ -1,4 +1,4 @@
-//! Finds out from the journals which nodes were members of a swarm when skep last changed it.
+//! Finds out from the journals which names a swarm had, and which nodes were members when skep last changed it.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -12,14 +12,32 @@ use crate::plan::undo::{PastRun, What};
 /// be read are skipped.
 pub fn past_members(state: &Path, swarm: &str) -> BTreeSet<NodeName> {
     let mut members = BTreeSet::new();
-    for id in list(state).unwrap_or_default().iter().rev() {
-        let Ok(record) = Record::read(state, id) else { continue };
-        let run = record.past_run();
-        if run.cluster == swarm {
-            follow(&mut members, &run);
-        }
+    for run in runs_of(state, swarm).0.iter().rev() {
+        follow(&mut members, run);
     }
     members
+}
+
+/// The name of a swarm, and those that it had before runs from this computer renamed it.
+pub fn former_names(state: &Path, swarm: &str) -> BTreeSet<String> {
+    runs_of(state, swarm).1
+}
+
+/// The runs for a swarm, the newest first, and its names.
+fn runs_of(state: &Path, swarm: &str) -> (Vec<PastRun>, BTreeSet<String>) {
+    let (mut runs, mut names) = (Vec::new(), BTreeSet::from([swarm.to_owned()]));
+    for id in list(state).unwrap_or_default() {
+        let Ok(record) = Record::read(state, &id) else { continue };
+        let run = record.past_run();
+        if names.contains(&run.cluster) {
+            names.extend(run.list.iter().filter_map(|step| match &step.what {
+                What::Swarm(SwarmAction::Rename { from, .. }, _) => Some(from.clone()),
+                _ => None,
+            }));
+            runs.push(run);
+        }
+    }
+    (runs, names)
 }
 
 /// Repeats what a run did to the members.
@@ -41,6 +59,7 @@ fn follow(members: &mut BTreeSet<NodeName>, run: &PastRun) {
             | SwarmAction::SetLock { .. }
             | SwarmAction::ReplaceUnlockKey
             | SwarmAction::Adopt { .. }
+            | SwarmAction::Rename { .. }
             | SwarmAction::Configure { .. } => {}
             SwarmAction::Init { .. }
             | SwarmAction::Join { .. }

@@ -47,7 +47,12 @@ impl SwarmExecutor<'_> {
             let is_old = local.node_id.is_empty() || local.node_id == old_id;
             if local.state != SwarmState::Inactive && is_old {
                 if record.as_ref().is_some_and(|record| record.state == "ready") {
-                    manager.take_work_off(old_id).await?;
+                    let drained = manager.take_work_off(old_id).await;
+                    if drained.is_err() {
+                        // The node stays what it was. If this fails too, the next run does it.
+                        let _ = manager.undrain(old_id).await;
+                    }
+                    drained?;
                 }
                 own.leave(true).await?;
             }

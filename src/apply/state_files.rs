@@ -6,7 +6,7 @@ use std::path::Path;
 use super::Executor;
 use super::script::Script;
 use super::swarm::{StepError, SwarmExecutor, stuck};
-use crate::engine::forced_request;
+use crate::engine::{OPTIONS_KEPT, forced_request};
 use crate::fleet::HostSession;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
@@ -14,8 +14,8 @@ use crate::inventory::model::NodeName;
 /// Where the archive of the state is on a host until skep has fetched it, or after skep has sent it.
 pub const ARCHIVE: &str = "/var/lib/skep/swarm.tar.gz";
 
-/// Where the unlocked key file of a manager is on a host, after skep has sent it.
-pub const NODE_KEY: &str = "/var/lib/skep/swarm-node.key";
+/// Where the unlocked key file of a manager is on a host, after skep has sent it. This is in memory.
+pub const NODE_KEY: &str = "/run/skep-swarm-node.key";
 
 /// What a swarm starts from.
 pub(super) struct StateFiles<'a> {
@@ -55,12 +55,13 @@ impl Executor<'_> {
     ) -> Result<(), Fault> {
         let archive = if files.from_backup { ARCHIVE } else { "" };
         let key = if files.locked { NODE_KEY } else { "" };
-        let request = forced_request(advertise, files.locked);
+        let request = forced_request(advertise);
         let values = [
             ("@ROOT@", files.root),
             ("@ARCHIVE@", archive.as_ref()),
             ("@KEY@", key.as_ref()),
             ("@REQUEST@", request.as_ref()),
+            ("@KEPT@", OPTIONS_KEPT.as_ref()),
         ];
         self.stop_for(node, "start the swarm again", REVIVE, &values).await?;
         self.through(node, async |_| self.swarm.lead_alone(node, advertise).await).await
@@ -101,14 +102,18 @@ impl SwarmExecutor<'_> {
     }
 }
 
-/// Fetches the state that a run has copied, then removes it from the host.
+/// Removes [`ARCHIVE`] and [`NODE_KEY`] from a host, if it can be reached. Both hold secrets of the swarm.
+pub async fn remove_state_copies(session: &HostSession) {
+    // An older skep left the key beside the archive.
+    let _ = session.output_of(&format!("rm -f {ARCHIVE}* {NODE_KEY}* /var/lib/skep/swarm-node.key"), 0).await;
+}
+
+/// Fetches the state that a run has copied.
 ///
 /// # Errors
 /// Fails if the connection is lost, or if the state is larger than `most` bytes.
 pub async fn fetch_state(session: &HostSession, most: u64) -> Result<Vec<u8>, Fault> {
-    let state = session.output_of(&format!("cat {ARCHIVE}"), most).await?;
-    session.output_of(&format!("rm -f {ARCHIVE}"), 0).await?;
-    Ok(state)
+    session.output_of(&format!("cat {ARCHIVE}"), most).await
 }
 
 #[cfg(test)]

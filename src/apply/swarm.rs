@@ -5,6 +5,7 @@ mod demote;
 mod quorum;
 mod root;
 pub(super) mod unlock;
+mod vote;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -22,6 +23,7 @@ use crate::facts::SwarmState;
 use crate::fleet::HostSession;
 use crate::host::Fault;
 use crate::inventory::model::{NodeName, Role};
+use crate::plan::CONTROLLER;
 use crate::plan::swarm::{SwarmAction, SwarmReceipt};
 
 /// How long an engine may take to start after its host, and how long the swarm may take to find a leader again.
@@ -95,7 +97,7 @@ impl<'a> SwarmExecutor<'a> {
             }
             SwarmAction::Recover { advertise } => self.lead_alone(node, *advertise).await.map(|()| None),
             SwarmAction::AwaitJoin => {
-                own.await_active().await.map_err(|error| stuck(node, error).help(leave_help(node)))?;
+                own.await_active().await.map_err(|error| stuck(node, error).help(failed_join_help(node)))?;
                 Ok(None)
             }
             SwarmAction::FinishJoin { node_id, role, advertise } => {
@@ -164,11 +166,10 @@ impl<'a> SwarmExecutor<'a> {
             }
         };
         joined.await.map_err(|error| {
-            // If a join has failed in the background, the engine has to leave before it can join again.
             let failed = begun && matches!(error, engine::Error::NotJoined { .. });
             let stuck = stuck(node, error);
             match (failed, &stuck.fault.help) {
-                (true, _) => stuck.help(leave_help(node)),
+                (true, _) => stuck.help(failed_join_help(node)),
                 (false, Some(_)) => stuck,
                 (false, None) => stuck.help(join_help(node, &through)),
             }
@@ -234,7 +235,9 @@ impl<'a> SwarmExecutor<'a> {
                 SwarmAction::ReplaceTokens => manager.replace_tokens().await.map(|()| None),
                 SwarmAction::SetLock { on } => manager.set_autolock(*on).await.map(|_| None),
                 SwarmAction::ReplaceUnlockKey => manager.replace_unlock_key().await.map(|()| None),
-                SwarmAction::Adopt { name } => manager.adopt(name).await.map(|()| None),
+                SwarmAction::Adopt { name } | SwarmAction::Rename { to: name, .. } => {
+                    manager.adopt(name).await.map(|()| None)
+                }
                 SwarmAction::Release { .. } => manager.release().await.map(|()| None),
                 SwarmAction::Configure { task_history } => {
                     let before = manager.configure(*task_history).await?;
@@ -348,6 +351,16 @@ impl SwarmExecutor<'_> {
     }
 }
 
+/// Sets a label of the swarm with the ID `swarm`, through any of its managers.
+///
+/// # Errors
+/// Fails if no manager answers, or if it refuses.
+pub async fn label_swarm(sessions: &Sessions, swarm: &str, key: &str, value: &str) -> Result<(), Fault> {
+    let executor = SwarmExecutor::new(sessions, Some(swarm.to_owned()), BTreeSet::new());
+    let (via, manager) = executor.manager(&CONTROLLER.into(), false).await.map_err(|error| error.fault)?;
+    manager.label_swarm(key, value).await.map_err(|error| stuck(&via, error).fault)
+}
+
 /// The labels that were changed, with their values before and after.
 pub(super) fn labels_receipt(
     node_id: String,
@@ -391,8 +404,8 @@ pub(super) fn stuck(node: &NodeName, error: engine::Error) -> StepError {
     StepError { fault, broken }
 }
 
-fn leave_help(node: &NodeName) -> String {
-    format!("run `docker swarm leave --force` on {node}, then `skep up` again")
+fn failed_join_help(node: &NodeName) -> String {
+    format!("look for the cause with `journalctl -u docker` on {node}, then run `skep up` again")
 }
 
 fn join_help(node: &NodeName, manager: &NodeName) -> String {

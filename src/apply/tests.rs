@@ -48,7 +48,7 @@ fn drained_nodes_have_turns_of_their_own_and_the_first_that_fails_is_the_last() 
     ];
     let placed: Vec<_> = steps.iter().enumerate().collect();
     assert_eq!(turns(&placed).len(), 3);
-    assert!(steps.iter().all(|step| super::sort(step) == super::StepEffect::Restart));
+    assert!(steps.iter().all(|step| super::effect(step) == super::StepEffect::Restart));
 }
 
 #[test]
@@ -95,4 +95,22 @@ fn only_labels_that_changed_are_on_the_receipt() {
     };
     assert_eq!(told(&before), ["disk=hdd", "new=-", "zone=x"]);
     assert_eq!(told(&after), ["disk=ssd", "new=1", "zone=-"]);
+}
+
+#[test]
+fn a_remount_has_a_turn_of_its_own_but_is_not_a_restart() {
+    use crate::resource::{Change, mount};
+    let remount = mount::Change {
+        at: "/mnt/films".into(),
+        unit: "mnt-films.mount".into(),
+        source: "//nas/films".into(),
+        required: Vec::new(),
+        file: None,
+        enable: None,
+        action: mount::Action::Remount,
+        remove_point: false,
+    };
+    let step = Step { node: "n2".into(), action: Action::Change(Change::Mount(remount)) };
+    assert_eq!(super::effect(&step), super::StepEffect::Interrupt);
+    assert_eq!(turns(&[(0, &step), (1, &step)]).len(), 2);
 }

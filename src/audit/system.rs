@@ -72,8 +72,8 @@ fn system(subject: &AuditedHost<'_>) -> Judgement {
     let left = days::day(end) - days::today(subject);
     let judgement = match left {
         ..0 => Judgement::warning(format!("{name} has had no security updates since {end}")).remedy(format!(
-            "move to a newer release: remove the node with `skep node rm {}`, install its system again and \
-             run `skep up`",
+            "move to a newer release: run `skep node drain {0}`, upgrade its system as the release notes say, and \
+             run `skep node activate {0}`",
             subject.node.name
         )),
         0..NOTE_DAYS => Judgement::note(format!("{name} gets security updates only until {end}")),
@@ -169,7 +169,7 @@ mod tests {
             facts.system.ubuntu_codename = Some("noble".to_owned());
         });
         assert_eq!(mint.all(&SYSTEM), ["warning n1: Debian has had no security updates since 2029-05-31"]);
-        assert!(mint.verdicts(&SYSTEM)[0].remedy[0].contains("skep node rm n1"));
+        assert!(mint.verdicts(&SYSTEM)[0].remedy[0].contains("skep node drain n1"));
     }
 
     #[test]

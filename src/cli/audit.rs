@@ -18,7 +18,7 @@ use crate::facts::Engine;
 use crate::inventory::model::Node;
 use crate::run::end::End;
 use crate::run::failure::Failure;
-use crate::run::inputs::{choices, load_with_servers};
+use crate::run::inputs::{WholeInventory, choices};
 use crate::run::options::Common;
 use crate::run::{Run, exit};
 
@@ -57,7 +57,7 @@ pub(super) async fn run(common: &Common, command: &Audit) -> Result<u8, Failure>
     if let Some(sought) = &command.explain {
         return explain::run(common, sought.as_deref());
     }
-    let inventory = load_with_servers(common).await?;
+    let inventory = WholeInventory::load(common).await?;
     // Report problems with the files before connecting to any host.
     let files = files::AuditFiles::of(command, &inventory.name)?;
     let choices = choices(common, &Default::default());

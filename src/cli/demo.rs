@@ -41,6 +41,7 @@ pub(super) async fn run(common: &Common, name: &str, nodes: u8) -> Result<u8, Fa
     let printer = common.printer();
     printer.note(&format!("$ skep lab up -n {nodes} --name {name}"));
     let spec = Spec {
+        packages: &[],
         name: name.to_owned(),
         nodes: nodes.into(),
         machines: Vec::new(),

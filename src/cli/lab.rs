@@ -87,7 +87,7 @@ pub(super) async fn run(common: &Common, command: Arguments) -> Result<u8, Failu
         Arguments::Up { which, nodes, machines, engine, release } => {
             let nodes = nodes.unwrap_or(if machines.is_empty() { 3 } else { 0 });
             let (name, login) = (which.name, Login::Root);
-            let spec = Spec { name, nodes: nodes.into(), machines, engine, login, release };
+            let spec = Spec { name, nodes: nodes.into(), machines, engine, login, release, packages: &[] };
             up(&common, &spec).map(|_| ())
         }
         Arguments::Ls => ls(&common),

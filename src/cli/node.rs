@@ -6,9 +6,9 @@ use clap_complete::ArgValueCandidates;
 use crate::cluster::join;
 use crate::inventory::HostArg;
 use crate::inventory::edit::{NewNode, add_node, free_name, set_host, set_role};
-use crate::inventory::model::{Inventory, NodeName, Role};
+use crate::inventory::model::{NodeName, Role};
 use crate::run::failure::Failure;
-use crate::run::inputs::{choices, load};
+use crate::run::inputs::{WholeInventory, choices, load_without_files};
 use crate::run::inventory_change::InventoryChange;
 use crate::run::members::Remains;
 use crate::run::options::Common;
@@ -101,7 +101,7 @@ async fn add(common: &Common, hosts: Vec<HostArg>, name: Option<String>, role: R
         let failure = Failure::new(exit::USAGE, "`--name` names one node, but there are several hosts");
         return Err(failure.help("leave it out: skep uses the next free names"));
     }
-    let inventory = load(common)?;
+    let inventory = load_without_files(common)?;
     let mut names: Vec<String> = inventory.nodes.into_iter().map(|node| node.name.0).collect();
     let mut new = Vec::new();
     for HostArg { user, host: address, port } in hosts {
@@ -112,39 +112,37 @@ async fn add(common: &Common, hosts: Vec<HostArg>, name: Option<String>, role: R
     let change = InventoryChange::prepare(common, |path, text| {
         new.iter().try_fold(text.to_owned(), |text, node| add_node(path, &text, node))
     })?;
-    change.write()?;
     let names: Vec<NodeName> = new.into_iter().map(|node| NodeName(node.name)).collect();
-    common.printer().note(&format!("added {} to {}", join(&names), common.inventory.display()));
-    bring_up(common, names, &change.inventory).await
+    let note = format!("added {} to {}", join(&names), common.inventory.display());
+    bring_up(common, names, &change.noted(note)).await
 }
 
 /// Gives a node the address of another machine, then sets that machine up. The swarm still has the record of the old one,
 /// which must be down, and from which the new one gets its labels.
 async fn replace(common: &Common, node: NodeName, host: HostArg) -> Result<u8, Failure> {
-    load(common)?;
+    load_without_files(common)?;
     let change = InventoryChange::prepare(common, |path, text| set_host(path, text, &node.0, &host))?;
-    change.write()?;
-    common.printer().note(&format!("{node} is {} now, in {}", host.host, common.inventory.display()));
-    bring_up(common, vec![node], &change.inventory).await
+    let note = format!("{node} is {} now, in {}", host.host, common.inventory.display());
+    bring_up(common, vec![node], &change.noted(note)).await
 }
 
 /// Changes the role of nodes in the inventory, then in the swarm.
 async fn change_roles(common: &Common, nodes: Vec<NodeName>, role: Role) -> Result<u8, Failure> {
-    load(common)?;
+    load_without_files(common)?;
     let change = InventoryChange::prepare(common, |path, text| {
         nodes.iter().try_fold(text.to_owned(), |text, name| set_role(path, &text, &name.0, role))
     })?;
-    if change.is_needed {
-        change.write()?;
-        let names: Vec<&str> = nodes.iter().map(|name| name.0.as_str()).collect();
-        let path = common.inventory.display();
-        common.printer().note(&format!("wrote `role: {role}` for {} to {path}", names.join(", ")));
-    }
-    bring_up(common, nodes, &change.inventory).await
+    let note = format!("wrote `role: {role}` for {} to {}", join(&nodes), common.inventory.display());
+    bring_up(common, nodes, &change.noted(note)).await
 }
 
-/// Does what the inventory now says about these nodes.
-async fn bring_up(common: &Common, nodes: Vec<NodeName>, inventory: &Inventory) -> Result<u8, Failure> {
-    let common = Common { limit: nodes, ..common.clone() };
-    up::bring_up(&common, inventory, choices(&common, &Default::default())).await
+/// Does what the changed inventory says about these nodes. The file stays as it is if the plan is refused or declined.
+async fn bring_up(
+    common: &Common,
+    nodes: Vec<NodeName>,
+    change: &InventoryChange<'_>,
+) -> Result<u8, Failure> {
+    let common = &Common { limit: nodes, ..common.clone() };
+    let inventory = WholeInventory::after(common, change).await?;
+    up::bring_up(common, &inventory, choices(common, &Default::default()), Some(change)).await
 }

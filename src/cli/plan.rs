@@ -7,7 +7,7 @@ use crate::event::Event;
 use crate::plan;
 use crate::run::end::End;
 use crate::run::failure::Failure;
-use crate::run::inputs::{choices, load_with_servers};
+use crate::run::inputs::{WholeInventory, choices};
 use crate::run::options::{Changing, Common};
 use crate::run::up::name_interrupted;
 use crate::run::{Run, exit, managers, plugins, stack};
@@ -22,7 +22,7 @@ pub(super) struct Plan {
 }
 
 pub(super) async fn run(common: &Common, arguments: Plan) -> Result<u8, Failure> {
-    let inventory = load_with_servers(common).await?;
+    let inventory = WholeInventory::load(common).await?;
     let stacks = stack::read_wanted(common, &inventory)?;
     let choices = choices(common, &arguments.changing);
     if let Some(code) = managers::refuse(common, &inventory, &choices, "plan", false)? {

@@ -151,7 +151,8 @@ pub fn moved(node: &Node, interfaces: &[Interface], advertised: &str) -> Option<
             node.name
         ),
         help: format!(
-            "give the host {ip} back, or let it leave (`docker swarm leave` on it) and run `skep up`"
+            "give the host {ip} back, or let it join again with its new address: `skep swarm leave {}`, then `skep up`",
+            node.name
         ),
     })
 }

@@ -43,7 +43,7 @@ mod tests {
         let other = made.options(|cluster| cluster.data_path_port = 7777);
         assert_eq!(port(&other.view()), 7777);
         // The port of somebody else's swarm does not matter.
-        let foreign = bare.swarm("s1", Some("office"), &members);
+        let foreign = bare.swarm("s1", Some("office"), &members[..1]);
         assert_eq!(port(&foreign.options(|cluster| cluster.data_path_port = 7777).view()), 4789);
         assert_eq!(all_ports(7777), "2377/tcp, 7946/tcp and udp, and 7777/udp");
     }

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::membership::{CutOff, Membership, NodeStanding, Unknown, is_manager};
 use crate::cluster::quorum::{Managers, quorum, tolerance};
-use crate::cluster::remedy::remedy;
-use crate::cluster::{Finding, View};
+use crate::cluster::remedy::{other_name, remedy};
+use crate::cluster::{Finding, View, disk};
 use crate::facts::SwarmNode;
 use crate::inventory::model::{Inventory, Node, NodeName, Role};
 
@@ -123,18 +123,29 @@ impl Health {
     /// What differs from the inventory. Empty if all is well.
     pub fn findings(&self, view: &View<'_>) -> Vec<Finding> {
         let (inventory, membership) = (view.inventory, &Membership::read(view));
-        if self.cluster.is_none() {
-            let why: Vec<String> =
-                self.missing.iter().map(|node| format!("{} is {}", node.name, node.why)).collect();
-            return vec![Finding::new(
-                &[],
-                format!("no manager answers for the swarm {}: {}", self.name, why.join(", ")),
-                remedies(inventory, membership),
-            )];
-        }
+        let Some(roster) = &membership.ours else {
+            let lost = membership.lost_state(view).or_else(|| membership.unused_backup(view));
+            return vec![lost.unwrap_or_else(|| self.without_swarm(inventory, membership))];
+        };
         let mut findings: Vec<Finding> = self.leadership(inventory).into_iter().collect();
+        findings.extend(roster.old_name(inventory).map(|name| {
+            let message = format!("the swarm is called {name}, but the inventory calls it {}", self.name);
+            Finding::new(&[], message, other_name(name, &roster.cluster.id))
+        }));
         findings.extend(inventory.nodes.iter().filter_map(|node| self.node_finding(node, membership)));
+        findings.extend(inventory.managers().filter_map(|node| disk::too_full_for_manager(view, &node.name)));
         findings
+    }
+
+    fn without_swarm(&self, inventory: &Inventory, membership: &Membership) -> Finding {
+        let why: Vec<String> =
+            self.missing.iter().map(|node| format!("{} is {}", node.name, node.why)).collect();
+        let lack = if membership.others.is_empty() { "no manager answers for" } else { "no host manages" };
+        Finding::new(
+            &[],
+            format!("{lack} the swarm {}: {}", self.name, why.join(", ")),
+            remedies(inventory, membership),
+        )
     }
 
     /// Returns a finding if the swarm has no leader, or if it can lose fewer managers than planned.
@@ -176,7 +187,7 @@ impl Health {
                     .map(|missing| missing.why.as_str());
                 (
                     format!("{name} is {}", why.unwrap_or("not in the swarm")),
-                    remedy_of(&name.0, membership.standing(name), membership),
+                    remedy(&name.0, membership.standing(name), membership),
                 )
             }
             Some(member) if member.state != "ready" => (
@@ -263,7 +274,7 @@ fn missing_node(node: &Node, membership: &Membership) -> Missing {
 /// What to do about the nodes if no manager answers for the swarm. Nodes with the same problem share one sentence.
 fn remedies(inventory: &Inventory, membership: &Membership) -> String {
     let mut alike: Vec<(&NodeStanding, Vec<&str>)> = Vec::new();
-    let kind = |standing: &NodeStanding| remedy_of("", standing, membership);
+    let kind = |standing: &NodeStanding| remedy("", standing, membership);
     for node in &inventory.nodes {
         let standing = membership.standing(&node.name);
         match alike.iter_mut().find(|(other, _)| kind(other) == kind(standing)) {
@@ -275,23 +286,8 @@ fn remedies(inventory: &Inventory, membership: &Membership) -> String {
         // Nodes outside a swarm need no help: `skep up` lets them join when the other nodes work again.
         alike.retain(|(standing, _)| **standing != NodeStanding::Outside);
     }
-    let remedies = alike.iter().map(|(standing, names)| remedy_of(&names.join(", "), standing, membership));
+    let remedies = alike.iter().map(|(standing, names)| remedy(&names.join(", "), standing, membership));
     remedies.collect::<Vec<_>>().join("; ")
-}
-
-/// What to do about nodes that are not members. If we have no swarm, skep can take over a swarm that has no label.
-pub(crate) fn remedy_of(whom: &str, standing: &NodeStanding, membership: &Membership) -> String {
-    let without_owner =
-        |id: &String| membership.others.iter().any(|other| other.id == *id && other.label.is_none());
-    match standing {
-        NodeStanding::Foreign { cluster: Some(id), .. } if membership.ours.is_none() && without_owner(id) => {
-            format!(
-                "take over that swarm with `skep up --adopt {id}`, or {}",
-                remedy(whom, standing, membership)
-            )
-        }
-        _ => remedy(whom, standing, membership),
-    }
 }
 
 #[cfg(test)]

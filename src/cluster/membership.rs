@@ -10,14 +10,16 @@ mod standing;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use standing::{addresses, cut_off, hidden, managed, others, split, standing, without_leader};
+use standing::{
+    addresses, cut_off, has_other_root, hidden, is_made_of, managed, others, split, standing, without_leader,
+};
 
 use crate::cluster::on_disk::OnDisk;
 use crate::cluster::{AVAILABILITY_LABEL, NODE_LABEL, SWARM_LABEL, View, leaderless};
 use crate::facts::SwarmNode;
 use crate::facts::engine::Cluster;
 use crate::facts::unmounted::Unmounted;
-use crate::inventory::model::{NodeName, Role};
+use crate::inventory::model::{Inventory, NodeName, Role};
 
 /// Which swarm is ours, and how each node of the inventory relates to it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,6 +51,13 @@ pub struct OurSwarm {
     pub nodes: Vec<SwarmNode>,
     /// Whether skep is about to take it over: it has no [`SWARM_LABEL`] yet, and the user named its ID.
     pub adopted: bool,
+}
+
+impl OurSwarm {
+    /// The name that the swarm has, if the inventory gives it another one.
+    pub fn old_name(&self, inventory: &Inventory) -> Option<&String> {
+        self.cluster.labels.get(SWARM_LABEL).filter(|name| **name != inventory.name)
+    }
 }
 
 /// A swarm that is not ours.
@@ -167,15 +176,19 @@ impl Membership {
     pub fn read(view: &View<'_>) -> Self {
         let inventory = view.inventory;
         let managed = managed(view);
-        let is_ours = |cluster: &Cluster| match cluster.labels.get(SWARM_LABEL) {
-            Some(label) => *label == inventory.name,
-            None => view.choices.adopt.as_deref() == Some(cluster.id.as_str()),
+        let is_ours = |cluster: &Cluster| {
+            cluster.labels.get(SWARM_LABEL) == Some(&inventory.name)
+                || view.choices.adopt.as_ref() == Some(&cluster.id)
         };
-        let ours = managed.iter().filter(|(_, cluster)| is_ours(cluster)).find_map(|(via, cluster)| {
-            let nodes = cluster.nodes.clone().ok()?;
-            let adopted = !cluster.labels.contains_key(SWARM_LABEL);
-            Some(OurSwarm { via: (*via).clone(), cluster: (*cluster).clone(), nodes, adopted })
-        });
+        // The name is only a label. If the user has changed it, the members still show which swarm is meant.
+        let renamed = managed.iter().filter(|(_, cluster)| is_made_of(view, cluster));
+        let ours = managed.iter().filter(|(_, cluster)| is_ours(cluster)).chain(renamed).find_map(
+            |(via, cluster)| {
+                let nodes = cluster.nodes.clone().ok()?;
+                let adopted = !cluster.labels.contains_key(SWARM_LABEL);
+                Some(OurSwarm { via: (*via).clone(), cluster: (*cluster).clone(), nodes, adopted })
+            },
+        );
         let others = others(&managed, ours.as_ref());
         let mut on_disk = BTreeMap::new();
         let mut standings = BTreeMap::new();
@@ -192,6 +205,12 @@ impl Membership {
                 };
                 let hidden = hidden(&host.facts).filter(|unknown| !unwanted(unknown));
                 standing = hidden.map_or(standing, NodeStanding::Unknown);
+            }
+            if let (NodeStanding::Member { node_id, ready: false, .. }, Some(roster)) = (&standing, &ours)
+                && has_other_root(view, host, roster)
+            {
+                let cause = "it trusts another root certificate than the managers".to_owned();
+                standing = NodeStanding::CutOff { node_id: node_id.clone(), why: CutOff::Broken { cause } };
             }
             if let (NodeStanding::Member { node_id, role: Role::Manager, .. }, Some(roster)) =
                 (&standing, &ours)

@@ -7,14 +7,17 @@ pub mod advertise;
 pub mod backup;
 pub(crate) mod certificate;
 pub(crate) mod data_path;
+pub(crate) mod disk;
 mod finding;
 pub mod health;
 mod holdings;
 pub(crate) mod leaderless;
+mod lost;
 pub mod membership;
 pub mod on_disk;
 pub mod quorum;
 pub(crate) mod remedy;
+pub mod revisions;
 mod services;
 pub(crate) mod twins;
 mod view;
@@ -26,7 +29,7 @@ use crate::inventory::model::NodeName;
 pub use finding::Finding;
 pub use holdings::Holdings;
 pub use services::Service;
-pub use view::{Choices, Host, View};
+pub use view::{Choices, Host, LocalHistory, View};
 
 /// Node label that binds a member to its name in the inventory.
 pub const NODE_LABEL: &str = "skep.node";
@@ -34,6 +37,9 @@ pub const NODE_LABEL: &str = "skep.node";
 /// Label of the swarm itself. It names the inventory that the swarm belongs to, and is set in the request that makes
 /// the swarm.
 pub const SWARM_LABEL: &str = "skep.swarm";
+
+/// Label of the swarm itself, with its [`revisions`].
+pub const REVISIONS_LABEL: &str = "skep.inventory";
 
 /// Node label of a member that skep has drained. Its value is the availability before that.
 pub const AVAILABILITY_LABEL: &str = "skep.availability";

@@ -1,10 +1,10 @@
 //! Advice for hosts that are not working members of our swarm.
 
 use crate::cluster::leaderless;
-use crate::cluster::membership::{Membership, NodeStanding, Unknown};
+use crate::cluster::membership::{Membership, NodeStanding, Other, Unknown};
 
-/// What to do about `hosts`: one host, or several with the same problem. The advice never loses what a swarm holds. No
-/// node has to leave while no leader answers, because it may be the last one that knows the swarm.
+/// What to do about `hosts`: one host, or several with the same problem. The advice is never to leave a swarm: skep
+/// cannot know who needs another one, and without a leader, a node may be the last one that knows ours.
 pub(crate) fn remedy(hosts: &str, standing: &NodeStanding, membership: &Membership) -> String {
     let has_leader = membership.ours.is_some();
     match standing {
@@ -15,19 +15,19 @@ pub(crate) fn remedy(hosts: &str, standing: &NodeStanding, membership: &Membersh
         }
         NodeStanding::CutOff { .. } => format!("run `skep up`, which lets {hosts} leave and join again"),
         NodeStanding::Pending if has_leader => {
-            format!("wait until it has joined; to end the join, run `docker swarm leave` on {hosts}")
+            format!("run `skep up`, which waits for the join of {hosts}, or starts it again")
         }
         NodeStanding::Pending => {
             "bring back the swarm's managers: the join then continues by itself".to_owned()
         }
-        NodeStanding::Foreign { .. } => format!(
-            "let it leave (`docker swarm leave --force` on {hosts}, which stops its tasks), or remove it from \
-             the inventory"
-        ),
+        NodeStanding::Foreign { cluster, .. } => {
+            let other = membership.others.iter().find(|other| Some(&other.id) == cluster.as_ref());
+            of_foreign(hosts, other.filter(|_| !has_leader))
+        }
         NodeStanding::Unplaced { managers, .. } => leaderless::help(membership, &managers.iter().collect()),
         NodeStanding::Error { .. } if has_leader => {
             format!(
-                "if it does not recover, let it leave (`docker swarm leave --force` on {hosts}) and run `skep up`"
+                "look for the cause with `journalctl -u docker` on {hosts}; its certificate is not from this swarm"
             )
         }
         NodeStanding::Error { .. } => leaderless::alone(hosts, membership).unwrap_or_else(|| {
@@ -38,6 +38,22 @@ pub(crate) fn remedy(hosts: &str, standing: &NodeStanding, membership: &Membersh
         NodeStanding::Locked => format!("unlock {hosts} with `skep swarm unlock`"),
         NodeStanding::Unknown(unknown) => of_unknown(hosts, unknown),
     }
+}
+
+/// What to do about members of another swarm. `could_be_ours` is that swarm if this inventory has none.
+pub(crate) fn of_foreign(hosts: &str, could_be_ours: Option<&Other>) -> String {
+    match could_be_ours {
+        Some(Other { id, label: None, .. }) => format!("take over that swarm with `skep up --adopt {id}`"),
+        Some(Other { id, label: Some(name), .. }) => other_name(name, id),
+        None => format!(
+            "check the address of {hosts}, or use an inventory of its own for that swarm: skep takes no host out of another swarm"
+        ),
+    }
+}
+
+/// What to do if the swarm `id` has this `name`, and the inventory has another one.
+pub(crate) fn other_name(name: &str, id: &str) -> String {
+    format!("write `name: {name}` to the inventory, or rename the swarm with `skep up --adopt {id}`")
 }
 
 fn of_unknown(hosts: &str, unknown: &Unknown) -> String {

@@ -1,7 +1,11 @@
 //! Everything a plan is made from.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
+use jiff::Timestamp;
+
+use crate::cluster::revisions::FileState;
 use crate::facts::Facts;
 use crate::host::Fault;
 use crate::inventory::model::{Inventory, NodeName};
@@ -20,10 +24,25 @@ pub struct View<'a> {
     pub owed: &'a BTreeMap<NodeName, Fault>,
     /// Members of the swarm that did not answer at first, and may have been booting.
     pub missed_members: &'a BTreeSet<NodeName>,
+    /// What this computer knows of earlier runs.
+    pub history: &'a LocalHistory,
     /// What the user said on the command line.
     pub choices: Choices,
     /// The run's ID, which hooks can read.
     pub run: &'a str,
+}
+
+/// What this computer knows of the inventory file and of earlier runs. Each part is only read if a plan depends on it.
+#[derive(Debug, Clone, Default)]
+pub struct LocalHistory {
+    /// The state of the inventory file. None if it is not a plain file.
+    pub file: Option<FileState>,
+    /// The nodes that this file had in earlier runs.
+    pub nodes: BTreeSet<NodeName>,
+    /// The names that this file gave the swarm in earlier runs.
+    pub names: BTreeSet<String>,
+    /// The time and the file of the newest backup.
+    pub backup: Option<(Timestamp, PathBuf)>,
 }
 
 /// The state of one node.
@@ -62,6 +81,8 @@ pub struct Choices {
     pub reboot: bool,
     /// Whether hosts that were copied from one card get new IDs and names.
     pub repair_clones: bool,
+    /// Whether the inventory counts even if it looks like an old copy.
+    pub trust_inventory: bool,
 }
 
 impl Choices {

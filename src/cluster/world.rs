@@ -26,6 +26,7 @@ pub(crate) struct World {
     pub(crate) owed: BTreeMap<NodeName, Fault>,
     pub(crate) missed_members: BTreeSet<NodeName>,
     pub(crate) choices: Choices,
+    pub(crate) history: super::LocalHistory,
 }
 
 impl World {
@@ -61,6 +62,7 @@ impl World {
             owed: BTreeMap::new(),
             missed_members: BTreeSet::new(),
             choices: Choices::default(),
+            history: Default::default(),
         }
     }
 
@@ -73,6 +75,7 @@ impl World {
             owed: &self.owed,
             missed_members: &self.missed_members,
             choices: self.choices.clone(),
+            history: &self.history,
             run: "r1",
         }
     }

@@ -82,7 +82,7 @@ impl Error {
             ("invalid key", "look for the right unlock key: an older one may still be needed"),
             (
                 "certificates have expired",
-                "let the node leave (`docker swarm leave --force` on it) and run `skep up`",
+                "run `skep status`, which says how the node gets a new certificate",
             ),
             ("already part of a swarm", "run `skep plan` to see which swarm it is in"),
             ("not a swarm manager", "run `skep status` to see who manages the swarm"),

@@ -156,8 +156,16 @@ impl Engine {
     /// # Errors
     /// Fails if the engine refuses.
     pub async fn adopt(&self, name: &str) -> Result<(), Error> {
+        self.label_swarm(SWARM_LABEL, name).await
+    }
+
+    /// Sets a label of the swarm itself. The engine must be a manager.
+    ///
+    /// # Errors
+    /// Fails if the engine refuses.
+    pub async fn label_swarm(&self, key: &str, value: &str) -> Result<(), Error> {
         let label = |spec: &mut SwarmSpec| {
-            spec.labels.get_or_insert_default().insert(SWARM_LABEL.to_owned(), name.to_owned());
+            spec.labels.get_or_insert_default().insert(key.to_owned(), value.to_owned());
         };
         self.update_swarm("label the swarm", Replace::default(), label).await.map(drop)
     }

@@ -25,8 +25,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
 use bollard::models::{
-    SwarmInfo, SwarmInitRequest, SwarmJoinRequest, SwarmSpec, SwarmSpecEncryptionConfig,
-    SwarmSpecOrchestration,
+    SwarmInfo, SwarmInitRequest, SwarmJoinRequest, SwarmSpec, SwarmSpecCaConfig, SwarmSpecOrchestration,
 };
 use bollard::{API_DEFAULT_VERSION, Docker};
 use secrecy::{ExposeSecret, SecretString};
@@ -169,7 +168,10 @@ impl Engine {
     /// If the engine refuses, or does not lead in time.
     pub async fn recover(&self, advertise: IpAddr) -> Result<(), Error> {
         const DOING: &str = "start the swarm again";
-        self.patience.request(DOING, self.docker.init_swarm(forced(advertise, false))).await?;
+        match self.patience.request(DOING, self.docker.init_swarm(forced(advertise))).await {
+            Err(Error::Refused { message, .. }) if message.contains(OPTIONS_KEPT) => {}
+            answer => drop(answer?),
+        }
         let leads = self
             .patience
             .poll_through(DOING, self.patience.settle, async || Ok(self.manages().await?.map(drop)));
@@ -281,19 +283,25 @@ impl Engine {
     }
 }
 
-/// The body of the request that makes a manager the only one of its swarm, as JSON. `locked` is whether the swarm is
-/// locked, because the engine unlocks it for good otherwise. It leaves all other options as they are.
-pub fn forced_request(advertise: IpAddr, locked: bool) -> String {
-    serde_json::to_string(&forced(advertise, locked)).expect("names are strings")
+/// Part of the engine's answer to [`forced_request`] if the swarm runs again.
+pub const OPTIONS_KEPT: &str = "error updating cluster settings";
+
+/// The body of the request that makes a manager the only one of its swarm, as JSON.
+pub fn forced_request(advertise: IpAddr) -> String {
+    serde_json::to_string(&forced(advertise)).expect("names are strings")
 }
 
-fn forced(advertise: IpAddr, locked: bool) -> SwarmInitRequest {
-    let encryption_config = Some(SwarmSpecEncryptionConfig { auto_lock_managers: Some(locked) });
+/// The engine first starts the swarm, and then writes the options of the request over the swarm's own. Missing options
+/// would switch the lock off, and reset the count of rotations, which replaces the root certificate and the join tokens.
+/// Without a leader, the right values cannot be read. So the request has options that the swarm refuses as a whole: a
+/// key without its certificate.
+fn forced(advertise: IpAddr) -> SwarmInitRequest {
+    let ca_config = Some(SwarmSpecCaConfig { signing_ca_key: Some("none".to_owned()), ..Default::default() });
     SwarmInitRequest {
         listen_addr: Some(listen(advertise)),
         advertise_addr: Some(advertised(advertise)),
         force_new_cluster: Some(true),
-        spec: locked.then(|| SwarmSpec { encryption_config, ..SwarmSpec::default() }),
+        spec: Some(SwarmSpec { ca_config, ..SwarmSpec::default() }),
         ..SwarmInitRequest::default()
     }
 }

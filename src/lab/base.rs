@@ -42,6 +42,8 @@ const BARE: [&str; 11] = [
 ];
 /// Packages that skep installs for the engine.
 const ENGINE: [&str; 2] = ["docker.io", "iptables"];
+/// The engine's client, in releases that have it apart.
+const CLIENT: &str = "docker-cli";
 
 /// Everything that decides what is in a tree.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,6 +54,8 @@ pub(super) struct Recipe {
     machine: Option<Arch>,
     sources: Vec<String>,
     apt_options: Vec<String>,
+    /// Packages whose services stay off.
+    more: &'static [&'static str],
 }
 
 impl Recipe {
@@ -72,6 +76,7 @@ impl Recipe {
             machine,
             sources: Vec::new(),
             apt_options: fetch_options(&dump),
+            more: &[],
         };
         let family = other.as_ref().map_or(own.family.as_str(), |other| other.family);
         if machine.is_some() && family != "debian" {
@@ -86,9 +91,16 @@ impl Recipe {
         }
     }
 
+    /// The same recipe with more packages.
+    pub(super) fn with(self, more: &'static [&'static str]) -> Self {
+        Self { more, ..self }
+    }
+
     fn packages(&self) -> Vec<&'static str> {
-        let mut packages = BARE.to_vec();
+        let mut packages = [&BARE, self.more].concat();
         packages.extend(ENGINE.iter().filter(|_| self.engine));
+        let client_apart = Release::named(&self.release).is_ok_and(|release| release.client_apart);
+        packages.extend((self.engine && client_apart).then_some(CLIENT));
         if self.machine.is_some() {
             packages.extend(image::PACKAGES);
             packages.extend(image::ENGINE.iter().filter(|_| self.engine));
@@ -194,10 +206,16 @@ fn builder(recipe: &Recipe, inputs: &Path, target: &Path) -> Result<std::process
         .arg(format!("--aptopt={}", inputs.join("apt.conf").display()))
         .arg(format!("--include={}", recipe.packages().join(",")))
         .arg(r#"--customize-hook=chroot "$1" useradd --create-home --shell /bin/bash --groups sudo pi"#)
+        .args(recipe.more.iter().map(|package| disable_services(package)))
         .args(machine_options(recipe.machine, scripts.as_ref()))
         .args([recipe.release.as_str()])
         .args([target, &inputs.join("sources.list")]);
     Ok(command)
+}
+
+fn disable_services(package: &str) -> String {
+    let units = format!(r#"chroot "$1" dpkg -L {package} | grep -o '[^/]*\.service$'"#);
+    format!(r#"--customize-hook={units} | xargs -r chroot "$1" systemctl disable"#)
 }
 
 /// The options of mmdebstrap for a machine. They skip its check for an emulator, because `emulate.sh` provides one.
@@ -307,6 +325,7 @@ mod tests {
 
     fn recipe() -> Recipe {
         Recipe {
+            more: &[],
             release: "bookworm".into(),
             engine: false,
             machine: None,
@@ -321,6 +340,7 @@ mod tests {
         let others = [
             Recipe { release: "trixie".into(), ..base.clone() },
             Recipe { engine: true, ..base.clone() },
+            base.clone().with(&["python3"]),
             Recipe { machine: Some(Arch::Amd64), ..base.clone() },
             Recipe { machine: Some(Arch::Arm64), ..base.clone() },
             Recipe { sources: vec!["deb http://b/d bookworm main".into()], ..base.clone() },
@@ -336,7 +356,9 @@ mod tests {
     #[test]
     fn only_the_engine_recipe_has_an_engine() {
         assert!(!recipe().packages().contains(&"docker.io"));
-        assert!(Recipe { engine: true, ..recipe() }.packages().contains(&"docker.io"));
+        let with_engine = Recipe { engine: true, ..recipe() };
+        assert!(with_engine.packages().contains(&"docker.io") && !with_engine.packages().contains(&CLIENT));
+        assert!(Recipe { release: "forky".into(), ..with_engine }.packages().contains(&CLIENT));
     }
 
     #[test]

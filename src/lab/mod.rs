@@ -51,7 +51,7 @@ const NETWORK_LIMIT: Duration = Duration::from_secs(2 * 60);
 const ENTER_LIMIT: Duration = Duration::from_secs(5 * 60);
 
 /// The lab that [`up`] creates or completes.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Spec {
     /// Its name: lower-case letters, digits and `-`.
     pub name: String,
@@ -65,6 +65,8 @@ pub struct Spec {
     pub login: Login,
     /// Release of new nodes, by code name or number: `trixie`, `13`. None means this computer's release.
     pub release: Option<String>,
+    /// More packages for new nodes. They are installed once, in the shared tree, and their services stay off.
+    pub packages: &'static [&'static str],
 }
 
 /// The user that skep logs in as. Every node accepts the lab's key for both users. The inventory names one of them.

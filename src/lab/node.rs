@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use super::command::{run, short, tail, tool};
 use super::error::{LabError, at};
 use super::network::{gateway, node_address, resolvers, veth};
+use super::release::Release;
 use super::state::{NodeState, State, remove_file, with_suffix, write_atomically};
 use super::{arch::Arch, cgroup, machine, network, process};
 
@@ -278,7 +279,9 @@ impl<'a> Unit<'a> {
     fn launch_script(&self, groups: &[PathBuf]) -> String {
         let groups: Vec<String> = groups.iter().map(|group| group.display().to_string()).collect();
         let nspawn = self.nspawn_arguments().join(" \\\n            ");
+        let only_v2 = Release::of_tree(&self.node.base).is_some_and(|release| release.only_cgroup_v2);
         include_str!("launch.sh")
+            .replace("@ONLY_V2@", if only_v2 { " SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1" } else { "" })
             .replace("@GROUPS@", &groups.join(" "))
             .replace("@LAUNCH@", cgroup::LAUNCH)
             .replace("@NODE@", &self.name())

@@ -1,8 +1,10 @@
 //! Finds and ends the processes of a node. They have an argument that no other process has: a path in the lab's folder.
 //! A recorded process ID would not be safe, because the kernel may have given it to another process.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
+use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -37,7 +39,14 @@ pub(super) fn marked(marks: &[String]) -> Vec<u32> {
 
 /// The ID of the node's init: the first process in the namespace that the process with this argument created.
 pub(super) fn init_below(mark: &str) -> Option<u32> {
-    find_init(&all(), mark)
+    // Reading all processes takes long beside other labs, so the one that was found last is checked first.
+    static FOUND: Mutex<BTreeMap<String, u32>> = Mutex::new(BTreeMap::new());
+    let found = || FOUND.lock().unwrap_or_else(PoisonError::into_inner);
+    let last = found().get(mark).copied();
+    let still = last.and_then(read).and_then(|init| find_init(&[read(init.parent)?, init], mark));
+    let init = still.or_else(|| find_init(&all(), mark))?;
+    found().insert(mark.to_owned(), init);
+    Some(init)
 }
 
 /// Kills all processes that have one of `marks` as an argument, like a power cut, and waits until `init` is gone, too.

@@ -1,5 +1,8 @@
 //! The releases that nodes can run, and what each of them needs to run in a namespace. All of this is in this file.
 
+use std::fs;
+use std::path::Path;
+
 use super::error::LabError;
 
 /// A release of a distribution.
@@ -13,16 +16,29 @@ pub(super) struct Release {
     pub(super) family: &'static str,
     /// Whether the archive has a separate component for firmware.
     pub(super) firmware_apart: bool,
+    /// Whether the client of `docker.io` is a package of its own.
+    pub(super) client_apart: bool,
+    /// Whether its service manager refuses the hierarchies of cgroup v1. Then nodes only get that of v2. If this computer
+    /// has its controllers in v1, engines there have no limits for containers.
+    pub(super) only_cgroup_v2: bool,
 }
 
-const DEBIAN: Release = Release { code: "", number: "", family: "debian", firmware_apart: true };
+const DEBIAN: Release = Release {
+    code: "",
+    number: "",
+    family: "debian",
+    firmware_apart: true,
+    client_apart: false,
+    only_cgroup_v2: false,
+};
 const UBUNTU: Release = Release { family: "ubuntu", firmware_apart: false, ..DEBIAN };
 
 /// The releases that skep knows.
-const ALL: [Release; 5] = [
+const ALL: [Release; 6] = [
     Release { code: "bullseye", number: "11", firmware_apart: false, ..DEBIAN },
     Release { code: "bookworm", number: "12", ..DEBIAN },
-    Release { code: "trixie", number: "13", ..DEBIAN },
+    Release { code: "trixie", number: "13", client_apart: true, ..DEBIAN },
+    Release { code: "forky", number: "14", client_apart: true, only_cgroup_v2: true, ..DEBIAN },
     Release { code: "jammy", number: "22.04", ..UBUNTU },
     Release { code: "noble", number: "24.04", ..UBUNTU },
 ];
@@ -34,6 +50,13 @@ impl Release {
         ALL.into_iter().find(|release| [release.code, release.number].contains(&name.as_str())).ok_or_else(
             || LabError::UnknownRelease { wanted: name, known: ALL.iter().map(Self::title).collect() },
         )
+    }
+
+    /// The release of the tree of a node. None if skep does not know it.
+    pub(super) fn of_tree(tree: &Path) -> Option<Self> {
+        let text = fs::read_to_string(tree.join("etc/os-release")).ok()?;
+        let code = text.lines().find_map(|line| line.strip_prefix("VERSION_CODENAME="))?;
+        Self::named(code.trim_matches('"')).ok()
     }
 
     /// The titles of a distribution's releases.
@@ -58,6 +81,7 @@ mod tests {
             ("bullseye", "bullseye"),
             ("12", "bookworm"),
             ("Trixie", "trixie"),
+            ("forky", "forky"),
             ("22.04", "jammy"),
             ("noble", "noble"),
         ] {
@@ -65,6 +89,15 @@ mod tests {
         }
         let refused = Release::named("woody").unwrap_err().to_string();
         assert!(refused.contains("`woody`") && refused.contains("Debian 13 (trixie)"), "{refused}");
+    }
+
+    #[test]
+    fn a_tree_names_its_release() {
+        let tree = tempfile::tempdir().unwrap();
+        assert_eq!(Release::of_tree(tree.path()), None);
+        fs::create_dir(tree.path().join("etc")).unwrap();
+        fs::write(tree.path().join("etc/os-release"), "ID=debian\nVERSION_CODENAME=forky\n").unwrap();
+        assert_eq!(Release::of_tree(tree.path()).map(|release| release.only_cgroup_v2), Some(true));
     }
 
     #[test]

@@ -53,7 +53,7 @@ fn new_nodes(spec: &Spec, folder: &Path, progress: &mut dyn FnMut(Progress)) -> 
         return Err(LabError::NoEmulator { packages });
     }
     let mut build = |kind: Option<Arch>| {
-        let recipe = Recipe::new(spec.release.as_deref(), spec.engine, kind)?;
+        let recipe = Recipe::new(spec.release.as_deref(), spec.engine, kind)?.with(spec.packages);
         Ok((base::ensure(&recipe, progress)?, kind))
     };
     lacking.into_iter().map(&mut build).collect()
@@ -242,7 +242,7 @@ mod tests {
         for (nodes, machines, present, expected) in cases {
             let name = "dev".to_owned();
             let (machines, login) = (machines.to_vec(), Login::Root);
-            let spec = Spec { name, nodes, machines, engine: false, login, release: None };
+            let spec = Spec { name, nodes, machines, engine: false, login, ..Spec::default() };
             let present: Vec<_> = present.iter().copied().map(node).collect();
             assert_eq!(lacking(&spec, &present), expected, "{spec:?}");
         }

@@ -13,7 +13,7 @@ use crate::cluster::twins::Identity;
 use crate::cluster::{Finding, Host, View};
 use crate::facts::Support;
 use crate::inventory::model::{Node, NodeName};
-use crate::plan::swarm::steps;
+use crate::plan::swarm::{old_inventory, steps};
 use crate::plan::{Action, Origin, Phase, PhaseName, Plan, Step};
 use crate::resource::daemon::relocation::{OLD, Relocation};
 use crate::resource::{Change, Observed, Problem, Resource, directory};
@@ -77,6 +77,10 @@ pub fn make(view: &View<'_>) -> Plan {
         .filter(|(_, steps)| !steps.is_empty())
         .map(|(name, steps)| Phase { name, steps })
         .collect();
+    // Stacks and plugins follow the plan, even if it has no steps.
+    let changes = !plan.is_empty() || !view.inventory.stacks.is_empty() || !view.inventory.plugins.is_empty();
+    let findings = if changes { &mut plan.refusals } else { &mut plan.warnings };
+    findings.splice(..0, old_inventory::doubt(view));
     plan
 }
 
@@ -152,6 +156,10 @@ fn plan_host(
         match change {
             Ok(None) => {}
             Ok(Some(action)) => {
+                if let Some(problem) = shares::cannot_be_mounted(view, node, &action) {
+                    plan.problems.push(about(problem));
+                    continue;
+                }
                 plan.origins.extend(origin(node, &action, &texts));
                 phases.entry(phase).or_default().push(Step { node: node.name.clone(), action });
             }

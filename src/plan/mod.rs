@@ -55,6 +55,7 @@ pub use hooks::CONTROLLER;
 pub(crate) use make::WITHOUT_IP_VS;
 pub use make::make;
 pub use reboot::due as reboots_due;
+pub(crate) use shares::is_on_old_mount;
 pub(crate) use validate::nothing_to_keep;
 
 /// Version of the plan's JSON form. Raise it when an old reader would misread a new plan.

@@ -8,6 +8,7 @@ use super::desire;
 use crate::cluster::{Finding, Host, View};
 use crate::inventory::model::{Inventory, Node, Share, ShareMount};
 use crate::plan::{Action, PhaseName, Step};
+use crate::resource::exports::options::{effective, is_nfs4_root};
 use crate::resource::{Change, Key, Observed, TextChange, dropin, exports, mount};
 use crate::words::{shell_word, typed_word};
 
@@ -59,8 +60,47 @@ pub(super) fn is_not_served(view: &View<'_>, node: &Node, at: &Path) -> bool {
     matches!(unit, Some(Ok(Observed::Unit(unit))) if unit.is_masked())
 }
 
+/// The message and the help if a step will fail to mount a share, because another exports file of its server sets the
+/// root of NFSv4. Clients then do not find the share by its path, even if it is below that root.
+pub(super) fn cannot_be_mounted(view: &View<'_>, node: &Node, action: &Action) -> Option<(String, String)> {
+    let Action::Change(Change::Mount(mount::Change {
+        at,
+        action: mount::Action::Mount | mount::Action::Remount,
+        ..
+    })) = action
+    else {
+        return None;
+    };
+    let (share, _) = desire::mounts(view.inventory, &node.name).find(|(_, mount)| mount.at == *at)?;
+    let server = view.hosts.get(&share.server).filter(|_| share.elsewhere.is_none())?;
+    let hides = |other: &&exports::Located| {
+        other.entry.path != Path::new("/") && is_nfs4_root(&effective(&other.entry.options))
+    };
+    let exports::Located { file, line, entry } = exports_of(server)?.other.iter().find(hides)?;
+    Some((
+        format!(
+            "the share {} is not mounted: {} on {} has `fsid=0`, which hides it",
+            share.name,
+            entry.path.display(),
+            share.server
+        ),
+        format!(
+            "remove `fsid=0` from {}:{line} on {}, run `exportfs -ra` there, then `skep up`",
+            file.display(),
+            share.server
+        ),
+    ))
+}
+
+fn exports_of(host: &Host) -> Option<&exports::Observed> {
+    match host.observed.get(&Key::Exports(exports::FILE.into())) {
+        Some(Ok(Observed::Exports(observed))) => Some(observed),
+        _ => None,
+    }
+}
+
 /// Whether a path lies in an old mount that [`remove_old_mounts`] unmounts.
-pub(super) fn is_on_old_mount(inventory: &Inventory, node: &Node, host: &Host, path: &Path) -> bool {
+pub(crate) fn is_on_old_mount(inventory: &Inventory, node: &Node, host: &Host, path: &Path) -> bool {
     let is_wanted = |at: &PathBuf| points(inventory, node).any(|point| point == at);
     let left = host.facts.own_mounts.units.iter().filter(|own| own.mounted && !is_wanted(&own.at));
     left.into_iter().any(|own| path.starts_with(&own.at))
@@ -99,7 +139,7 @@ fn taken(inventory: &Inventory, node: &Node, host: &Host) -> Vec<Finding> {
 
 /// The shares that a host exports now because of skep, with their names and directories.
 fn exported(host: &Host) -> Vec<(String, PathBuf)> {
-    let Some(Ok(Observed::Exports(observed))) = host.observed.get(&Key::Exports(exports::FILE.into())) else {
+    let Some(observed) = exports_of(host) else {
         return Vec::new();
     };
     let mut shares: Vec<(String, PathBuf)> = Vec::new();

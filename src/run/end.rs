@@ -34,7 +34,12 @@ impl Run<'_> {
         let nodes: Vec<_> = names.map(|name| self.node_summary(name, end)).collect();
         let exit_code = end.code.unwrap_or_else(|| exit_code(&nodes, end));
         let next = next_steps(&self.again(), exit_code, &nodes);
-        let next = next.into_iter().map(|command| self.on_this_inventory(&command)).collect();
+        // `up` would not repeat a change that is not in the inventory.
+        let next = next
+            .into_iter()
+            .filter(|_| self.edit.is_none())
+            .map(|command| self.on_this_inventory(&command))
+            .collect();
         let summary = Summary { exit_code, ms: millis(self.begun.elapsed()), nodes, next };
         (self.sink)(Event::Finished { summary });
         exit_code

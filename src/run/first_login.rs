@@ -17,7 +17,7 @@ use crate::run::{Observation, Run, ask, exit};
 ///
 /// # Errors
 /// Returns the exit code if the run has to end here.
-pub(crate) async fn take_in(run: &Run<'_>, observation: &mut Observation) -> Result<Accounts, u8> {
+pub(crate) async fn take_in(run: &mut Run<'_>, observation: &mut Observation) -> Result<Accounts, u8> {
     let plan = plan::first_logins(&run.view(observation));
     if plan.is_empty() {
         return Ok(Accounts::new());
@@ -26,6 +26,7 @@ pub(crate) async fn take_in(run: &Run<'_>, observation: &mut Observation) -> Res
     if run.stop.is_asked() || !ask::go_ahead(run, "Do the first logins?") {
         return Err(exit::FAILED);
     }
+    run.write_edit()?;
     carry_out(run, &plan, observation).await.map_err(|fault| {
         (run.sink)(Event::Retrying { node: NodeName::from(fault.what.as_str()), cause: fault.cause.clone() });
         exit::USAGE

@@ -10,6 +10,7 @@ use crate::plan::{placed, templates};
 use crate::report::Printer;
 use crate::run::exit;
 use crate::run::failure::Failure;
+use crate::run::inventory_change::InventoryChange;
 use crate::run::options::{Changing, Common};
 
 /// Reads an inventory, but not the other files that it names. If it is a file of another tool, the error names the
@@ -27,28 +28,34 @@ pub(crate) fn read_all(path: &Path) -> Result<Loaded, Diagnostics> {
 
 /// Reads the inventory of `--inventory`, and prints what is wrong with it.
 pub(crate) fn load(common: &Common) -> Result<Inventory, Failure> {
-    load_with(common, |_| ())
+    complete(common, read_and_warn(common)?)
 }
 
 /// Same as [`load`], but without the files that nodes get. Reading them may take long, and only commands that place or
 /// compare them need them.
 pub(crate) fn load_without_files(common: &Common) -> Result<Inventory, Failure> {
-    load_with(common, |inventory| inventory.files.clear())
+    complete(common, Inventory { files: Vec::new(), ..read_and_warn(common)? })
 }
 
-/// Reads the inventory. `leave_out` removes what is not needed before the other files are read.
-fn load_with(common: &Common, leave_out: fn(&mut Inventory)) -> Result<Inventory, Failure> {
+fn read_and_warn(common: &Common) -> Result<Inventory, Failure> {
+    let Loaded { inventory, warnings, .. } =
+        read(&common.inventory).map_err(|wrong| failure(common, &wrong))?;
     let printer = common.printer();
-    let colour = printer.stderr().colour;
-    let failure = |diagnostics: Diagnostics| Failure::told(exit::USAGE, diagnostics.render(colour));
-    let Loaded { mut inventory, warnings, .. } = read(&common.inventory).map_err(failure)?;
+    printer.note(&warnings.render(printer.stderr().colour));
+    Ok(inventory)
+}
+
+fn failure(common: &Common, diagnostics: &Diagnostics) -> Failure {
+    Failure::told(exit::USAGE, diagnostics.render(common.printer().stderr().colour))
+}
+
+/// Reads the other files that an inventory names, and checks it against the options.
+fn complete(common: &Common, mut inventory: Inventory) -> Result<Inventory, Failure> {
     if let Some(folder) = &common.templates {
         inventory.templates.folder = Some(folder.clone());
     }
-    leave_out(&mut inventory);
-    inventory::attach(&mut inventory).map_err(failure)?;
-    printer.note(&warnings.render(colour));
-    check_templates(&inventory, &printer)?;
+    inventory::attach(&mut inventory).map_err(|wrong| failure(common, &wrong))?;
+    check_templates(&inventory, &common.printer())?;
     for name in &common.limit {
         if inventory.node(name).is_none() {
             let names: Vec<_> = inventory.nodes.iter().map(|node| node.name.0.as_str()).collect();
@@ -59,11 +66,34 @@ fn load_with(common: &Common, leave_out: fn(&mut Inventory)) -> Result<Inventory
     Ok(inventory)
 }
 
-/// Same as [`load`], for commands that look at shares. Also looks up the servers of shares in the ssh configuration.
-pub(crate) async fn load_with_servers(common: &Common) -> Result<Inventory, Failure> {
-    let mut inventory = load(common)?;
-    aliases::look_up(&mut inventory).await;
-    Ok(inventory)
+/// An inventory with everything that it names: files, templates, and the addresses of file servers. `up` takes no other
+/// type, because it removes from the nodes what its inventory lacks.
+pub(crate) struct WholeInventory(Inventory);
+
+impl WholeInventory {
+    /// Reads the inventory of `--inventory`, and prints what is wrong with it.
+    pub(crate) async fn load(common: &Common) -> Result<Self, Failure> {
+        Self::of(common, read_and_warn(common)?).await
+    }
+
+    /// The inventory as it will be after a change of its file.
+    pub(crate) async fn after(common: &Common, change: &InventoryChange<'_>) -> Result<Self, Failure> {
+        Self::of(common, change.inventory.clone()).await
+    }
+
+    async fn of(common: &Common, inventory: Inventory) -> Result<Self, Failure> {
+        let mut inventory = complete(common, inventory)?;
+        aliases::look_up(&mut inventory).await;
+        Ok(Self(inventory))
+    }
+}
+
+impl std::ops::Deref for WholeInventory {
+    type Target = Inventory;
+
+    fn deref(&self) -> &Inventory {
+        &self.0
+    }
 }
 
 /// Reports all errors in the user's own templates, before skep connects to any host.
@@ -90,5 +120,6 @@ pub(crate) fn choices(common: &Common, changing: &Changing) -> Choices {
         replace_engine: changing.replace_engine,
         reboot: changing.reboot,
         repair_clones: changing.repair_clones,
+        trust_inventory: changing.trust_inventory,
     }
 }

@@ -2,20 +2,23 @@
 
 use std::path::Path;
 
+use crate::cluster::revisions::FileState;
 use crate::cluster::{Finding, quorum};
 use crate::inventory::edit::EditError;
 use crate::inventory::{self, Inventory, Surroundings, write_atomically};
-use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
+use crate::run::{Run, exit, history};
 
 /// A change of the inventory file that is not written yet.
 pub(crate) struct InventoryChange<'a> {
     path: &'a Path,
     text: String,
-    /// Whether the text differs from the file.
-    pub(crate) is_needed: bool,
-    /// The inventory after the change.
+    /// The text that was changed.
+    before: String,
+    /// What to print once the file is written.
+    note: String,
+    /// The inventory after the change, without the other files that it names.
     pub(crate) inventory: Inventory,
 }
 
@@ -34,16 +37,49 @@ impl<'a> InventoryChange<'a> {
         })?;
         let text = edit(path, &before).map_err(|error| Failure::new(exit::USAGE, error))?;
         let usage = |diagnostics| Failure::new(exit::USAGE, diagnostics);
-        let mut changed = inventory::read(path, &text, &Surroundings::of(path)).map_err(usage)?;
-        inventory::attach(&mut changed.inventory).map_err(usage)?;
+        let changed = inventory::read(path, &text, &Surroundings::of(path)).map_err(usage)?;
         let refusal = |finding: Finding| Failure::new(exit::REFUSED, finding.message).help(finding.help);
         quorum::check_inventory(&changed.inventory).map_err(refusal)?;
-        Ok(Self { path, is_needed: text != before, text, inventory: changed.inventory })
+        Ok(Self { path, text, before, note: String::new(), inventory: changed.inventory })
     }
 
-    /// Writes the file.
-    pub(crate) fn write(&self) -> Result<(), Failure> {
-        write_atomically(self.path, &self.text).map_err(|error| failed(self.path, &error))
+    /// The same change, which prints `note` once it is written.
+    pub(crate) fn noted(self, note: String) -> Self {
+        Self { note, ..self }
+    }
+
+    /// The state that the file will have.
+    pub(super) fn file_state(&self) -> Option<FileState> {
+        Some(FileState { sum: history::sum(&self.text), ..history::file_state(self.path)? })
+    }
+
+    /// Writes the file, if its text changes. Returns what to print.
+    pub(crate) fn write(&self) -> Result<&str, Failure> {
+        if self.text == self.before {
+            return Ok("");
+        }
+        if std::fs::read(self.path).is_ok_and(|now| now != self.before.as_bytes()) {
+            let message =
+                format!("{} was changed while skep ran, so skep does not write it", self.path.display());
+            return Err(Failure::new(exit::FAILED, message).help("run the same command again"));
+        }
+        write_atomically(self.path, &self.text).map_err(|error| failed(self.path, &error))?;
+        Ok(&self.note)
+    }
+}
+
+impl Run<'_> {
+    /// Writes the run's change of the inventory, once the user has agreed. Returns the exit code if that fails.
+    pub(super) fn write_edit(&mut self) -> Result<(), u8> {
+        let Some(edit) = self.edit else { return Ok(()) };
+        let (written, printer) = (edit.write(), self.common.printer());
+        self.reporter.pause(|| match &written {
+            Ok(note) => printer.note(note),
+            Err(failure) => failure.print(&printer),
+        });
+        written.map_err(|failure| failure.code)?;
+        (self.edit, self.file) = (None, history::file_state(edit.path));
+        Ok(())
     }
 }
 

@@ -30,6 +30,9 @@ pub(crate) async fn remove(common: &Common, nodes: &[NodeName], remains: Remains
     })?;
     let mut change = Change::begin(common, &inventory, "node rm", nodes).await?;
     let is_done = change.make("Do this?", |view| removal(view, nodes)).await;
+    if is_done {
+        change.run.remember(&change.observation, &edit.inventory, edit.file_state().as_ref()).await;
+    }
     let code = change.end().await;
     if !is_done {
         return Ok(code);

@@ -14,6 +14,7 @@ pub(crate) mod exit;
 pub(crate) mod failure;
 mod first_login;
 mod hidden_input;
+mod history;
 pub(crate) mod inputs;
 pub(crate) mod inventory_change;
 mod joined;
@@ -40,7 +41,8 @@ use std::time::Instant;
 use futures_util::future::join_all;
 
 use crate::apply::{Journal, LOG, Sessions, Stop, state_dir};
-use crate::cluster::{Choices, Host, View};
+use crate::cluster::revisions::FileState;
+use crate::cluster::{Choices, Host, LocalHistory, View};
 use crate::event::{Event, Sink};
 use crate::fleet::{self, HostSession, NoSession, SessionError};
 use crate::host::Fault;
@@ -51,6 +53,7 @@ use crate::plan::undo::PastRun;
 use crate::report;
 use crate::resource::Key;
 use crate::run::failure::Failure;
+use crate::run::inventory_change::InventoryChange;
 use crate::run::options::Common;
 use crate::run::shared_reporter::SharedReporter;
 use crate::ssh::Identities;
@@ -68,6 +71,10 @@ pub(crate) struct Run<'a> {
     pub(crate) begun: Instant,
     /// Kept for the whole run, so that the user is asked once for each passphrase and password.
     identities: Arc<Identities>,
+    /// The state of the inventory file that this run follows.
+    file: Option<FileState>,
+    /// The change of that file which this run has yet to write.
+    edit: Option<&'a InventoryChange<'a>>,
     /// The run that this one undoes.
     undoes: Option<String>,
     /// What the user typed after the command.
@@ -134,6 +141,7 @@ pub(crate) struct Observation {
     pub(crate) joined: BTreeSet<NodeName>,
     /// Members that did not answer at first, and may have been booting.
     pub(crate) missed_members: BTreeSet<NodeName>,
+    pub(crate) history: LocalHistory,
 }
 
 impl<'a> Run<'a> {
@@ -260,6 +268,8 @@ impl<'a> Run<'a> {
             begun: Instant::now(),
             identities: Arc::new(Identities::from_env()),
             undoes,
+            file: history::file_state(&common.inventory),
+            edit: None,
             words: Vec::new(),
             keys: None,
             inspect: false,
@@ -362,6 +372,7 @@ impl<'a> Run<'a> {
             owed: &observation.owed,
             missed_members: &observation.missed_members,
             choices: self.choices.clone(),
+            history: &observation.history,
             run: &self.id,
         }
     }
@@ -371,13 +382,18 @@ impl<'a> Run<'a> {
 fn owner(common: &Common, command: &str, run: &str) -> LockOwner {
     LockOwner {
         who: Surroundings::of(&common.inventory).user,
-        host: nix::unistd::gethostname().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default(),
+        host: computer(),
         reason: format!("skep {command}"),
         since: jiff::Timestamp::now().to_string(),
         run: run.to_owned(),
         finishing: false,
         holder: None,
     }
+}
+
+/// The name of this computer.
+fn computer() -> String {
+    nix::unistd::gethostname().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default()
 }
 
 /// An ID for a run that sorts by time and is unique on this computer.

@@ -75,7 +75,7 @@ impl Common {
 /// Options that a plan depends on.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct Changing {
-    /// Take over the swarm with this ID, which skep did not make
+    /// Take over the swarm with this ID, which skep did not make, or rename it as the inventory says
     #[arg(long, value_name = "SWARM-ID")]
     pub(crate) adopt: Option<String>,
     /// Assume that these unreachable nodes are not in a swarm
@@ -90,6 +90,10 @@ pub(crate) struct Changing {
     /// Give hosts that were copied from one card their own machine-ids, host names, host keys and engine IDs
     #[arg(long)]
     pub(crate) repair_clones: bool,
+
+    /// Follow this inventory even if it is older than the last one, or lacks nodes that another run added
+    #[arg(long)]
+    pub(crate) trust_inventory: bool,
 }
 
 pub(crate) fn node_name(text: &str) -> Result<NodeName, std::convert::Infallible> {

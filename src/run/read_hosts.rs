@@ -39,6 +39,7 @@ impl<'a> Run<'a> {
         }
         let history = outdated_hosts(&observation.hosts, &looked_at, Instant::now());
         self.look_again_at(&mut observation, |name| history.contains(name)).await;
+        observation.history = self.history(&observation);
         Ok(observation)
     }
 

@@ -112,7 +112,7 @@ pub(crate) async fn unlock_managers(change: &Change<'_>) -> Result<Vec<NodeName>
     }
 }
 
-/// Reads the key from the terminal, or the first line of standard input.
+/// Reads the key from the terminal, or finds it in standard input.
 pub(crate) async fn read_key(change: &Change<'_>) -> Result<SecretString, Failure> {
     let missing = |words: &str| {
         Failure::new(exit::USAGE, words).help(
@@ -123,12 +123,43 @@ pub(crate) async fn read_key(change: &Change<'_>) -> Result<SecretString, Failur
     let key = if std::io::stdin().is_terminal() {
         let asks = ask::secret(change.run.common, &change.run.reporter);
         let asks = asks.ok_or_else(|| missing("cannot ask for the unlock key with `--json` or `--quiet`"))?;
-        asks(Question { prompt: "Unlock key of the swarm: ".to_owned(), echo: false }).await
+        let typed = asks(Question { prompt: "Unlock key of the swarm: ".to_owned(), echo: false }).await;
+        typed.and_then(|typed| find_key(typed.expose_secret().as_bytes()))
     } else {
-        let mut line = String::new();
-        std::io::stdin().lock().read_line(&mut line).ok().map(|_| SecretString::from(line))
+        find_key(std::io::stdin().lock())
     };
-    let key = key.map(|key| SecretString::from(key.expose_secret().trim()));
-    key.filter(|key| key.expose_secret().starts_with("SWMKEY-"))
-        .ok_or_else(|| missing("this is not the unlock key of a swarm"))
+    key.ok_or_else(|| missing("this is not the unlock key of a swarm"))
+}
+
+/// Finds the key in what `skep swarm lock` or Docker has printed. Stops at its line, because a pipe may stay open.
+fn find_key(input: impl BufRead) -> Option<SecretString> {
+    input.take(16 << 20).split(b'\n').map_while(Result::ok).find_map(|line| {
+        // In UTF-16, every second byte of a key is 0.
+        let line = String::from_utf8_lossy(&line).replace('\0', "");
+        let mut words = line.split(|sign: char| !sign.is_ascii_alphanumeric() && !"+/-".contains(sign));
+        words.find(|word| word.starts_with("SWMKEY-")).map(SecretString::from)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_key_is_found_in_all_that_people_save() {
+        let key = "SWMKEY-1-a+b/C9";
+        let texts = [
+            key.to_owned(),
+            format!("swarm\n  n1  lock\n\n{key}\n"),
+            format!("\u{feff}  {key}\r\n"),
+            json!({ "unlock_key": key }).to_string(),
+        ];
+        for text in texts {
+            let wide: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+            for bytes in [text.as_bytes(), &wide] {
+                assert_eq!(find_key(bytes).unwrap().expose_secret(), key);
+            }
+        }
+        assert!(find_key(&b"Nothing to do\n"[..]).is_none());
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::apply::{Accounts, Record, find, holdings, list, state_dir};
+use crate::apply::{Accounts, Record, find, former_names, holdings, list, state_dir};
 use crate::cluster::membership::Membership;
 use crate::cluster::{Finding, Holdings};
 use crate::event::Event;
@@ -65,6 +65,7 @@ async fn carry_out(
 pub(crate) async fn purge(common: &Common, nodes: &[NodeName]) -> Result<(usize, u8), Failure> {
     let inventory = load(common)?;
     let common = &Common { limit: nodes.to_vec(), yes: true, ..common.clone() };
+    let names = former_names(&state_dir(), &inventory.name);
     let mut undone = BTreeSet::new();
     let mut count = 0;
     for id in list(&state_dir())? {
@@ -72,7 +73,7 @@ pub(crate) async fn purge(common: &Common, nodes: &[NodeName]) -> Result<(usize,
         let Some(Event::Started { cluster, undoes, .. }) = record.started() else { continue };
         // An undo and the run that it undid leave nothing.
         undone.extend(undoes.clone());
-        if *cluster != inventory.name || undoes.is_some() || undone.contains(&id) || record.alive {
+        if !names.contains(cluster) || undoes.is_some() || undone.contains(&id) || record.alive {
             continue;
         }
         if !record.past_run().has_changed_host(nodes) {
@@ -123,7 +124,7 @@ fn check(record: &Record, inventory: &Inventory) -> Result<(), Failure> {
     }
     match record.started() {
         Some(Event::Started { cluster, inventory: path, .. })
-            if !cluster.is_empty() && *cluster != inventory.name =>
+            if !cluster.is_empty() && !former_names(&state_dir(), &inventory.name).contains(cluster) =>
         {
             let message =
                 format!("the run {id} belongs to the inventory {cluster}, but this is {}", inventory.name);

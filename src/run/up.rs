@@ -9,14 +9,16 @@ use crate::cluster::health::Health;
 use crate::cluster::membership::{self, Membership};
 use crate::cluster::{Choices, Finding};
 use crate::event::Event;
-use crate::inventory::model::{Inventory, NodeName, RebootPolicy};
+use crate::inventory::model::{NodeName, RebootPolicy};
 use crate::plan::swarm::interruption;
 use crate::plan::{self, Plan};
 use crate::run::end::End;
 use crate::run::failure::Failure;
+use crate::run::inputs::WholeInventory;
+use crate::run::inventory_change::InventoryChange;
 use crate::run::options::Common;
 use crate::run::stack::{self, Stacks};
-use crate::run::{Observation, Run, ask, exit, first_login, joined, managers, plugins};
+use crate::run::{Observation, Run, ask, backup, exit, first_login, joined, managers, plugins};
 
 /// How long the swarm may take to notice changes.
 const SETTLE: Duration = Duration::from_secs(60);
@@ -26,17 +28,18 @@ const SETTLE: Duration = Duration::from_secs(60);
 /// need longer to answer.
 const COME_TO_REST: Duration = Duration::from_secs(45);
 
-/// Does everything: connects, observes, plans, asks, applies and verifies.
+/// Does everything: connects, observes, plans, asks, applies and verifies. `edit` is written when the changes begin.
 pub(crate) async fn bring_up(
     common: &Common,
-    inventory: &Inventory,
+    inventory: &WholeInventory,
     choices: Choices,
+    edit: Option<&InventoryChange<'_>>,
 ) -> Result<u8, Failure> {
     let stacks = stack::read_wanted(common, inventory)?;
     if let Some(code) = managers::refuse(common, inventory, &choices, "up", true)? {
         return Ok(code);
     }
-    let mut run = Run::begin(common, inventory, choices, "up", true)?;
+    let mut run = Run { edit, ..Run::begin(common, inventory, choices, "up", true)? };
     let mut observation = run.observe(true).await?;
     let code = carry_out(&mut run, &mut observation, &stacks).await;
     run.leave(&observation.sessions).await;
@@ -73,7 +76,6 @@ async fn carry_out(run: &mut Run<'_>, observation: &mut Observation, stacks: &St
         return finish(run, observation, &accounts, &[], code);
     }
     run.choices.reboot |= may_reboot(run, observation);
-    let run = &*run;
     let mut next = Some(plan_at_rest(run, observation).await);
     while let Some(mut plan) = next {
         name_interrupted(run, observation, &mut plan).await;
@@ -84,12 +86,19 @@ async fn carry_out(run: &mut Run<'_>, observation: &mut Observation, stacks: &St
         if run.stop.is_asked() || (!plan.is_empty() && !ask::go_ahead(run, "Do this?")) {
             return finish(run, observation, &accounts, &[], Some(exit::FAILED));
         }
+        if let Err(code) = run.write_edit() {
+            return finish(run, observation, &accounts, &[], Some(code));
+        }
         apply::add(&mut accounts, execute(run, &plan, observation).await);
         observation.joined.extend(joined::newcomers(&plan));
         next = follow_up(run, &plan, &accounts, observation).await;
     }
     let findings = verify(run, &accounts, observation, differences).await;
+    run.remember(observation, run.inventory, run.file.as_ref()).await;
     let whole = findings.is_empty() && !apply::any_failed(&accounts) && !run.stop.is_asked();
+    if whole && let Some(swarm) = membership::ours(&run.view(observation)) {
+        backup::notes::end_restore(&swarm);
+    }
     let code = match whole {
         true => match plugins::set_up(run, observation, &mut accounts).await {
             None => stacks.deploy(run, observation).await,
@@ -187,7 +196,8 @@ async fn plan_at_rest(run: &Run<'_>, observation: &mut Observation) -> Plan {
             return plan;
         }
         let unsettled_nodes = membership.unsettled_nodes();
-        if unsettled_nodes.is_empty() || run.stop.is_asked() || Instant::now() > deadline {
+        let is_hopeless = membership.lost_state(&view).is_some();
+        if unsettled_nodes.is_empty() || is_hopeless || run.stop.is_asked() || Instant::now() > deadline {
             return plan;
         }
         for node in unsettled_nodes.into_iter().filter(|_| !reported) {
@@ -228,8 +238,11 @@ pub(crate) async fn verify(
             run.look_again(observation).await;
         }
         let differences = differences(run, accounts, observation);
+        let view = run.view(observation);
+        let membership = Membership::read(&view);
         // Managers need a while to notice hosts that have just booted, even if this run did not reboot them.
-        look_again = changed || !Membership::read(&run.view(observation)).unsettled_nodes().is_empty();
+        look_again =
+            (changed || !membership.unsettled_nodes().is_empty()) && membership.lost_state(&view).is_none();
         if differences.passing.is_empty() || !look_again || Instant::now() + pause > deadline {
             break differences;
         }
@@ -285,7 +298,8 @@ fn differences(run: &Run<'_>, accounts: &Accounts, observation: &Observation) ->
     // If a node failed, the swarm cannot be as planned, and the user already knows why.
     let health = if apply::any_failed(accounts) { Vec::new() } else { Health::of(&view).findings(&view) };
     let lasting = left.problems.iter().chain(&left.refusals).cloned();
-    let passing = undone.chain(health).filter(|finding| !is_expected(finding));
+    let passing =
+        undone.chain(health).filter(|finding| !is_expected(finding) && !left.problems.contains(finding));
     let lasting = lasting.chain(plan::passwords_owed(&view));
     Differences { lasting: lasting.collect(), passing: passing.collect() }
 }

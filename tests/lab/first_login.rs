@@ -13,21 +13,23 @@ mod consoles;
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
-        ("freshly_flashed_boards_become_a_swarm", boards),
+        ("freshly_flashed_boards_become_a_swarm", || boards(&Bench::with_engine("flash", 4))),
+        ("freshly_flashed_boards_of_the_next_release_become_a_swarm", || {
+            boards(&Bench::with_newest_engine("flash", 4))
+        }),
         ("no_console_of_a_new_board_stays_open_and_no_known_password_valid", consoles::consoles),
     ]
 }
 
-fn boards() {
-    let bench = Bench::with_engine("flash", 4);
-    board::flash_all(&bench);
-    plan_changes_no_password(&bench);
-    killed_between_the_passwords(&bench);
-    killed_before_the_last_password(&bench);
-    taken_in(&bench);
-    opened_by_a_key_before(&bench);
-    as_the_new_user(&bench);
-    found_at_another_address(&bench);
+fn boards(bench: &Bench) {
+    board::flash_all(bench);
+    plan_changes_no_password(bench);
+    killed_between_the_passwords(bench);
+    killed_before_the_last_password(bench);
+    taken_in(bench);
+    opened_by_a_key_before(bench);
+    as_the_new_user(bench);
+    found_at_another_address(bench);
 }
 
 fn plan_changes_no_password(bench: &Bench) {
@@ -94,8 +96,8 @@ fn taken_in(bench: &Bench) {
             &format!("test -s {home}/.ssh/authorized_keys && test -e /var/lib/skep/first-login-{user}"),
         );
         bench.on(node, &format!("test $(hostname) = {node} && grep -qx {node} /etc/hostname"));
-        bench.on(node, "sshd -T | grep -qx 'passwordauthentication no'");
-        bench.on(node, "sshd -T | grep -qx 'kbdinteractiveauthentication no'");
+        bench.on(node, "sshd -T | grep -iqx 'passwordauthentication no'");
+        bench.on(node, "sshd -T | grep -iqx 'kbdinteractiveauthentication no'");
         assert!(!shadow(bench, node, user).contains(":0:0:99999"), "{node}: its password is expired still");
         let recorded = fs::read_to_string(bench.file("known_hosts")).unwrap();
         let own = bench.on(node, "cut -d' ' -f2 /etc/ssh/ssh_host_ed25519_key.pub");

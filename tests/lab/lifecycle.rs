@@ -105,7 +105,7 @@ fn assert_no_secret(bench: &Bench, secret: &str) {
 }
 
 fn switched_off() {
-    let bench = Bench::with_engine("off", 3);
+    let bench = Bench::with_engine("shutdown", 3);
     bench.inventory(&[("n1", "manager"), ("n2", "worker"), ("n3", "worker")], "");
     bench.skep(&["up", "--yes"]).exits(0);
     bench.give_sleeper(&["n1", "n2", "n3"]);

@@ -16,6 +16,7 @@ mod data;
 mod engine;
 mod faults;
 mod first_login;
+mod harmless;
 mod hooks;
 mod interrupted;
 mod lifecycle;
@@ -27,6 +28,7 @@ mod privilege;
 mod random;
 mod reached;
 mod repository;
+mod rescue;
 mod scan;
 mod stacks;
 mod support;
@@ -36,12 +38,16 @@ mod systems;
 mod undo;
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use libtest_mimic::Arguments;
 use skep::lab;
 
 fn main() -> ExitCode {
-    let arguments = Arguments::from_args();
+    let mut arguments = Arguments::from_args();
+    // A test waits for timers and elections most of the time.
+    let processors = std::thread::available_parallelism().map_or(1, usize::from);
+    arguments.test_threads.get_or_insert((3 * processors).min(12));
     let left_out = (!arguments.list).then(left_out).flatten();
     if let Some(reason) = &left_out {
         eprintln!("left out: tests on lab nodes: {reason}");
@@ -52,38 +58,44 @@ fn main() -> ExitCode {
     } else if !arguments.list {
         support::remove_leftovers();
     }
+    // The long tests come first, and those that wait take turns with those that install packages.
     let rooms = [
-        audit_network::trials(),
-        audit_kernel::trials(),
-        bare::trials(),
-        boot::trials(),
-        clones::trials(),
-        stacks::trials(),
-        swarm::trials(),
-        faults::trials(),
-        first_login::trials(),
-        interrupted::trials(),
-        obstacles::trials(),
-        placed::trials(),
-        plugins::trials(),
-        privilege::trials(),
-        reached::trials(),
-        survive::trials(),
         random::trials(),
-        members::trials(),
-        lifecycle::trials(),
-        data::trials(),
-        undo::trials(),
-        engine::trials(),
         systems::trials(),
-        scan::trials(),
-        hooks::trials(),
+        members::trials(),
+        bare::trials(),
+        lifecycle::trials(),
+        engine::trials(),
+        rescue::trials(),
+        survive::trials(),
+        harmless::trials(),
+        stacks::trials(),
+        first_login::trials(),
+        undo::trials(),
+        reached::trials(),
+        plugins::trials(),
+        data::trials(),
+        privilege::trials(),
+        boot::trials(),
+        faults::trials(),
+        clones::trials(),
+        interrupted::trials(),
+        audit_network::trials(),
+        audit_engine::trials(),
+        placed::trials(),
+        swarm::trials(),
         audit_nfs::trials(),
         audit_host::trials(),
-        audit_engine::trials(),
+        scan::trials(),
+        hooks::trials(),
+        obstacles::trials(),
+        audit_kernel::trials(),
     ];
-    support::run(&arguments, rooms.concat(), left_out.is_some())
+    support::run(&arguments, rooms.concat(), USUAL, left_out.is_some())
 }
+
+/// How long it takes until one more test is done, on two processors.
+const USUAL: Duration = Duration::from_secs(14);
 
 /// Why no lab can run here, after installing what one needs.
 fn left_out() -> Option<String> {

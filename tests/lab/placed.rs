@@ -1,11 +1,15 @@
 //! Files of the user's computer on the nodes, and in the services that bind them.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 
 use super::support::{Bench, Test};
 
 pub(crate) fn trials() -> Vec<Test> {
-    vec![("files_of_the_users_computer_follow_it_and_restart_their_services", placed)]
+    vec![
+        ("files_of_the_users_computer_follow_it_and_restart_their_services", placed),
+        ("files_in_a_home_harm_neither_its_user_nor_the_system", in_a_home),
+    ]
 }
 
 const NODES: [(&str, &str); 2] = [("n1", "manager"), ("n2", "worker")];
@@ -56,4 +60,32 @@ fn placed() {
         "/etc/motd.d:\n\n/srv/site:\nimg\nmine\n"
     );
     assert_eq!(bench.on("n1", "ls -d /srv/site 2>/dev/null || true"), "");
+}
+
+fn in_a_home() {
+    let bench = Bench::with_engine("home", 1);
+    fs::create_dir_all(bench.file("dot/.ssh")).unwrap();
+    fs::create_dir_all(bench.file("dot/app")).unwrap();
+    for name in ["dot/.profile", "dot/.ssh/config", "dot/app/conf"] {
+        fs::write(bench.file(name), "# new\n").unwrap();
+    }
+    fs::write(bench.file("private"), "for my eyes\n").unwrap();
+    fs::set_permissions(bench.file("private"), fs::Permissions::from_mode(0o600)).unwrap();
+    let files = "files: {dot: {from: ./dot, to: /home/pi}, private: {from: private, to: /srv/private}}\n";
+    bench.inventory(&NODES[..1], files);
+    let rights = "cd /home/pi; stat -c '%n %U %a' . .ssh .profile";
+    let before = bench.on("n1", rights);
+    bench.skep(&["up", "--yes"]).exits(0).never("for my eyes");
+    bench.skep(&["runs", "show", "last", "--json"]).exits(0).never("for my eyes");
+    bench.skep(&["plan", "--exit-code"]).exits(0);
+    assert_eq!(bench.on("n1", rights), before);
+    assert_eq!(bench.on("n1", "cat /home/pi/.profile; stat -c %a /srv/private"), "# new\n600\n");
+
+    bench.on("n1", "cp -a /home/pi/app /etc/app && su - pi -c 'mv app old && ln -s /etc/app app'");
+    fs::write(bench.file("dot/app/conf"), "# newer\n").unwrap();
+    bench.skep(&["up", "--yes"]).exits(1).prints("a symbolic link");
+    bench.inventory(&NODES[..1], "");
+    bench.skep(&["up", "--yes"]).exits(0);
+    assert_eq!(bench.on("n1", rights), before);
+    assert_eq!(bench.on("n1", "cat /etc/app/conf; ls /home/pi/.ssh"), "# new\nauthorized_keys\n");
 }

@@ -8,7 +8,6 @@ const SHELF: &str = include_str!("../fixtures/plugin/shelf.py");
 
 /// Packs the plugin with Python, and pushes it to a registry on n1.
 const PUSH: &str = r#"set -e
-apt-get -qq update && apt-get -qq install -y --no-install-recommends docker-registry >/dev/null 2>&1
 printf 'version: 0.1\nstorage: {filesystem: {rootdirectory: /srv/registry}}\nhttp: {addr: ":5000"}\n' >/etc/docker/registry/config.yml
 install -d -o docker-registry /srv/registry && systemctl restart docker-registry
 root=/srv/plugin/rootfs
@@ -27,6 +26,16 @@ for tag in latest next; do
 done
 "#;
 
+/// Serves files only with a login, and only while no process has the password in its arguments.
+const SERVER: &str = r#"import base64, http.server, subprocess
+class Files(http.server.SimpleHTTPRequestHandler):
+    def do_GET(self):
+        login = "Basic " + base64.b64encode(b"pi:sesame@x").decode()
+        is_hidden = b"sesame" not in subprocess.check_output(["ps", "axww"])
+        super().do_GET() if is_hidden and self.headers["Authorization"] == login else self.send_error(401)
+http.server.HTTPServer(("", 8000), Files).serve_forever()
+"#;
+
 pub(crate) fn trials() -> Vec<Test> {
     vec![
         ("volume_plugins_are_installed_where_a_service_may_run", plugins),
@@ -35,7 +44,7 @@ pub(crate) fn trials() -> Vec<Test> {
 }
 
 fn plugins() {
-    let bench = Bench::with_engine("plugins", 2);
+    let bench = Bench::with_registry("plugins", 2, None);
     let registry = format!("{}:5000", bench.address("n1"));
     let managed = format!("{registry}/demo/shelf");
     bench.inventory(
@@ -45,9 +54,7 @@ fn plugins() {
     bench.skep(&["up", "--yes"]).exits(0);
     bench.give_sleeper(&["n1", "n2"]);
     for node in ["n1", "n2"] {
-        let python =
-            "apt-get -qq update && apt-get -qq install -y --no-install-recommends python3 >/dev/null 2>&1";
-        bench.on(node, &format!("{python}\ncat >/root/shelf.py <<'END'\n{SHELF}END"));
+        bench.on(node, &format!("cat >/root/shelf.py <<'END'\n{SHELF}END"));
     }
     bench.on("n1", &format!("name={managed}\n{PUSH}"));
     let deploy = |stack: &str, driver: &str| {
@@ -74,9 +81,11 @@ fn plugins() {
 
     deploy("other", "shelf").exits(1).says("the volume plugin `shelf` does not work on n1");
     let address = bench.address("n1");
-    let sum = bench.on("n1", "systemd-run --quiet --working-directory=/root python3 -m http.server 8000; sha256sum </root/shelf.py | cut -c-64");
+    bench.on("n1", &format!("cat >/root/serve.py <<'END'\n{SERVER}END"));
+    let sum = bench.on("n1", "systemd-run --quiet --working-directory=/root python3 serve.py; sha256sum </root/shelf.py | cut -c-64");
     let of_inventory = |tag: &str, sum: &str| {
-        let program = format!("{{url: 'http://{address}:8000/shelf.py', sha256: {sum}}}");
+        let program =
+            format!("{{url: 'http://pi:sesame%40x@{address}:8000/shelf.py?token=ticket', sha256: {sum}}}");
         let shelf = format!(
             "{{program: {{amd64: {program}, arm64: {program}}}, arguments: [/run/docker/plugins/shelf.sock, /srv/shelf]}}"
         );
@@ -90,7 +99,11 @@ fn plugins() {
         bench.skep(&["up", "--yes"])
     };
     up("latest", &"a".repeat(64)).exits(1).says("the file has the SHA-256");
-    up("latest", sum.trim()).exits(0).prints("install the volume plugin shelf from http://");
+    up("latest", sum.trim())
+        .exits(0)
+        .prints("install the volume plugin shelf from http://")
+        .never("sesame")
+        .never("ticket");
     deploy("other", "shelf").exits(0);
     deploy("third", "own").exits(0);
     assert_eq!(bench.on("n2", "ls /srv/shelf"), "other_data\n");

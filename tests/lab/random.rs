@@ -129,7 +129,8 @@ fn disturbed(bench: &Bench, seed: u64, before: &Roles, held: &str) -> Roles {
     }
     bench.awake(&NODES);
     let begun = Instant::now();
-    let last = bench.skep(&["up", "--yes", "--wait", "60"]);
+    // The roles may be those of an earlier run, which looks like an old copy of the file.
+    let last = bench.skep(&["up", "--yes", "--wait", "60", "--trust-inventory"]);
     let outcome =
         if last.code == 0 { format!("{:.0} s", begun.elapsed().as_secs_f64()) } else { "FAILED".to_owned() };
     let told = told.join(", ");
@@ -164,7 +165,7 @@ fn command(bench: &Bench, seed: u64) -> Vec<String> {
             let (file, key) = (bench.file("backup.age"), bench.lab().key());
             words(&format!("swarm backup -o {} -r {}.pub", file.display(), key.display()))
         }
-        _ => words("up"),
+        _ => words("up --trust-inventory"),
     }
 }
 

@@ -18,7 +18,7 @@ use super::support::Bench;
 pub(crate) const VERSIONS: [&str; 2] = ["5:28.4.0-1~debian.12~bookworm", "5:28.5.2-1~debian.12~bookworm"];
 
 /// Counts up when what is built below changes, so that an old repository is not taken for a new one.
-const RECIPE: u32 = 2;
+const RECIPE: u32 = 3;
 
 /// The served repository.
 pub(crate) struct Repository {
@@ -147,7 +147,7 @@ fn pack(work: &Path, tree: &str, name: &str, version: &str, fields: &str, root: 
     // Without epoch and `~`, so that the name is the same in a URL.
     let file = format!("{name}_{}.deb", version.trim_start_matches("5:").replace('~', "-"));
     let pool = root.join("pool").join(file);
-    sh(&format!("dpkg-deb --root-owner-group -Zgzip -z1 -b {tree} {}", pool.display()), work);
+    sh(&format!("dpkg-deb --root-owner-group -Zzstd -z1 -b {tree} {}", pool.display()), work);
 }
 
 fn hash(bytes: &[u8]) -> String {

@@ -3,22 +3,44 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::support::{Bench, Test};
+use super::support::{Bench, NEWEST, Test};
 
 const NODES: [(&str, &str); 3] = [("n1", "manager"), ("n2", "manager"), ("n3", "manager")];
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
-        ("a_stack_is_deployed_changed_and_taken_back", deployed),
-        ("compose_files_mean_the_same_to_docker", same_as_docker),
+        ("a_stack_is_deployed_changed_and_taken_back", || deployed(Engine::Own)),
+        ("a_stack_is_deployed_changed_and_taken_back_with_images_in_containerd", || {
+            deployed(Engine::NewestWithSnapshotter)
+        }),
+        ("compose_files_mean_the_same_to_docker", || same_as_docker(Engine::Own)),
+        ("compose_files_mean_the_same_to_the_newest_docker", || same_as_docker(Engine::Newest)),
         ("up_deploys_the_stacks_of_the_inventory", from_the_inventory),
     ]
 }
 
+#[derive(Clone, Copy, PartialEq)]
+enum Engine {
+    /// That of this computer's release.
+    Own,
+    Newest,
+    /// With its images in containerd, as engine 29 has them.
+    NewestWithSnapshotter,
+}
+
 /// A swarm whose engines find images of the usual names in a registry on n1. All images have one layer, which is packed
 /// once.
-fn swarm(test: &str, nodes: usize, rest: &str) -> Bench {
-    let bench = Bench::with_engine(test, nodes);
+fn swarm(test: &str, nodes: usize, engine: Engine, rest: &str) -> Bench {
+    let bench = Bench::with_registry(test, nodes, (engine != Engine::Own).then_some(NEWEST));
+    if engine == Engine::NewestWithSnapshotter {
+        let options = r#"echo '{"features": {"containerd-snapshotter": true}}' >/etc/docker/daemon.json"#;
+        for (node, _) in &NODES[..nodes] {
+            bench.on(
+                node,
+                &format!("{options}; systemctl restart docker; docker info | grep io.containerd.snapshotter"),
+            );
+        }
+    }
     let mirror = format!("http://{}:5000", bench.address("n1"));
     bench.inventory(
         &NODES[..nodes],
@@ -26,8 +48,7 @@ fn swarm(test: &str, nodes: usize, rest: &str) -> Bench {
     );
     bench.on(
         "n1",
-        "apt-get -qq update && apt-get -qq install -y --no-install-recommends docker-registry python3 >/dev/null 2>&1
-         printf 'version: 0.1\\nstorage: {filesystem: {rootdirectory: /srv/registry}}\\nhttp: {addr: \":5000\"}\\n' > /etc/docker/registry/config.yml
+        "printf 'version: 0.1\\nstorage: {filesystem: {rootdirectory: /srv/registry}}\\nhttp: {addr: \":5000\"}\\n' > /etc/docker/registry/config.yml
          install -d -o docker-registry /srv/registry && systemctl restart docker-registry
          ln -sf python3 /usr/bin/python
          cd / && tar -ch --exclude=__pycache__ --exclude=dist-packages --exclude=ensurepip --exclude=lib2to3 --exclude='config-*' usr/bin/python usr/bin/python3 usr/lib/python3* bin/sh bin/sleep $(ldd bin/sh bin/sleep usr/bin/python3 |
@@ -42,8 +63,8 @@ fn swarm(test: &str, nodes: usize, rest: &str) -> Bench {
 }
 
 /// The whole life of the stack that users find beside the inventories.
-fn deployed() {
-    let bench = swarm("stack", 3, "");
+fn deployed(engine: Engine) {
+    let bench = swarm("stack", 3, engine, "");
     bench.skep(&["up", "--yes"]).exits(0);
     let files = copied(&bench, "inventory/stacks", "stacks");
     let file = files.join("demo.yml").display().to_string();
@@ -52,6 +73,10 @@ fn deployed() {
     assert_eq!(replicas(&bench), ["demo_hello 2/2", "demo_ping 3/3", "demo_proxy 1/1"]);
     let greeting = answer(&bench, "hello", "/hello/world");
     assert!(greeting.starts_with("Hello, World! (from "), "{greeting}");
+    assert_ne!(
+        bench.on("n1", "docker service inspect -f '{{json .Spec.TaskTemplate.Placement}}' demo_ping"),
+        "null\n"
+    );
     assert!(answer(&bench, "ping", "/ping").starts_with("Pong (from "));
 
     // Again: nothing is sent.
@@ -102,8 +127,8 @@ fn deployed() {
 }
 
 /// Files that Docker's own command deployed need no change, and the other way round.
-fn same_as_docker() {
-    let bench = swarm("parity", 1, "");
+fn same_as_docker(engine: Engine) {
+    let bench = swarm("parity", 1, engine, "");
     bench.skep(&["up", "--yes"]).exits(0);
     // Only the specifications are compared. Most images do not exist here, and their tasks would be tried for ever.
     bench.on("n1", "docker node update --availability drain n1");
@@ -155,7 +180,7 @@ fn from_the_inventory() {
   web: {files: [web.yml], needs: [base]}
   base: {files: [base.yml]}
 ";
-    let bench = swarm("stacks", 3, stacks);
+    let bench = swarm("stacks", 3, Engine::Newest, stacks);
     let write = |name: &str, text: &str| fs::write(bench.file(name), text).unwrap();
     write(
         "base.yml",

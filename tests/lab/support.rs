@@ -3,30 +3,46 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitCode, Output, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use libtest_mimic::{Arguments, Trial};
 use serde_json::Value;
-use skep::lab::{self, Arch, Lab, Login, Package, Spec};
+use skep::lab::{self, Arch, Lab, Package, Spec};
 use tempfile::TempDir;
+use timing::Timing;
+
+#[path = "timing.rs"]
+mod timing;
 
 /// Labs of tests are named after the test process, so that those of a killed one can be told.
 const PREFIX: &str = "test-";
 
+/// Debian's next release.
+pub(crate) const NEWEST: &str = "forky";
+
 /// A test, by name.
 pub(crate) type Test = (&'static str, fn());
 
-/// Runs tests; where there is a reason to leave them out, each is told as ignored.
-pub(crate) fn run(arguments: &Arguments, tests: Vec<Test>, left_out: bool) -> ExitCode {
+/// Runs tests, of which one is done every `usual` seconds. If they are left out, each is reported as ignored.
+pub(crate) fn run(arguments: &Arguments, tests: Vec<Test>, usual: Duration, left_out: bool) -> ExitCode {
+    let runs = !left_out && !arguments.list;
+    let is_selected = |(name, _): &&Test| runs && !arguments.is_filtered_out(&Trial::test(*name, || Ok(())));
+    let total = tests.iter().filter(is_selected).count();
+    let timing = Arc::new(Timing::begin(total, usual));
     let trial = |(name, test): Test| {
+        let timing = Arc::clone(&timing);
         let run = move || {
-            test();
+            timing.measure(name, test);
             Ok(())
         };
         Trial::test(name, run).with_ignored_flag(left_out)
     };
-    libtest_mimic::run(arguments, tests.into_iter().map(trial).collect()).exit_code()
+    let conclusion = libtest_mimic::run(arguments, tests.into_iter().map(trial).collect());
+    timing.end();
+    conclusion.exit_code()
 }
 
 /// Installs what is missing for `what`; why that cannot be.
@@ -66,10 +82,27 @@ impl Bench {
         Self::boot(test, nodes, Vec::new(), true)
     }
 
+    /// Nodes of Debian's next release, with the newest engine that it has.
+    pub(crate) fn with_newest_engine(test: &str, nodes: usize) -> Self {
+        Self::with_registry(test, nodes, Some(NEWEST))
+    }
+
+    /// Nodes with Docker, Python, and a registry that is not started.
+    pub(crate) fn with_registry(test: &str, nodes: usize, release: Option<&str>) -> Self {
+        let (release, packages) = (release.map(str::to_owned), &["docker-registry", "python3"]);
+        Self::up(test, Spec { nodes, engine: true, release, packages, ..Spec::default() })
+    }
+
     /// Nodes, then machines, with or without Docker.
     pub(crate) fn boot(test: &str, nodes: usize, machines: Vec<Arch>, engine: bool) -> Self {
-        let name = format!("{PREFIX}{}-{test}", std::process::id());
-        let spec = Spec { name, nodes, machines, engine, login: Login::Root, release: None };
+        Self::up(test, Spec { nodes, machines, engine, ..Spec::default() })
+    }
+
+    /// A lab with a name that no other test has.
+    pub(crate) fn up(test: &str, spec: Spec) -> Self {
+        static LABS: AtomicUsize = AtomicUsize::new(1);
+        let name = format!("{PREFIX}{}-{test}-{}", std::process::id(), LABS.fetch_add(1, Ordering::Relaxed));
+        let spec = Spec { name, ..spec };
         let lab = lab::up(&spec, &mut |_| {}).expect("the lab comes up");
         Self { lab: Some(lab), folder: TempDir::new().expect("a folder for the test") }
     }
@@ -86,7 +119,7 @@ impl Bench {
 
     fn grow_to(&mut self, nodes: usize, engine: bool, release: Option<String>) {
         let name = self.lab().name().to_owned();
-        let spec = Spec { name, nodes, machines: Vec::new(), engine, login: Login::Root, release };
+        let spec = Spec { name, nodes, engine, release, ..Spec::default() };
         self.lab = Some(lab::up(&spec, &mut |_| {}).expect("the lab grows"));
     }
 
@@ -114,6 +147,21 @@ impl Bench {
         fs::write(self.inventory_path(), text + rest).expect("the inventory is written");
     }
 
+    /// A test can fail because an engine has crashed, which only its log shows.
+    fn show_crashes(&self) {
+        let script = "journalctl -u docker -o cat | grep -m2 -A16 -E '^(panic|fatal error):|panic serving'";
+        for node in self.lab().nodes() {
+            let output = self.lab().enter_within(&node.name, &["sh", "-c", script], Duration::from_secs(20));
+            if let Some(output) = output.ok().filter(|output| output.status.success()) {
+                eprintln!(
+                    "the engine of {} has crashed:\n{}",
+                    node.name,
+                    String::from_utf8_lossy(&output.stdout)
+                );
+            }
+        }
+    }
+
     pub(crate) fn inventory_path(&self) -> PathBuf {
         self.file("cluster.yml")
     }
@@ -128,6 +176,14 @@ impl Bench {
         Run::of(&self.command(arguments).stdin(Stdio::null()).output().expect("skep runs"))
     }
 
+    /// Runs skep as on another computer: with another inventory file, which has this text, and with other journals.
+    pub(crate) fn skep_elsewhere(&self, inventory: &str, arguments: &[&str]) -> Run {
+        let file = self.file("copy.yml");
+        fs::write(&file, inventory).expect("the inventory is written");
+        let mut command = skep(&file, &self.file("other-state"));
+        Run::of(&command.args(arguments).stdin(Stdio::null()).output().expect("skep runs"))
+    }
+
     /// Starts skep, its events on the child's standard output. What it says besides shows, since nobody reads it.
     pub(crate) fn start(&self, arguments: &[&str]) -> Child {
         let mut command = self.command(arguments);
@@ -137,9 +193,8 @@ impl Bench {
 
     /// skep with this bench's inventory and state.
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_skep"));
-        command.arg("--inventory").arg(self.inventory_path()).args(arguments);
-        command.env("XDG_STATE_HOME", self.folder.path().join("state"));
+        let mut command = skep(&self.inventory_path(), &self.state());
+        command.args(arguments);
         command
     }
 
@@ -232,8 +287,19 @@ impl Bench {
     }
 }
 
+/// `SKEP_TEST_CONTROLLER` names another build, for example to see that a new test fails with the last release.
+fn skep(inventory: &Path, state: &Path) -> Command {
+    let program = std::env::var_os("SKEP_TEST_CONTROLLER");
+    let mut command = Command::new(program.unwrap_or_else(|| env!("CARGO_BIN_EXE_skep").into()));
+    command.arg("--inventory").arg(inventory).env("XDG_STATE_HOME", state);
+    command
+}
+
 impl Drop for Bench {
     fn drop(&mut self) {
+        if thread::panicking() {
+            self.show_crashes();
+        }
         if let Some(lab) = self.lab.take()
             && let Err(error) = lab.down()
         {
@@ -277,6 +343,14 @@ impl Run {
     #[track_caller]
     pub(crate) fn prints(self, text: &str) -> Self {
         assert!(self.stdout.contains(text), "{text:?} is not in:\n{}", self.stdout);
+        self
+    }
+
+    /// Asserts that a text is in neither stream.
+    #[track_caller]
+    pub(crate) fn never(self, text: &str) -> Self {
+        let all = format!("{}\n{}", self.stdout, self.stderr);
+        assert!(!all.contains(text), "{text:?} is in:\n{all}");
         self
     }
 

@@ -3,14 +3,18 @@
 use std::path::PathBuf;
 use std::process::Command;
 
-use super::support::{Bench, Test};
+use super::support::{Bench, NEWEST, Test};
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![("each_debian_release_becomes_a_manager_of_one_swarm", debian_releases)]
 }
 
 /// The releases that Debian's archive carries, each with the engine's packages on it. n1 is of this computer's own.
-const OTHERS: [(&str, &str); 2] = [("trixie", "docker-cli, docker.io"), ("11", "install docker.io")];
+const OTHERS: [(&str, &str); 3] =
+    [("trixie", "docker-cli, docker.io"), (NEWEST, "docker-cli, docker.io"), ("11", "install docker.io")];
+
+/// The last one only makes the number odd.
+const NODES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
 
 /// From bare to a manager, and nothing left to do: the oldest release that still has a mirror, this computer's own, and
 /// the newest, whose packages, service manager and engine are five years apart.
@@ -26,7 +30,8 @@ fn debian_releases() {
     for (place, (release, _)) in OTHERS.iter().enumerate() {
         bench.grow_with(place + 2, release);
     }
-    bench.inventory(&[("n1", "manager"), ("n2", "manager"), ("n3", "manager")], "");
+    bench.grow(5, true);
+    bench.inventory(&NODES.map(|node| (node, "manager")), "");
     let agent = static_agent();
     let agent: Vec<&str> = agent.iter().map(String::as_str).collect();
     let skep = |arguments: &[&str]| bench.skep(&[&agent, arguments].concat());
@@ -36,8 +41,14 @@ fn debian_releases() {
         assert!(plan.stdout.contains(packages), "{packages} is not in:\n{}", plan.stdout);
     }
     skep(&["up", "--yes"]).exits(0);
-    let members = ["n1 Ready Leader", "n2 Ready Reachable", "n3 Ready Reachable"];
-    for node in ["n1", "n2", "n3"] {
+    let members =
+        NODES.map(|node| format!("{node} Ready {}", if node == "n1" { "Leader" } else { "Reachable" }));
+    let versions = bench.on("n1", "docker node ls --format '{{.EngineVersion}}' | cut -d. -f1 | sort -u");
+    assert!(versions.lines().count() >= 3, "{versions}");
+    bench.give_sleeper(&NODES);
+    bench.on("n3", "docker service create --detach --no-resolve-image --name each --mode global sleeper");
+    bench.settles_to("n1", "docker service ls --format '{{.Replicas}}'", "5/5");
+    for node in NODES {
         assert_eq!(bench.members(node), members, "as {node} sees it");
         // The engine runs containers' processes in groups of their own on each of them.
         bench.on(node, "docker info --format '{{.CgroupVersion}}' && systemctl is-active docker.service");

@@ -12,7 +12,10 @@ use skep::lab::Arch;
 use super::support::{Bench, Test};
 
 pub(crate) fn trials() -> Vec<Test> {
-    vec![("a_flashed_aarch64_board_becomes_a_worker_of_an_amd64_manager_and_runs_skep_itself", board)]
+    vec![(
+        "on_machines_a_flashed_aarch64_board_becomes_a_worker_of_an_amd64_manager_and_runs_skep_itself",
+        board,
+    )]
 }
 
 /// The image's password: not Armbian's own, so that it is asked for.
@@ -42,7 +45,7 @@ fn board() {
     let Some(agent) = dist("skep-agent-aarch64") else { return };
     let agents = agent.parent().expect("a file is in a folder").display().to_string();
     let bench = Bench::boot("board", 1, vec![Arch::Arm64], false);
-    give_way(&bench);
+    super::prefer(&bench, 4);
     flash(&bench);
     taken_in(&bench, &agents);
     bench.skep(&["--agent-dir", &agents, "plan", "--exit-code"]).exits(0);
@@ -51,16 +54,6 @@ fn board() {
     if let Some(skep) = dist("skep-aarch64") {
         is_the_controller(&bench, &skep);
     }
-}
-
-/// Lets the test of shares use the processors first. It takes longer, and runs at the same time.
-fn give_way(bench: &Bench) {
-    let pid = bench.lab().console("n2").expect("the board is there").with_file_name("machine.pid");
-    let pid = fs::read_to_string(pid).expect("the emulator has written its process ID");
-    let threads = fs::read_dir(format!("/proc/{}/task", pid.trim())).expect("the emulator runs").flatten();
-    let threads = threads.map(|thread| thread.file_name());
-    let lowered = Command::new("renice").args(["-n", "5", "-p"]).args(threads).stdout(Stdio::null()).status();
-    assert!(lowered.expect("renice runs").success());
 }
 
 fn flash(bench: &Bench) {

@@ -3,13 +3,13 @@
 use std::process::{Command, Stdio};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use skep::lab::Arch;
+use skep::lab::{Arch, Spec};
 
 use super::support::{Bench, Run, Test};
 use super::traps;
 
 pub(crate) fn trials() -> Vec<Test> {
-    vec![("a_share_outlives_reboots_of_both_sides_and_no_container_starts_beside_it", share)]
+    vec![("on_machines_a_share_outlives_reboots_of_both_sides_and_no_container_starts_beside_it", share)]
 }
 
 /// As in `inventory/home.yml`, with the options of the share left open.
@@ -27,8 +27,16 @@ const BOOT: Duration = Duration::from_secs(10 * 60);
 
 pub(crate) const NODES: [(&str, &str); 2] = [("n1", "worker"), ("n2", "manager")];
 
+/// Two machines. Installing their packages under emulation would take minutes.
+pub(crate) fn two_machines(test: &str) -> Bench {
+    let (machines, packages) = (vec![Arch::Amd64; 2], &["python3", "samba"]);
+    Bench::up(test, Spec { machines, engine: true, packages, ..Spec::default() })
+}
+
 fn share() {
-    let bench = Bench::boot("kernel-nfs", 0, vec![Arch::Amd64, Arch::Amd64], true);
+    let bench = two_machines("kernel-nfs");
+    // This is the longest test.
+    super::prefer(&bench, 8);
     bench.inventory(&NODES, &shares(&bench, "fsid=0, "));
     // Nothing keeps its time, as on a board that starts at the date of its image.
     bench.on("n2", "date --set=@1577836800");
@@ -145,6 +153,12 @@ fn moves(bench: &Bench) {
     up();
     bench.on("n1", "echo x > /mnt/all/moved");
     assert_eq!(bench.on("n2", "stat -c %u /mnt/other/moved").trim(), "1000");
+    // Its new directory is the old mount point of its new server.
+    write("n1", "/mnt/all", "/mnt/all");
+    up();
+    bench.on("n2", "echo x > /mnt/all/back");
+    assert_eq!(bench.on("n1", "ls /mnt/all"), "back\n");
+
     bench.inventory(&NODES, "");
     up();
     for node in ["n1", "n2"] {

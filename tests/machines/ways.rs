@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use skep::lab::Arch;
-
-use super::nfs::{NODES, shares};
+use super::nfs::{NODES, shares, two_machines};
 use super::support::{Bench, Test};
 
 const PASSWORD: &str = "p,a ss=1#";
@@ -13,11 +11,12 @@ const PASSWORD: &str = "p,a ss=1#";
 const MOVES: Duration = Duration::from_secs(5 * 60);
 
 pub(crate) fn trials() -> Vec<Test> {
-    vec![("a_service_that_moves_goes_on_with_its_files", moves)]
+    vec![("on_machines_a_service_that_moves_goes_on_with_its_files", moves)]
 }
 
 fn moves() {
-    let bench = Bench::boot("ways", 0, vec![Arch::Amd64, Arch::Amd64], true);
+    let bench = two_machines("ways");
+    super::prefer(&bench, 4);
     serve_smb(&bench);
     let plugins = serve_plugin(&bench);
     let server = bench.address("n1");
@@ -31,6 +30,7 @@ fn moves() {
     std::fs::write(bench.file("greeting"), "hello").expect("written");
     let files = "files: {greeting: {from: greeting, to: /srv/greeting}}\n";
     bench.inventory(&NODES, &format!("{}{films}{files}{plugins}", shares(&bench, "")));
+    hidden_share_is_left_out(&bench);
     let up = bench.skep(&["up", "--yes"]).exits(0);
     assert!(!up.stdout.contains(PASSWORD), "{}", up.stdout);
     bench.skep(&["plan", "--exit-code"]).exits(0);
@@ -82,15 +82,36 @@ fn moves() {
     assert!(options.contains("vers=4.2") && !options.contains("vers=4.1"), "{options}");
     bench.skep(&["stack", "recreate-volumes", "ways"]).exits(0).prints("Nothing to do");
     bench.skep(&["stack", "rm", "ways", "--yes"]).exits(0);
+    failed_remount_stops_no_join(&bench);
+}
+
+/// Another root of NFSv4 hides the share, and its client still makes the swarm.
+fn hidden_share_is_left_out(bench: &Bench) {
+    bench.on(
+        "n1",
+        &format!("echo '/srv/films {}(ro,fsid=0,no_subtree_check)' >/etc/exports", bench.lab().subnet()),
+    );
+    bench
+        .skep(&["up", "--yes"])
+        .exits(1)
+        .prints("the share shared is not mounted: /srv/films on n1")
+        .never(PASSWORD);
+    assert_eq!(bench.members("n2"), ["n1 Ready", "n2 Ready Leader"]);
+    bench.on("n1", ": >/etc/exports; exportfs -ra");
+}
+
+fn failed_remount_stops_no_join(bench: &Bench) {
+    bench.skep(&["swarm", "leave", "n1", "--yes"]).exits(0);
+    bench.on("n2", "systemd-run --quiet --service-type=exec sh -c 'cd /mnt/films; exec sleep infinity'");
+    let inventory = std::fs::read_to_string(bench.inventory_path()).expect("it is there");
+    std::fs::write(bench.inventory_path(), inventory.replace("[uid=1000,", "[uid=1001,")).expect("written");
+    bench.skep(&["up", "--yes"]).exits(1).says("/mnt/films").never("is not back in the swarm");
+    bench.settles("n2", |members| members == ["n1 Ready", "n2 Ready Leader"]);
 }
 
 /// Serves a plugin whose volumes are in the share; the section of the inventory that installs it.
 fn serve_plugin(bench: &Bench) -> String {
     const PLUGIN: &str = include_str!("../fixtures/plugin/shelf.py");
-    bench.on(
-        "n2",
-        "apt-get -qq update && apt-get -qq install -y --no-install-recommends python3 >/dev/null 2>&1",
-    );
     // The server maps its clients to this user.
     bench.on("n1", "install -d -o 1000 -g 1000 /var/shared/folder /var/shared/folder/shelf");
     bench.on("n1", &format!("mkdir /srv/plugin && cat >/srv/plugin/shelf <<'END'\n{PLUGIN}END"));
@@ -108,9 +129,7 @@ fn serve_smb(bench: &Bench) {
     bench.on(
         "n1",
         &format!(
-            "export DEBIAN_FRONTEND=noninteractive
-             apt-get -qq update && apt-get -qq install -y --no-install-recommends samba >/dev/null 2>&1
-             mkdir -p /srv/films && chmod 777 /srv/films
+            "mkdir -p /srv/films && chmod 777 /srv/films
              printf '[global]\\nserver role = standalone server\\n[films]\\npath = /srv/films\\nwriteable = yes\\n' >/etc/samba/smb.conf
              printf '%s\\n%s\\n' '{PASSWORD}' '{PASSWORD}' | smbpasswd -s -a pi && systemctl restart smbd"
         ),

@@ -417,4 +417,12 @@ mod tests {
         assert_eq!(line(&script), "hook backup, before all else: backup.sh");
         assert_eq!(Hook::undo(&Receipt { status: 0, output: String::new() }), None);
     }
+
+    #[test]
+    fn a_note_of_version_1_is_read() {
+        let ((_root, host), hook) = (host(), change("false"));
+        let sample = r#"{"version":1,"run":"r1","end":{"status":0,"output":"done"}}"#;
+        host.write_system_file(note_file(&hook.id), sample).unwrap();
+        assert_eq!(apply(&hook, &host).0.unwrap().output, "done");
+    }
 }

@@ -16,5 +16,4 @@ start_engine() {
 
 # The engine runs again, whatever happens.
 trap start_engine EXIT
-stop_engine
 

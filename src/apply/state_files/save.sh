@@ -1,4 +1,5 @@
 # Copies the state of the swarm. The engine is stopped, because a copy of a log that grows cannot be read.
+stop_engine
 umask 077
 mkdir -p /var/lib/skep
 archive=@ARCHIVE@

@@ -1,4 +1,5 @@
 # Makes an old manager forget its swarm. Its state stays beside the old place.
+stop_engine
 folder=@ROOT@/swarm
 # An older copy is only removed if there is something new to keep.
 if [ -e "$folder" ]; then

@@ -105,9 +105,6 @@ impl SwarmExecutor<'_> {
     }
 
     async fn is_certified_manager(&self, node: &NodeName) -> Result<bool, StepError> {
-        let session = self.sessions.get(node).ok_or_else(|| Fault::new(node, "no connection"))?;
-        let survey = session.survey(Vec::new()).await;
-        let survey = survey.map_err(|error| StepError { broken: session.is_gone(), fault: error.into() })?;
-        Ok(is_certified_manager(&survey.facts.swarm_files.certificate))
+        Ok(is_certified_manager(&self.swarm_files(node).await?.certificate))
     }
 }

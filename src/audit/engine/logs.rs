@@ -40,7 +40,7 @@ fn logs(subject: &AuditedHost<'_>) -> Judgement {
     if driver != "json-file" || limit.is_some() {
         return seen(Judgement::ok(format!("logs go to {driver} and do not grow forever")));
     }
-    let free = subject.facts().system.free_disk;
+    let free = subject.facts().swarm_files.free.unwrap_or(subject.facts().system.free_disk);
     let message = "logs of containers grow forever: json-file has no max-size";
     let judgement = match free < SMALL {
         true => Judgement::warning(format!("{message}, and {} GiB are free", free >> 30)),

@@ -17,8 +17,8 @@ have no effect, and one process that uses all memory can stop the whole node: a 
 without the memory controller. The suggested command changes the boot file of the board: armbianEnv.txt, \
 cmdline.txt, extlinux.conf or GRUB's. The firmware of a Raspberry Pi passes `cgroup_disable=memory`. \
 `cgroup_enable=memory` undoes that only with Raspberry Pi's own kernel, not with Debian's or Ubuntu's \
-(raspberrypi/linux 6980, 7442). Without any controller, or on version 1 without `devices`, the engine does \
-not start: an error. Version 1 is a note: Docker has deprecated it.",
+(raspberrypi/linux 6980, 7442). On version 1 without any controller, or without `devices`, the engine does not \
+start: an error. Version 1 is a note: Docker has deprecated it.",
     examine: |case| case.each(|subject| examine(&Target::of(subject))),
 };
 
@@ -35,7 +35,7 @@ fn examine(target: &Target<'_>) -> Option<Judgement> {
     let has = |name: &str| running.controllers.iter().any(|controller| controller == name);
     let missing: Vec<_> = LIMITS.iter().filter(|(name, _)| !has(name)).collect();
     let judgement = match () {
-        () if running.controllers.is_empty() => Judgement::error(
+        () if running.cgroup == 1 && running.controllers.is_empty() => Judgement::error(
             "the host has no cgroup controllers, so the engine does not start",
         )
         .remedy("boot with systemd as process 1 and without `cgroup_disable=` on the kernel's command line"),

@@ -246,7 +246,13 @@ fn cgroups_lack_what_is_not_among_their_controllers() {
             "warning: cgroups have no cpu, cpuset, pids: no processor limits, no binding to processors, no \
              process limits",
         ),
-        (2, "", "error: the host has no cgroup controllers, so the engine does not start"),
+        // Engine 28.5 runs containers there.
+        (
+            2,
+            "",
+            "warning: cgroups have no memory, cpu, cpuset, pids: no memory limits, no processor limits, no \
+             binding to processors, no process limits",
+        ),
         (1, "", "error: the host has no cgroup controllers, so the engine does not start"),
         (
             1,

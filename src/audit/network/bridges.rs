@@ -178,8 +178,8 @@ fn remedy(bridge: &str, subject: &AuditedHost<'_>, options: &str) -> String {
     match bridge {
         "docker0" => options.to_owned(),
         "docker_gwbridge" => format!(
-            "{options}; then let {node} leave the swarm and run `docker network rm docker_gwbridge` on it: \
-             the next join creates it again"
+            "{options}; then run `skep swarm leave {node}`, `docker network rm docker_gwbridge` on it, and `skep up`: \
+             the join creates it again"
         ),
         _ => format!("{options}; then remove the network of {bridge} on {node} and create it again"),
     }

@@ -69,7 +69,11 @@ fn remedy(subject: &AuditedHost<'_>, surplus: &Interface, kept: Option<IpAddr>) 
     if lines.is_empty() {
         return down;
     }
-    let leave = if for_others { ", let it leave the swarm if it is a member, and run `skep up`" } else { "" };
+    let leave = if for_others {
+        ", and let it join again if it is a member: `skep swarm leave NODE`, then `skep up`"
+    } else {
+        ""
+    };
     format!(
         "first write {} to {name} in {}{leave}; then {down}",
         list(&lines),

@@ -391,7 +391,7 @@ fn cables_and_wifi() {
     let on_wifi =
         |address: &'static str| both(true).inventory(|inventory| inventory.nodes[0].address = address.into());
     let down = "on n1: `ip link set dev wlan0 down`, and remove it from the network's configuration";
-    let leave = ", let it leave the swarm if it is a member, and run `skep up`";
+    let leave = ", and let it join again if it is a member: `skep swarm leave NODE`, then `skep up`";
     let first =
         |lines: &str, leave: &str| [format!("first write {lines} to n1 in cluster.yml{leave}; then {down}")];
     assert_eq!(both(true).verdicts(&LINKS)[0].remedy, [down]);

@@ -30,7 +30,7 @@ pub(in crate::audit) const DIRECTORIES: Check = Check {
 
 pub(super) fn judge(subject: &AuditedHost<'_>) -> Vec<Judgement> {
     let mut judgements = [misplaced(subject), moved(subject), of_others(subject)].concat();
-    judgements.extend(subject.serves().flat_map(|share| shared(subject, share)));
+    judgements.extend(well_placed(subject).flat_map(|share| shared(subject, share)));
     let exports = export::all(subject);
     let mut foreign: Vec<&Export> = exports
         .iter()
@@ -129,7 +129,22 @@ pub(super) fn misplaced(subject: &AuditedHost<'_>) -> Vec<Judgement> {
 
 /// Judges existing files that clients cannot change, because all clients write as one other user.
 pub(super) fn of_others(subject: &AuditedHost<'_>) -> Vec<Judgement> {
-    subject.serves().filter_map(|share| files_of_others(subject, share)).collect()
+    well_placed(subject).filter_map(|share| files_of_others(subject, share)).collect()
+}
+
+/// The shares that are not refused. Advice about the owners of the others would break the system or its logins.
+fn well_placed<'a>(subject: &'a AuditedHost<'_>) -> impl Iterator<Item = &'a Share> {
+    subject.serves().filter(|share| misplaced_share(subject, share).is_none())
+}
+
+/// Whether the system or logins may depend on who owns the files below a directory.
+fn needs_its_owners(subject: &AuditedHost<'_>, path: &Path) -> bool {
+    const OF_PROGRAMS: [&str; 8] =
+        ["/boot", "/etc", "/root", "/run", "/usr", "/var/lib", "/var/log", "/var/spool"];
+    OF_PROGRAMS.iter().any(|own| path.starts_with(own))
+        || path.ends_with(".ssh")
+        || path == Path::new("/home")
+        || subject.nfs().homes.keys().any(|home| home.starts_with(path))
 }
 
 fn files_of_others(subject: &AuditedHost<'_>, share: &Share) -> Option<Judgement> {
@@ -147,6 +162,12 @@ fn files_of_others(subject: &AuditedHost<'_>, share: &Share) -> Option<Judgement
         "files in {path} belong to {owners}, but all clients write as {uid}:{gid} and cannot change them"
     );
     let judgement = Judgement::warning(message).seen(path.to_string(), format!("files of {owners}"));
+    if needs_its_owners(subject, &share.path) {
+        let at = subject.at(share);
+        return Some(judgement.remedy(format!(
+            "in {at}: name a directory of its own, or the owner in `anonuid` and `anongid`"
+        )));
+    }
     Some(judgement.remedy(format!(
         "chown -R {uid}:{gid} {}   # on {}",
         shell_word(&path.to_string()),

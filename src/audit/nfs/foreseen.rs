@@ -6,6 +6,7 @@ use super::{access, containers, directories, file_systems, root};
 use crate::cluster::{Finding, Host};
 use crate::facts::Inspection;
 use crate::inventory::model::{Inventory, Node};
+use crate::plan::is_on_old_mount;
 
 /// Problems of one node's shares that a plan can foresee.
 #[derive(Debug, Default)]
@@ -54,7 +55,9 @@ fn judged<T: Default>(
     judge: impl FnOnce(&AuditedHost<'_>) -> T,
 ) -> T {
     let Some(nfs) = host.facts.shares.as_deref() else { return T::default() };
-    let inspection = Inspection { nfs: nfs.clone(), ..Inspection::default() };
+    let mut inspection = Inspection { nfs: nfs.clone(), ..Inspection::default() };
+    // The plan removes old mounts first, so what was seen through them says nothing about a share at the same path.
+    inspection.nfs.places.retain(|place| !is_on_old_mount(inventory, node, host, &place.path));
     judge(&AuditedHost { inventory, node, host, inspection: &inspection })
 }
 

@@ -3,7 +3,7 @@
 use super::super::engine::INFO;
 use crate::audit::{AuditedHost, Check, CheckInput, Family, Judgement, Verdict};
 use crate::cluster::certificate::Certificate;
-use crate::cluster::membership::{Membership, NodeStanding};
+use crate::cluster::membership::{CutOff, Membership, NodeStanding};
 use crate::cluster::remedy::remedy;
 use crate::facts::engine::{Running, SwarmState, Trust};
 use crate::facts::inspection::engine::Pem;
@@ -105,7 +105,10 @@ fn age(subject: &AuditedHost<'_>, certificate: &Certificate, membership: &Member
                 days => format!("{days} days ago"),
             }
         ));
-        let expired = NodeStanding::Error { cause: String::new() };
+        let expired = match membership.ours {
+            Some(_) => NodeStanding::CutOff { node_id: String::new(), why: CutOff::Expired },
+            None => NodeStanding::Error { cause: String::new() },
+        };
         return Some(judgement.remedy(remedy(&name.0, &expired, membership)));
     }
     (left < life / 5).then(|| {

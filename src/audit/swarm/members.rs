@@ -3,8 +3,9 @@
 use super::super::engine::{INFO, without_name};
 use super::{NODES, told};
 use crate::audit::{Check, CheckInput, Family, Judgement, Severity, Verdict};
-use crate::cluster::health::{Health, remedy_of};
+use crate::cluster::health::Health;
 use crate::cluster::membership::{Membership, NodeStanding};
+use crate::cluster::remedy::remedy;
 use crate::inventory::model::Node;
 use crate::plan::swarm::{outsiders, refusal};
 
@@ -38,7 +39,7 @@ fn place(node: &Node, health: &Health, membership: &Membership) -> Judgement {
         let why = missing.map_or("not in the swarm", |missing| &missing.why);
         let why = if *standing == NodeStanding::Outside { format!("{why} yet") } else { why.to_owned() };
         let judgement = Judgement::new(severity(standing), why).seen(INFO, state(standing));
-        return judgement.remedy(remedy_of(&name.0, standing, membership));
+        return judgement.remedy(remedy(&name.0, standing, membership));
     };
     let seen = |judgement: Judgement| {
         let reachable = member.reachability.as_ref().map(|word| format!(", {word}")).unwrap_or_default();

@@ -45,10 +45,7 @@ fn managers(case: &CheckInput<'_>) -> Vec<Verdict> {
             even(total)
         ))
         .seen(NODES, list.join(", "))
-        .remedy(
-            "`skep up` promotes and demotes as the inventory says; demote managers that it lacks with \
-                 `docker node demote`",
-        );
+        .remedy("`skep up` promotes and demotes as the inventory says; first add the managers that it lacks");
         verdicts.push(warning.about([]));
     }
     verdicts

@@ -241,7 +241,7 @@ fn the_place_of_each_node() {
         ),
         (stranger, "error n1: in a swarm whose managers do not answer"),
         (
-            bare().swarm("theirs", Some("other"), &[("n1", Manager)]).off("n2").off("n3").off("n4"),
+            bare().swarm("theirs", None, &[("n1", Manager)]).off("n2").off("n3").off("n4"),
             "error n1: in another swarm",
         ),
     ] {

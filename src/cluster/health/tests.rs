@@ -114,7 +114,7 @@ fn each_node_that_is_no_member_is_told_what_helps_it() {
         (world().engine("n4", Engine::Stopped { swarm: true }), "`systemctl start docker` on n4"),
         (world().engine("n4", Engine::Absent { swarm: true }), "installs an engine on n4"),
         (world().engine("n4", silent), "`journalctl -u docker` on n4"),
-        (world().sees("n4", stranger), "let it leave (`docker swarm leave --force` on n4"),
+        (world().sees("n4", stranger), "check the address of n4"),
         (world().sees("n4", outside(SwarmState::Locked)), "unlock n4 with `skep swarm unlock`"),
     ];
     for (world, help) in table {
@@ -138,11 +138,9 @@ fn without_a_manager_those_that_stand_alike_are_told_as_one() {
          `systemctl start docker` on n3, n4"
     );
     let without_owner = three_managers().swarm("c1", None, &[("n1", Role::Manager)]);
-    assert!(
-        help(without_owner).starts_with("take over that swarm with `skep up --adopt c1`, or let it leave")
-    );
+    assert!(help(without_owner).starts_with("take over that swarm with `skep up --adopt c1`"));
     let theirs = three_managers().swarm("c1", Some("office"), &[("n1", Role::Manager)]);
-    assert!(help(theirs).starts_with("let it leave"));
+    assert!(help(theirs).starts_with("write `name: office`"));
 }
 
 #[test]

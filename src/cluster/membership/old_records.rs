@@ -2,7 +2,7 @@
 //! joins that were interrupted.
 
 use crate::cluster::NODE_LABEL;
-use crate::cluster::membership::{Membership, NodeStanding, is_manager};
+use crate::cluster::membership::{Membership, NodeStanding, is_manager, is_ready};
 use crate::facts::SwarmNode;
 use crate::inventory::model::NodeName;
 
@@ -19,8 +19,17 @@ impl Membership {
     pub fn rivals(&self, name: &NodeName) -> Vec<&SwarmNode> {
         let records = self.ours.iter().flat_map(|roster| &roster.nodes);
         let has_its_name = |record: &&SwarmNode| is_labelled(record, name) && self.name_of(record).is_none();
+        // A host that has just begun to join has no node ID yet.
+        let is_elsewhere = |record| {
+            *self.standing(name) == NodeStanding::Pending
+                && !self.on_disk.contains_key(name)
+                && !self.has_address(name, record)
+                && is_ready(record)
+        };
         records
-            .filter(|record| self.knows_node_id(name) && !self.is_past(name, record))
+            .filter(|record| {
+                (self.is_not_its_own(name, record) && !self.is_past(name, record)) || is_elsewhere(record)
+            })
             .filter(has_its_name)
             .collect()
     }
@@ -36,12 +45,19 @@ impl Membership {
             true => record.state == "down" || self.has_address(name, record),
             false => self.is_left_by_join(name, record),
         };
-        self.knows_node_id(name) && is_past()
+        self.is_not_its_own(name, record) && is_past()
     }
 
-    /// Whether it is known which node ID a host has, or that it has none. Otherwise, any record may be its own.
-    fn knows_node_id(&self, name: &NodeName) -> bool {
-        matches!(self.standing(name), NodeStanding::Outside | NodeStanding::Member { .. })
+    /// Whether a host is known to have another node ID than this record, or none.
+    fn is_not_its_own(&self, name: &NodeName, record: &SwarmNode) -> bool {
+        match self.standing(name) {
+            NodeStanding::Outside => true,
+            NodeStanding::Member { node_id, .. } | NodeStanding::CutOff { node_id, .. } => {
+                *node_id != record.id
+            }
+            NodeStanding::Pending => self.on_disk.get(name).is_some_and(|files| files.node_id != record.id),
+            _ => false,
+        }
     }
 
     fn has_address(&self, name: &NodeName, record: &SwarmNode) -> bool {

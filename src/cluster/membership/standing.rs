@@ -1,12 +1,10 @@
 //! Finds out how one host relates to our swarm, from its engine, its files and the records of the managers.
 
-use std::path::Path;
-
 use crate::cluster::membership::{
     CutOff, NodeStanding, Other, OurSwarm, Unknown, is_manager, is_ready, role_differs,
 };
 use crate::cluster::on_disk::OnDisk;
-use crate::cluster::{Host, SWARM_LABEL, View};
+use crate::cluster::{Host, NODE_LABEL, SWARM_LABEL, View};
 use crate::facts::engine::Cluster;
 use crate::facts::{Engine, Facts, SwarmNode, SwarmState, SwarmView, unmounted};
 use crate::inventory::model::{NodeName, Role};
@@ -20,6 +18,31 @@ pub(super) fn managed<'a>(view: &'a View<'_>) -> Vec<(&'a NodeName, &'a Cluster)
             Engine::Absent { .. } | Engine::Stopped { .. } | Engine::Silent { .. } => None,
         });
     clusters.filter(|(_, cluster)| !cluster.id.is_empty() && cluster.nodes.is_ok()).collect()
+}
+
+/// Whether skep made a swarm of this inventory's hosts, under any name: the inventory has all managers that skep added,
+/// and each host that answers is a member with its own name.
+pub(super) fn is_made_of(view: &View<'_>, cluster: &Cluster) -> bool {
+    let host_of = |record: &SwarmNode| {
+        let is_it = |host: &Host| matches!(&host.facts.engine, Engine::Running(running) if running.swarm.node_id == record.id);
+        view.hosts.iter().find(|(_, host)| is_it(host)).map(|(name, _)| &name.0)
+    };
+    let fits = |record: &SwarmNode| match (record.labels.get(NODE_LABEL), host_of(record)) {
+        (label, Some(name)) => label == Some(name),
+        (Some(label), None) => !is_manager(record) || view.inventory.node(&label.as_str().into()).is_some(),
+        (None, None) => true,
+    };
+    let records = || cluster.nodes.iter().flatten();
+    let is_member = |name: &NodeName| records().any(|record| record.labels.get(NODE_LABEL) == Some(&name.0));
+    cluster.labels.contains_key(SWARM_LABEL) && records().all(fits) && view.hosts.keys().all(is_member)
+}
+
+/// Whether a host and our managers trust different root certificates. This is so after the restore of a backup that is
+/// older than the last `rotate-ca`.
+pub(super) fn has_other_root(view: &View<'_>, host: &Host, roster: &OurSwarm) -> bool {
+    let ours = view.hosts.get(&roster.via).and_then(|via| via.facts.swarm_files.trusts.as_ref());
+    !roster.cluster.rotating
+        && ours.zip(host.facts.swarm_files.trusts.as_ref()).is_some_and(|(ours, its)| ours != its)
 }
 
 pub(super) fn addresses(host: &Host) -> Vec<String> {
@@ -50,8 +73,8 @@ pub(super) fn others(managed: &[(&NodeName, &Cluster)], ours: Option<&OurSwarm>)
 /// Why a host may be in a swarm although its engine reports none. None if nothing indicates that.
 pub(super) fn hidden(facts: &Facts) -> Option<Unknown> {
     let files = &facts.swarm_files;
-    let root = files.root.as_deref().unwrap_or(Path::new("/var/lib/docker"));
-    let unmounted = unmounted::above(&facts.unmounted, root).cloned().map(Unknown::Unmounted);
+    let unmounted =
+        unmounted::above(&facts.unmounted, files.data_directory()).cloned().map(Unknown::Unmounted);
     unmounted.or_else(|| files.left_behind.clone().map(Unknown::LeftBehind))
 }
 

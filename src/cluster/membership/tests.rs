@@ -37,7 +37,11 @@ fn members_of_our_swarm_are_told_by_node_id() {
         Some(("n1", false))
     );
     assert_eq!(ours(&three().swarm("c1", Some("home"), MEMBERS).view()).as_deref(), Some("c1"));
-    assert_eq!(ours(&three().swarm("c1", Some("office"), MEMBERS).view()), None);
+    assert_eq!(ours(&three().swarm("c1", Some("office"), &MEMBERS[..2]).view()), None);
+    let renamed = three().swarm("c1", Some("office"), MEMBERS);
+    assert_eq!(ours(&renamed.view()).as_deref(), Some("c1"));
+    let other_names = crate::cluster::world::know(renamed, "id-n1", |record| record.labels.clear());
+    assert_eq!(ours(&other_names.view()), None);
     for (name, role) in MEMBERS {
         assert_eq!(*membership.standing(&(*name).into()), member(name, *role));
     }
@@ -85,7 +89,7 @@ fn states_that_are_neither_in_nor_out_stay_what_they_are() {
 #[test]
 fn a_swarm_without_our_label_is_not_ours() {
     for label in [None, Some("office")] {
-        let membership = read(&three().swarm("c1", label, MEMBERS));
+        let membership = read(&three().swarm("c1", label, &MEMBERS[..2]));
         assert_eq!(membership.ours, None);
         let other =
             Other { id: "c1".to_owned(), label: label.map(str::to_owned), managers: vec!["n1".into()] };

@@ -12,8 +12,8 @@ use super::super::lock::{Lock, RUN};
 use super::super::state::write_atomically;
 use super::{MEMORY, cpio, image};
 
-/// Emulation with a thread for each processor.
-const EMULATION: &str = "tcg,thread=multi";
+/// Emulation of one processor. A second one would cost two thirds more time for the same work, to keep both in step.
+const EMULATION: &str = "tcg,thread=single";
 const KVM: &str = "kvm";
 /// How long the test boot may take. With KVM, a kernel boots in one or two seconds.
 const LIMIT: Duration = Duration::from_secs(10);
@@ -44,6 +44,11 @@ pub(super) fn best(arch: Arch, image: &Path) -> Result<&'static str, LabError> {
 /// The processor for the emulator. With virtualisation, only this computer's own is possible.
 pub(super) fn processor(arch: Arch, accelerator: &str) -> &'static str {
     if accelerator == KVM { "host" } else { arch.processor() }
+}
+
+/// How many processors a machine has.
+pub(super) fn processors(accelerator: &str) -> &'static str {
+    if accelerator == KVM { "2" } else { "1" }
 }
 
 fn boots(arch: Arch, image: &Path) -> Result<bool, LabError> {

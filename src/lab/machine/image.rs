@@ -18,7 +18,7 @@ pub(in super::super) const PACKAGES: [&str; 1] = ["busybox-static"];
 pub(in super::super) const ENGINE: [&str; 3] = ["apparmor", "nfs-common", "nfs-kernel-server"];
 
 /// The version of the images. Increase it if images are made in another way, so that old ones are not used any more.
-pub(in super::super) const RECIPE: u32 = 3;
+pub(in super::super) const RECIPE: u32 = 4;
 /// The size of the disk in MiB. The file only takes the space of what is written to the disk.
 const DISK: u32 = 12 << 10;
 /// The free space before the only partition, in MiB. One MiB is usual.

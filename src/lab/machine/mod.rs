@@ -28,12 +28,13 @@ use crate::words::shell_word;
 pub(super) const BOOT_LIMIT: Duration = Duration::from_secs(15 * 60);
 /// Memory in MiB. It is enough for Docker and a few services.
 const MEMORY: &str = "1024";
-const PROCESSORS: &str = "2";
 /// The kernel's name for the only network device. With `net.ifnames=0`, it does not depend on the slot.
 const DEVICE: &str = "eth0";
 /// Options of every machine's kernel. Protection against the processor's flaws would cost nine tenths of the speed.
-/// With random addresses, the emulator translates each program again whenever it starts, a third of all its work.
-const FOR_EMULATORS: &str = "net.ifnames=0 mitigations=off norandmaps";
+/// With random addresses, the emulator translates each program again whenever it starts, a third of all its work. The
+/// other options leave out self-tests and precautions that a throwaway machine does not need.
+const FOR_EMULATORS: &str =
+    "net.ifnames=0 mitigations=off norandmaps init_on_alloc=0 cryptomgr.notests nowatchdog";
 
 impl Unit<'_> {
     /// Creates the machine's files. Its key and its disk stay if they exist.
@@ -114,7 +115,7 @@ impl Unit<'_> {
         option("-machine", arch.board().into());
         option("-cpu", accelerator::processor(arch, accelerator).into());
         option("-accel", accelerator.into());
-        option("-smp", PROCESSORS.into());
+        option("-smp", accelerator::processors(accelerator).into());
         option("-m", MEMORY.into());
         if let Some(firmware) = arch.firmware() {
             option("-bios", firmware.into());
@@ -201,7 +202,7 @@ mod tests {
         for arch in [Arch::Amd64, Arch::Arm64] {
             let state = state(arch);
             let unit = Unit::new(Path::new("/l/dev"), &state, &state.nodes[0]);
-            let words = unit.emulator(arch, "tcg,thread=multi", "vb-000005-n2").join("\n");
+            let words = unit.emulator(arch, "tcg,thread=single", "vb-000005-n2").join("\n");
             insta::assert_snapshot!(format!("{arch}"), words);
         }
     }

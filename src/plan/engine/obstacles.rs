@@ -272,7 +272,7 @@ pub(crate) fn snap(host: &Host) -> Option<Problem> {
         return None;
     }
     let state = if snap.running { "runs" } else { "is stopped" };
-    let leave = if snap.swarm { "after `docker swarm leave`, " } else { "" };
+    let first = if snap.swarm { "it is in a swarm; only if that swarm does not need it, " } else { "" };
     Some(Problem {
         message: format!(
             "has Docker as a snap, which {state}: skep cannot make a swarm with it, because it has neither \
@@ -281,7 +281,7 @@ pub(crate) fn snap(host: &Host) -> Option<Problem> {
             daemon::FILE
         ),
         help: format!(
-            "{leave}run `snap disable docker` on the host to keep its data in {SNAP_DATA}, or \
+            "{first}run `snap disable docker` on the host to keep its data in {SNAP_DATA}, or \
              `snap remove docker` to delete its containers, images and volumes; then `skep up` installs an \
              engine"
         ),

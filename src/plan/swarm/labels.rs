@@ -13,41 +13,43 @@ use crate::plan::{Action, Step};
 /// Sets all labels that differ, in the order of the inventory. Hosts that are off are skipped.
 pub(super) fn steps(input: &PlannerInput<'_>, roster: &OurSwarm, changes: &[Step]) -> Vec<Step> {
     let membership = input.membership;
-    // A node that joins again gets a new node ID and has no labels.
-    let rejoins = |node: &Node| {
-        let rejoins = |step: &Step| matches!(step.action, Action::Swarm(SwarmAction::Rejoin { .. }));
-        changes.iter().any(|step| step.node == node.name && rejoins(step))
+    let has = |node: &Node, is_it: fn(&SwarmAction) -> bool| {
+        changes.iter().any(|step| {
+            step.node == node.name && matches!(&step.action, Action::Swarm(action) if is_it(action))
+        })
     };
     let step = |node: &Node| match membership.standing(&node.name) {
-        _ if rejoins(node) => {
+        // A node that joins again gets a new node ID and has no labels.
+        _ if has(node, |action| matches!(action, SwarmAction::Rejoin { .. })) => {
             let own = membership.record(&node.name).into_iter();
             Some(first(node, &own.chain(membership.ghosts(&node.name)).collect::<Vec<_>>()))
         }
         NodeStanding::Member { node_id, .. } => {
             let record = roster.nodes.iter().find(|record| record.id == *node_id)?;
             let differs = |(key, value): &(String, String)| record.labels.get(key) != Some(value);
-            let labels: BTreeMap<_, _> = wanted(node).into_iter().filter(differs).collect();
+            let labels: BTreeMap<_, _> =
+                inherited(node, &membership.ghosts(&node.name)).into_iter().filter(differs).collect();
             (!labels.is_empty()).then(|| label(node, Some(node_id.clone()), labels))
         }
-        NodeStanding::Pending => Some(first(node, &membership.ghosts(&node.name))),
-        _ if input.newcomers.iter().any(|newcomer| newcomer.name == node.name) => {
-            Some(first(node, &membership.ghosts(&node.name)))
-        }
+        _ if has(node, joins) => Some(first(node, &membership.ghosts(&node.name))),
         _ => None,
     };
     input.nodes().filter_map(step).collect()
 }
 
-/// The labels of a node that has not joined yet: those of the records that it replaces, and those of the inventory,
-/// which take precedence.
-pub(super) fn first(node: &Node, ghosts: &[&SwarmNode]) -> Step {
-    let mut labels: BTreeMap<String, String> = ghosts.iter().flat_map(|ghost| kept(ghost).0).collect();
-    labels.extend(wanted(node));
-    label(node, None, labels)
+fn joins(action: &SwarmAction) -> bool {
+    matches!(action, SwarmAction::Join { .. } | SwarmAction::FinishJoin { .. } | SwarmAction::AwaitJoin)
 }
 
-fn wanted(node: &Node) -> BTreeMap<String, String> {
-    let mut labels = node.labels.clone();
+/// Sets the labels of a node that has not joined yet.
+pub(super) fn first(node: &Node, ghosts: &[&SwarmNode]) -> Step {
+    label(node, None, inherited(node, ghosts))
+}
+
+/// The labels of the records that a node replaces, and those of the inventory, which take precedence.
+fn inherited(node: &Node, ghosts: &[&SwarmNode]) -> BTreeMap<String, String> {
+    let mut labels: BTreeMap<String, String> = ghosts.iter().flat_map(|ghost| kept(ghost).0).collect();
+    labels.extend(node.labels.clone());
     labels.insert(NODE_LABEL.to_owned(), node.name.0.clone());
     labels
 }

@@ -2,6 +2,7 @@
 
 pub mod interruption;
 mod labels;
+pub(crate) mod old_inventory;
 pub(crate) mod outsiders;
 pub(crate) mod refusal;
 mod rejoin;
@@ -169,6 +170,13 @@ pub enum SwarmAction {
         /// The swarm's name, for [`SWARM_LABEL`].
         name: String,
     },
+    /// Changes the swarm's name, which is only a label.
+    Rename {
+        /// The name before.
+        from: String,
+        /// The new name.
+        to: String,
+    },
     /// Changes the swarm's options.
     Configure {
         /// How many finished tasks are kept per slot.
@@ -320,6 +328,7 @@ impl SwarmAction {
                 "start the swarm again from the state of this node, as its only manager".to_owned()
             }
             Self::Adopt { name } => format!("take the swarm over as {name}"),
+            Self::Rename { from, to } => format!("rename the swarm from {from} to {to}"),
             Self::Configure { task_history } => format!("keep {task_history} finished tasks per slot"),
             Self::Label { labels, remove, .. } => {
                 let labels: Vec<_> = labels.iter().map(|(key, value)| format!("{key}={value}")).collect();

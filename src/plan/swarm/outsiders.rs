@@ -30,7 +30,7 @@ pub(crate) fn warning(inventory: &Inventory, membership: &Membership, roster: &O
     (!stay.is_empty()).then(|| Finding {
         nodes: Vec::new(),
         message: format!("the swarm has members that are not in the inventory: {}{counted}", list.join(", ")),
-        help: "add them to the inventory, or remove them with `docker node rm` once they are down".to_owned(),
+        help: "add them to the inventory, so that skep looks after them".to_owned(),
     })
 }
 
@@ -63,17 +63,18 @@ pub(super) fn remove(
                 message: format!(
                     "{name} is not in the inventory: it leaves the swarm, and its volumes stay on it"
                 ),
-                help:
-                    "to keep it, add it to the inventory; otherwise run `docker swarm leave --force` on it \
-                       afterwards, before it joins another swarm"
-                        .to_owned(),
+                help: "to keep it, add it to the inventory".to_owned(),
             });
         }
         plan.step(&roster.via, SwarmAction::Remove { node_id: record.id.clone(), name: name.0 });
     }
 }
 
-fn strangers<'m>(membership: &'m Membership, roster: &'m OurSwarm) -> impl Iterator<Item = &'m SwarmNode> {
+/// The members that are not in the inventory.
+pub(crate) fn strangers<'m>(
+    membership: &'m Membership,
+    roster: &'m OurSwarm,
+) -> impl Iterator<Item = &'m SwarmNode> {
     // A host that is still joining or recovering cannot report its node ID, but the label shows which record it has.
     let joining = |record: &SwarmNode| {
         record.labels.get(NODE_LABEL).is_some_and(|label| {
@@ -95,7 +96,7 @@ fn strangers<'m>(membership: &'m Membership, roster: &'m OurSwarm) -> impl Itera
 
 /// Whether skep removes a member that is not in the inventory. It removes managers that it added itself, and records
 /// that a failed join or a forced new cluster left behind.
-fn leaves(inventory: &Inventory, record: &SwarmNode) -> bool {
+pub(super) fn leaves(inventory: &Inventory, record: &SwarmNode) -> bool {
     // A record with the address of a node may belong to that node under another name, while the node is off.
     let has_its_address = |node: &Node| {
         node.address == record.addr

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::cluster::membership::{Membership, NodeStanding, Other, Unknown, is_manager};
 use crate::cluster::quorum::{Managers, quorum};
-use crate::cluster::remedy::remedy;
+use crate::cluster::remedy::{of_foreign, remedy};
 use crate::cluster::twins::{Duplicates, Identity};
 use crate::cluster::{Choices, Finding, NODE_LABEL, View, join};
 use crate::facts::SwarmNode;
@@ -44,27 +44,15 @@ fn other_swarm(other: &Other, membership: &Membership) -> Finding {
         .map(|(name, _)| name.clone())
         .collect();
     let who = format!("{} {} in the swarm {}", join(&nodes), are(nodes.len()), other.id);
-    let leave = "let them leave it (`docker swarm leave --force` on each, which stops all that runs there)";
-    match (&other.label, &membership.ours) {
-        (_, Some(roster)) => Finding::new(
-            &nodes,
-            format!(
-                "{who}, and {} is in the swarm {}: one inventory is one swarm",
-                roster.via, roster.cluster.id
-            ),
-            format!("keep them in an inventory of their own, or {leave}"),
+    let message = match (&other.label, &membership.ours) {
+        (_, Some(roster)) => format!(
+            "{who}, and {} is in the swarm {}: one inventory is one swarm",
+            roster.via, roster.cluster.id
         ),
-        (None, None) => Finding::new(
-            &nodes,
-            format!("{who}, which skep did not make"),
-            format!("take it over with `skep up --adopt {}`, or {leave}", other.id),
-        ),
-        (Some(label), None) => Finding::new(
-            &nodes,
-            format!("{who}, which belongs to the inventory {label}"),
-            format!("write `name: {label}` if this is that inventory, or {leave}"),
-        ),
-    }
+        (None, None) => format!("{who}, which skep did not make"),
+        (Some(label), None) => format!("{who}, which belongs to the inventory {label}"),
+    };
+    Finding::new(&nodes, message, of_foreign(&join(&nodes), membership.ours.is_none().then_some(other)))
 }
 
 fn foreign(name: &NodeName, standing: &NodeStanding, membership: &Membership) -> Option<Finding> {
@@ -89,22 +77,6 @@ fn foreign(name: &NodeName, standing: &NodeStanding, membership: &Membership) ->
         )
     };
     Some(Finding::new(std::slice::from_ref(name), message, remedy(&name.0, standing, membership)))
-}
-
-/// The free space that a new manager needs, in bytes. Its log grows by 64 MiB at a time.
-const LOG_ROOM: u64 = 256 << 20;
-
-/// The problem if a host has no room for the log of a manager. A log that hits the end of the disk cannot be read again.
-pub(super) fn full_disk(view: &View<'_>, name: &NodeName) -> Option<Finding> {
-    let free = view.hosts.get(name)?.facts.system.free_disk;
-    // 0 stands for an unknown number.
-    (1..LOG_ROOM).contains(&free).then(|| {
-        Finding::new(
-            std::slice::from_ref(name),
-            format!("{name} does not become a manager: only {} MiB of its disk are free", free >> 20),
-            format!("make room on {name}: `docker system prune` removes unused images"),
-        )
-    })
 }
 
 /// Refuses hosts with the same node ID, as copies of one card have.
@@ -132,7 +104,7 @@ fn rival(name: &NodeName, record: &SwarmNode) -> Finding {
         ),
         format!(
             "to keep it, remove the name from it (`docker node update --label-rm {NODE_LABEL} {id}`); if \
-             {name} replaces it, switch it off and run `skep up` once it is down"
+             {name} replaces it, switch it off and run the command again once `skep status` shows that it is down"
         ),
     )
 }
@@ -375,8 +347,8 @@ pub(super) fn split(membership: &Membership) -> Option<Finding> {
                 join(split)
             ),
             format!(
-                "keep the one with your services (`docker service ls` on {} and {}), and let the managers of the other leave: \
-                 `docker swarm leave --force`",
+                "keep the one with your services (`docker service ls` on {} and {}), and set the other aside: on its \
+                 managers, stop Docker and rename the folder `swarm` in its data directory; then run `skep up`",
                 roster.via, split[0]
             ),
         )

@@ -3,7 +3,7 @@
 use crate::cluster::membership::{CutOff, NodeStanding, is_manager, role_differs};
 use crate::cluster::on_disk::ip;
 use crate::cluster::quorum::{Managers, Shift};
-use crate::cluster::{Finding, advertise};
+use crate::cluster::{Finding, advertise, disk};
 use crate::inventory::model::{Node, Role};
 use crate::plan::swarm::steps::{PlannerInput, SwarmPlan};
 use crate::plan::swarm::{SwarmAction, refusal};
@@ -47,6 +47,11 @@ pub(super) fn step(
     why: &str,
     managers: &mut Managers,
 ) {
+    if node.role == Role::Manager
+        && let Some(problem) = disk::too_full_for_new_manager(input.view, &node.name)
+    {
+        return plan.problems.push(problem);
+    }
     let address = match advertise::choose(node, &input.view.hosts[&node.name].facts.network) {
         Ok(address) => address.addr(),
         Err(problem) => return plan.problems.push(problem),

@@ -8,7 +8,7 @@ use crate::cluster::health::Health;
 use crate::cluster::membership::{Membership, NodeStanding, Unknown};
 use crate::cluster::on_disk::{OnDisk, ip};
 use crate::cluster::quorum::quorum;
-use crate::cluster::{Finding, Host, View, join, leaderless};
+use crate::cluster::{Finding, Host, View, disk, join, leaderless};
 use crate::facts::Engine;
 use crate::inventory::model::{NodeName, Role};
 use crate::plan::swarm::SwarmAction;
@@ -54,7 +54,8 @@ pub fn restore(view: &View<'_>, backup: &Manifest, locked: bool, node: &NodeName
         refusals.push(Finding::new(
             std::slice::from_ref(&roster.via),
             format!("the swarm {} works, so no backup is restored beside it", roster.cluster.id),
-            "if it is to be replaced, let its nodes leave first: `skep node rm`, or `docker swarm leave --force` on each",
+            "`skep up` lets missing nodes join it, and `--try` tests the backup on a throwaway node; if `skep up` made \
+             an empty swarm by mistake, take that run back with `skep undo`",
         ));
     }
     let Some(host) = view.hosts.get(node) else {
@@ -65,6 +66,7 @@ pub fn restore(view: &View<'_>, backup: &Manifest, locked: bool, node: &NodeName
         ));
         return refused(refusals);
     };
+    refusals.extend(disk::too_full_for_new_manager(view, node));
     let has_address = host.facts.network.iter().flat_map(|interface| &interface.addresses);
     if !has_address.into_iter().any(|(address, _)| address.to_string() == backup.address) {
         let address = &backup.address;
@@ -117,7 +119,7 @@ pub fn recover(view: &View<'_>, lost: &BTreeSet<NodeName>) -> Plan {
         return refused(vec![Finding::new(
             &[],
             message,
-            "`skep status` shows it; `skep up` repairs single nodes",
+            "`skep status` shows it; `skep up` repairs single nodes, and finishes a rescue that was interrupted",
         )]);
     }
     // One that answers may be lost too: if it lost power while it joined, it counts but never takes part.
@@ -152,6 +154,9 @@ pub fn recover(view: &View<'_>, lost: &BTreeSet<NodeName>) -> Plan {
             ),
             format!("if they are off for good: `skep swarm recover --lost {}`", names.join(",")),
         )]);
+    }
+    if let Some(refusal) = disk::too_full_for_new_manager(view, best) {
+        return refused(vec![refusal]);
     }
     let Ok(advertise) = files.address.parse() else {
         let message = format!("the address that {best} advertised is not known");
@@ -215,7 +220,7 @@ fn unreached(view: &View<'_>, membership: &Membership) -> Vec<NodeName> {
 
 /// The data directory of a host's engine.
 fn root(host: &Host) -> PathBuf {
-    host.facts.swarm_files.root.clone().unwrap_or_else(|| PathBuf::from("/var/lib/docker"))
+    host.facts.swarm_files.data_directory().to_owned()
 }
 
 fn refused(refusals: Vec<Finding>) -> Plan {

@@ -1,8 +1,8 @@
 //! Promotions and demotions. A step is only planned if the managers keep their quorum.
 
-use crate::cluster::Finding;
 use crate::cluster::membership::{NodeStanding, OurSwarm, is_manager, is_reachable};
 use crate::cluster::quorum::{Managers, Shift};
+use crate::cluster::{Finding, disk};
 use crate::inventory::model::{Node, Role};
 use crate::plan::swarm::steps::{PlannerInput, SwarmPlan};
 use crate::plan::swarm::{SwarmAction, refusal, rejoin};
@@ -55,7 +55,7 @@ pub(super) fn promote(plan: &mut SwarmPlan, input: &PlannerInput<'_>, managers: 
             });
             continue;
         }
-        if let Some(problem) = refusal::full_disk(input.view, &node.name) {
+        if let Some(problem) = disk::too_full_for_new_manager(input.view, &node.name) {
             plan.problems.push(problem);
             continue;
         }

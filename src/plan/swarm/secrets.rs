@@ -25,7 +25,7 @@ pub fn new_root(view: &View<'_>) -> Plan {
                      is back",
                     join(&off)
                 ),
-                help: "switch it on, or remove it for good with `skep node rm`".to_owned(),
+                help: "switch it on; only if it is lost for good, run `skep node rm` for it".to_owned(),
                 nodes: off,
             }),
         }

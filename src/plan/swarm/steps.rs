@@ -12,7 +12,7 @@ use crate::cluster::advertise::{self, Address};
 use crate::cluster::membership::{Membership, NodeStanding, OurSwarm, is_manager};
 use crate::cluster::on_disk::OnDisk;
 use crate::cluster::quorum::{Managers, Shift, check_inventory, even};
-use crate::cluster::{Finding, View, leaderless};
+use crate::cluster::{Finding, View, disk, leaderless};
 use crate::inventory::model::{Inventory, Node, NodeName, Role};
 use crate::plan::swarm::{SwarmAction, labels, outsiders, refusal, rejoin, roles, unheard};
 use crate::plan::{Action, Step};
@@ -132,6 +132,10 @@ fn make_swarm(plan: &mut SwarmPlan, input: &PlannerInput<'_>) {
         plan.problems.push(refusal::never_took_part(name));
         return plan.step(name, SwarmAction::Recover { advertise });
     }
+    if let Some(lost) = membership.lost_state(view) {
+        return plan.problems.extend(for_all_nodes(view, vec![lost]));
+    }
+    plan.warnings.extend(membership.unused_backup(view));
     // These findings are problems and not refusals, so that the other steps are done: they may start the engine of the
     // missing manager.
     plan.problems.extend(refusal::without_manager(membership));
@@ -145,6 +149,7 @@ fn make_swarm(plan: &mut SwarmPlan, input: &PlannerInput<'_>) {
     if first.is_none() && plan.refusals.is_empty() && plan.problems.is_empty() {
         plan.refusals.push(refusal::no_manager(input));
     }
+    plan.problems.extend(first.and_then(|node| disk::too_full_for_new_manager(view, &node.name)));
     // A finding that stops the swarm from being made concerns all nodes, also if it is about a node outside `--limit`.
     plan.refusals = for_all_nodes(view, std::mem::take(&mut plan.refusals));
     plan.problems = for_all_nodes(view, std::mem::take(&mut plan.problems));
@@ -188,23 +193,7 @@ fn converge(plan: &mut SwarmPlan, input: &PlannerInput<'_>, roster: &OurSwarm) {
         reachable: roster.nodes.iter().filter(|node| membership.answers(node)).count(),
     };
     let mut managers = before;
-    for node in input.nodes().filter(|node| *membership.standing(&node.name) == NodeStanding::Pending) {
-        let host = &view.hosts[&node.name];
-        let address = advertise::choose(node, &host.facts.network);
-        let known = match OnDisk::read(host) {
-            None => Some(String::new()).filter(|_| host.facts.swarm_files.certificate.is_empty()),
-            Some(OnDisk { node_id, .. }) => {
-                Some(node_id).filter(|id| roster.nodes.iter().any(|node| node.id == *id))
-            }
-        };
-        let action = match (address, known) {
-            (Ok(address), Some(node_id)) => {
-                SwarmAction::FinishJoin { node_id, role: node.role, advertise: address.addr() }
-            }
-            _ => SwarmAction::AwaitJoin,
-        };
-        plan.step(&node.name, action);
-    }
+    finish_joins(plan, input, roster);
     plan.warnings.extend(refusal::none_to_lose(before));
     outsiders::remove(plan, input, roster, &mut managers, false);
     roles::forget(plan, input, &mut managers);
@@ -230,6 +219,33 @@ fn converge(plan: &mut SwarmPlan, input: &PlannerInput<'_>, roster: &OurSwarm) {
     plan.labels = labels::steps(input, roster, &plan.steps);
 }
 
+/// Waits for joins that run in the background.
+fn finish_joins(plan: &mut SwarmPlan, input: &PlannerInput<'_>, roster: &OurSwarm) {
+    for node in input.nodes().filter(|node| *input.membership.standing(&node.name) == NodeStanding::Pending) {
+        if node.role == Role::Manager
+            && let Some(problem) = disk::too_full_for_new_manager(input.view, &node.name)
+        {
+            plan.problems.push(problem);
+            continue;
+        }
+        let host = &input.view.hosts[&node.name];
+        let address = advertise::choose(node, &host.facts.network);
+        let known = match OnDisk::read(host) {
+            None => Some(String::new()).filter(|_| host.facts.swarm_files.certificate.is_empty()),
+            Some(OnDisk { node_id, .. }) => {
+                Some(node_id).filter(|id| roster.nodes.iter().any(|node| node.id == *id))
+            }
+        };
+        let action = match (address, known) {
+            (Ok(address), Some(node_id)) => {
+                SwarmAction::FinishJoin { node_id, role: node.role, advertise: address.addr() }
+            }
+            _ => SwarmAction::AwaitJoin,
+        };
+        plan.step(&node.name, action);
+    }
+}
+
 /// Joins the newcomers that should have this role.
 fn join(
     plan: &mut SwarmPlan,
@@ -243,7 +259,7 @@ fn join(
         // A newcomer without an address was refused already.
         let Some(address) = addresses.get(&node.name) else { continue };
         if role == Role::Manager {
-            if let Some(problem) = refusal::full_disk(view, &node.name) {
+            if let Some(problem) = disk::too_full_for_new_manager(view, &node.name) {
                 plan.problems.push(problem);
                 continue;
             }
@@ -261,6 +277,9 @@ fn join(
 fn options(plan: &mut SwarmPlan, inventory: &Inventory, roster: &OurSwarm) {
     if roster.adopted {
         plan.step(&roster.via, SwarmAction::Adopt { name: inventory.name.clone() });
+    }
+    if let Some(from) = roster.old_name(inventory) {
+        plan.step(&roster.via, SwarmAction::Rename { from: from.clone(), to: inventory.name.clone() });
     }
     let wanted = &inventory.swarm;
     if let Some(task_history) = wanted.task_history
@@ -297,7 +316,7 @@ fn refuse_even(plan: &mut SwarmPlan, inventory: &Inventory, managers: usize) {
             nodes: Vec::new(),
             message: format!("the swarm will have {managers} managers, not {desired}: {}", even(managers)),
             help:
-                "bring the missing ones up and run `skep up` again, or demote those that are not in the inventory"
+                "bring the missing ones up and run `skep up` again, or add the other managers to the inventory"
                     .to_owned(),
         });
     }

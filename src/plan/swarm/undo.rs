@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cluster::membership::{Membership, OurSwarm, is_manager};
 use crate::cluster::quorum::{Managers, even};
-use crate::cluster::{Finding, Holdings, View};
+use crate::cluster::{Finding, Holdings, SWARM_LABEL, View};
 use crate::facts::SwarmNode;
 use crate::inventory::model::{NodeName, Role};
 use crate::plan::Plan;
@@ -79,7 +79,7 @@ impl Undo {
                         "the run's journal does not say which member {node} became, so the node stays in the \
                          swarm"
                     ),
-                    "let it leave by hand: run `docker swarm leave` on it once it is a worker".to_owned(),
+                    format!("if you still want to undo its join, run `skep swarm leave {node}`"),
                 );
                 Vec::new()
             }
@@ -118,6 +118,13 @@ impl Undo {
                 Some(roster) if !roster.adopted => vec![SwarmAction::Release { name: name.clone() }],
                 _ => Vec::new(),
             },
+            (SwarmAction::Rename { from, to }, _) => {
+                let name =
+                    self.membership.ours.as_ref().and_then(|roster| roster.cluster.labels.get(SWARM_LABEL));
+                Vec::from_iter(
+                    (name == Some(to)).then(|| SwarmAction::Rename { from: to.clone(), to: from.clone() }),
+                )
+            }
             (SwarmAction::Release { .. }, _) if self.membership.ours.is_none() => {
                 let help = "take it over again with `skep up --adopt SWARM-ID`".to_owned();
                 self.warn(node, "the swarm that was given up is not taken over again".to_owned(), help);

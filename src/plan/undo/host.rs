@@ -89,8 +89,7 @@ impl<'a> Undo<'a> {
                 what.join(", ")
             ),
             help: format!(
-                "let it leave first: undo the run that it joined in (`skep runs`), or run `docker swarm leave` on \
-                 {node}; then run `skep undo {}` again",
+                "to undo this too, first undo the run in which {node} joined (`skep runs`); then run `skep undo {}` again",
                 self.past_run.run
             ),
         });

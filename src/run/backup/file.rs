@@ -285,4 +285,13 @@ mod tests {
         assert_eq!(keys(&words).unwrap().len(), 3);
         assert!(keys(&["nowhere.pub".to_owned()]).is_err());
     }
+
+    #[test]
+    fn a_backup_of_version_1_opens_whole() {
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/backup");
+        let backup = open(&folder.join("v1.age"), Some(&folder.join("key"))).unwrap();
+        assert_eq!((backup.manifest.version, backup.manifest.holds.secrets), (1, 1));
+        let (file, key) = (backup.node_key().unwrap(), backup.unlock_key.unwrap());
+        assert!(crate::run::backup::node_key::unlock(&file, &key).is_some());
+    }
 }

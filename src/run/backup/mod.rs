@@ -2,6 +2,7 @@
 
 mod file;
 mod node_key;
+pub(super) mod notes;
 mod trial;
 
 use std::path::{Path, PathBuf};
@@ -24,13 +25,16 @@ use crate::plan::{Action, Plan};
 use crate::run::backup::file::{Backup, MOST, NODE_KEY_PATH, Readers, ask, keys, open};
 use crate::run::change::Change;
 use crate::run::failure::Failure;
-use crate::run::inputs::{choices, load_without_files};
+use crate::run::inputs::{WholeInventory, choices, load_without_files};
 use crate::run::options::Common;
 use crate::run::{exit, swarm_keys, up};
 use crate::words::{shell_word, typed_word};
 
 /// How long a manager may take to notice that the others are gone.
 const NOTICES: Duration = Duration::from_secs(60);
+
+/// A backup holds all secrets of the swarm, and a thief can try passphrases without limit.
+const SHORTEST_PASSPHRASE: usize = 8;
 
 /// Writes the state of the swarm to an encrypted file.
 pub(crate) async fn save(
@@ -39,14 +43,16 @@ pub(crate) async fn save(
     recipients: &[String],
 ) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let readers = if recipients.is_empty() { new_passphrase()? } else { Readers::Keys(keys(recipients)?) };
-    let path = output.unwrap_or_else(|| default_name(&inventory.name));
+    let readers = if recipients.is_empty() { new_passphrase(ask)? } else { Readers::Keys(keys(recipients)?) };
+    let path = output.unwrap_or_else(|| notes::default_name(&inventory.name));
     let mut change = Change::begin(common, &inventory, "swarm backup", &[]).await?;
     let Some(plan) = change.agree("Do this?", rescue::backup).await else { return Ok(change.end().await) };
     let fetched = match saver(&plan) {
         Some(node) => {
             change.execute(&plan).await;
-            if change.is_well() { Some(fetch(&change, node).await) } else { None }
+            let fetched = if change.is_well() { Some(fetch(&change, node).await) } else { None };
+            apply::remove_state_copies(&change.observation.sessions[node]).await;
+            fetched
         }
         None => None,
     };
@@ -56,6 +62,7 @@ pub(crate) async fn save(
     let content = backup.encrypt(readers)?;
     atomic::write(&path, &content, 0o600)
         .map_err(|error| Failure::new(exit::FAILED, format!("{}: {error}", path.display())))?;
+    notes::saved(&inventory.name, &path);
     let holds = backup.manifest.holds.to_string();
     let holds = if holds.is_empty() { "no services yet".to_owned() } else { holds };
     common.printer().note(&format!(
@@ -66,13 +73,14 @@ pub(crate) async fn save(
     Ok(code)
 }
 
-fn default_name(swarm: &str) -> PathBuf {
-    let today = jiff::Zoned::now().strftime("%Y-%m-%d").to_string();
-    PathBuf::from(format!("swarm-{swarm}-{today}.age"))
-}
-
-fn new_passphrase() -> Result<Readers, Failure> {
+fn new_passphrase(ask: impl Fn(&str) -> Result<SecretString, Failure>) -> Result<Readers, Failure> {
     let first = ask("Passphrase for the backup: ")?;
+    if first.expose_secret().trim().chars().count() < SHORTEST_PASSPHRASE {
+        let message =
+            format!("the passphrase has fewer than {SHORTEST_PASSPHRASE} characters; nothing was changed");
+        return Err(Failure::new(exit::USAGE, message)
+            .help("use several words, or your SSH key: `--recipient ~/.ssh/id_ed25519.pub`"));
+    }
     let second = ask("The same again: ")?;
     match first.expose_secret() == second.expose_secret() {
         true => Ok(Readers::Passphrase(first)),
@@ -134,23 +142,42 @@ pub(crate) async fn restore(
     let node = node.unwrap_or_else(|| backup.manifest.node.clone());
     let mut change = Change::begin(common, &inventory, "swarm restore", std::slice::from_ref(&node)).await?;
     change.typed(restore_words(path, identity, &node));
-    start(&mut change, &backup, &node).await?;
-    let is_done = change.is_well();
-    let code = change.end().await;
-    if is_done { continue_with_all(common, &inventory).await } else { Ok(code) }
+    let runs =
+        membership::ours(&change.run.view(&change.observation)).as_ref() == Some(&backup.manifest.swarm);
+    if runs && notes::is_restoring(&backup.manifest) {
+        change
+            .run
+            .reporter
+            .pause(|| common.printer().note("an earlier run has restored this backup, but did not finish"));
+    } else if let Some(plan) = agree(&mut change, &backup, &node).await {
+        notes::begin_restore(&backup.manifest);
+        start(&mut change, &plan, &backup, &node).await?;
+    }
+    continue_with_all(change).await
 }
 
-/// Plans, asks, sends the state to the node and starts the swarm there.
-async fn start(change: &mut Change<'_>, backup: &Backup, node: &NodeName) -> Result<(), Failure> {
+/// Plans a restore, and asks.
+async fn agree(change: &mut Change<'_>, backup: &Backup, node: &NodeName) -> Option<Plan> {
     let locked = backup.unlock_key.is_some();
-    let plan = change.agree("Do this?", |view| rescue::restore(view, &backup.manifest, locked, node)).await;
-    let Some(plan) = plan else { return Ok(()) };
-    if let Some(key) = &backup.unlock_key {
-        send_node_key(change, node, &backup.node_key().unwrap_or_default(), key).await?;
+    change.agree("Do this?", |view| rescue::restore(view, &backup.manifest, locked, node)).await
+}
+
+/// Sends the state to the node, and starts the swarm there.
+async fn start(
+    change: &mut Change<'_>,
+    plan: &Plan,
+    backup: &Backup,
+    node: &NodeName,
+) -> Result<(), Failure> {
+    let mut sent = change.observation.sessions[node].send_file(ARCHIVE, &backup.state).await.map_err(failed);
+    if let (Ok(()), Some(key)) = (&sent, &backup.unlock_key) {
+        sent = send_node_key(change, node, &backup.node_key().unwrap_or_default(), key).await;
     }
-    change.observation.sessions[node].send_file(ARCHIVE, &backup.state).await.map_err(failed)?;
-    change.execute(&plan).await;
-    Ok(())
+    if sent.is_ok() {
+        change.execute(plan).await;
+    }
+    apply::remove_state_copies(&change.observation.sessions[node]).await;
+    sent
 }
 
 /// What the user has to type after `swarm restore`.
@@ -163,7 +190,7 @@ fn restore_words(path: &Path, identity: Option<&PathBuf>, node: &NodeName) -> Ve
 /// Fails if the backup is of another swarm than the inventory.
 fn check_name(inventory: &Inventory, manifest: &Manifest) -> Result<(), Failure> {
     let Manifest { name, made, .. } = manifest;
-    match *name == inventory.name {
+    match apply::former_names(&apply::state_dir(), &inventory.name).contains(name) {
         true => Ok(()),
         false => Err(Failure::new(
             exit::USAGE,
@@ -189,10 +216,11 @@ pub(crate) async fn recover(common: &Common, lost: Vec<NodeName>) -> Result<u8, 
             send_node_key(&change, node, &String::from_utf8_lossy(&file), &key).await?;
         }
         change.execute(&plan).await;
+        if let Some((node, _)) = locked(&plan) {
+            apply::remove_state_copies(&change.observation.sessions[node]).await;
+        }
     }
-    let is_done = change.is_well();
-    let code = change.end().await;
-    if is_done { continue_with_all(common, &inventory).await } else { Ok(code) }
+    continue_with_all(change).await
 }
 
 /// Waits while a manager still leads a swarm that may have no quorum. It notices after a while that others are lost, and
@@ -248,10 +276,31 @@ fn failed(fault: Fault) -> Failure {
     }
 }
 
-/// Does for the other nodes what `skep up` does.
-async fn continue_with_all(common: &Common, inventory: &Inventory) -> Result<u8, Failure> {
+/// Ends a rescue. If the swarm works again, does for the other nodes what `skep up` does.
+async fn continue_with_all(change: Change<'_>) -> Result<u8, Failure> {
+    let (common, is_done) = (change.run.common, change.is_well());
+    let code = change.end().await;
+    if !is_done {
+        return Ok(code);
+    }
     common.printer().note("the swarm works again; next, the other nodes join it, as with `skep up`");
     // Nodes that did not answer a moment ago are lost, and not booting.
     let common = &Common { wait: common.wait.max(Duration::from_secs(1)), ..common.clone() };
-    up::bring_up(common, inventory, choices(common, &Default::default())).await
+    // The rescue itself must work even if files that the inventory names were lost too.
+    let inventory = WholeInventory::load(common).await?;
+    up::bring_up(common, &inventory, choices(common, &Default::default()), None).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_short_passphrase_is_refused() {
+        let accepts = |text: &str| new_passphrase(|_| Ok(text.into())).is_ok();
+        assert_eq!(
+            ["", "a", "a       ", "äöüäöüä", "two words"].map(accepts),
+            [false, false, false, false, true]
+        );
+    }
 }

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use crate::apply;
 use crate::cluster::backup::Manifest;
 use crate::inventory::model::NodeName;
-use crate::lab::{self, Lab, Login, Spec};
+use crate::lab::{self, Lab, Spec};
 use crate::run::backup::file::Backup;
-use crate::run::backup::{failed, start};
+use crate::run::backup::{agree, failed, start};
 use crate::run::change::Change;
 use crate::run::exit;
 use crate::run::failure::Failure;
@@ -31,7 +31,7 @@ pub(super) async fn run(common: &Common, backup: &Backup) -> Result<u8, Failure>
             .help("`skep lab up` installs them; `skep lab down` removes its nodes"));
     }
     let name = format!("trial-{}", std::process::id());
-    let spec = Spec { name, nodes: 1, machines: Vec::new(), engine: true, login: Login::Root, release: None };
+    let spec = Spec { name, nodes: 1, engine: true, ..Spec::default() };
     common.printer().note("starting a throwaway node");
     let address = backup.manifest.address.clone();
     let booted = tokio::task::spawn_blocking(move || boot(&spec, &address));
@@ -60,7 +60,9 @@ async fn restore(common: &Common, inventory: PathBuf, backup: &Backup) -> Result
     inventory.name.clone_from(name);
     let node = NodeName::from("n1");
     let mut change = Change::begin(common, &inventory, "swarm restore", &[]).await?;
-    start(&mut change, backup, &node).await?;
+    if let Some(plan) = agree(&mut change, backup, &node).await {
+        start(&mut change, &plan, backup, &node).await?;
+    }
     let found = match change.is_well() {
         true => Some(apply::holdings(&change.observation.sessions, &node).await.map_err(failed)?),
         false => None,

@@ -9,6 +9,10 @@ use serde_json::Value;
 use super::log::{self, LogEnd};
 use crate::facts::engine::{Engine, SwarmState};
 use crate::host::{Host, engine_data, text};
+use crate::resource::file::sha256;
+
+const USUAL_ROOT: &str = "/var/lib/docker";
+const ROOT_CERTIFICATE: &str = "certificates/swarm-root-ca.crt";
 
 /// What an engine's files say about its membership in a swarm.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,6 +20,10 @@ use crate::host::{Host, engine_data, text};
 pub struct SwarmFiles {
     /// The engine's data directory, or the one that it will use when it starts. None if its options do not show it.
     pub root: Option<PathBuf>,
+    /// Free bytes for the engine on the disk with its data. None if that is not known.
+    pub free: Option<u64>,
+    /// SHA-256 of the root certificate that the node trusts. None outside a swarm.
+    pub trusts: Option<String>,
     /// The node's certificate as PEM. It names the swarm, the node and the node's role.
     pub certificate: String,
     /// `IP:port` that the node advertises.
@@ -31,6 +39,11 @@ pub struct SwarmFiles {
 }
 
 impl SwarmFiles {
+    /// The engine's data directory, or the usual one if it is not known.
+    pub fn data_directory(&self) -> &Path {
+        self.root.as_deref().unwrap_or(USUAL_ROOT.as_ref())
+    }
+
     /// Reads the files. A running engine reports where its data are.
     pub(in crate::facts) fn read(host: &Host, engine: &Engine) -> Self {
         let places = engine_data::states(host);
@@ -42,12 +55,13 @@ impl SwarmFiles {
             Some(running) if !running.settings.root.is_empty() => Some(running.settings.root.clone().into()),
             _ => engine_data::roots(host).and_then(|roots| roots.last().cloned()),
         };
+        let free = free(host, root.as_deref().unwrap_or(USUAL_ROOT.as_ref()));
         let own = root.iter().map(|root| root.join("swarm")).find(|place| places.contains(place));
         let is_out = running.is_some_and(|running| running.swarm.state == SwarmState::Inactive);
         let left_behind =
             (own.is_none() || is_out).then(|| places.into_iter().find(|place| Some(place) != own.as_ref()));
         let Some(state) = own.filter(|_| !is_out) else {
-            return Self { root, left_behind: left_behind.flatten(), ..Self::default() };
+            return Self { root, free, left_behind: left_behind.flatten(), ..Self::default() };
         };
         let key = text(host, &inside(&state, "certificates/swarm-node.key"));
         let own: Value =
@@ -57,6 +71,12 @@ impl SwarmFiles {
             running.is_some_and(|running| joined_since(host, &state, running.started_unix_ms));
         Self {
             root,
+            free,
+            trusts: host
+                .read(state.join(ROOT_CERTIFICATE))
+                .ok()
+                .flatten()
+                .map(|pem| sha256(pem.trim_ascii())),
             address: address("AdvertiseAddr"),
             certificate: text(host, &inside(&state, "certificates/swarm-node.crt")),
             joined_through: has_joined_since
@@ -69,6 +89,13 @@ impl SwarmFiles {
     }
 }
 
+/// Free bytes for root on the disk that has, or will have, the state of the swarm.
+fn free(host: &Host, root: &Path) -> Option<u64> {
+    let disk =
+        root.join("swarm").ancestors().find_map(|path| nix::sys::statvfs::statvfs(&host.path(path)).ok())?;
+    Some(disk.blocks_free().saturating_mul(disk.fragment_size()))
+}
+
 fn inside(state: &Path, file: &str) -> String {
     state.join(file).to_string_lossy().into_owned()
 }
@@ -76,7 +103,7 @@ fn inside(state: &Path, file: &str) -> String {
 /// Whether the node joined after its engine started. Until the next start, the engine keeps the address that was used
 /// for the join, and also uses it for a promotion.
 fn joined_since(host: &Host, state: &Path, started_unix_ms: i64) -> bool {
-    let joined = host.metadata(state.join("certificates/swarm-root-ca.crt")).ok().flatten();
+    let joined = host.metadata(state.join(ROOT_CERTIFICATE)).ok().flatten();
     joined.is_some_and(|joined| started_unix_ms <= MetadataExt::mtime(&joined) * 1000)
 }
 

@@ -359,3 +359,18 @@ fn the_disc_that_is_meant() {
         assert_eq!(said(&audited, &FILE_SYSTEMS, "n1"), expected, "{entry:?} {options}");
     }
 }
+
+#[test]
+fn nobody_is_advised_to_change_the_owner_of_homes_or_of_the_system() {
+    for (path, advised) in
+        [("/root", false), ("/home", false), ("/etc/ssh", false), ("/var", false), (SHARED, true)]
+    {
+        let mut audited = sharing(Share { path: path.into(), ..share(OPTIONS) });
+        audited = audited.host("n1", |host| {
+            let nfs = &mut host.facts.inspection.as_mut().unwrap().nfs;
+            nfs.places = vec![Place { owners: [(0, 0)].into(), ..place(path, directory(0o700, 0, 0), DISC) }];
+        });
+        let verdicts = format!("{:?}", audited.verdicts(&DIRECTORIES));
+        assert_eq!(verdicts.contains("chown -R"), advised, "{verdicts}");
+    }
+}

@@ -82,7 +82,7 @@ fn how_old_certificates_are() {
 #[test]
 fn what_a_dead_certificate_needs() {
     let remedy = |audited: Audited| audited.verdicts(&CERTIFICATE).remove(0).remedy.join(" ");
-    assert!(remedy(aged(100, NODE_PEM)).contains("docker swarm leave --force"));
+    assert!(remedy(aged(100, NODE_PEM)).starts_with("run `skep up`"));
     // No manager answers, so leaving would destroy the swarm.
     let alone = aged(100, NODE_PEM).facts("n1", |facts| {
         if let Engine::Running(running) = &mut facts.engine {

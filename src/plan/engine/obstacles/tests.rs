@@ -158,7 +158,7 @@ fn a_snap_is_named_and_nothing_installed_beside_it() {
         assert_eq!(plan.refusals.len(), 1, "{plan:?}");
         let told = told(&plan.refusals);
         assert!(told.contains("as a snap") && told.contains("`snap remove docker`"), "{told}");
-        assert_eq!(told.contains("docker swarm leave"), running, "{told}");
+        assert_eq!(told.contains("it is in a swarm"), running, "{told}");
     }
     for (snap, warned) in [(snap(true, true), true), (snap(false, true), true), (snap(false, false), false)] {
         let plan = member(Setup { snap, command: own.clone(), ..Setup::default() }, "{}");

@@ -41,6 +41,7 @@ fn short(steps: &[Step]) -> Vec<String> {
         Action::Swarm(SwarmAction::Remove { node_id, .. }) => format!("remove {node_id}"),
         Action::Swarm(SwarmAction::Drain { node_id }) => format!("drain {node_id}"),
         Action::Swarm(SwarmAction::Undrain { node_id }) => format!("undrain {node_id}"),
+        Action::Swarm(SwarmAction::Rename { to, .. }) => format!("rename {to}"),
         Action::Swarm(SwarmAction::Adopt { name }) => format!("adopt {name}"),
         Action::Swarm(SwarmAction::Configure { task_history }) => format!("history {task_history}"),
         Action::Swarm(SwarmAction::Label { node_id, labels, .. }) => {
@@ -102,7 +103,7 @@ fn bare_hosts_become_a_swarm() {
 fn a_host_with_a_full_disk_becomes_no_manager() {
     let mut world = three().swarm("c1", Some("home"), &[("n1", M), ("n2", W)]);
     for name in ["n2", "n3", "n4"] {
-        world.facts_mut(name).system.free_disk = 50 << 20;
+        world.facts_mut(name).swarm_files.free = Some(50 << 20);
     }
     let plan = plan(&world);
     assert_eq!(short(&plan.steps), ["n4 join worker"]);
@@ -469,7 +470,7 @@ fn foreign_swarms_are_named_and_refused() {
             "unlabelled",
             three().swarm("c1", None, THREE),
             &[
-                "n1, n2, n3, n4 are in the swarm c1, which skep did not make | take it over with `skep up --adopt c1`",
+                "n1, n2, n3, n4 are in the swarm c1, which skep did not make | take over that swarm with `skep up --adopt c1`",
             ],
         ),
         (
@@ -559,7 +560,7 @@ fn members_that_cannot_work_are_told_and_the_others_go_on() {
         &plan.warnings,
         &["n4 leaves the swarm and joins again: certificate has expired"],
     );
-    assert_eq!(short(&plan.steps), ["n4 rejoin  as worker", "n5 join worker"]);
+    assert_eq!(short(&plan.steps), ["n4 forget id-n4", "n4 rejoin  as worker", "n5 join worker"]);
 }
 
 #[test]
@@ -715,4 +716,44 @@ fn a_record_that_the_managers_still_take_for_alive_is_no_manager_that_answers() 
     let plan = plan(&world.roster("c1", Some("home"), nodes));
     assert_eq!(short(&plan.steps), ["n3 forget manager old", "n3 join manager"]);
     assert_findings("one is off", &plan.warnings, &["2 of 3 managers answer: if one more"]);
+}
+
+#[test]
+fn no_way_to_become_a_manager_passes_a_disk_without_a_free_byte() {
+    let swarm = || three().swarm("c1", Some("home"), &[("n2", M), ("n3", M), ("n4", W)]);
+    let with = |state| swarm().sees("n1", outside(state));
+    for mut world in [three(), swarm(), with(SwarmState::Error), with(SwarmState::Pending)] {
+        world.facts_mut("n1").swarm_files.free = Some(0);
+        let plan = plan(&world);
+        assert_eq!(short(&[plan.steps, plan.labels].concat()), [""; 0]);
+        assert!(messages(&plan.problems).concat().contains("n1 does not become a manager: only 0 MiB"));
+    }
+}
+
+#[test]
+fn no_advice_takes_a_member_out_of_a_swarm_that_has_a_leader() {
+    let labels = [None, Some("home"), Some("other")];
+    let mut checked = 0;
+    for (label, second) in labels.iter().flat_map(|label| labels.map(|second| (*label, second))) {
+        let one = three().swarm("c1", label, THREE);
+        let two = three().swarm("c1", label, &THREE[..1]).swarm("c2", second, &THREE[1..]);
+        let mut fewer = one.clone().off("n2").off("n3").off("n4");
+        fewer.inventory.nodes.truncate(1);
+        let states = [SwarmState::Pending, SwarmState::Active, SwarmState::Error, SwarmState::Locked];
+        let unwell = states.map(|state| one.clone().sees("n3", outside(state)));
+        for world in [one, two, fewer].iter().chain(&unwell) {
+            let (view, plan) = (world.view(), plan(world));
+            let status = crate::cluster::health::Health::of(&view).findings(&view);
+            for Finding { help, .. } in [status, plan.refusals, plan.problems, plan.warnings].concat() {
+                assert!(
+                    !["swarm leave", "node rm", "remove it", "remove them"]
+                        .iter()
+                        .any(|words| help.contains(words)),
+                    "{help}"
+                );
+                checked += 1;
+            }
+        }
+    }
+    assert!(checked > 100, "{checked}");
 }

@@ -1,0 +1,113 @@
+//! What a step does to others, and which steps may therefore run at the same time.
+
+use super::Placed;
+use crate::inventory::model::Role;
+use crate::plan::swarm::SwarmAction;
+use crate::plan::{Action, Repair, Step};
+use crate::resource::{Change, mount};
+
+/// How a step affects the steps of other nodes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum StepEffect {
+    /// It does not affect them.
+    Harmless,
+    /// It takes a share or a program away from the node's containers, so only one node does this at a time. The node
+    /// stays in the swarm, even if the step fails.
+    Interrupt,
+    /// It stops the engine for a while, so only one node does this at a time. If a node does not come back, no other
+    /// node does it.
+    Restart,
+    /// It changes which nodes are managers. If it fails, no other node changes its role.
+    Managers,
+    /// It changes the swarm in another way. If the swarm cannot be made, the other nodes have nothing to join.
+    Swarm,
+    /// It is a hook on this computer. It runs for all nodes, so if it fails, no node does anything more.
+    ControllerHook,
+}
+
+/// Divides the steps of a phase into turns. Steps that follow each other and may run at the same time share a turn.
+/// Every other step has its own turn.
+pub(super) fn turns<'a>(steps: &[Placed<'a>]) -> Vec<Vec<Placed<'a>>> {
+    let mut turns: Vec<Vec<Placed<'a>>> = Vec::new();
+    for step in steps {
+        match turns.last_mut() {
+            Some(turn) if may_share_turn(turn[0].1) && may_share_turn(step.1) => turn.push(*step),
+            _ => turns.push(vec![*step]),
+        }
+    }
+    turns
+}
+
+/// Whether a step may run at the same time as steps of other nodes. Managers are changed one at a time, and engines are
+/// restarted one at a time. Workers take no part in the raft store, and all other steps affect only their own node.
+fn may_share_turn(step: &Step) -> bool {
+    match &step.action {
+        Action::Swarm(SwarmAction::Join { role: Role::Worker, .. } | SwarmAction::Label { .. }) => true,
+        // Nodes whose tasks would notice are drained before, and these steps have turns of their own.
+        Action::Volumes(_) => true,
+        _ => effect(step) == StepEffect::Harmless,
+    }
+}
+
+pub(super) fn effect(step: &Step) -> StepEffect {
+    match &step.action {
+        Action::Swarm(SwarmAction::Drain { .. } | SwarmAction::Undrain { .. })
+        | Action::Volumes(_)
+        | Action::Repair(Repair::Engine { .. }) => StepEffect::Restart,
+        Action::Swarm(action) if changes_managers(action) => StepEffect::Managers,
+        Action::Swarm(_) => StepEffect::Swarm,
+        Action::Local(_) => StepEffect::ControllerHook,
+        Action::FirstLogin(_) | Action::Repair(_) | Action::PowerOff => StepEffect::Harmless,
+        Action::Change(change) if stops_engine(change) => StepEffect::Restart,
+        Action::Change(change) if interrupts(change) => StepEffect::Interrupt,
+        Action::Change(_) => StepEffect::Harmless,
+    }
+}
+
+fn stops_engine(change: &Change) -> bool {
+    match change {
+        Change::Daemon(change) => change.restart,
+        Change::Dropin(change) => change.restart,
+        Change::Iptables(change) => change.restart,
+        Change::Networkd(change) => change.restart,
+        Change::Packages(change) => change.service.is_some(),
+        Change::Unit(change) => change.start == Some(false) && change.name.starts_with("docker."),
+        Change::Reboot(_) => true,
+        _ => false,
+    }
+}
+
+fn interrupts(change: &Change) -> bool {
+    match change {
+        Change::Mount(change) => matches!(change.action, mount::Action::Remount | mount::Action::Unmount),
+        Change::Unit(change) => change.start == Some(false),
+        _ => false,
+    }
+}
+
+fn changes_managers(action: &SwarmAction) -> bool {
+    match action {
+        SwarmAction::Forget { manager, .. } => *manager,
+        SwarmAction::Demote { .. } | SwarmAction::Remove { .. } => true,
+        _ => adds_manager(action),
+    }
+}
+
+pub(super) fn adds_manager(action: &SwarmAction) -> bool {
+    match action {
+        SwarmAction::Join { role, .. }
+        | SwarmAction::Rejoin { role, .. }
+        | SwarmAction::FinishJoin { role, .. } => *role == Role::Manager,
+        SwarmAction::Promote { .. } => true,
+        _ => false,
+    }
+}
+
+/// Whether the engine runs again after a change that interrupts it. It does not if an undo removes the engine.
+pub(super) fn engine_comes_back(change: &Change) -> bool {
+    match change {
+        Change::Daemon(_) | Change::Dropin(_) | Change::Iptables(_) | Change::Networkd(_) => true,
+        Change::Packages(packages) => !packages.install.is_empty(),
+        _ => false,
+    }
+}

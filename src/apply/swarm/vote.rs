@@ -1,0 +1,54 @@
+//! Waits until a new manager has the whole log, and votes.
+//!
+//! The others list it as reachable at once, and it counts for the quorum from then on. If it is the second manager, the
+//! swarm accepts no write until it has caught up.
+
+use std::time::{Duration, Instant};
+
+use tokio::time::sleep;
+
+use super::{ELECTING, PAUSE, STARTING, StepError, SwarmExecutor};
+use crate::facts::SwarmFiles;
+use crate::host::Fault;
+use crate::inventory::model::NodeName;
+
+impl SwarmExecutor<'_> {
+    /// Waits until `node` has all that another manager has now, and knows the leader. The time limit starts again
+    /// whenever its log grows.
+    pub(in crate::apply) async fn await_vote(&self, node: &NodeName, again: bool) -> Result<(), StepError> {
+        // A manager that has restarted this early may never get the log.
+        let limit = if again { 2 * ELECTING } else { 2 * STARTING };
+        let (other, _) = self.manager(node, true).await?;
+        let whole = self.log_length(&other).await?;
+        let (mut has, mut grown, mut pause) = (0, Instant::now(), Duration::from_millis(50));
+        loop {
+            let now = self.log_length(node).await?;
+            if now >= whole && self.manages(node).await.is_some() {
+                return Ok(());
+            }
+            if now > has {
+                (has, grown) = (now, Instant::now());
+            } else if grown.elapsed() > limit {
+                let cause = format!(
+                    "is a manager, but does not vote: it has {has} of the {whole} entries of the swarm's log"
+                );
+                let help =
+                    format!("keep {node} on, look at `journalctl -u docker` there, and run `skep up` again");
+                return Err(Fault::new(node, cause).help(help).into());
+            }
+            sleep(pause).await;
+            pause = PAUSE.min(pause * 2);
+        }
+    }
+
+    async fn log_length(&self, node: &NodeName) -> Result<u64, StepError> {
+        Ok(self.swarm_files(node).await?.log.map_or(0, |end| end.index))
+    }
+
+    pub(super) async fn swarm_files(&self, node: &NodeName) -> Result<SwarmFiles, StepError> {
+        let session = self.sessions.get(node).ok_or_else(|| Fault::new(node, "no connection"))?;
+        let survey = session.survey(Vec::new()).await;
+        let survey = survey.map_err(|error| StepError { broken: session.is_gone(), fault: error.into() })?;
+        Ok(survey.facts.swarm_files)
+    }
+}

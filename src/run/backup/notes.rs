@@ -1,0 +1,69 @@
+//! What this computer notes about backups: the newest one of each swarm, and restores that have not finished.
+//!
+//! The notes only improve advice and spare a command, so it is not an error if they cannot be written.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use jiff::Timestamp;
+
+use crate::apply::{former_names, state_dir};
+use crate::atomic;
+use crate::cluster::backup::Manifest;
+use crate::inventory::model::Inventory;
+
+/// A file with one line.
+fn note(kind: &str, swarm: &str) -> PathBuf {
+    state_dir().join("backups").join(format!("{kind}-{}", swarm.replace('/', "_")))
+}
+
+fn write(path: &Path, text: &str) {
+    let _ = path.parent().map(fs::create_dir_all);
+    let _ = atomic::write(path, text, 0o600);
+}
+
+pub(super) fn saved(swarm: &str, backup: &Path) {
+    if let Ok(backup) = fs::canonicalize(backup) {
+        write(&note("newest", swarm), &backup.to_string_lossy());
+    }
+}
+
+/// The name of a backup if the user gives none.
+pub(super) fn default_name(swarm: &str) -> PathBuf {
+    PathBuf::from(format!("swarm-{swarm}-{}.age", jiff::Zoned::now().date()))
+}
+
+fn has_default_name(path: &Path, swarm: &str) -> bool {
+    let date = path
+        .file_name()
+        .and_then(|name| name.to_str()?.strip_prefix(&format!("swarm-{swarm}-"))?.strip_suffix(".age"));
+    date.is_some_and(|date| date.parse::<jiff::civil::Date>().is_ok())
+}
+
+/// The newest backup that still exists: the noted one, or one with the default name here or beside the inventory.
+pub(in crate::run) fn newest(inventory: &Inventory) -> Option<(Timestamp, PathBuf)> {
+    let names = former_names(&state_dir(), &inventory.name);
+    let noted =
+        names.iter().filter_map(|name| fs::read_to_string(note("newest", name)).ok()).map(PathBuf::from);
+    let folders = inventory.path.parent().into_iter().chain([Path::new(".")]);
+    let files = folders.flat_map(fs::read_dir).flatten().flatten().map(|entry| entry.path());
+    let found = files.filter(|path| names.iter().any(|name| has_default_name(path, name)));
+    noted
+        .chain(found)
+        .filter_map(|path| Some((fs::metadata(&path).ok()?.modified().ok()?.try_into().ok()?, path)))
+        .max()
+}
+
+pub(super) fn begin_restore(backup: &Manifest) {
+    write(&note("restoring", &backup.swarm), &backup.made);
+}
+
+/// Whether a restore of this very backup has begun, and not finished.
+pub(super) fn is_restoring(backup: &Manifest) -> bool {
+    fs::read_to_string(note("restoring", &backup.swarm)).is_ok_and(|made| made == backup.made)
+}
+
+/// Notes that the swarm with this ID is whole.
+pub(in crate::run) fn end_restore(swarm: &str) {
+    let _ = fs::remove_file(note("restoring", swarm));
+}

@@ -1,0 +1,90 @@
+//! Reads what this computer knows of the inventory's past, and lets the swarm remember the inventory.
+
+use std::fs;
+use std::path::Path;
+
+use jiff::Timestamp;
+
+use crate::apply::{self, Record, state_dir};
+use crate::cluster::membership::Membership;
+use crate::cluster::revisions::{FileState, Revisions};
+use crate::cluster::{LocalHistory, REVISIONS_LABEL};
+use crate::event::Event;
+use crate::inventory::model::Inventory;
+use crate::plan::swarm::{old_inventory, outsiders};
+use crate::resource::file::sha256;
+use crate::run::{Observation, Run, backup};
+
+impl Run<'_> {
+    /// Reads the parts of the history that matter for these hosts. A healthy swarm needs no journal.
+    pub(super) fn history(&self, observation: &Observation) -> LocalHistory {
+        let mut history = LocalHistory { file: self.file.clone(), ..LocalHistory::default() };
+        let membership = Membership::read(&self.view(observation));
+        match &membership.ours {
+            None => history.backup = backup::notes::newest(self.inventory),
+            Some(roster)
+                if roster.old_name(self.inventory).is_some()
+                    || outsiders::strangers(&membership, roster).next().is_some() => {}
+            Some(_) => return history,
+        }
+        read_journals(&mut history);
+        history
+    }
+
+    /// Lets the swarm remember that it follows `inventory`, which is in `file`. An old copy is not remembered.
+    pub(super) async fn remember(
+        &self,
+        observation: &Observation,
+        inventory: &Inventory,
+        file: Option<&FileState>,
+    ) {
+        let view = self.view(observation);
+        let Some((roster, file)) = Membership::read(&view).ours.zip(file) else { return };
+        let label =
+            Revisions::of(&roster.cluster).label_after(inventory, file, &self.owner.who, Timestamp::now());
+        let Some(label) = label.filter(|_| old_inventory::doubt(&view).is_none()) else { return };
+        let labelled = apply::label_swarm(&observation.sessions, &roster.cluster.id, REVISIONS_LABEL, &label);
+        tokio::select! {
+            labelled = labelled => if let Err(fault) = labelled {
+                let cause = format!("the next run notes this inventory in the swarm: {fault}");
+                (self.sink)(Event::Retrying { node: roster.via.clone(), cause });
+            },
+            () = self.stop.asked() => {}
+        }
+    }
+}
+
+/// The state of an inventory file now. None if it is not a plain file.
+pub(super) fn file_state(path: &Path) -> Option<FileState> {
+    let saved = fs::metadata(path).ok().filter(fs::Metadata::is_file)?.modified().ok()?;
+    let text = crate::encoding::decode(fs::read(path).ok()?).ok()?;
+    Some(FileState {
+        computer: super::computer(),
+        path: real(path)?,
+        sum: sum(&text),
+        saved: saved.try_into().ok()?,
+    })
+}
+
+/// What identifies the text of an inventory, however an editor has saved it.
+pub(super) fn sum(text: &str) -> String {
+    sha256(text.replace(['\r', '\u{feff}'], "").trim_end().as_bytes())[..16].to_owned()
+}
+
+fn real(path: &Path) -> Option<String> {
+    Some(fs::canonicalize(path).ok()?.to_string_lossy().into_owned())
+}
+
+/// Adds the nodes and the names that the inventory file had in earlier runs.
+fn read_journals(history: &mut LocalHistory) {
+    let (Some(file), state) = (&history.file, state_dir()) else { return };
+    for id in apply::list(&state).unwrap_or_default() {
+        if let Ok(record) = Record::read(&state, &id)
+            && let Some(Event::Started { inventory, cluster, nodes, .. }) = record.started()
+            && real(inventory).as_ref() == Some(&file.path)
+        {
+            history.nodes.extend(nodes.iter().cloned());
+            history.names.insert(cluster.clone());
+        }
+    }
+}
