@@ -87,7 +87,7 @@ fn is_integration_test(name: &str) -> bool {
         let read = |path: PathBuf| (on_nodes(&path), fs::read_to_string(path).unwrap());
         sources(&root().join("tests")).into_iter().map(read).collect()
     });
-    let listed = format!("(\"{name}\", ");
+    let listed = format!("\"{name}\",");
     TEXTS.iter().any(|(on_nodes, text)| has_test(text, name) || (*on_nodes && text.contains(&listed)))
 }
 
