@@ -2,7 +2,7 @@
 
 use super::{AuditedHost, Check, Family, Judgement};
 use crate::facts::inspection::boot::{Boot, FIRST_RUN, REBOOT, RESIZE};
-use crate::resource::wizard::MARKER;
+use crate::resource::wizard::{MARKER, preset_password};
 
 /// The service that makes `network-online.target` wait, for each service that manages the network.
 const WAITING: &[(&str, &str)] = &[
@@ -34,7 +34,8 @@ pub(super) const FIRST_BOOT: Check = Check {
         all images have, and consoles log root in without a password. While armbian-firstrun is enabled, the \
         SSH host keys and the hardware addresses may still change, and with them the IP address of the \
         board. If /run/resize2fs-reboot exists, the file system grows only after another reboot. Each of \
-        these is a warning. The suggested commands answer the dialogue or skip it.",
+        these is a warning, and so is a user with sudo who may have the password of a preset. The suggested \
+        commands answer the dialogue or skip it.",
     examine: |case| case.each(first_boot),
 };
 
@@ -45,7 +46,8 @@ pub(super) const AUTOLOGIN: Check = Check {
     explanation: "New Armbian images log root in on every screen and serial console without a password, \
         until somebody logs in on a terminal for the first time. If that login is skipped, anybody who can \
         plug in a keyboard becomes root. The check reads the drop-ins of getty@, serial-getty@ and kmsconvt@ \
-        below /etc/systemd/system, and looks for logins without a password that are still open. Each is a \
+        below /etc/systemd/system, and looks for logins without a password that are still open. Root's \
+        session counts as one if it began within a minute of the console's start. Each is a \
         warning. The suggested commands remove the drop-ins and end the logins.",
     examine: |case| case.each(|subject| [autologin(subject)]),
 };
@@ -112,6 +114,11 @@ fn first_boot(subject: &AuditedHost<'_>) -> Vec<Judgement> {
             .remedy(format!("answer them: `ssh -t root@{address}`"))
             .remedy(format!("or skip them: `passwd root` on the host, then `rm {MARKER}`")),
         );
+    }
+    for user in &boot.preset_users {
+        let problem = preset_password(user);
+        let evidence = format!("the password of {user} is as at the first login");
+        found.push(Judgement::warning(problem.message).seen("/etc/shadow", evidence).remedy(problem.help));
     }
     if boot.first_run {
         found.push(

@@ -11,7 +11,7 @@ use secrecy::SecretString;
 use super::agents::Agents;
 use super::elevation::Elevation;
 use super::first_login::password::ARMBIAN;
-use super::first_login::{FirstLoginRun, Known, is_left_halfway, outlast, replace, settle};
+use super::first_login::{FirstLoginRun, Known, is_interrupted, is_left_halfway, outlast, replace, settle};
 use super::password::{Keyring, Passwords};
 use super::place::PLACES;
 use super::reconnect::{LogIn, Refusal, Relearn};
@@ -206,7 +206,7 @@ impl Connector<'_> {
         };
         let session = match first_login {
             // A key opened the host, or the host was rebooted.
-            Some(_) => outlast(session, &target, ssh, sink).await?,
+            Some(_) => outlast(session, &target, ssh, sink, &[]).await?,
             None => session,
         };
         // sudo usually wants the password that was typed for the login.
@@ -265,6 +265,9 @@ impl Connector<'_> {
             }
         };
         let session = match session.unpinned() {
+            Some(_) if is_interrupted(&session).await => {
+                return Err(NoSession::Fresh(Fault::new(&self.node.name, "its first login was interrupted")));
+            }
             Some(_) => settle(session, &target, self.ssh, self.sink).await?.0,
             None => session,
         };

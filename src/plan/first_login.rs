@@ -4,12 +4,12 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::{Finding, View};
+use crate::cluster::{Finding, Host, View};
 use crate::host::Fault;
 use crate::inventory::SecretSource;
 use crate::inventory::model::{Login, Node, NodeName};
 use crate::plan::{Action, Phase, PhaseName, Plan, Step};
-use crate::resource::{Description, Key, Observed, Resource, account, basics, file, sshd};
+use crate::resource::{Description, Key, Observed, Resource, account, basics, file, sshd, wizard};
 use crate::words::list;
 
 /// The first login to a freshly flashed host.
@@ -23,13 +23,14 @@ pub struct FirstLogin {
 
 impl FirstLogin {
     pub(super) fn describe(&self) -> Description {
+        const WIZARD: &str = "; on Armbian, finish the wizard and close the consoles";
         let user = &self.user;
         Description::line(match self.begun {
             false => format!(
                 "log in for the first time as {user} with the image's password, install keys, change the password (reboots \
-                 if the image asks for it)"
+                 if the image asks for it){WIZARD}"
             ),
-            true => format!("replace the password of {user}, if it is the image's"),
+            true => format!("replace the password of {user}, if it is the image's{WIZARD}"),
         })
     }
 }
@@ -113,7 +114,30 @@ fn is_begun(view: &View<'_>, node: &Node) -> bool {
         return false;
     }
     let observed = view.hosts.get(&node.name).zip(key(node)).and_then(|(host, key)| host.observed.get(&key));
-    matches!(observed, Some(Ok(Observed::File(file::Observed::Absent))))
+    match observed {
+        Some(Ok(Observed::File(file::Observed::Absent))) => true,
+        // As long as its marker exists, a wizard can set the passwords of the presets again.
+        Some(Ok(_)) => wizard_of(&view.hosts[&node.name]).is_some_and(|wizard| wizard.marker),
+        _ => false,
+    }
+}
+
+fn wizard_of(host: &Host) -> Option<&wizard::Observed> {
+    match host.observed.get(&Key::Wizard(())) {
+        Some(Ok(Observed::Wizard(wizard))) => Some(wizard),
+        _ => None,
+    }
+}
+
+/// Warns of users who may still have the password of a preset.
+pub(super) fn preset_passwords(view: &View<'_>) -> Vec<Finding> {
+    let wizards = view.hosts.iter().filter_map(|(node, host)| Some((node, wizard_of(host)?)));
+    let users = wizards.flat_map(|(node, wizard)| wizard.preset_users.iter().map(move |user| (node, user)));
+    let finding = |(node, user): (&NodeName, &String)| {
+        let problem = wizard::preset_password(user);
+        Finding::new(std::slice::from_ref(node), format!("{node}: {}", problem.message), problem.help)
+    };
+    users.map(finding).collect()
 }
 
 /// The first logins, which `skep up` does before anything else. Empty if there are none.
@@ -173,6 +197,10 @@ mod tests {
             let key = key(&world.inventory.nodes[0]).unwrap();
             let host = world.hosts.get_mut(&NodeName::from("n1")).unwrap();
             host.observed.insert(key, Ok(Observed::File(file::Observed::File(note))));
+            host.observed.insert(
+                Key::Wizard(()),
+                Ok(Observed::Wizard(wizard::Observed { armbian: true, skipped: true, ..Default::default() })),
+            );
         }
         world
     }
@@ -198,7 +226,9 @@ mod tests {
         let mut world = boards(false);
         assert_eq!(
             titles(&first_logins(&world.view())),
-            ["first login n1: replace the password of root, if it is the image's"]
+            [
+                "first login n1: replace the password of root, if it is the image's; on Armbian, finish the wizard and close the consoles"
+            ]
         );
         let mut limited = world.view();
         limited.choices.limit = Some([NodeName::from("n2")].into());
@@ -280,7 +310,7 @@ mod tests {
                 "first login n1: create the user pi, let pi use sudo without a password, give pi the keys of root",
                 "first login n1: set the host name to n1 (is board)",
                 "first login n1: write /etc/ssh/sshd_config.d/00-skep.conf, for the SSH server",
-                "first login n1: do what Armbian's wizard would: remove /root/.not_logged_in_yet",
+                "first login n1: do what Armbian's wizard would: end the first boot",
             ]
         );
     }
@@ -295,5 +325,13 @@ mod tests {
         assert!(make(&world.view()).refusals.is_empty());
         world.inventory.nodes[0].first_login = None;
         assert!(make(&world.view()).refusals.iter().any(|refusal| refusal.message.contains("hostname")));
+    }
+
+    #[test]
+    fn the_passwords_are_checked_again_while_the_marker_exists() {
+        let mut world = boards(true);
+        let armed = wizard::Observed { armbian: true, marker: true, ..Default::default() };
+        world.host_mut("n1").observed.insert(Key::Wizard(()), Ok(Observed::Wizard(armed)));
+        assert!(!first_logins(&world.view()).is_empty());
     }
 }

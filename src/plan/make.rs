@@ -52,6 +52,7 @@ pub fn make(view: &View<'_>) -> Plan {
     plan.warnings.extend(kernel_warnings(view));
     plan.warnings.extend(architecture::warnings(view));
     plan.warnings.extend(first_login::passwords_owed(view));
+    plan.warnings.extend(first_login::preset_passwords(view));
     plan.problems.extend(nfs_problems(view));
     plan.warnings.extend(old_data(&phases));
 

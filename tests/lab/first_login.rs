@@ -10,6 +10,7 @@ use board::{BOARDS, IMAGE, NEW, inventory, shadow};
 
 mod board;
 mod consoles;
+mod presets;
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
@@ -18,6 +19,9 @@ pub(crate) fn trials() -> Vec<Test> {
             boards(&Bench::with_newest_engine("flash", 4))
         }),
         ("no_console_of_a_new_board_stays_open_and_no_known_password_valid", consoles::consoles),
+        ("presets_leave_nothing_open_and_nothing_cut_off_on_debian_12", || presets::at_random_moments("12")),
+        ("presets_leave_nothing_open_and_nothing_cut_off_on_debian_13", || presets::at_random_moments("13")),
+        ("a_board_that_is_gone_in_its_first_boot_has_no_known_password", presets::gone),
     ]
 }
 
@@ -65,18 +69,21 @@ fn killed_at(bench: &Bench, node: &str, what: &str) {
 /// The expired password is changed, and no key is there yet.
 fn killed_between_the_passwords(bench: &Bench) {
     let before = shadow(bench, "n1", "root");
-    bench.on("n1", "systemctl start --no-block armbian-firstrun");
-    killed_at(bench, "n1", "waiting for armbian-firstrun");
+    bench.on("n1", "touch /root/.ssh; systemctl start --no-block armbian-firstrun");
+    killed_at(bench, "n1", "the keys could not be installed");
     assert_ne!(shadow(bench, "n1", "root"), before);
-    bench.on("n1", "test ! -e /root/.ssh; touch /run/go-on");
+    bench.on("n1", "rm /root/.ssh");
+    killed_at(bench, "n1", "waiting for armbian-firstrun");
+    bench.on("n1", "touch /run/go-on");
     killed_at(bench, "n4", "waiting for cloud-final");
-    bench.on("n4", "test ! -e /root/.ssh; touch /run/cloud-init/result.json");
+    bench.on("n4", "touch /run/cloud-init/result.json");
 }
 
 /// Keys open it, so that later runs would not notice the password.
 fn killed_before_the_last_password(bench: &Bench) {
+    bench.on("n1", &format!("echo root:{IMAGE} | chpasswd"));
     let before = shadow(bench, "n1", "root");
-    bench.on("n1", "mv /usr/sbin/chpasswd /usr/sbin/chpasswd.real; printf '#!/bin/sh\nsleep 60; exit 1\n' > /usr/sbin/chpasswd; chmod 755 /usr/sbin/chpasswd");
+    bench.on("n1", "mv /usr/sbin/chpasswd /usr/sbin/chpasswd.real; printf '#!/bin/sh\nsleep 3; exit 1\n' > /usr/sbin/chpasswd; chmod 755 /usr/sbin/chpasswd");
     killed_at(bench, "n1", "checking the password");
     bench.on("n1", "mv /usr/sbin/chpasswd.real /usr/sbin/chpasswd; test -s /root/.ssh/authorized_keys");
     assert_eq!(shadow(bench, "n1", "root"), before);

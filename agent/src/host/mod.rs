@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 pub(crate) mod cgroups;
 mod command;
+pub(crate) mod consoles;
 pub mod dpkg;
 pub mod engine_data;
 mod fault;

@@ -65,24 +65,9 @@ pub(crate) fn runs(host: &Host, name: &str) -> bool {
     !search(host, name).is_empty()
 }
 
-/// The consoles on which a login program let somebody in without a password, such as `/dev/tty1`. Only `login -f` does
-/// that; getty's automatic logins use it. They go on after their setting was removed.
-pub(crate) fn open_consoles(host: &Host) -> Vec<String> {
-    let file = |pid: u32, name: &str| text(host, &format!("/proc/{pid}/{name}"));
-    let own = Namespaces::of(host, "self");
-    let mut found = Vec::new();
-    for login in processes(host).named("login") {
-        let without_password = file(login, "cmdline").split('\0').any(|word| word == "-f");
-        if !without_password || Namespaces::of(host, &login.to_string()) != own {
-            continue;
-        }
-        // The login program itself may have closed the console. Its child, the shell, has it.
-        let shell = pids(&host.path("/proc")).find(|pid| parent(&file(*pid, "stat")) == Some(login));
-        let console = shell.and_then(|pid| fs::read_link(host.path(format!("/proc/{pid}/fd/0"))).ok());
-        found.push(console.map_or_else(|| "a console".to_owned(), |path| path.display().to_string()));
-    }
-    found.sort();
-    found
+/// The processes that a process has started.
+pub(super) fn children(host: &Host, of: u32) -> impl Iterator<Item = u32> {
+    pids(&host.path("/proc")).filter(move |pid| parent(&text(host, &format!("/proc/{pid}/stat"))) == Some(of))
 }
 
 /// The parent in a process's `stat`: the second field after the name.
@@ -140,7 +125,7 @@ pub(crate) fn pids_engine_first(host: &Host) -> impl Iterator<Item = u32> + use<
 
 /// The processes of the program with this name. Programs in other namespaces do not count: they belong to a container or
 /// to a user.
-fn search(host: &Host, name: &str) -> Vec<u32> {
+pub(super) fn search(host: &Host, name: &str) -> Vec<u32> {
     let own = Namespaces::of(host, "self");
     processes(host).named(name).filter(|pid| Namespaces::of(host, &pid.to_string()) == own).collect()
 }
@@ -243,23 +228,6 @@ mod tests {
             host(&[("run/docker.pid", "812"), ("proc/812/comm", "bash\n"), ("usr/bin/dockerd", "")]);
         assert_eq!(find(&host), None);
         assert!(installed(&host));
-    }
-
-    #[test]
-    fn consoles_that_are_open_without_a_password() {
-        let (_root, host) = host(&[
-            ("proc/5/comm", "login\n"),
-            ("proc/5/cmdline", "/bin/login\0-f\0root\0"),
-            ("proc/6/comm", "bash\n"),
-            ("proc/6/stat", "6 (a) b) S 5 6 6 1025 6\n"),
-            ("proc/7/comm", "login\n"),
-            ("proc/7/cmdline", "/bin/login\0-p\0--\0root\0"),
-            ("proc/8/stat", "8 (bash) S 7 8 8 1026 8\n"),
-        ]);
-        assert_eq!(open_consoles(&host), ["a console"]);
-        fs::create_dir_all(host.path("/proc/6/fd")).expect("a directory");
-        std::os::unix::fs::symlink("/dev/tty1", host.path("/proc/6/fd/0")).expect("a link");
-        assert_eq!(open_consoles(&host), ["/dev/tty1"]);
     }
 
     #[test]

@@ -7,12 +7,18 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::sshd::{self, CONFIG as SSHD_CONFIG};
-use crate::host::{Fault, Host, processes, systemd};
+use crate::host::{Fault, Host, consoles, systemd, text};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChange};
 
 /// If this file exists, Armbian starts its wizard at the next login. The file may have the answers for the wizard.
 pub const MARKER: &str = "/root/.not_logged_in_yet";
 // The answers may include passwords, so the agent never reads the text.
+
+/// A first login leaves this empty file if it has removed [`MARKER`] before the wizard's end.
+const SKIPPED: &str = "/var/lib/skep/wizard-skipped";
+
+/// A first login lists here the passwords that it could not check or replace, as their lines begin in /etc/shadow.
+const PRESET_USERS: &str = "/var/lib/skep/preset-users";
 
 /// What the wizard would have done for the system: consoles no longer log anybody in without a password, the network is
 /// waited for at boot, the greeting is shown, the SSH server accepts the language of its clients, and the wizard never
@@ -42,6 +48,12 @@ pub struct Observed {
     pub armbian: bool,
     /// Whether the wizard starts at the next login.
     pub marker: bool,
+    /// Whether skep has kept the wizard from running to its end, and has yet to do its steps.
+    #[serde(default)]
+    pub skipped: bool,
+    /// Users with sudo who may have the password of a preset.
+    #[serde(default)]
+    pub preset_users: Vec<String>,
     /// Drop-ins that log somebody in on consoles.
     pub autologin: Vec<PathBuf>,
     /// Consoles on which somebody is logged in without a password. The wizard removes the drop-ins first and then waits
@@ -76,6 +88,9 @@ pub struct Change {
     /// Empty host keys that are replaced.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub empty_keys: Vec<PathBuf>,
+    /// Whether skep's note of the skipped wizard is removed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub skipped: bool,
     /// Whether the marker is removed, after all else.
     pub marker: bool,
 }
@@ -94,15 +109,17 @@ impl Kind for Wizard {
     }
 
     fn diff((): &(), observed: &Observed) -> Result<Option<Change>, Problem> {
-        let Observed { armbian, marker, autologin, open, waits_not, silent, deaf, empty_keys } =
-            observed.clone();
-        // Without the marker, the wizard has run, and somebody may have switched off these things on purpose.
-        let accept_env = deaf.filter(|_| marker).and_then(|text| {
+        let Observed {
+            armbian, marker, autologin, open, waits_not, silent, deaf, empty_keys, skipped, ..
+        } = observed.clone();
+        // If the wizard has run, somebody may have switched off these things on purpose.
+        let accept_env = deaf.filter(|_| marker || skipped).and_then(|text| {
             let after = with_accept_env(&text);
             TextChange::between(SSHD_CONFIG, Some(&text), Some(&after))
         });
-        let motd = if marker { silent } else { Vec::new() };
-        let change = Change { autologin, open, wait: waits_not, motd, accept_env, empty_keys, marker };
+        let motd = if marker || skipped { silent } else { Vec::new() };
+        let change =
+            Change { autologin, open, wait: waits_not, motd, accept_env, empty_keys, skipped, marker };
         Ok((armbian && !change.is_empty()).then_some(change))
     }
 
@@ -129,8 +146,9 @@ impl Kind for Wizard {
         if !change.empty_keys.is_empty() {
             replace_host_keys(&change.empty_keys, host)?;
         }
-        if change.marker {
+        if change.marker || change.skipped {
             host.remove_file(MARKER)?;
+            host.remove_file(SKIPPED)?;
             write_out(host);
         }
         Ok(change.clone())
@@ -167,6 +185,7 @@ impl Kind for Wizard {
                 .map(|_| format!("accept the language of SSH clients (AcceptEnv in {SSHD_CONFIG})")),
             (!change.empty_keys.is_empty())
                 .then(|| format!("replace empty host keys ({})", shown(&change.empty_keys))),
+            change.skipped.then(|| "end the first boot".to_owned()),
             change.marker.then(|| format!("remove {MARKER}")),
         ];
         let parts: Vec<_> = parts.into_iter().flatten().collect();
@@ -179,13 +198,14 @@ impl Kind for Wizard {
 
 impl Change {
     fn is_empty(&self) -> bool {
-        let Self { autologin, open, wait, motd, accept_env, empty_keys, marker } = self;
+        let Self { autologin, open, wait, motd, accept_env, empty_keys, skipped, marker } = self;
         autologin.is_empty()
             && open.is_empty()
             && wait.is_none()
             && motd.is_empty()
             && accept_env.is_none()
             && empty_keys.is_empty()
+            && !skipped
             && !marker
     }
 }
@@ -210,12 +230,31 @@ fn look(host: &Host) -> Result<Observed, Fault> {
         armbian: true,
         marker: host.metadata(MARKER)?.is_some(),
         autologin: autologins(host)?,
-        open: processes::open_consoles(host),
+        open: consoles::open(host),
+        skipped: host.metadata(SKIPPED)?.is_some(),
+        preset_users: preset_users(host),
         waits_not: waits_not(host)?,
         silent: silent(host)?,
         deaf: (!accepts && with_accept_env(&config) != config).then_some(config),
         empty_keys: empty_keys(host)?,
     })
+}
+
+/// The users in [`PRESET_USERS`] whose password has not changed since.
+pub(crate) fn preset_users(host: &Host) -> Vec<String> {
+    let is_unchanged = |noted: &&str| text(host, "/etc/shadow").lines().any(|line| line.starts_with(noted));
+    let user = |noted: &str| Some(noted.split_once(':')?.0.to_owned());
+    text(host, PRESET_USERS).lines().filter(is_unchanged).filter_map(user).collect()
+}
+
+/// What plans and audits say about such a user.
+pub fn preset_password(user: &str) -> Problem {
+    Problem {
+        message: format!("{user} may use sudo, with a password that may come from the presets on the card"),
+        help: format!(
+            "on the host, set another one with `passwd {user}`, or lock it with `passwd -l {user}`"
+        ),
+    }
 }
 
 /// Host keys of the SSH server without content. Only the private ones count.

@@ -10,7 +10,8 @@ const INSTALL: &str = "sh -c 'set -e; umask 077; cd; mkdir -p .ssh; cd .ssh; \
      if [ -e authorized_keys ]; then cp authorized_keys .skep-keys; else : > .skep-keys; fi; \
      if [ -n \"$(tail -c1 .skep-keys)\" ]; then echo >> .skep-keys; fi; \
      while IFS= read -r key; do grep -qxF -e \"$key\" .skep-keys || printf \"%s\\n\" \"$key\" >> .skep-keys; done; \
-     chmod 600 .skep-keys; mv .skep-keys authorized_keys; sync'";
+     chmod 600 .skep-keys; if cmp -s .skep-keys authorized_keys; then rm .skep-keys; chmod 600 authorized_keys; exit; fi; \
+     mv .skep-keys authorized_keys; sync'";
 
 /// Allows logins as the session's user with these keys.
 pub(super) async fn install(session: &Session, node: &NodeName, lines: &[String]) -> Result<(), Fault> {

@@ -15,8 +15,8 @@ mod wizard;
 
 use std::time::{Duration, Instant};
 
-use password::{Change, transition};
-use secrecy::SecretString;
+use password::{ARMBIAN, Change, transition};
+use secrecy::{ExposeSecret, SecretString};
 use settle::Look;
 
 use crate::event::{Event, Sink};
@@ -29,7 +29,7 @@ pub(super) use halfway::is_left_halfway;
 #[cfg(test)]
 pub(super) use halfway::sudo_takes;
 pub(super) use replace::{Known, replace};
-pub(super) use settle::settle;
+pub(super) use settle::{is_interrupted, settle};
 pub(super) use wizard::outlast;
 
 /// How long a host may take to restart its SSH server, or to get another address.
@@ -62,7 +62,7 @@ struct LoggedIn {
 
 impl FirstLoginRun<'_> {
     /// Installs the keys. Returns a session as the image's user, opened with a key, and the target to open another one.
-    /// The image's password is left to [`replace`], which needs root's rights.
+    /// Root's password is replaced at once. All others are left to [`replace`], which needs root's rights.
     pub(super) async fn enter(mut self) -> Result<(Session, Target), Fault> {
         self.ssh.retry_for = self.ssh.retry_for.max(PATIENCE);
         // Shared by all connections, so that the user is asked only once about the host's key.
@@ -71,15 +71,17 @@ impl FirstLoginRun<'_> {
         let lines = self.public_keys()?;
         self.tell("logging in with the image's password");
         let LoggedIn { session, target, by_image_password } = self.log_in().await?;
-        let works = wizard::works(&session, &self.first.user).await.map_err(|error| self.fault(error))?;
-        if works {
-            // The wizard is about to change the password that opened the host.
-            keys::install(&session, self.node, &lines).await?;
-        }
-        let (session, look) = settle(session, &target, &self.ssh, self.sink).await?;
-        let session = outlast(session, &target, &self.ssh, self.sink).await?;
         self.tell("installing keys");
-        // Again, because presets can replace root's keys.
+        keys::install(&session, self.node, &lines).await?;
+        let target = match self.replace_root_password().await {
+            // A wizard may still replace the keys, and then sets the password of the presets.
+            true => Target { password: Some(self.image.clone()), ..target },
+            false => target,
+        };
+        let session = outlast(session, &target, &self.ssh, self.sink, &lines).await?;
+        keys::install(&session, self.node, &lines).await?;
+        let (session, look) = settle(session, &target, &self.ssh, self.sink).await?;
+        // Again, because the first boot can replace them too.
         keys::install(&session, self.node, &lines).await?;
         session.close().await;
         let target = self.by_key();
@@ -90,6 +92,20 @@ impl FirstLoginRun<'_> {
             false => session,
         };
         Ok((session, target))
+    }
+
+    /// Replaces root's password before the first boot is over, if a key opens the host. Returns whether that was done.
+    /// If not, later steps try again and report the cause.
+    async fn replace_root_password(&self) -> bool {
+        if self.first.user != "root" {
+            return false;
+        }
+        let by_key = Target { pin_later: self.target.pin_later.clone(), ..self.by_key() };
+        let Ok(session) = self.connect(&by_key).await else { return false };
+        let known = Known { image: self.image.clone(), new: self.new.clone(), needed: None };
+        let is_done = replace::early(&session, self.first, &known).await;
+        session.close().await;
+        is_done
     }
 
     /// Checks that the user of later logins will exist by then.
@@ -140,7 +156,13 @@ impl FirstLoginRun<'_> {
             Err(error) if error.is_refused_login() => {}
             Err(error) => return Err(unreachable(&error)),
         }
-        for password in [&self.image, &left] {
+        // With presets, root has Armbian's password until the wizard sets theirs. That may happen between two tries.
+        let armbian = SecretString::from(ARMBIAN);
+        let passwords = match self.first.user == "root" && self.image.expose_secret() != ARMBIAN {
+            true => vec![&self.image, &armbian, &left, &self.image],
+            false => vec![&self.image, &left],
+        };
+        for password in passwords {
             let target = self.by_password(password, &left);
             match self.connect(&target).await {
                 Ok(session) => {
@@ -153,7 +175,8 @@ impl FirstLoginRun<'_> {
         }
         let cause = refused.map_or_else(String::new, |error| format!(": {}", error.what()));
         Err(self.fault(format!("neither a key nor the image's password opens it{cause}")).help(format!(
-            "name the password of {} as `first_login.password` in the inventory, or flash the image again",
+            "name the password of {} as `first_login.password` in the inventory (with presets on the card: that of \
+             PRESET_ROOT_PASSWORD), or flash the image again",
             self.first.user
         )))
     }
@@ -246,7 +269,7 @@ impl FirstLoginRun<'_> {
             tokio::time::sleep(Duration::from_secs(1)).await;
             let left = REBOOT.saturating_sub(begun.elapsed());
             let ssh = ssh::Options { retry_for: left, ..self.ssh.clone() };
-            let session = ssh::connect(target, &ssh).await.map_err(|error| unreachable(&error))?;
+            let session = ssh::connect(target, &ssh).await.map_err(|error| gone(&error))?;
             match settle::look(&session).await {
                 Ok(Some(now)) if now.boot != look.boot => return Ok(session),
                 _ if left.is_zero() => {
@@ -313,4 +336,11 @@ fn fault(node: &NodeName, cause: impl ToString) -> Fault {
 
 fn unreachable(error: &ConnectError) -> Fault {
     Fault::new(&error.node, error.what()).help(error.help())
+}
+
+/// The fault for a host that has answered before. Its first boot may have given it another address.
+fn gone(error: &ConnectError) -> Fault {
+    let help = "it may have another address now: `skep scan` lists the hosts, and with `mac:` in the inventory, skep \
+                finds it by itself";
+    if error.is_transient() { unreachable(error).help(help) } else { unreachable(error) }
 }

@@ -2,13 +2,17 @@
 
 use secrecy::{ExposeSecret, SecretString};
 
-use super::password::{random, transition};
+use super::password::{ARMBIAN, random, transition};
 use super::{command, tell};
 use crate::event::Sink;
 use crate::fleet::session::HostSession;
 use crate::host::Fault;
 use crate::inventory::model::FirstLogin;
 use crate::plan::password_note;
+use crate::ssh::Session;
+
+/// Exists on a host from the early change of root's password until the first login ends, or the host reboots.
+pub(super) const BEGUN: &str = "/run/skep-first-login";
 
 /// Compares and replaces the password on the host itself. A try to log in says less, and servers count those.
 const PROGRAM: &str = include_str!("replace.pl");
@@ -35,7 +39,7 @@ pub(in crate::fleet) async fn replace(
     tell(sink, node, &format!("checking the password of {user}"));
     // If sudo asks for this password, a random one would lock the user out.
     let new = known.new.clone().or_else(|| (!session.sudo_wants(user)).then(random));
-    let program = program(first, &known, new.as_ref());
+    let program = program(first, &known, new.as_ref(), &password_note(user).to_string_lossy());
     let result = command::within(command::LIMIT, &node.0, "`chpasswd`", session.perl(&program)).await;
     let (status, said) = result.map_err(|error| error.fault(&node.0))?;
     match (said.trim(), new) {
@@ -58,19 +62,26 @@ pub(in crate::fleet) async fn replace(
     Ok(())
 }
 
-/// The program, followed by its input.
-fn program(first: &FirstLogin, known: &Known<'_>, new: Option<&SecretString>) -> SecretString {
+/// Replaces only root's password, in a session as root. Returns whether no known password opens the account now.
+pub(super) async fn early(session: &Session, first: &FirstLogin, known: &Known<'_>) -> bool {
+    let program = program(first, known, Some(&known.new.clone().unwrap_or_else(random)), BEGUN);
+    let output = command::run(session, "`chpasswd`", "perl -", program.expose_secret().as_bytes()).await;
+    output.is_ok_and(|output| output.status.success())
+}
+
+/// The program, followed by its input. `note` is the file that it creates at its end.
+fn program(first: &FirstLogin, known: &Known<'_>, new: Option<&SecretString>, note: &str) -> SecretString {
     let user = &first.user;
-    let note = password_note(user);
     let left = transition(user, &known.image);
     let others = known.new.clone().unwrap_or_else(random);
     let lines = [
         user.as_str(),
-        &*note.to_string_lossy(),
+        note,
         new.map_or("", |new| new.expose_secret()),
         known.needed.unwrap_or_default(),
         first.account.as_deref().unwrap_or_default(),
         others.expose_secret(),
+        ARMBIAN,
         known.image.expose_secret(),
         left.expose_secret(),
     ];
@@ -113,13 +124,15 @@ mod tests {
             ("(getpwnam($_[0]))[1]", "$main::hashes{$_[0]}".to_owned()),
             ("if $>;", "if 0;".to_owned()),
             ("/root/.not_logged_in_yet", path("marker")),
-            ("/var/lib/skep/presets", path("presets")),
+            ("/var/lib/skep", folder.path().display().to_string()),
+            ("/etc/armbian-release", path("release")),
+            (BEGUN, path("begun")),
         ];
         let program = played.iter().fold(PROGRAM.to_owned(), |program, (real, simulated)| {
             assert!(program.contains(real), "{real}");
             program.replacen(real, simulated, 1)
         });
-        let lines = ["pi", &path("notes/note"), new, needed, "bee", "other"];
+        let lines = ["pi", &path("notes/note"), new, needed, "bee", "other", "usual"];
         let input = [&lines[..], old].concat().join("\n");
         let bin = format!("{}:{}", folder.path().display(), std::env::var("PATH").unwrap());
         let mut perl = Command::new("perl");

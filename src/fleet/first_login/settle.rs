@@ -2,11 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use super::{command, fault};
+use super::replace::BEGUN;
+use super::{command, fault, gone, unreachable};
 use crate::event::Sink;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
-use crate::ssh::{self, ConnectError, ExecError, Session, Target};
+use crate::ssh::{self, ExecError, Session, Target};
 
 /// How long the first boot may take. With a slow card, creating RSA keys takes a minute.
 const PATIENCE: Duration = Duration::from_secs(300);
@@ -140,11 +141,15 @@ pub(in crate::fleet) async fn settle(
 
 pub(super) async fn connect(target: &Target, ssh: &ssh::Options) -> Result<Session, Fault> {
     let ssh = ssh::Options { retry_for: ssh.retry_for.max(super::PATIENCE), ..ssh.clone() };
-    ssh::connect(target, &ssh).await.map_err(|error| unreachable(&error))
+    ssh::connect(target, &ssh).await.map_err(|error| gone(&error))
 }
 
-fn unreachable(error: &ConnectError) -> Fault {
-    super::unreachable(error)
+/// Whether a first login has begun in this boot, and has not ended.
+pub(in crate::fleet) async fn is_interrupted(session: &Session) -> bool {
+    let test = format!("test -e {BEGUN}");
+    command::run(session, "the check of its first login", &test, b"")
+        .await
+        .is_ok_and(|output| output.status.success())
 }
 
 #[cfg(test)]

@@ -4,11 +4,11 @@
 //! and install packages. skep waits for its end: a wizard that is killed half-way leaves half a user or half a package,
 //! and the owner wants what the presets say. Afterwards [`replace`](super::replace) replaces the presets' passwords.
 //!
-//! Without presets, the wizard waits until a person sets root's password. skep ends it before the first change.
+//! A wizard that asks a question waits for a person. skep ends it, and runs the owner's script in its place.
 
 use std::time::{Duration, Instant};
 
-use super::{command, fault, settle, tell};
+use super::{command, fault, keys, settle, tell};
 use crate::event::Sink;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
@@ -20,33 +20,42 @@ const PATIENCE: Duration = Duration::from_secs(900);
 /// The pause between two checks.
 const PAUSE: Duration = Duration::from_secs(1);
 
-const LOOK: &str = include_str!("wizard.sh");
+const LOOK: &str = include_str!("wizard.pl");
 
-/// Whether the wizard works through its presets. If it waits for a person, this ends it.
-pub(super) async fn works(session: &Session, user: &str) -> Result<bool, ExecError> {
-    let shell = if user == "root" { "sh" } else { "sudo -n sh" };
-    let output = command::run(session, "the check of Armbian's wizard", shell, LOOK.as_bytes()).await?;
-    // If sudo wants a password, this says nothing.
-    Ok(output.stdout.starts_with(b"works"))
+/// Whether the wizard works. If not, this ends it for good.
+async fn works(session: &Session, user: &str) -> Result<bool, ExecError> {
+    let perl = if user == "root" { "perl -" } else { "sudo -n perl -" };
+    let output = command::run(session, "the check of Armbian's wizard", perl, LOOK.as_bytes()).await?;
+    // If sudo wants a password, this says nothing. A check that a shutdown has ended knows nothing.
+    Ok(output.stdout.starts_with(b"works") || output.status.code.is_none())
 }
 
-/// Waits until the wizard has worked through its presets. Meanwhile the connection may be lost.
+/// Waits until the wizard has worked through its presets. Meanwhile the connection may be lost. Presets can replace
+/// root's keys, so this keeps installing `keys`.
 pub(in crate::fleet) async fn outlast(
     mut session: Session,
     target: &Target,
     ssh: &ssh::Options,
     sink: &Sink,
+    keys: &[String],
 ) -> Result<Session, Fault> {
     let node = NodeName(target.node.clone());
     let begun = Instant::now();
     loop {
         let overdue = begun.elapsed() > PATIENCE;
-        match works(&session, &target.user).await {
+        let works = works(&session, &target.user).await;
+        if !keys.is_empty() && matches!(works, Ok(true)) {
+            // The next check notices a lost connection.
+            let _ = keys::install(&session, &node, keys).await;
+        }
+        match works {
             Ok(false) => return Ok(session),
             Ok(true) if overdue => {
                 let cause =
                     format!("Armbian's first-login wizard has not finished within {} s", PATIENCE.as_secs());
-                return Err(Fault::new(&node, cause).help("look at its console, then run `skep up` again"));
+                return Err(Fault::new(&node, cause).help(
+                    "look at its console and at `journalctl -u skep-provisioning`, then run `skep up` again",
+                ));
             }
             Ok(true) => {
                 tell(sink, &node, "waiting for Armbian's first-login wizard");

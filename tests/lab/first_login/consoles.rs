@@ -9,7 +9,7 @@ use super::board::IMAGE;
 const PRESETS: [&str; 2] = ["preset-root-31", "preset-user-32"];
 
 const ARMBIAN: &str = include_str!("../armbian.sh");
-const CONSOLE: &str = include_str!("console.sh");
+const CONSOLE: &str = concat!(include_str!("older-wizard.sh"), include_str!("console.sh"));
 
 /// The boards after the first boot's start: one password, no keys, a console on which the wizard runs.
 fn flash(bench: &Bench) {

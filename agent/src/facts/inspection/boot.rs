@@ -5,9 +5,8 @@ use std::fs;
 use serde::{Deserialize, Serialize};
 
 use super::units;
-use crate::host::processes::open_consoles;
-use crate::host::{Host, text};
-use crate::resource::wizard::{MARKER, autologins};
+use crate::host::{Host, consoles, text};
+use crate::resource::wizard::{MARKER, autologins, preset_users};
 
 /// Armbian's service for the first boot. It gives the host its own SSH host keys and addresses, and then disables
 /// itself.
@@ -37,6 +36,8 @@ pub struct Boot {
     pub autologin: Vec<String>,
     /// Consoles on which somebody is logged in without a password.
     pub consoles: Vec<String>,
+    /// Users with sudo who may have the password of a preset.
+    pub preset_users: Vec<String>,
     /// Whether [`REBOOT`] exists.
     pub reboot: bool,
     /// The packages that need the reboot.
@@ -78,7 +79,8 @@ impl Boot {
                 .iter()
                 .map(|path| path.display().to_string())
                 .collect(),
-            consoles: open_consoles(host),
+            consoles: consoles::open(host),
+            preset_users: preset_users(host),
             reboot: exists(REBOOT),
             reboot_for: text(host, "/run/reboot-required.pkgs").lines().map(str::to_owned).collect(),
             kernels: names_in(host, "/lib/modules"),
