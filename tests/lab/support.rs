@@ -240,13 +240,16 @@ impl Bench {
     /// Waits until a shell command prints what is wanted.
     pub(crate) fn settles_within(&self, limit: Duration, node: &str, script: &str, wanted: &str) {
         let deadline = Instant::now() + limit;
+        let mut asked = Instant::now();
         while self.on(node, script).trim() != wanted {
             assert!(
                 Instant::now() < deadline,
                 "{script:?} prints {:?}, not {wanted:?}",
                 self.on(node, script)
             );
-            thread::sleep(Duration::from_secs(1));
+            // On an emulated machine, the question itself takes the time that the awaited work needs.
+            thread::sleep((asked.elapsed() * 2).clamp(Duration::from_secs(1), Duration::from_secs(8)));
+            asked = Instant::now();
         }
     }
 

@@ -38,7 +38,7 @@ fn moves() {
 
     let stack = |folder: &str, version: &str| {
         let write = "while :; do echo $$(/usr/bin/busybox cat /greeting) $$(/usr/bin/busybox hostname) | \
-            /usr/bin/busybox tee -a /data/log /films/log /bound/log /plugin/log >>/old/old.log; /usr/bin/busybox sleep 1; done";
+            /usr/bin/busybox tee -a /data/log /films/log /bound/log /plugin/log >>/old/old.log; /usr/bin/busybox sleep 5; done";
         let text = format!(
             "services:\n  web:\n    image: box:1\n    command: [/usr/bin/busybox, sh, -c, '{write}']\n    \
              hostname: '{{{{.Node.Hostname}}}}'\n    \
