@@ -25,7 +25,8 @@ mod upgrade;
 use std::process::ExitCode;
 
 use args::{Arguments, Command};
-use clap::Parser;
+use clap::parser::ValueSource;
+use clap::{CommandFactory, FromArgMatches};
 
 use crate::run::failure::Failure;
 use crate::run::{exit, log, power};
@@ -35,7 +36,7 @@ pub fn main() -> ExitCode {
     crate::host::forbid_core_dumps();
     complete::answer();
     // clap's own exit code for usage errors is the same as [`exit::USAGE`].
-    let arguments = Arguments::parse();
+    let arguments = arguments();
     let printer = arguments.common.printer();
     // This thread may wait for the user. All connections share one other thread, because skep mostly waits for hosts.
     // With more threads, the tasks of one connection would wake each other's threads all the time.
@@ -54,6 +55,19 @@ pub fn main() -> ExitCode {
     // Tasks that wait for a prompt or a dead host must not keep the process running.
     runtime.shutdown_background();
     ExitCode::from(code)
+}
+
+/// Parses the command line. Commands that read an inventory look for it in the folders above too.
+fn arguments() -> Arguments {
+    let typed = Arguments::command().get_matches();
+    let mut arguments = Arguments::from_arg_matches(&typed).unwrap_or_else(|error| error.exit());
+    let writes_new = typed
+        .subcommand()
+        .is_some_and(|(name, rest)| name == "init" || rest.subcommand_name() == Some("import"));
+    if !writes_new && typed.value_source("inventory") == Some(ValueSource::DefaultValue) {
+        arguments.common.inventory = crate::inventory::nearest();
+    }
+    arguments
 }
 
 async fn run(arguments: Arguments) -> Result<u8, Failure> {

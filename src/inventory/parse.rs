@@ -49,6 +49,10 @@ fn read_yaml(text: &str) -> Result<File, Error> {
     serde_saphyr::from_str_with_options(text, options()).map(|Whole(file)| file)
 }
 
+/// The limits of [`options`], for users.
+const LIMITS: &str = "the limits are 50,000 keys and values (about 5,000 nodes with four keys each), 2,000 aliases, \
+    500 anchors and 32 levels; write what many nodes have in common only once, under `defaults`";
+
 fn options() -> serde_saphyr::Options {
     serde_saphyr::options! {
         with_snippet: false,
@@ -60,6 +64,7 @@ fn options() -> serde_saphyr::Options {
             max_aliases: 2_000,
             max_anchors: 500,
             max_merge_keys: 2_000,
+            enforce_alias_anchor_ratio: false,
         },
         alias_limits: serde_saphyr::alias_limits! {
             max_total_replayed_events: 50_000,
@@ -136,7 +141,7 @@ fn describe(error: &Error, span: Range<usize>) -> Problem {
             span,
             "from here on, the file is too long, too deep or has too many aliases for an inventory".into(),
         )
-        .help("write what many nodes have in common only once, under `defaults`"),
+        .help(LIMITS),
         other => {
             Problem::error(span, format!("this is not YAML that skep can read: {}", without_place(other)))
                 .help("indent with spaces, close each bracket and quote, and put a space after each colon")

@@ -151,12 +151,27 @@ pub fn archive(inventory: &Inventory, node: &NodeName, change: &tree::Change) ->
     archive.into_inner()?.finish()
 }
 
+fn absolute(path: &Path) -> PathBuf {
+    std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
+}
+
+/// The path without `..` and links.
+fn real(path: &Path) -> PathBuf {
+    path.canonicalize().unwrap_or_else(|_| absolute(path))
+}
+
 /// The path on the nodes of a file or folder of this computer, if the inventory places it there. The second value changes
 /// with the content, if services that bind the path should restart then.
 pub fn on_nodes(files: &[Placed], local: &Path) -> Option<(PathBuf, Option<String>)> {
-    let whole = |path: &Path| std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-    let below = |placed: &Placed| whole(local).strip_prefix(whole(&placed.from)).ok().map(Path::to_owned);
-    let (placed, below) = files.iter().find_map(|placed| Some((placed, below(placed)?)))?;
+    let find = |whole: fn(&Path) -> PathBuf| {
+        let local = whole(local);
+        files
+            .iter()
+            .find_map(|placed| Some((placed, local.strip_prefix(whole(&placed.from)).ok()?.to_owned())))
+    };
+    // A link inside a placed folder counts as a part of it, wherever it leads.
+    let (placed, below) =
+        find(absolute).filter(|(_, below)| !below.starts_with("..")).or_else(|| find(real))?;
     let below = below.to_string_lossy().into_owned();
     let concerns = |file: &&LocalFile| {
         below == WHOLE || file.name == below || file.name.starts_with(&format!("{below}/"))

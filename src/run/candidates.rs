@@ -11,8 +11,7 @@ use crate::inventory;
 /// reports them.
 pub(crate) fn nodes() -> Vec<CompletionCandidate> {
     let typed: Vec<OsString> = std::env::args_os().collect();
-    let path =
-        value_of(&typed, "-i", "--inventory").map_or_else(|| inventory::DEFAULT_PATH.into(), PathBuf::from);
+    let path = value_of(&typed, "-i", "--inventory").map_or_else(inventory::nearest, PathBuf::from);
     let Ok(loaded) = inventory::load(&path) else { return Vec::new() };
     let nodes = loaded.inventory.nodes.iter();
     nodes

@@ -43,7 +43,11 @@ impl AuditFiles {
             path.map_or(Ok(()), |path| may_be_written(option, path))?;
         }
         let folder = folder(command.kernel_config.is_some());
-        let since = command.since.as_deref().map(|path| earlier(path, cluster, &folder)).transpose()?;
+        let since = match command.since.as_deref() {
+            // The first of a series has nothing to compare with.
+            Some(path) if is_last(path) && command.save == Some(None) => newest(cluster, &folder)?,
+            path => path.map(|path| earlier(path, cluster, &folder)).transpose()?,
+        };
         Ok(Self { html: command.html.clone(), save: command.save.clone(), folder, since })
     }
 
@@ -133,8 +137,11 @@ fn kept(folder: &Path) -> io::Result<Vec<PathBuf>> {
 
 /// The audit to compare with: the one in the file, or the newest of this cluster.
 fn earlier(path: &Path, cluster: &str, folder: &Path) -> Result<Report, Failure> {
-    if path == Path::new(LAST) && !path.exists() {
-        return newest(cluster, folder);
+    if is_last(path) {
+        return newest(cluster, folder)?.ok_or_else(|| {
+            Failure::new(exit::USAGE, format!("no audit of {cluster} was saved in {}", folder.display()))
+                .help("`skep audit --save` saves one")
+        });
     }
     let report = read(path)?;
     if report.cluster != cluster {
@@ -146,7 +153,11 @@ fn earlier(path: &Path, cluster: &str, folder: &Path) -> Result<Report, Failure>
     Ok(report)
 }
 
-fn newest(cluster: &str, folder: &Path) -> Result<Report, Failure> {
+fn is_last(path: &Path) -> bool {
+    path == Path::new(LAST) && !path.exists()
+}
+
+fn newest(cluster: &str, folder: &Path) -> Result<Option<Report>, Failure> {
     let paths = kept(folder).map_err(|error| {
         Failure::new(exit::FAILED, format!("{} cannot be read: {error}", folder.display()))
     })?;
@@ -154,15 +165,12 @@ fn newest(cluster: &str, folder: &Path) -> Result<Report, Failure> {
     let mut unread = None;
     for path in paths {
         match read(&path) {
-            Ok(report) if report.cluster == cluster => return unread.map_or(Ok(report), Err),
+            Ok(report) if report.cluster == cluster => return unread.map_or(Ok(Some(report)), Err),
             Ok(_) => {}
             Err(failure) => unread = unread.or(Some(failure)),
         }
     }
-    Err(unread.unwrap_or_else(|| {
-        Failure::new(exit::USAGE, format!("no audit of {cluster} was saved in {}", folder.display()))
-            .help("`skep audit --save` saves one")
-    }))
+    unread.map_or(Ok(None), Err)
 }
 
 fn read(path: &Path) -> Result<Report, Failure> {

@@ -61,7 +61,10 @@ pub struct Imported {
 pub fn import(path: &Path, format: Option<Format>, name: &str) -> Result<Imported, Diagnostics> {
     let text = text_of(path).map_err(|diagnostic| Diagnostics::new(vec![*diagnostic], ""))?;
     let mut imported = import_text(path, &text, format, name)?;
-    let unread = unread_folders(path, imported.format).into_iter().collect();
+    let unread = unread_folders(path, imported.format)
+        .into_iter()
+        .chain(unread_settings(path, imported.format))
+        .collect();
     imported.findings = imported.findings.and(unread);
     Ok(imported)
 }
@@ -92,6 +95,18 @@ fn unread_folders(path: &Path, format: Format) -> Option<Diagnostic> {
     let message = format!("{} beside the file was not read", there.join(" and "));
     let help = "`ansible-inventory -i FILE --list --yaml > hosts.yml` adds them; then import hosts.yml";
     Some(Diagnostic::warning_about_file(path, message, help.to_owned()))
+}
+
+/// Warns if Ansible's own settings are beside the file, or one folder up. They may name the user and the key.
+fn unread_settings(path: &Path, format: Format) -> Option<Diagnostic> {
+    let mut places = path.ancestors().skip(1).take(2).map(|folder| folder.join("ansible.cfg"));
+    let settings = places.find(|place| format.is_ansible() && place.is_file())?;
+    let help = "write its `remote_user`, `private_key_file` and `remote_port` as `user`, `key` and `port` under `defaults`";
+    Some(Diagnostic::warning_about_file(
+        path,
+        format!("{} was not read", settings.display()),
+        help.to_owned(),
+    ))
 }
 
 /// Like [`import`], but with the text of the file. Reads and writes no files.

@@ -145,6 +145,10 @@ impl Files {
 
     /// A line whose meaning is certain.
     fn simple_line(&self, line: &str, path: &Path, depth: usize) -> Option<Item> {
+        let first = line.split([' ', '\t', '=']).next()?;
+        if IGNORED.split(' ').any(|name| name.eq_ignore_ascii_case(first)) {
+            return Some(Item::Nothing);
+        }
         let plain = |c: char| c.is_ascii_alphanumeric() || " \t._-/:*?!~,+@%".contains(c);
         let (name, value) = line.split_once([' ', '\t']).filter(|_| line.chars().all(plain))?;
         let (name, words) = (name.to_ascii_lowercase(), value.split_ascii_whitespace());
@@ -232,6 +236,12 @@ impl Files {
         Ok(names.into_iter().map(|name| folder.join(name)).collect())
     }
 }
+
+/// Options that skep does not use, and that change no other option.
+const IGNORED: &str = "AddKeysToAgent Ciphers ControlMaster ControlPath ControlPersist DynamicForward EscapeChar \
+    ExitOnForwardFailure FingerprintHash IPQoS KexAlgorithms LocalCommand LocalForward LogLevel MACs \
+    ObscureKeystrokeTiming PermitLocalCommand PubkeyAcceptedAlgorithms PubkeyAcceptedKeyTypes RekeyLimit \
+    RemoteCommand RemoteForward RequestTTY SetEnv UpdateHostKeys XAuthLocation";
 
 fn uncertain(what: &str) -> String {
     format!("only `ssh` understands {what}")

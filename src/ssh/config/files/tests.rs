@@ -178,3 +178,9 @@ fn without_ssh_a_match_is_refused_by_name() {
         assert!(why.contains(".ssh/") && why.ends_with("it has a `Match`"), "{why}");
     }
 }
+
+#[test]
+fn options_that_skep_ignores_need_no_ssh() {
+    let text = "KexAlgorithms ^curve25519-sha256\nciphers=aes256-ctr\nControlPath \"~/.ssh/%C\"\nUser pi\n";
+    assert_eq!(Home::with(&[(".ssh/config", text)]).ask("n1"), said("user pi\n"));
+}
