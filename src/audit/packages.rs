@@ -46,7 +46,7 @@ pub(super) const SOURCES: Check = Check {
         check reads /etc/apt/sources.list and sources.list.d, in both formats. Different keys are an error. \
         They are only a warning if it is Docker's repository and the inventory installs the engine from \
         there, because `skep up` then keeps only one entry. It is also a warning if there are no sources, or \
-        if none of their servers accepts a connection.",
+        if none of their servers accepts a connection, or if the key of a source is missing.",
     examine: |case| case.each(sources),
 };
 
@@ -183,6 +183,7 @@ fn sources(subject: &AuditedHost<'_>) -> Vec<Judgement> {
         .into_iter()
         .filter(|(_, keys)| keys.len() > 1)
         .map(|((uri, suite), keys)| conflict(subject, uri, suite, &keys))
+        .chain(missing_keys(subject))
         .collect();
     if let Some(Unreachable { server, unnamed: false, cause, help }) =
         &subject.inspection.packages.unreachable
@@ -198,6 +199,18 @@ fn sources(subject: &AuditedHost<'_>) -> Vec<Judgement> {
         ];
     }
     conflicts
+}
+
+fn missing_keys(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+    let packages = &subject.inspection.packages;
+    let one = |key: &String| {
+        let source = packages.sources.iter().find(|source| source.entry.signed_by.contains(key))?;
+        let message = format!("apt cannot use {}: its key {key} is missing or empty", source.entry.uri);
+        let remedy =
+            format!("get the key from the source's makers, or take the entry out of {}", source.file);
+        Some(Judgement::warning(message).seen(&source.file, key).remedy(remedy))
+    };
+    packages.missing_keys.iter().collect::<BTreeSet<_>>().into_iter().filter_map(one).collect()
 }
 
 fn conflict(subject: &AuditedHost<'_>, uri: &str, suite: &str, keys: &BTreeMap<&str, &str>) -> Judgement {

@@ -19,6 +19,8 @@ pub struct Services {
     pub tasks: Vec<Value>,
     /// All nodes.
     pub nodes: Vec<Value>,
+    /// All networks.
+    pub networks: Vec<Value>,
 }
 
 /// Asks one manager. Returns `None` if the nodes have no swarm, or if no manager answered before. An error says why the
@@ -38,6 +40,7 @@ async fn services(api: &Api) -> Result<Services, Error> {
         services: list(api.get("list the services", "/services").await?),
         tasks: list(api.get("list the tasks", &tasks).await?),
         nodes: list(api.get("list the nodes", "/nodes").await?),
+        networks: list(api.get("list the networks", "/networks").await?),
     })
 }
 

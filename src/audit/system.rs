@@ -53,7 +53,8 @@ pub(super) const ARCHITECTURE: Check = Check {
         64-bit kernel, as on some images for Raspberry Pis, are a warning: the node gets images that its \
         engine cannot run. Nodes of several architectures in one swarm are a note: build each image for all \
         of them, or restrict its service to some nodes by `node.platform.arch`, with the names of `uname -m` \
-        (`aarch64`, not `arm64`). The check reads `uname -m` and the architecture of the package dpkg.",
+        (`aarch64`, not `arm64`). The check reads `uname -m` and the architecture of the package dpkg. \
+        Memory pages above 4 KiB, as on a Raspberry Pi 5, are a warning: many images crash with them.",
     examine: architectures,
 };
 
@@ -114,13 +115,17 @@ fn architectures(case: &CheckInput<'_>) -> Vec<Verdict> {
 fn architecture(subject: &AuditedHost<'_>) -> Judgement {
     let facts = subject.facts();
     let (kernel, packages) = (&facts.kernel.machine, &facts.system.architecture);
+    let pages = subject.inspection.kernel.page_size / 1024;
     let judgement = match architecture::mixed(subject.host) {
         Some(_) => Judgement::warning(format!(
             "packages for {packages} on a kernel for {kernel}: the swarm chooses images that the engine \
              cannot run"
         ))
         .remedy(architecture::HELP),
-        None => Judgement::ok(format!("{packages} on {kernel}")),
+        None if pages > 4 => Judgement::warning(format!("the kernel has memory pages of {pages} KiB: images that expect 4 KiB crash at their start"))
+.seen("getconf PAGESIZE", (pages * 1024).to_string())
+.remedy("boot a kernel with pages of 4 KiB; on a Raspberry Pi 5, add `kernel=kernel8.img` to /boot/firmware/config.txt"),
+None => Judgement::ok(format!("{packages} on {kernel}")),
     };
     judgement.seen("uname -m", kernel).seen("/var/lib/dpkg/status", format!("dpkg is for {packages}"))
 }
@@ -187,5 +192,12 @@ mod tests {
                  must be built for all of them",
             ]
         );
+    }
+
+    #[test]
+    fn large_pages_are_a_warning() {
+        let with = |size| single().inspection("n1", |seen| seen.kernel.page_size = size).said(&ARCHITECTURE);
+        assert!(with(4096).is_empty());
+        assert!(with(16384)[0].starts_with("warning n1: the kernel has memory pages of 16 KiB"));
     }
 }

@@ -202,7 +202,7 @@ pub(crate) fn supported(system: &System) -> bool {
 
 /// All packages that any plan needs to know about.
 pub(crate) fn asked() -> BTreeSet<String> {
-    let names = [APPARMOR, NFS_CLIENT, NFS_SERVER].into_iter().chain(BESIDES.iter().copied());
+    let names = [APPARMOR, NFS_CLIENT, NFS_SERVER, SMB_CLIENT].into_iter().chain(BESIDES.iter().copied());
     names.map(str::to_owned).chain(engines()).collect()
 }
 
@@ -279,5 +279,15 @@ mod tests {
         assert!(DOCKER.iter().all(|name| !IN_DOCKERS_WAY.contains(name)));
         assert!([ENGINE, CLIENT, RUNTIME].iter().all(|name| !IN_DISTROS_WAY.contains(name)));
         assert!(DOCKER.iter().all(|name| IN_DISTROS_WAY.contains(name)));
+    }
+
+    #[test]
+    fn each_node_is_asked_for_the_same_packages_whatever_it_mounts() {
+        let file = std::path::Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/inventory/sharing.yml"));
+        let inventory = crate::inventory::load(file).unwrap().inventory;
+        for node in &inventory.nodes {
+            let keys = crate::plan::desire::keys(&inventory, node, &Default::default());
+            assert!(keys.contains(&crate::resource::Key::Packages(asked().into())), "{}", node.name);
+        }
     }
 }

@@ -85,7 +85,7 @@ pub struct Observed {
 
 impl Observed {
     /// Whether dpkg must finish something before anything else.
-    fn is_broken(&self) -> bool {
+    pub fn is_broken(&self) -> bool {
         self.interrupted || !self.unfinished.is_empty()
     }
 }

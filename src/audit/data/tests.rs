@@ -18,6 +18,7 @@ fn services(mode: &str, mounts: Value, constraints: &[&str]) -> Services {
     let template = json!({"ContainerSpec": container, "Placement": {"Constraints": constraints}});
     let spec = json!({"Name": "shop_db", "Mode": {mode: {}}, "TaskTemplate": template});
     Services {
+        networks: Vec::new(),
         services: vec![json!({"ID": "s1", "Spec": spec})],
         tasks: vec![
             json!({"ServiceID": "s1", "NodeID": "id-n2"}),

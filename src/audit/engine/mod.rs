@@ -1,5 +1,6 @@
 //! The engine of each host: whether it runs, its options, and where its data are.
 
+mod faults;
 mod logs;
 mod networks;
 mod options;
@@ -20,6 +21,7 @@ use crate::inventory::model::NodeName;
 use crate::plan::engine_options::{self, Options};
 use crate::resource::{Key, Observed, daemon};
 
+pub(super) use faults::FAULTS;
 pub(super) use logs::LOGS;
 pub(super) use networks::{FIREWALL, NETWORKS, addresses};
 pub(super) use options::OPTIONS;

@@ -98,7 +98,7 @@ pub(in crate::audit) const FIREWALL: Check = Check {
         warning. `ip-forward: false` and `ip-masq: false` are warnings, too, because containers then reach \
         nothing outside. `userland-proxy: false` is a note: the host then needs hairpin NAT to reach its own \
         published ports. The check reads the options in /etc/docker/daemon.json, in the inventory and in the \
-        engine's flags.",
+        engine's flags. It is an error if another program has removed the rules of a running engine.",
     examine: |case| case.each(|subject| [firewall(subject)]),
 };
 
@@ -121,6 +121,13 @@ fn firewall(subject: &AuditedHost<'_>) -> Judgement {
             let remedy = format!("{}, unless you have your own rules for this", removal(subject, name));
             return seen(Judgement::warning(lost), name).remedy(remedy);
         }
+    }
+    let uses_iptables = options.get("firewall-backend").is_none_or(|backend| backend == "iptables");
+    if subject.inspection.engine.rules_missing && uses_iptables && super::running(subject).is_some() {
+        return Judgement::error("the engine's rules are gone from the packet filter: containers have no network")
+.seen("iptables -t nat -S", "no chain DOCKER")
+.remedy(super::restart(subject))
+.remedy("take `flush ruleset` out of /etc/nftables.conf, and use `systemctl reload nftables`, not `restart`");
     }
     match off("userland-proxy") {
         true => seen(

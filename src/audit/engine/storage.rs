@@ -78,13 +78,32 @@ fn places(subject: &AuditedHost<'_>) -> Vec<Judgement> {
         running.settings.storage.get("driver-type").is_some_and(|kind| kind.starts_with("io.containerd."))
     });
     let counts = |place: &&Place| snapshots || place.directory != std::path::Path::new("/var/lib/containerd");
-    let judged: Vec<(bool, Judgement)> =
-        places.iter().filter(counts).map(|place| place_of(subject, place)).collect();
+    let judged: Vec<(bool, Judgement)> = places
+        .iter()
+        .filter(counts)
+        .map(|place| place_of(subject, place))
+        .chain(images_left(places).filter(|_| snapshots).map(|left| (false, left)))
+        .collect();
     // If all directories are fine, one line is enough.
     match judged.iter().any(|(well, _)| !well) {
         true => judged.into_iter().filter(|(well, _)| !well).map(|(_, judgement)| judgement).collect(),
         false => judged.into_iter().take(1).map(|(_, judgement)| judgement).collect(),
     }
+}
+
+/// Warns if the engine's data were moved to another disk, and containerd's were not.
+fn images_left(places: &[Place]) -> Option<Judgement> {
+    let [data, .., images] = places else { return None };
+    let is_left = images.directory.ends_with("containerd")
+        && images.point.parent().is_none()
+        && images.point != data.point
+        && images.source != data.source;
+    is_left.then(|| {
+let (data, images) = (data.directory.display(), images.directory.display());
+Judgement::warning(format!("the engine's data are in {data}, but its images still fill the system's disk, in {images}"))
+.seen(INFO, "containerd stores the images, and `data-root` does not move them")
+.remedy(format!("drain the node, stop docker and containerd, move {images}, and set `root` in /etc/containerd/config.toml"))
+})
 }
 
 /// Whether the directory is on a good file system, and the judgement about it.

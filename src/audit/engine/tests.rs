@@ -116,3 +116,41 @@ fn names_are_said_once() {
         assert_eq!(without_name(message, &name), expected);
     }
 }
+
+#[test]
+fn releases_with_known_faults() {
+    let said =
+        |version| healthy().facts("n1", |facts| facts.engine = engine(version)).said(&FAULTS).join("\n");
+    assert_eq!(said("28.5.2"), "");
+    assert!(said("29.4.2").contains("32-bit") && !said("29.4.3").contains("32-bit"));
+    assert!(said("29.6.2").contains("names of services"));
+    for (version, notes) in [("1.7.28-1", 0), ("2.1.5-1~debian.13~trixie", 1)] {
+        let audited = healthy().host("n1", |host| {
+            for observed in host.observed.values_mut() {
+                if let Ok(Observed::Packages(packages)) = observed {
+                    packages.installed.insert("containerd.io".to_owned(), version.to_owned());
+                }
+            }
+        });
+        assert_eq!(audited.all(&FAULTS).iter().filter(|line| line.contains("1,024 files")).count(), notes);
+    }
+}
+
+#[test]
+fn images_that_stay_on_the_disk_of_the_system() {
+    let place = |directory: &str, point: &str, source: &str| Place {
+        directory: directory.into(),
+        point: point.into(),
+        fstype: "ext4".to_owned(),
+        source: source.to_owned(),
+    };
+    let places =
+        vec![place("/ssd/docker", "/ssd", "/dev/sda1"), place("/var/lib/containerd", "/", "/dev/mmcblk0p1")];
+    let moved = healthy().inspection("n1", |seen| seen.engine.places = places);
+    assert!(moved.said(&PLACE).is_empty());
+    let with_snapshots = moved.facts("n1", |facts| {
+        let Engine::Running(running) = &mut facts.engine else { unreachable!("it runs") };
+        running.settings.storage.insert("driver-type".to_owned(), "io.containerd.snapshotter.v1".to_owned());
+    });
+    assert!(with_snapshots.said(&PLACE)[0].contains("its images still fill the system's disk"));
+}

@@ -295,7 +295,7 @@ impl Pair {
         let packets = self.packets.filter(|_| largest || !sizes.is_empty());
         let packets = packets.map(|port| Packets { port, sizes, largest });
         let tcp: Vec<u16> = match round {
-            0 => self.tcp.iter().map(|tcp| tcp.port).collect(),
+            0 | 1 => self.tcp.iter().filter(|tcp| !tcp.is_open()).map(|tcp| tcp.port).collect(),
             _ => Vec::new(),
         };
         let nothing = tcp.is_empty() && udp.is_empty() && packets.is_none();
@@ -323,7 +323,7 @@ impl Pair {
     }
 
     fn note_sent(&mut self, sent: Sent) {
-        for (tcp, connection) in self.tcp.iter_mut().zip(sent.tcp) {
+        for (tcp, connection) in self.tcp.iter_mut().filter(|tcp| !tcp.is_open()).zip(sent.tcp) {
             tcp.connection = Some(connection);
         }
         let lost = self.udp.iter_mut().filter(|udp| !udp.arrived);
@@ -359,6 +359,10 @@ fn sizes_up_to(largest: u32) -> impl Iterator<Item = u32> {
 impl Tcp {
     fn new(port: u16) -> Self {
         Self { port, connection: None, arrived: false }
+    }
+
+    fn is_open(&self) -> bool {
+        self.result(None, None) == TryResult::Open
     }
 
     fn result(&self, mute: Option<&String>, deaf: Option<&String>) -> TryResult {

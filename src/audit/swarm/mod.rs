@@ -3,6 +3,7 @@
 
 mod address;
 mod certificate;
+mod ingress;
 mod members;
 mod pool;
 mod quorum;
@@ -14,6 +15,7 @@ use crate::cluster::Finding;
 
 pub(super) use address::ADDRESS;
 pub(super) use certificate::{CERTIFICATE, ROOT};
+pub(super) use ingress::INGRESS;
 pub(super) use members::{MEMBERS, NODE};
 pub(super) use pool::POOL;
 pub(super) use quorum::{LOCK, MANAGERS, SWARM};

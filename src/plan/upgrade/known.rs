@@ -2,7 +2,7 @@
 //! here.
 
 /// Major, minor and patch version.
-pub(super) type Release = (u32, u32, u32);
+pub(crate) type Release = (u32, u32, u32);
 
 /// What a swarm has that a release may break.
 #[derive(Debug, Clone, Copy, Default)]
@@ -23,7 +23,7 @@ pub(super) struct Known {
 }
 
 /// Reads `5:28.5.2-1~debian.12~bookworm` or `20.10.24`.
-pub(super) fn release(version: &str) -> Option<Release> {
+pub(crate) fn release(version: &str) -> Option<Release> {
     let plain = crate::resource::packages::version::plain(version);
     let mut numbers = plain.split(['.', '~']).map_while(|part| part.parse().ok());
     Some((numbers.next()?, numbers.next()?, numbers.next().unwrap_or_default()))
@@ -61,7 +61,7 @@ pub(super) fn judge(from: Release, to: Release, uses: &Uses<'_>) -> Known {
             "choose a quiet hour".to_owned(),
         ));
     }
-    if crosses((29, 0, 0)) {
+    if crosses((29, 0, 0)) && to < (29, 3, 0) {
         known.warnings.push((
             "Docker 29 refuses clients older than Docker 25 (API 1.44): old versions of Traefik, Portainer and \
              similar tools lose their connection"
@@ -69,7 +69,28 @@ pub(super) fn judge(from: Release, to: Release, uses: &Uses<'_>) -> Known {
             "update these services first".to_owned(),
         ));
     }
+    let new = faults(to).filter(|fault| !faults(from).any(|old| old == *fault));
+    known.warnings.extend(new.map(|(fault, help)| (format!("Docker {} {fault}", text(to)), help.to_owned())));
     known
+}
+
+/// What is wrong with a release in any swarm, and what to do.
+pub(crate) fn faults(release: Release) -> impl Iterator<Item = (&'static str, &'static str)> {
+    let all = [
+        (
+            (29, 4, 2)..=(29, 4, 2),
+            "breaks the network of 32-bit programs in containers",
+            "choose another version with `engine.version`",
+        ),
+        (
+            (29, 0, 0)..=(29, 6, 2),
+            "may lose the names of services after a short disconnection of a node (moby issue 53141)",
+            "`docker service update --force SERVICE` brings a name back; Docker 28 does not have this fault",
+        ),
+    ];
+    all.into_iter()
+        .filter(move |(releases, ..)| releases.contains(&release))
+        .map(|(_, fault, help)| (fault, help))
 }
 
 /// Whether encrypted networks of this release carry no traffic to and from other releases.
@@ -107,8 +128,10 @@ mod tests {
             let Known { refusals, warnings } = judge(from, to, uses);
             (refusals.len(), warnings.len())
         };
-        assert_eq!(judged((28, 5, 2), (29, 1, 0), &uses), (1, 1));
-        assert_eq!(judged((28, 5, 2), (29, 2, 1), &uses), (0, 1));
+        assert_eq!(judged((28, 5, 2), (29, 1, 0), &uses), (1, 2));
+        assert_eq!(judged((28, 5, 2), (29, 2, 1), &uses), (0, 2));
+        assert_eq!(judged((28, 5, 2), (29, 3, 0), &uses), (0, 1), "old clients work again");
+        assert_eq!(judged((29, 3, 0), (29, 4, 2), &uses), (0, 1), "only what is new");
         assert_eq!(judged((29, 1, 0), (29, 2, 1), &uses), (0, 1));
         assert_eq!(judged((29, 1, 0), (29, 2, 1), &Uses::default()), (0, 0));
         assert_eq!(judged((28, 4, 0), (28, 5, 2), &uses), (0, 0));

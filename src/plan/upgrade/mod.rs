@@ -1,6 +1,6 @@
 //! Plans upgrades of packages: one node after another if that stops containers, managers before workers.
 
-mod known;
+pub(crate) mod known;
 pub mod offers;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +14,7 @@ use crate::cluster::{Finding, Host, View};
 use crate::facts::Engine;
 use crate::inventory::model::{EngineSource, NodeName, RebootPolicy};
 use crate::plan::{Action, Phase, PhaseName, Plan, Step, engine};
-use crate::resource::{Change, packages, reboot};
+use crate::resource::{Change, Observed, packages, reboot};
 
 /// Which packages to upgrade.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,13 +70,15 @@ pub fn upgrade(view: &View<'_>, found: &Found, scope: Scope) -> Plan {
             });
         }
         let updates = updates(view, offers, scope);
-        if updates.is_empty() {
+        let unfinished = unfinished(host);
+        if updates.is_empty() && unfinished.is_none() {
             continue;
         }
-        let stops = updates.keys().any(|package| STOPPING.contains(&package.as_str()));
-        let reboots = updates.keys().any(|package| REBOOTING.iter().any(|start| package.starts_with(start)));
+        let touched = || updates.keys().chain(unfinished.unwrap_or_default());
+        let stops = touched().any(|package| STOPPING.contains(&package.as_str()));
+        let reboots = touched().any(|package| REBOOTING.iter().any(|start| package.starts_with(start)));
         let is_running = matches!(host.facts.engine, Engine::Running(_) | Engine::Silent { .. });
-        let mut steps = vec![change(&updates, stops && is_running)];
+        let mut steps = vec![change(&updates, unfinished.is_some(), stops && is_running)];
         if reboots && view.inventory.boot.reboot == RebootPolicy::Never {
             waiting.insert(name.clone());
         } else if reboots {
@@ -124,7 +126,15 @@ fn updates(view: &View<'_>, offers: &Offers, scope: Scope) -> BTreeMap<String, U
     updates
 }
 
-fn change(updates: &BTreeMap<String, Update>, interrupts: bool) -> Action {
+/// The packages that an interrupted dpkg has left half installed. None if dpkg has nothing to finish.
+fn unfinished(host: &Host) -> Option<&[String]> {
+    host.observed.values().find_map(|observed| match observed {
+        Ok(Observed::Packages(packages)) if packages.is_broken() => Some(&packages.unfinished[..]),
+        _ => None,
+    })
+}
+
+fn change(updates: &BTreeMap<String, Update>, repair: bool, interrupts: bool) -> Action {
     let versions = |of: fn(&Update) -> &String| -> BTreeMap<String, String> {
         updates.iter().map(|(name, update)| (name.clone(), of(update).clone())).collect()
     };
@@ -132,7 +142,7 @@ fn change(updates: &BTreeMap<String, Update>, interrupts: bool) -> Action {
         install: updates.keys().cloned().collect(),
         versions: versions(|update| &update.to),
         remove: BTreeSet::new(),
-        repair: false,
+        repair,
         before: versions(|update| &update.from),
         downgrade: false,
         change_held: true,

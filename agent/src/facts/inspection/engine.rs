@@ -34,6 +34,8 @@ pub struct Engine {
     pub group: Option<Vec<String>>,
     /// Whether containerd runs.
     pub containerd: bool,
+    /// Whether the engine runs, but the packet filter lacks its chain for published ports.
+    pub rules_missing: bool,
     /// The certificate of its node in the swarm, as PEM. None if it is in no swarm.
     pub certificate: Option<Pem>,
     /// The certificate of the swarm's root.
@@ -63,7 +65,10 @@ impl Engine {
     pub fn read(host: &Host) -> Self {
         let table: Vec<Row> = rows(&text(host, "/proc/self/mountinfo")).collect();
         let roots = engine_data::roots(host).unwrap_or_else(|| vec![engine_data::DEFAULT_DATA_ROOT.into()]);
-        let containerd = host.path(CONTAINERD).is_dir().then(|| PathBuf::from(CONTAINERD));
+        let is_moved = |line: &str| line.starts_with("root") && !line.contains(CONTAINERD);
+        let is_used = host.path(CONTAINERD).is_dir()
+            && !text(host, "/etc/containerd/config.toml").lines().any(is_moved);
+        let containerd = is_used.then(|| PathBuf::from(CONTAINERD));
         let mut places: Vec<Place> = Vec::new();
         for directory in roots.into_iter().chain(containerd) {
             if places.iter().all(|place| place.directory != directory) {
@@ -85,6 +90,7 @@ impl Engine {
             group: members(&text(host, "/etc/group")),
             containerd: processes::runs(host, "containerd"),
             leased: lease::read(host),
+            rules_missing: rules_missing(host),
             places,
             certificate,
             root,
@@ -133,6 +139,13 @@ pub(in crate::facts) fn flags(words: &[String]) -> Vec<String> {
         }
     }
     flags
+}
+
+/// Asks only while the engine runs, because the question may load modules of the kernel.
+fn rules_missing(host: &Host) -> bool {
+    let rules = || host.run("iptables", &["-w", "2", "-t", "nat", "-S"]);
+    processes::find(host).is_some()
+        && rules().is_ok_and(|rules| !rules.stdout.lines().any(|line| line == "-N DOCKER"))
 }
 
 /// The users in the group `docker`, as in group(5).

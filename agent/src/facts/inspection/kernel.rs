@@ -34,6 +34,8 @@ pub struct Kernel {
     pub apparmor_parser: bool,
     /// Whether the kernel has ZFS (`/dev/zfs`).
     pub zfs: bool,
+    /// The size of its memory pages, in bytes. 0 if it is unknown.
+    pub page_size: usize,
 }
 
 /// A file that sets the next boot's command line, or parts of it.
@@ -111,6 +113,7 @@ impl Kernel {
             iptables: iptables(host),
             apparmor_parser: there("/sbin/apparmor_parser") || there("/usr/sbin/apparmor_parser"),
             zfs: there("/dev/zfs"),
+            page_size: rustix::param::page_size(),
         }
     }
 }
@@ -194,9 +197,13 @@ mod tests {
             iptables: None,
             apparmor_parser: true,
             zfs: false,
+            page_size: rustix::param::page_size(),
         };
         assert_eq!(read, wanted);
-        assert_eq!(Kernel::read(&bare, &options), Kernel::default());
+        assert_eq!(
+            Kernel::read(&bare, &options),
+            Kernel { page_size: rustix::param::page_size(), ..Kernel::default() }
+        );
     }
 
     #[test]

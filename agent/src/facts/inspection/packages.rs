@@ -15,6 +15,8 @@ pub struct Packages {
     pub held: Vec<String>,
     /// The sources of packages, without logins.
     pub sources: Vec<Source>,
+    /// Files of keys that sources name, and that are missing or empty.
+    pub missing_keys: Vec<String>,
     /// The command that shows that automatic upgrades are on. None if they are off.
     pub unattended: Option<String>,
     /// Set if no server of the sources can be reached.
@@ -24,9 +26,14 @@ pub struct Packages {
 impl Packages {
     /// Reads the state of packages. What cannot be read is empty.
     pub fn read(host: &Host) -> Self {
+        let sources = sources::all(host);
+        let keys = sources.iter().flat_map(|source| source.entry.signed_by.split([',', ' ']));
+        let is_missing =
+            |key: &&str| key.starts_with('/') && !host.path(key).metadata().is_ok_and(|file| file.len() > 0);
         Self {
             held: Status::seen(host).map(|status| status.on_hold.clone()).unwrap_or_default(),
-            sources: sources::all(host),
+            missing_keys: keys.filter(is_missing).map(str::to_owned).collect(),
+            sources,
             unattended: unattended(host),
             unreachable: reach::of_sources(host, None),
         }

@@ -6,7 +6,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::os::fd::OwnedFd;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -38,6 +38,14 @@ const READ_SIZE: usize = 60 + 60 + super::MARK;
 pub(in crate::server) struct Listener {
     noticed: Arc<Mutex<Noticed>>,
     closed: Arc<AtomicBool>,
+    /// The sockets close when the thread that reads them ends.
+    sockets: Weak<Sockets>,
+}
+
+struct Sockets {
+    /// Each with its protocol, and whether it is for IPv6.
+    all: Vec<(bool, Protocol, OwnedFd)>,
+    filter: Filter,
 }
 
 #[derive(Default)]
@@ -64,14 +72,20 @@ impl Listener {
             // A kernel may have no IPv6.
             sockets.extend(raw(AddressFamily::INET6, protocol).ok().map(|socket| (true, protocol, socket)));
         }
-        let listener = Self { noticed: Arc::default(), closed: Arc::default() };
+        let sockets = Arc::new(Sockets { all: sockets, filter: Filter { token, tcp } });
+        let listener =
+            Self { noticed: Arc::default(), closed: Arc::default(), sockets: Arc::downgrade(&sockets) };
         let (noticed, closed) = (Arc::clone(&listener.noticed), Arc::clone(&listener.closed));
-        thread::spawn(move || listen(&sockets, &Filter { token, tcp }, &noticed, &closed));
+        thread::spawn(move || listen(&sockets, &noticed, &closed));
         Ok(listener)
     }
 
     /// What arrived so far.
     pub(in crate::server) fn heard(&self) -> Heard {
+        // On a busy host, the thread may not have run since the packets came.
+        if let Some(sockets) = self.sockets.upgrade() {
+            sockets.read(&self.noticed);
+        }
         let noticed = self.noticed.lock().unwrap_or_else(PoisonError::into_inner);
         Heard {
             datagrams: noticed.datagrams.iter().cloned().collect(),
@@ -95,27 +109,33 @@ fn raw(family: AddressFamily, protocol: Protocol) -> io::Result<OwnedFd> {
     Ok(socket)
 }
 
-fn listen(
-    sockets: &[(bool, Protocol, OwnedFd)],
-    filter: &Filter,
-    noticed: &Mutex<Noticed>,
-    closed: &AtomicBool,
-) {
+fn listen(sockets: &Sockets, noticed: &Mutex<Noticed>, closed: &AtomicBool) {
     let end = Instant::now() + LIMIT;
     while !closed.load(Ordering::Acquire) && Instant::now() < end {
         let mut fds: Vec<_> =
-            sockets.iter().map(|(_, _, socket)| PollFd::new(socket, PollFlags::IN)).collect();
-        if !matches!(poll(&mut fds, Some(&POLL_INTERVAL)), Ok(ready) if ready > 0) {
-            continue;
+            sockets.all.iter().map(|(_, _, socket)| PollFd::new(socket, PollFlags::IN)).collect();
+        if matches!(poll(&mut fds, Some(&POLL_INTERVAL)), Ok(ready) if ready > 0) {
+            sockets.read(noticed);
         }
-        for (v6, protocol, socket) in sockets {
+    }
+}
+
+impl Sockets {
+    /// Records the packets that wait. Stops after a full buffer of them, because a busy server never runs out.
+    fn read(&self, noticed: &Mutex<Noticed>) {
+        let filter = &self.filter;
+        for (v6, protocol, socket) in &self.all {
             let mut packet = [0; READ_SIZE];
-            while let Ok((read, _, from)) = recvfrom(socket, &mut packet[..], RecvFlags::DONTWAIT) {
+            for _ in 0..BUFFER / READ_SIZE {
+                // With the lock, no packet is between the socket and the records when another thread looks.
+                let mut noticed = noticed.lock().unwrap_or_else(PoisonError::into_inner);
+                let Ok((read, _, from)) = recvfrom(socket, &mut packet[..], RecvFlags::DONTWAIT) else {
+                    break;
+                };
                 let from = from.and_then(|from| SocketAddr::try_from(from).ok()).map(|from| from.ip());
                 let Some(segment) = Segment::of(&packet[..read], v6.then_some(from).flatten()) else {
                     continue;
                 };
-                let mut noticed = noticed.lock().unwrap_or_else(PoisonError::into_inner);
                 match *protocol == ipproto::UDP {
                     true => keep(&mut noticed.datagrams, filter.datagram(&segment)),
                     false => keep(&mut noticed.knocks, filter.knock(&segment)),

@@ -347,3 +347,13 @@ fn an_engine_that_has_yet_to_start_its_gossip_is_waited_for() {
     assert!(!told(program("dockerd"), "n2"));
     assert!(!told(program("speaker"), "n2"), "no waiting changes that");
 }
+
+#[test]
+fn a_port_that_seems_blocked_is_tried_again() {
+    use std::sync::atomic::{AtomicBool, Ordering};
+    static TRIED: AtomicBool = AtomicBool::new(false);
+    let net = Net { connection: |_, _, _| (Connection::Reset, TRIED.swap(true, Ordering::Relaxed)), ..FINE };
+    let mut trial = trial();
+    assert_eq!(net.carry(&mut trial), 2);
+    assert!(trial.reach().tries.iter().all(|one| one.result == Open));
+}

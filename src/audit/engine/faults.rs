@@ -1,0 +1,42 @@
+//! Known faults of single releases of the engine and of containerd.
+
+use super::{INFO, options, running};
+use crate::audit::{AuditedHost, Check, Family, Judgement};
+use crate::plan::upgrade::known::{faults, release};
+use crate::resource::Observed;
+
+pub(in crate::audit) const FAULTS: Check = Check {
+    id: "engine-faults",
+    family: Family::Engine,
+    title: "the engine has no known fault",
+    explanation: "Some releases have faults that are hard to trace back to them. Docker 29.4.2 breaks the \
+        network of 32-bit programs. Docker 29 may lose the names of services after a short disconnection; \
+        this was reported up to 29.6.2. Both are warnings. With Docker's containerd.io from 2.1.5 on, a \
+        container may open only 1,024 files unless it asks for more: a note, if `default-ulimits` sets no \
+        other limit. The check asks the engine for its version, and reads dpkg's records.",
+    examine: |case| case.each(judge),
+};
+
+fn judge(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+    let Some(version) = running(subject).map(|running| &running.version) else { return Vec::new() };
+    let warning = |(fault, help)| Judgement::warning(format!("Docker {version} {fault}")).remedy(help);
+    let mut found: Vec<_> =
+        release(version).into_iter().flat_map(faults).map(warning).chain(few_files(subject)).collect();
+    if found.is_empty() {
+        found.push(Judgement::ok(format!("skep knows no fault of Docker {version}")));
+    }
+    found.into_iter().map(|one| one.seen(INFO, format!("ServerVersion {version}"))).collect()
+}
+
+fn few_files(subject: &AuditedHost<'_>) -> Option<Judgement> {
+    let version = subject.host.observed.values().find_map(|observed| match observed {
+        Ok(Observed::Packages(packages)) => packages.installed.get("containerd.io"),
+        _ => None,
+    })?;
+    let is_set = options(subject).get("default-ulimits").is_some_and(|limits| limits.get("nofile").is_some());
+    (release(version)? >= (2, 1, 5) && !is_set).then(|| {
+        Judgement::note("containers may open only 1,024 files: too few for some databases and proxies")
+            .seen("/var/lib/dpkg/status", format!("containerd.io {version}"))
+            .remedy("write `ulimits: {nofile: 65536}` in such a service")
+    })
+}
