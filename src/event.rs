@@ -190,6 +190,8 @@ pub enum Event {
     },
     /// The user asked to stop. Running steps are finished, and no others begin.
     Stopping,
+    /// The user has not agreed to the plan, or could not be asked.
+    Declined,
     /// skep has checked the cluster again after the changes.
     Verified {
         /// What is not as planned. Empty if everything is.
@@ -213,6 +215,11 @@ pub struct Summary {
     pub nodes: Vec<NodeSummary>,
     /// Commands to run next, if something is left to do.
     pub next: Vec<String>,
+}
+
+/// Whether a command makes the hosts as the inventory says, or shows how it would.
+pub fn follows_inventory(command: &str) -> bool {
+    ["plan", "up", "node add", "node promote", "node demote", "node replace"].contains(&command)
 }
 
 /// How a run ended for one node.

@@ -240,3 +240,42 @@ fn import_prints_where_it_is_asked_to() {
         );
     }
 }
+
+#[test]
+fn the_inventory_is_found_from_below_but_not_replaced_from_there() {
+    let folder = tempfile::tempdir().unwrap();
+    let below = folder.path().join("inventory/stacks");
+    fs::create_dir_all(&below).unwrap();
+    fs::write(folder.path().join("inventory/cluster.yml"), GOOD).unwrap();
+    assert_eq!(skep(&below, &["inventory", "check"]).code, 0);
+    assert_eq!(skep(&below, &["inventory", "check", "-i", "inventory/cluster.yml"]).code, 2);
+
+    fs::write(below.join("hosts.ini"), "[managers]\nn1 ansible_host=192.168.2.1\n").unwrap();
+    fs::write(below.join("ansible.cfg"), "[defaults]\nremote_user = pi\n").unwrap();
+    let import = skep(&below, &["inventory", "import", "hosts.ini"]);
+    assert!(import.stderr.contains("ansible.cfg was not read"), "{}", import.stderr);
+    assert!(below.join("inventory/cluster.yml").exists());
+}
+
+#[test]
+fn one_anchor_serves_many_nodes_and_the_limit_is_named() {
+    let folder = tempfile::tempdir().unwrap();
+    let check = |nodes: usize, rest: &str| {
+        let more: String = (1..nodes).map(|n| format!("  n{n}: {{address: h{n}, {rest}}}\n")).collect();
+        let text = format!("nodes:\n  n0: {{address: h0, role: manager, labels: &all {{a: b}}}}\n{more}");
+        fs::write(folder.path().join("many.yml"), text).unwrap();
+        skep(folder.path(), &["inventory", "check", "many.yml"])
+    };
+    assert_eq!(check(200, "role: worker, labels: *all").code, 0);
+    assert!(check(10_000, "role: worker").stderr.contains("50,000 keys and values"));
+}
+
+#[test]
+fn a_failed_connection_comes_before_what_follows_from_it() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("one.yml"), "nodes: {n1: {address: 127.0.0.1, port: 1, role: manager}}")
+        .unwrap();
+    let ran = skep(folder.path(), &["up", "-q", "-i", "one.yml"]);
+    let errors: Vec<&str> = ran.stderr.lines().filter(|line| line.starts_with("error:")).collect();
+    assert!(matches!(errors[..], [cause, _] if cause.contains("127.0.0.1")), "{}", ran.stderr);
+}

@@ -177,12 +177,15 @@ impl Record {
             Some(summary) if summary.nodes.iter().any(|node| node.outcome == Outcome::Stopped) => {
                 Ending::Stopped
             }
+            Some(_) if self.events.contains(&Event::Declined) => Ending::Stopped,
             Some(_) => Ending::Failed,
         }
     }
 
     fn has_begun(&self) -> bool {
-        self.events.iter().any(|event| matches!(event, Event::StepStarted { .. }))
+        self.events
+            .iter()
+            .any(|event| matches!(event, Event::StepStarted { .. } | Event::ServiceStarted { .. }))
     }
 
     /// How many steps were done.

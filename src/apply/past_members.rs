@@ -94,7 +94,11 @@ mod tests {
             what: What::Swarm(action, None),
         };
         let join = || SwarmAction::Join { role: Role::Worker, advertise: [10, 0, 0, 2].into() };
-        let remove = SwarmAction::Remove { node_id: "id".to_owned(), name: "n3".to_owned() };
+        let remove = SwarmAction::Remove {
+            node_id: "id".to_owned(),
+            name: "n3".to_owned(),
+            labels: Default::default(),
+        };
         let leave = SwarmAction::Leave { node_id: "id".to_owned(), role: Role::Worker };
         let list = vec![
             step("n2", join()),

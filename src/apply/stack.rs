@@ -22,7 +22,7 @@ pub use deploy::{Deploy, deploy};
 pub use images::{Resolve, images};
 pub use logs::{Line, Logs, logs};
 pub use remove::{clean, remove};
-pub use rollback::rollback;
+pub use rollback::{restart, rollback};
 pub use versions::{Contents, versions};
 
 /// How many registries are asked at the same time.

@@ -4,6 +4,7 @@ use clap::{Args, Subcommand};
 use clap_complete::ArgValueCandidates;
 
 use crate::cluster::join;
+use crate::cluster::quorum::one_more;
 use crate::inventory::HostArg;
 use crate::inventory::edit::{NewNode, add_node, free_name, set_host, set_role};
 use crate::inventory::model::{NodeName, Role};
@@ -111,10 +112,13 @@ async fn add(common: &Common, hosts: Vec<HostArg>, name: Option<String>, role: R
     }
     let change = InventoryChange::prepare(common, |path, text| {
         new.iter().try_fold(text.to_owned(), |text, node| add_node(path, &text, node))
-    })?;
+    });
+    let help = (role == Role::Manager && new.len() % 2 == 1)
+        .then(|| "add managers two at a time, or leave out `--role manager`".to_owned());
+    let change = change.map_err(|failure| advised(failure, help))?;
     let names: Vec<NodeName> = new.into_iter().map(|node| NodeName(node.name)).collect();
     let note = format!("added {} to {}", join(&names), common.inventory.display());
-    bring_up(common, names, &change.noted(note)).await
+    bring_up(common, names, &change.by("node add", note)).await
 }
 
 /// Gives a node the address of another machine, then sets that machine up. The swarm still has the record of the old one,
@@ -123,17 +127,35 @@ async fn replace(common: &Common, node: NodeName, host: HostArg) -> Result<u8, F
     load_without_files(common)?;
     let change = InventoryChange::prepare(common, |path, text| set_host(path, text, &node.0, &host))?;
     let note = format!("{node} is {} now, in {}", host.host, common.inventory.display());
-    bring_up(common, vec![node], &change.noted(note)).await
+    bring_up(common, vec![node], &change.by("node replace", note)).await
 }
 
 /// Changes the role of nodes in the inventory, then in the swarm.
 async fn change_roles(common: &Common, nodes: Vec<NodeName>, role: Role) -> Result<u8, Failure> {
-    load_without_files(common)?;
+    let inventory = load_without_files(common)?;
+    let command = if role == Role::Manager { "node promote" } else { "node demote" };
     let change = InventoryChange::prepare(common, |path, text| {
         nodes.iter().try_fold(text.to_owned(), |text, name| set_role(path, &text, &name.0, role))
-    })?;
+    });
+    let help = match one_more(&inventory, &nodes, role) {
+        Some(other) => {
+            let names: Vec<&str> = nodes.iter().chain([other]).map(|name| name.0.as_str()).collect();
+            format!("change one more at the same time: `skep {command} {}`", names.join(" "))
+        }
+        None => "keep 1, 3, 5 or 7 managers; to swap roles, edit them in the inventory and run `skep up`"
+            .to_owned(),
+    };
+    let change = change.map_err(|failure| advised(failure, Some(help)))?;
     let note = format!("wrote `role: {role}` for {} to {}", join(&nodes), common.inventory.display());
-    bring_up(common, nodes, &change.noted(note)).await
+    bring_up(common, nodes, &change.by(command, note)).await
+}
+
+/// Replaces the help for a wrong number of managers, which names lines of an inventory that is not written.
+fn advised(failure: Failure, help: Option<String>) -> Failure {
+    match help {
+        Some(help) if failure.code == exit::REFUSED => failure.help(help),
+        _ => failure,
+    }
 }
 
 /// Does what the changed inventory says about these nodes. The file stays as it is if the plan is refused or declined.

@@ -100,6 +100,12 @@ impl Row {
         }
     }
 
+    /// How many steps were done and how many services were changed.
+    fn changes(&self) -> usize {
+        let services = self.record.events.iter().filter(|event| matches!(event, Event::ServiceDone { .. }));
+        self.record.changes() + services.count()
+    }
+
     fn cells(&self) -> Vec<Cell> {
         let (cluster, nodes) = match &self.began {
             Some(Event::Started { cluster, nodes, .. }) => (cluster.as_str(), nodes.len()),
@@ -111,9 +117,10 @@ impl Row {
             Cell::from(began(&self.record.id).map(local).unwrap_or_default()),
             Cell::from(self.command()),
             Cell::from(cluster),
-            Cell::from(nodes.to_string()),
+            // Commands about services name no nodes.
+            Cell::from(if nodes == 0 { "-".to_owned() } else { nodes.to_string() }),
             Cell::new(ended, tone),
-            Cell::from(self.record.changes().to_string()),
+            Cell::from(self.changes().to_string()),
         ]
     }
 
@@ -123,7 +130,7 @@ impl Row {
             "when": began(&self.record.id).map(|when| when.to_string()),
             "ended": ended(self.record.ending()).0,
             "exit_code": self.record.summary().map(|summary| summary.exit_code),
-            "changes": self.record.changes(),
+            "changes": self.changes(),
         });
         if let Some(Event::Started { command, nodes, inventory, cluster, undoes, version, .. }) = &self.began
         {

@@ -11,12 +11,13 @@ use std::path::PathBuf;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::stack::options::Deploy;
-use crate::run::stack::{deploy, remove, rollback, volumes};
+use crate::run::stack::{deploy, remove, rollback, spread, volumes};
 
 pub(super) async fn run(common: &Common, command: Stack) -> Result<u8, Failure> {
     match command {
         Stack::Deploy(arguments) => deploy::run(common, &arguments).await,
         Stack::Diff(arguments) => deploy::diff(common, &arguments).await,
+        Stack::Spread { stack } => spread::run(common, stack.as_deref()).await,
         Stack::Ls => list::stacks(common).await,
         Stack::Ps { stack } => list::tasks(common, &stack).await,
         Stack::Logs(arguments) => logs::run(common, &arguments).await,

@@ -103,6 +103,15 @@ pub fn check_inventory(inventory: &Inventory) -> Result<Option<Finding>, Finding
     }))
 }
 
+/// A node that could get `role` together with `nodes`, so that the number of managers is good.
+pub fn one_more<'a>(inventory: &'a Inventory, nodes: &[NodeName], role: Role) -> Option<&'a NodeName> {
+    let other = &inventory.nodes.iter().rfind(|node| node.role != role && !nodes.contains(&node.name))?.name;
+    let after =
+        |node: &Node| if node.name == *other || nodes.contains(&node.name) { role } else { node.role };
+    let managers = inventory.nodes.iter().filter(|node| after(node) == Role::Manager).count();
+    check_desired(managers).is_none().then_some(other)
+}
+
 /// Why an even number of managers is a mistake.
 pub(crate) fn even(managers: usize) -> String {
     let fewer = managers - 1;

@@ -41,6 +41,8 @@ pub struct LocalHistory {
     pub nodes: BTreeSet<NodeName>,
     /// The names that this file gave the swarm in earlier runs.
     pub names: BTreeSet<String>,
+    /// The labels of the members that earlier runs removed, by node ID.
+    pub removed: BTreeMap<String, BTreeMap<String, String>>,
     /// The time and the file of the newest backup.
     pub backup: Option<(Timestamp, PathBuf)>,
 }

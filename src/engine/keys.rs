@@ -8,6 +8,13 @@ use serde_json::json;
 use super::{Engine, Error};
 use crate::facts::SwarmState;
 
+/// The swarm has this label from the start of a replacement of its root until skep has seen the end: the time in
+/// seconds, and the old issuer.
+const ROOT_LABEL: &str = "skep.rotate-ca";
+
+/// For so many seconds, the same command continues an interrupted replacement. Later, the user wants another one.
+const SAME_REPLACEMENT: i64 = 600;
+
 /// The tokens that let nodes join.
 #[derive(Debug)]
 pub struct Tokens {
@@ -115,24 +122,43 @@ impl Engine {
     }
 
     /// Starts to replace the root certificate, unless that is going on already. Members get new certificates, and the
-    /// join tokens change.
+    /// join tokens change. Returns the [issuer](Self::issuer) before.
     ///
     /// # Errors
     /// Fails if the engine refuses.
-    pub async fn replace_root(&self) -> Result<(), Error> {
+    pub async fn replace_root(&self) -> Result<String, Error> {
         const DOING: &str = "replace the root certificate";
+        let (issuer, now) = (self.issuer().await?, jiff::Timestamp::now().as_second());
         let swarm = self.patience.request(DOING, self.docker.inspect_swarm()).await?;
+        let begun =
+            swarm.spec.as_ref().and_then(|spec| spec.labels.as_ref()?.get(ROOT_LABEL)?.split_once(' '));
+        if let Some((at, old)) = begun
+            && at.parse().is_ok_and(|at| (now - SAME_REPLACEMENT..=now).contains(&at))
+        {
+            return Ok(old.to_owned());
+        }
         if swarm.root_rotation_in_progress.unwrap_or_default() {
-            return Ok(());
+            return Ok(issuer);
         }
         let before = swarm.spec.and_then(|spec| spec.ca_config?.force_rotate).unwrap_or_default();
         let renew = |spec: &mut SwarmSpec| {
+            spec.labels.get_or_insert_default().insert(ROOT_LABEL.to_owned(), format!("{now} {issuer}"));
             let kept = spec.ca_config.take().unwrap_or_default();
             // Without a certificate in the request, the managers make a new one.
             let none = SwarmSpecCaConfig { signing_ca_cert: None, signing_ca_key: None, ..kept };
             spec.ca_config = Some(SwarmSpecCaConfig { force_rotate: Some(before + 1), ..none });
         };
-        self.update_swarm(DOING, Replace::default(), renew).await.map(drop)
+        self.update_swarm(DOING, Replace::default(), renew).await?;
+        Ok(issuer)
+    }
+
+    /// Notes that the replacement of the root is over, so that the next run starts another one.
+    ///
+    /// # Errors
+    /// Fails if the engine refuses.
+    pub async fn end_root_change(&self) -> Result<(), Error> {
+        let end = |spec: &mut SwarmSpec| drop(spec.labels.get_or_insert_default().remove(ROOT_LABEL));
+        self.update_swarm("replace the root certificate", Replace::default(), end).await.map(drop)
     }
 
     /// How far the replacement of the root certificate is. `before` is the [issuer](Self::issuer) before it.

@@ -24,7 +24,7 @@ impl Engine {
     }
 
     /// Waits until members are ready, and gives all of them their availability from before they were drained. The
-    /// scheduler collects changes for a moment, so tasks spread over all nodes, and do not all start on the first. The
+    /// scheduler collects changes for a moment, so most tasks spread over all nodes at once. The
     /// engine must be a manager.
     ///
     /// # Errors
@@ -33,10 +33,11 @@ impl Engine {
         let waits = join_all(node_ids.iter().map(|id| self.await_ready(id))).await;
         let nodes = self.nodes().await?;
         let is_back = |node: &&SwarmNode| is_ready(node) && node_ids.contains(&node.id);
-        for node in nodes.iter().filter(is_back) {
-            self.update_node("make the node available again", &node.id, undrained).await?;
-        }
-        waits.into_iter().collect()
+        let back = nodes.iter().filter(is_back);
+        let updates =
+            join_all(back.map(|node| self.update_node("make the node available again", &node.id, undrained)))
+                .await;
+        updates.into_iter().map(|update| update.map(drop)).chain(waits).collect()
     }
 }
 

@@ -3,12 +3,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Action, PhaseName, Step};
+use super::{Action, Phase, PhaseName, Plan, Step};
 use crate::inventory::model::{Hook, HookPhase, HookPlace, Inventory, NodeName, When};
 use crate::resource::{Change, hook};
 
 /// The node name of steps that run on the computer that skep runs on. No node can have this name.
 pub const CONTROLLER: &str = "(controller)";
+
+/// The phase of hooks that belong to all phases.
+const ALL: &str = "all";
 
 /// Adds the hooks. Hooks that run at the same point are in the order of the inventory.
 pub(super) fn insert(inventory: &Inventory, run: &str, phases: &mut BTreeMap<PhaseName, Vec<Step>>) {
@@ -42,6 +45,21 @@ fn insert_after(inventory: &Inventory, run: &str, phases: &mut BTreeMap<PhaseNam
         let own = phases.entry(*phase).or_default();
         own.splice(..0, before);
         own.extend(after);
+    }
+}
+
+impl Plan {
+    /// Removes the hooks that come after everything else, and returns them. None if there are none.
+    pub fn take_last_hooks(&mut self) -> Option<Phase> {
+        let is_last = |step: &Step| match &step.action {
+            Action::Local(hook) | Action::Change(Change::Hook(hook)) => {
+                hook.id.phase == ALL && hook.id.when == When::After.to_string()
+            }
+            _ => false,
+        };
+        let phase = self.phases.last_mut()?;
+        let first = phase.steps.iter().position(is_last)?;
+        Some(Phase { name: phase.name, steps: phase.steps.split_off(first) })
     }
 }
 
@@ -79,7 +97,7 @@ fn on(hook: &Hook, busy: &BTreeSet<NodeName>, run: &str) -> Vec<Step> {
 }
 
 fn change(hook: &Hook, node: &NodeName, run: &str) -> hook::Change {
-    let phase = name(hook.phase).map_or_else(|| "all".to_owned(), |phase| phase.to_string());
+    let phase = name(hook.phase).map_or_else(|| ALL.to_owned(), |phase| phase.to_string());
     let id = hook::Id { run: run.to_owned(), name: hook.name.clone(), when: hook.when.to_string(), phase };
     hook::Change {
         id,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::cluster::membership::Membership;
-use crate::cluster::{AVAILABILITY_LABEL, Finding, View, join};
+use crate::cluster::{AVAILABILITY_LABEL, Finding, NODE_LABEL, View, join};
 use crate::facts::SwarmNode;
 use crate::inventory::model::{Node, NodeName, Role};
 use crate::plan::swarm::SwarmAction;
@@ -41,13 +41,28 @@ pub fn shutdown(view: &View<'_>) -> Plan {
     Plan { warnings: warnings.into_iter().collect(), ..Plan::new(phases) }
 }
 
-/// Lets the nodes run tasks again that [`shutdown`] has drained.
+/// Lets the nodes run tasks again that [`shutdown`] has drained. Those that are still off stay drained.
 pub fn start(view: &View<'_>) -> Plan {
-    through_manager(view, |_, roster| {
-        let drained = |record: &&SwarmNode| record.labels.contains_key(AVAILABILITY_LABEL);
-        let node_ids: Vec<_> = roster.nodes.iter().filter(drained).map(|record| record.id.clone()).collect();
+    let names = view.inventory.nodes.iter().map(|node| &node.name);
+    let off: Vec<NodeName> = names.filter(|name| !view.hosts.contains_key(*name)).cloned().collect();
+    let mut plan = through_manager(view, |_, roster| {
+        let is_off = |record: &SwarmNode| {
+            record.state == "down" && !view.hosts.keys().any(|name| has_name(record, name))
+                || off.iter().any(|name| has_name(record, name))
+        };
+        let resumes = |record: &&SwarmNode| record.labels.contains_key(AVAILABILITY_LABEL) && !is_off(record);
+        let node_ids: Vec<_> = roster.nodes.iter().filter(resumes).map(|record| record.id.clone()).collect();
         Ok((!node_ids.is_empty()).then_some(SwarmAction::ResumeTasks { node_ids }))
-    })
+    });
+    if !off.is_empty() && !plan.is_empty() {
+        let message = format!("the services start without {}, which did not answer", join(&off));
+        plan.warnings.push(Finding::new(&off, message, "once it is on, run `skep start` again"));
+    }
+    plan
+}
+
+fn has_name(record: &SwarmNode, name: &NodeName) -> bool {
+    record.labels.get(NODE_LABEL) == Some(&name.0)
 }
 
 #[cfg(test)]

@@ -22,7 +22,11 @@ pub fn error(message: &str, help: Option<&str>, surface: &Surface) -> String {
 
 /// An error on these nodes. If `nodes` is empty, the error is not about a node.
 pub fn fault(nodes: &[NodeName], fault: &Fault, surface: &Surface) -> String {
-    render(Level::Error, &names(nodes, surface), &fault.to_string(), fault.help.as_deref(), surface)
+    fault_as(Level::Error, nodes, fault, surface)
+}
+
+pub(super) fn fault_as(level: Level, nodes: &[NodeName], fault: &Fault, surface: &Surface) -> String {
+    render(level, &names(nodes, surface), &fault.to_string(), fault.help.as_deref(), surface)
 }
 
 /// A finding of a plan or of a check.

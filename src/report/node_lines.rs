@@ -127,6 +127,7 @@ impl Board {
             Event::PhaseStarted { .. }
             | Event::PhaseDone { .. }
             | Event::Verified { .. }
+            | Event::Declined
             | Event::Finished { .. } => {}
         }
     }

@@ -98,7 +98,11 @@ impl Plain {
             Event::Unreachable { node, fault } => {
                 self.step(|plain| plain.failed(node, "connect", "", &fault.to_string()))
             }
-            Event::Planned { plan } => vec![Line::Out(plan::plan(plan, &self.nodes, &out))],
+            Event::Planned { plan } => {
+                let causes =
+                    summary::causes(&self.nodes, &err).into_iter().map(|cause| Line::Err(cause + "\n"));
+                causes.chain([Line::Out(plan::plan(plan, &self.nodes, &out))]).collect()
+            }
             Event::StepStarted { node, phase, title, .. } if err.verbose && !self.printer.live() => self
                 .step(|plain| {
                     plain.about(node, phase, &format!("{} {}", clean(title), err.symbols().ellipsis))
@@ -120,7 +124,7 @@ impl Plain {
                 self.phases.push((*phase, *ms));
                 vec![]
             }
-            Event::Finished { summary } => finished(summary, &self.phases, &out, &err),
+            Event::Finished { summary } => finished(summary, &self.nodes, &self.phases, &out, &err),
             Event::StackPlanned { plan } => vec![Line::Out(stack::plan(plan, &out))],
             Event::ServiceProgress { service, progress } => {
                 self.once(&service.as_str().into(), "", &stack::progress(progress))
@@ -131,6 +135,7 @@ impl Plain {
             }
             Event::Connecting { .. }
             | Event::ServiceStarted { .. }
+            | Event::Declined
             | Event::Surveyed { .. }
             | Event::PhaseStarted { .. }
             | Event::StepStarted { .. }
@@ -212,10 +217,16 @@ impl Reporter for Plain {
 
 /// The table, then the failures with their fixes, then the commands to run next. People look at the end of the output
 /// first.
-fn finished(summary: &Summary, phases: &[(PhaseName, u64)], out: &Surface, err: &Surface) -> Vec<Line> {
+fn finished(
+    summary: &Summary,
+    nodes: &Nodes,
+    phases: &[(PhaseName, u64)],
+    out: &Surface,
+    err: &Surface,
+) -> Vec<Line> {
     let table = summary::table(summary, phases, out).map(|table| Line::Out(format!("\n{table}")));
     let failures =
-        summary::failures(summary, err).into_iter().map(|failure| Line::Err(format!("\n{failure}")));
+        summary::failures(summary, nodes, err).into_iter().map(|failure| Line::Err(format!("\n{failure}")));
     let next = summary::next(summary, err).map(|next| Line::Err(format!("\n{next}")));
     table.into_iter().chain(failures).chain(next).collect()
 }

@@ -37,6 +37,7 @@ impl Quiet {
     }
 
     fn planned(&mut self, plan: &Plan) {
+        self.errors(&summary::causes(&self.nodes, &self.err));
         if self.plan_is_result {
             let text = plan::plan(plan, &self.nodes, &self.out);
             return self.result(&text);
@@ -77,7 +78,9 @@ impl Reporter for Quiet {
                 let text = stack::failed(service, cause, log, &self.err);
                 self.errors(&[text]);
             }
-            Event::Finished { summary } => self.errors(&summary::failures(summary, &self.err)),
+            Event::Finished { summary } if summary.exit_code != 0 => {
+                self.errors(&summary::failures(summary, &self.nodes, &self.err))
+            }
             _ => {}
         }
     }

@@ -1,8 +1,9 @@
 //! The nodes of a run, and which of them answered.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::event::Event;
+use crate::event::{Event, follows_inventory};
+use crate::host::Fault;
 use crate::inventory::model::NodeName;
 
 /// The nodes of a run.
@@ -13,6 +14,10 @@ pub(super) struct Nodes {
     seen: BTreeSet<NodeName>,
     /// What the run brings about.
     pub(super) goal: Goal,
+    /// Why nodes were not reached.
+    unreachable: BTreeMap<NodeName, Fault>,
+    /// Whether the last thing that happened is a plan with errors.
+    is_at_errors: bool,
 }
 
 /// What a run brings about.
@@ -31,7 +36,8 @@ impl Goal {
     fn of(command: &str, undoes: Option<&String>) -> Self {
         match (undoes, command) {
             (Some(_), _) => Self::Undo,
-            (None, "up" | "plan" | "status" | "audit") => Self::Inventory,
+            (None, "status" | "audit") => Self::Inventory,
+            _ if follows_inventory(command) => Self::Inventory,
             _ => Self::Command,
         }
     }
@@ -43,11 +49,24 @@ impl Nodes {
         match event {
             Event::Started { nodes, undoes, command, .. } => {
                 let goal = Goal::of(command, undoes.as_ref());
-                *self = Self { all: nodes.clone(), seen: BTreeSet::new(), goal };
+                *self = Self { all: nodes.clone(), goal, ..Self::default() };
             }
-            Event::Surveyed { node, .. } => drop(self.seen.insert(node.clone())),
+            Event::Surveyed { node, .. } => {
+                self.unreachable.remove(node);
+                self.seen.insert(node.clone());
+            }
+            Event::Unreachable { node, fault } => drop(self.unreachable.insert(node.clone(), fault.clone())),
+            Event::Planned { plan } => {
+                self.is_at_errors = !plan.refusals.is_empty() || !plan.problems.is_empty()
+            }
+            Event::StepStarted { .. } => self.is_at_errors = false,
             _ => {}
         }
+    }
+
+    /// The failed connections that are shown before the plan, because its errors may follow from them.
+    pub(super) fn causes(&self) -> impl Iterator<Item = (&NodeName, &Fault)> {
+        self.all.iter().filter(|_| self.is_at_errors).filter_map(|node| self.unreachable.get_key_value(node))
     }
 
     /// How many nodes answered.
@@ -66,7 +85,7 @@ impl Nodes {
         Self {
             all: all.to_vec(),
             seen: all[..all.len() - missed].iter().cloned().collect(),
-            goal: Goal::Inventory,
+            ..Self::default()
         }
     }
 }

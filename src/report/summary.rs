@@ -1,6 +1,7 @@
 //! How a run ended: the nodes, then the failures with their fixes, then the commands to run next.
 
-use super::errors::fault;
+use super::errors::{Level, fault_as};
+use super::seen::Nodes;
 use super::surface::{Surface, Tone};
 use super::table::{Cell, Table};
 use super::text::{clean, duration};
@@ -89,7 +90,7 @@ fn verdict(summary: &Summary, surface: &Surface) -> String {
     let unreachable = number(|outcome| matches!(outcome, Outcome::Unreachable { .. }));
     let stopped = number(|outcome| matches!(outcome, Outcome::Stopped));
     let (tone, word) = match (failed + unreachable, stopped, summary.exit_code) {
-        (0, 0, 0) => (Tone::Good, "Done"),
+        (_, 0, 0) => (Tone::Good, "Done"),
         (0, 1.., _) => (Tone::Warn, "Stopped"),
         _ => (Tone::Bad, "Incomplete"),
     };
@@ -104,17 +105,36 @@ fn verdict(summary: &Summary, surface: &Surface) -> String {
     format!("{line}, in {}.", duration(summary.ms))
 }
 
-/// The failures with their nodes. A failure that several nodes share appears once.
-pub(super) fn failures(summary: &Summary, surface: &Surface) -> Vec<String> {
+/// The failures with their nodes, without those that were just shown. They are warnings if the command did its work.
+pub(super) fn failures(summary: &Summary, nodes: &Nodes, surface: &Surface) -> Vec<String> {
+    let shown: std::collections::BTreeMap<_, _> = nodes.causes().collect();
+    let faults = summary.nodes.iter().filter_map(|node| match &node.outcome {
+        Outcome::Failed { fault } | Outcome::Unreachable { fault } => Some((&node.node, fault)),
+        _ => None,
+    });
+    let level = if summary.exit_code == 0 { Level::Warning } else { Level::Error };
+    fold(level, faults.filter(|(node, fault)| shown.get(node) != Some(fault)), surface)
+}
+
+/// The failures to show before a plan.
+pub(super) fn causes(nodes: &Nodes, surface: &Surface) -> Vec<String> {
+    fold(Level::Error, nodes.causes(), surface)
+}
+
+/// A failure that several nodes share appears once.
+fn fold<'a>(
+    level: Level,
+    faults: impl Iterator<Item = (&'a NodeName, &'a Fault)>,
+    surface: &Surface,
+) -> Vec<String> {
     let mut folded: Vec<(&Fault, Vec<NodeName>)> = vec![];
-    for node in &summary.nodes {
-        let (Outcome::Failed { fault } | Outcome::Unreachable { fault }) = &node.outcome else { continue };
+    for (node, fault) in faults {
         match folded.iter_mut().find(|(known, _)| *known == fault) {
-            Some((_, nodes)) => nodes.push(node.node.clone()),
-            None => folded.push((fault, vec![node.node.clone()])),
+            Some((_, nodes)) => nodes.push(node.clone()),
+            None => folded.push((fault, vec![node.clone()])),
         }
     }
-    folded.into_iter().map(|(why, nodes)| fault(&nodes, why, surface)).collect()
+    folded.into_iter().map(|(why, nodes)| fault_as(level, &nodes, why, surface)).collect()
 }
 
 /// The commands to run next. None if nothing is left to do.
@@ -138,7 +158,10 @@ mod tests {
     fn a_run_with_failures() {
         let summary = eventful_summary();
         insta::assert_snapshot!(table(&summary, &[], &Surface::PLAIN).expect("something happened"));
-        insta::assert_snapshot!("the_failures_of_a_run", failures(&summary, &Surface::PLAIN).join("\n"));
+        insta::assert_snapshot!(
+            "the_failures_of_a_run",
+            failures(&summary, &Nodes::default(), &Surface::PLAIN).join("\n")
+        );
         assert_eq!(next(&summary, &Surface::PLAIN).as_deref(), Some("next:\n  skep up --limit n2,n3,n4"));
     }
 
@@ -155,7 +178,7 @@ mod tests {
             "a_run_that_went_well_ascii",
             table(&summary, &[], &Surface { unicode: false, ..Surface::PLAIN }).expect("something happened")
         );
-        assert!(failures(&summary, &Surface::PLAIN).is_empty());
+        assert!(failures(&summary, &Nodes::default(), &Surface::PLAIN).is_empty());
         assert_eq!(next(&summary, &Surface::PLAIN), None);
     }
 
@@ -193,7 +216,10 @@ mod tests {
             .iter()
             .map(|node| ended(&node.0, Outcome::Unreachable { fault: fault.clone() }, 0, 0))
             .collect();
-        assert_eq!(failures(&summary(5, all), &Surface::PLAIN), ["error: n1…n60: ssh: connection timed out"]);
+        assert_eq!(
+            failures(&summary(5, all), &Nodes::default(), &Surface::PLAIN),
+            ["error: n1…n60: ssh: connection timed out"]
+        );
     }
 
     #[test]

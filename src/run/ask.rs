@@ -3,8 +3,9 @@
 use std::io::IsTerminal;
 use std::sync::Arc;
 
-use dialoguer::Confirm;
+use secrecy::ExposeSecret;
 
+use crate::event::Event;
 use crate::host::Fault;
 use crate::run::failure::Failure;
 use crate::run::hidden_input::read_line;
@@ -22,11 +23,13 @@ pub(crate) fn go_ahead(run: &Run<'_>, question: &str) -> bool {
     let printer = run.common.printer();
     if !can_ask(run.common) {
         nobody().print(&printer);
+        (run.sink)(Event::Declined);
         return false;
     }
     let yes = confirm(&run.reporter, question);
     if !yes {
         printer.note("nothing was changed");
+        (run.sink)(Event::Declined);
     }
     yes
 }
@@ -55,9 +58,17 @@ pub(crate) fn plainly(common: &Common, question: &str) -> Result<bool, Failure> 
     Ok(prompt(question))
 }
 
-/// Without an answer, returns false.
+/// Reads a whole line, so that its Enter does not answer the next question. Without an answer, returns false.
 fn prompt(question: &str) -> bool {
-    Confirm::new().with_prompt(question).default(false).interact().unwrap_or(false)
+    let mut shown = format!("{question} [y/N] ");
+    while let Ok(Some(answer)) = read_line(&std::io::stdin(), &mut std::io::stderr(), &shown, true) {
+        match answer.expose_secret().trim().to_lowercase().as_str() {
+            "y" | "yes" => return true,
+            "n" | "no" | "" => return false,
+            _ => shown = "Type y or n: ".to_owned(),
+        }
+    }
+    false
 }
 
 fn nobody() -> Failure {

@@ -114,7 +114,8 @@ impl<'a> Change<'a> {
         self.end_with(code).await
     }
 
-    async fn end_with(self, code: Option<u8>) -> u8 {
+    /// Ends the run with this exit code, or else with the one that follows from its steps.
+    pub(crate) async fn end_with(self, code: Option<u8>) -> u8 {
         let code = finish(&self.run, &self.observation, &self.accounts, &[], code);
         self.run.leave(&self.observation.sessions).await;
         code

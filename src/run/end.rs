@@ -1,15 +1,14 @@
 //! Ends a run: sums up what happened on each node, and chooses the exit code and the command to run next.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::time::Duration;
 
 use crate::apply::{Accounts, millis};
 use crate::cluster::Finding;
 use crate::event::{Event, NodeSummary, Outcome, Summary};
 use crate::host::Fault;
-use crate::inventory::DEFAULT_PATH;
 use crate::inventory::model::NodeName;
+use crate::inventory::nearest;
 use crate::plan::CONTROLLER;
 use crate::run::{Run, exit};
 
@@ -33,7 +32,12 @@ impl Run<'_> {
         let names = names.chain(end.accounts.contains_key(&controller).then_some(&controller));
         let nodes: Vec<_> = names.map(|name| self.node_summary(name, end)).collect();
         let exit_code = end.code.unwrap_or_else(|| exit_code(&nodes, end));
-        let next = next_steps(&self.again(), exit_code, &nodes);
+        let mut next = next_steps(&self.again(), exit_code, &nodes);
+        // A swarm moves no task to a node that has become available.
+        let has_more_room = ["node activate", "node add", "node replace"].contains(&self.command);
+        if has_more_room && exit_code == exit::OK && !end.accounts.is_empty() {
+            next.push("stack spread".to_owned());
+        }
         // `up` would not repeat a change that is not in the inventory.
         let next = next
             .into_iter()
@@ -48,7 +52,7 @@ impl Run<'_> {
     /// The command as the user has to type it for this inventory.
     pub(crate) fn on_this_inventory(&self, command: &str) -> String {
         let path = &self.common.inventory;
-        match path == Path::new(DEFAULT_PATH) {
+        match *path == nearest() {
             true => format!("skep {command}"),
             false => format!("skep -i {} {command}", path.display()),
         }

@@ -6,12 +6,13 @@ use std::path::Path;
 use jiff::Timestamp;
 
 use crate::apply::{self, Record, state_dir};
-use crate::cluster::membership::Membership;
+use crate::cluster::membership::{Membership, NodeStanding};
 use crate::cluster::revisions::{FileState, Revisions};
 use crate::cluster::{LocalHistory, REVISIONS_LABEL};
 use crate::event::Event;
 use crate::inventory::model::Inventory;
-use crate::plan::swarm::{old_inventory, outsiders};
+use crate::plan::swarm::{SwarmAction, old_inventory, outsiders};
+use crate::plan::undo::What;
 use crate::resource::file::sha256;
 use crate::run::{Observation, Run, backup};
 
@@ -25,6 +26,8 @@ impl Run<'_> {
             Some(roster)
                 if roster.old_name(self.inventory).is_some()
                     || outsiders::strangers(&membership, roster).next().is_some() => {}
+            Some(_)
+                if membership.standings.values().any(|one| matches!(one, NodeStanding::CutOff { .. })) => {}
             Some(_) => return history,
         }
         read_journals(&mut history);
@@ -85,6 +88,10 @@ fn read_journals(history: &mut LocalHistory) {
         {
             history.nodes.extend(nodes.iter().cloned());
             history.names.insert(cluster.clone());
+            history.removed.extend(record.past_run().list.into_iter().filter_map(|step| match step.what {
+                What::Swarm(SwarmAction::Remove { node_id, labels, .. }, _) => Some((node_id, labels)),
+                _ => None,
+            }));
         }
     }
 }

@@ -16,6 +16,8 @@ pub(crate) struct InventoryChange<'a> {
     text: String,
     /// The text that was changed.
     before: String,
+    /// The command that makes it.
+    pub(super) command: &'static str,
     /// What to print once the file is written.
     note: String,
     /// The inventory after the change, without the other files that it names.
@@ -40,12 +42,12 @@ impl<'a> InventoryChange<'a> {
         let changed = inventory::read(path, &text, &Surroundings::of(path)).map_err(usage)?;
         let refusal = |finding: Finding| Failure::new(exit::REFUSED, finding.message).help(finding.help);
         quorum::check_inventory(&changed.inventory).map_err(refusal)?;
-        Ok(Self { path, text, before, note: String::new(), inventory: changed.inventory })
+        Ok(Self { path, text, before, command: "up", note: String::new(), inventory: changed.inventory })
     }
 
-    /// The same change, which prints `note` once it is written.
-    pub(crate) fn noted(self, note: String) -> Self {
-        Self { note, ..self }
+    /// The same change by `command`, which prints `note` once it is written.
+    pub(crate) fn by(self, command: &'static str, note: String) -> Self {
+        Self { command, note, ..self }
     }
 
     /// The state that the file will have.

@@ -295,7 +295,7 @@ impl<'a> Run<'a> {
         fleet::Options {
             forks: usize::from(self.common.forks),
             connect_timeout: self.common.connect_timeout,
-            retry_for: self.common.wait,
+            retry_for: self.common.wait.unwrap_or_default(),
             accept_new_host_keys: self.common.accept_new_host_keys,
             ask: ask::host_key(self.common, &self.reporter),
             ask_secret: ask::secret(self.common, &self.reporter),
@@ -307,7 +307,7 @@ impl<'a> Run<'a> {
 
     /// Whether this run makes a plan for the whole inventory.
     fn makes_plan(&self) -> bool {
-        ["plan", "up"].contains(&self.command)
+        crate::event::follows_inventory(self.command)
     }
 
     /// Whether this run does the first login to a node, if the node is freshly flashed.
@@ -336,6 +336,8 @@ impl<'a> Run<'a> {
     pub(crate) fn again(&self) -> String {
         match &self.undoes {
             Some(run) => format!("undo {run}"),
+            // The change is in the inventory by now.
+            None if self.makes_plan() && self.command != "plan" => "up".to_owned(),
             None => {
                 self.words.iter().fold(self.command.to_owned(), |command, word| format!("{command} {word}"))
             }

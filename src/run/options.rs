@@ -48,9 +48,9 @@ pub(crate) struct Common {
     /// Seconds to wait for a host to answer [default: ConnectTimeout of your ssh configuration, else 10]
     #[arg(long, global = true, value_name = "SECONDS", value_parser = seconds, hide_short_help = true)]
     pub(crate) connect_timeout: Option<Duration>,
-    /// Seconds to keep trying hosts that refuse connections, such as those still booting
-    #[arg(long, global = true, value_name = "SECONDS", default_value = "0", value_parser = seconds, hide_short_help = true)]
-    pub(crate) wait: Duration,
+    /// Seconds to keep trying hosts that refuse connections, such as those still booting [default: 60 for members that may be booting, else 0]
+    #[arg(long, global = true, value_name = "SECONDS", value_parser = seconds, hide_short_help = true)]
+    pub(crate) wait: Option<Duration>,
     /// Seconds to keep trying a host whose connection is lost during a run; with 0, skep does not try
     #[arg(long, global = true, value_name = "SECONDS", default_value = "300", value_parser = seconds, hide_short_help = true)]
     pub(crate) reconnect: Duration,

@@ -5,15 +5,21 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 use crate::cluster::membership::Membership;
+use crate::cluster::quorum::quorum;
 use crate::plan::shutdown;
 use crate::run::change::Change;
+use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
+use crate::run::stack::spread;
 use crate::run::swarm_keys::unlock_managers;
 
 /// How long boards may take to boot after a power cut, unless the user names a time.
 const BOOT: Duration = Duration::from_secs(180);
+
+/// How long skep waits for the last nodes, once most managers are there.
+const LATE: Duration = Duration::from_secs(20);
 
 /// How long the managers may take to choose a leader.
 const ELECTION: Duration = Duration::from_secs(90);
@@ -32,9 +38,13 @@ pub(crate) async fn shut_down(common: &Common) -> Result<u8, Failure> {
 
 /// Waits for the nodes to boot, unlocks managers, and starts the services again.
 pub(crate) async fn start(common: &Common) -> Result<u8, Failure> {
-    let common = &Common { wait: common.wait.max(BOOT), ..common.clone() };
+    let has_own_limit = common.wait.is_some();
+    let common = &Common { wait: common.wait.or(Some(LATE)), ..common.clone() };
     let inventory = load_without_files(common)?;
     let mut change = Change::begin(common, &inventory, "start", &[]).await?;
+    if !has_own_limit {
+        await_nodes(&mut change).await?;
+    }
     unlock_managers(&change).await?;
     let deadline = Instant::now() + ELECTION;
     loop {
@@ -45,6 +55,34 @@ pub(crate) async fn start(common: &Common) -> Result<u8, Failure> {
         sleep(Duration::from_secs(1)).await;
         change.run.look_again(&mut change.observation).await;
     }
-    change.make("Start the services?", shutdown::start).await;
+    if change.make("Start the services?", shutdown::start).await && change.has_begun() {
+        let via = Membership::read(&change.run.view(&change.observation)).ours.map(|swarm| swarm.via);
+        if let Some(session) = via.and_then(|via| change.observation.sessions.get(&via))
+            && !spread::after_start(&change.run, session).await?
+        {
+            return Ok(change.end_with(Some(exit::FAILED)).await);
+        }
+    }
     Ok(change.end_for_all().await)
+}
+
+/// Waits until enough managers answer, and then a little for the other nodes.
+async fn await_nodes(change: &mut Change<'_>) -> Result<(), Failure> {
+    let (run, observation) = (&change.run, &mut change.observation);
+    while !observation.unreachable.is_empty()
+        && !observation.busy
+        && !run.stop.is_asked()
+        && run.begun.elapsed() < BOOT
+    {
+        let there =
+            run.inventory.managers().filter(|node| observation.hosts.contains_key(&node.name)).count();
+        let begun = Instant::now();
+        run.look_for_missing(observation, run.common.connect_timeout, true).await?;
+        // A host that refuses the login fails at once, and waiting does not help.
+        if there >= quorum(run.inventory.managers().count()) || begun.elapsed() < LATE / 2 {
+            break;
+        }
+    }
+    run.look_again(observation).await;
+    Ok(())
 }

@@ -74,7 +74,7 @@ impl<'a> Run<'a> {
             members.contains(&node.name) && matches!(look.missed.get(&node.name), Some(Unobserved::Away(_)))
         };
         let booting: Vec<Node> = self.inventory.nodes.iter().filter(is_booting).cloned().collect();
-        if booting.is_empty() || !self.common.wait.is_zero() {
+        if booting.is_empty() || self.common.wait.is_some() {
             return Ok(());
         }
         look.missed.retain(|name, _| booting.iter().all(|node| node.name != *name));
@@ -122,13 +122,14 @@ impl<'a> Run<'a> {
     pub(crate) async fn look_for_missing(
         &self,
         observation: &mut Observation,
-        limit: Duration,
+        limit: Option<Duration>,
+        lock: bool,
     ) -> Result<(), Failure> {
         let is_missing = |node: &&Node| !observation.hosts.contains_key(&node.name);
         let nodes: Vec<Node> = self.inventory.nodes.iter().filter(is_missing).cloned().collect();
-        let options = fleet::Options { connect_timeout: Some(limit), ..self.fleet_options() };
+        let options = fleet::Options { connect_timeout: limit, ..self.fleet_options() };
         let mut look = Look { observation: std::mem::take(observation), ..Look::default() };
-        let busy = self.look_at(&nodes, &options, false, &mut look).await;
+        let busy = self.look_at(&nodes, &options, lock, &mut look).await;
         *observation = look.observation;
         busy?;
         observation.unreachable.retain(|name, _| !observation.hosts.contains_key(name));

@@ -11,7 +11,7 @@ use crate::cluster::{Choices, Finding};
 use crate::event::Event;
 use crate::inventory::model::{NodeName, RebootPolicy};
 use crate::plan::swarm::interruption;
-use crate::plan::{self, Plan};
+use crate::plan::{self, Phase, Plan};
 use crate::run::end::End;
 use crate::run::failure::Failure;
 use crate::run::inputs::WholeInventory;
@@ -36,10 +36,11 @@ pub(crate) async fn bring_up(
     edit: Option<&InventoryChange<'_>>,
 ) -> Result<u8, Failure> {
     let stacks = stack::read_wanted(common, inventory)?;
-    if let Some(code) = managers::refuse(common, inventory, &choices, "up", true)? {
+    let command = edit.map_or("up", |edit| edit.command);
+    if let Some(code) = managers::refuse(common, inventory, &choices, command, true)? {
         return Ok(code);
     }
-    let mut run = Run { edit, ..Run::begin(common, inventory, choices, "up", true)? };
+    let mut run = Run { edit, ..Run::begin(common, inventory, choices, command, true)? };
     let mut observation = run.observe(true).await?;
     let code = carry_out(&mut run, &mut observation, &stacks).await;
     run.leave(&observation.sessions).await;
@@ -77,6 +78,7 @@ async fn carry_out(run: &mut Run<'_>, observation: &mut Observation, stacks: &St
     }
     run.choices.reboot |= may_reboot(run, observation);
     let mut next = Some(plan_at_rest(run, observation).await);
+    let mut last_hooks = Vec::new();
     while let Some(mut plan) = next {
         name_interrupted(run, observation, &mut plan).await;
         (run.sink)(Event::Planned { plan: plan.clone() });
@@ -88,6 +90,9 @@ async fn carry_out(run: &mut Run<'_>, observation: &mut Observation, stacks: &St
         }
         if let Err(code) = run.write_edit() {
             return finish(run, observation, &accounts, &[], Some(code));
+        }
+        if !stacks.is_empty() || !run.inventory.plugins.is_empty() {
+            last_hooks.extend(plan.take_last_hooks());
         }
         apply::add(&mut accounts, execute(run, &plan, observation).await);
         observation.joined.extend(joined::newcomers(&plan));
@@ -106,7 +111,29 @@ async fn carry_out(run: &mut Run<'_>, observation: &mut Observation, stacks: &St
         },
         false => None,
     };
+    run_last_hooks(run, observation, last_hooks, &mut accounts).await;
     finish(run, observation, &accounts, &findings, code)
+}
+
+/// Runs the hooks that have waited for plugins and stacks. As in any plan, a node that has failed runs none.
+async fn run_last_hooks(
+    run: &Run<'_>,
+    observation: &Observation,
+    mut hooks: Vec<Phase>,
+    accounts: &mut Accounts,
+) {
+    for phase in &mut hooks {
+        phase.steps.retain(|step| match step.node.0 == plan::CONTROLLER {
+            true => !apply::any_failed(accounts),
+            false => accounts.get(&step.node).is_none_or(|account| account.fault.is_none()),
+        });
+    }
+    hooks.retain(|phase| !phase.steps.is_empty());
+    if !hooks.is_empty() && !run.stop.is_asked() {
+        let plan = Plan::new(hooks);
+        (run.sink)(Event::Planned { plan: plan.clone() });
+        apply::add(accounts, execute(run, &plan, observation).await);
+    }
 }
 
 /// Gives hosts that were copied from one card new IDs and names, if the user asked for it. This comes first, because

@@ -22,7 +22,8 @@ const MOST: u64 = 8 << 20;
 /// Upgrades packages, or only shows the plan.
 pub(crate) async fn run(common: &Common, scope: Scope, plan_only: bool) -> Result<u8, Failure> {
     let inventory = load(common)?;
-    let mut change = Change::begin(common, &inventory, "upgrade", &[]).await?;
+    let command = if plan_only { "upgrade --plan" } else { "upgrade" };
+    let mut change = Change::begin(common, &inventory, command, &[]).await?;
     let found = look(&change).await?;
     if plan_only {
         change.show(|view| upgrade(view, &found, scope)).await;

@@ -39,7 +39,7 @@ pub(crate) async fn watch(run: &Run<'_>, observation: &mut Observation) -> Resul
         }
         run.look_again_within(observation, ANSWER).await;
         if !observation.unreachable.is_empty() && tried.elapsed() > AGAIN {
-            run.look_for_missing(observation, ANSWER).await?;
+            run.look_for_missing(observation, Some(ANSWER), false).await?;
             tried = Instant::now();
         }
     }

@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::local_files::mounts;
 use super::placement::eligible;
 use super::plan::{ServiceChange, advice};
+use super::ssh_port::published;
 use super::trial::{Fault, Volume, volumes};
 use crate::cluster::{Finding, NODE_LABEL};
 use crate::inventory::model::NodeName;
@@ -22,11 +23,13 @@ pub struct Seen {
     pub missing: BTreeSet<PathBuf>,
     /// Whether its kernel lacks IP_VS, which distributes requests to the tasks.
     pub lacks_ip_vs: bool,
+    /// The ports of its sshd.
+    pub ssh_ports: BTreeSet<u64>,
     /// What is wrong with NFS volumes.
     pub volumes: BTreeSet<(Volume, Fault)>,
 }
 
-/// What to look for on a node. It is always checked for IP_VS.
+/// What to look for on a node. It is always checked for IP_VS and for the ports of sshd.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Question {
     /// Paths that services mount.
@@ -39,6 +42,11 @@ pub struct Question {
 pub fn questions(work: &[ServiceChange], nodes: &[Value]) -> BTreeMap<NodeName, Question> {
     let mut questions: BTreeMap<NodeName, Question> = BTreeMap::new();
     for work in work {
+        if published(&work.spec).next().is_some() {
+            for name in publishers(&work.spec, nodes) {
+                questions.entry(name).or_default();
+            }
+        }
         let (paths, volumes) = (binds(&work.spec), volumes(&work.spec));
         if !paths.is_empty() || !volumes.is_empty() || publishes_on_all_nodes(&work.spec) {
             for node in eligible(&work.spec, nodes) {
@@ -67,6 +75,7 @@ pub fn findings(
         let service = work.spec["Name"].as_str().unwrap_or_default();
         let all: Vec<_> =
             names(&work.spec, nodes).into_iter().filter(|name| seen.contains_key(name)).collect();
+        errors.extend(taken_from_sshd(&work.spec, nodes, seen));
         for path in binds(&work.spec) {
             let without: Vec<_> = all.iter().filter(|name| seen[*name].missing.contains(&path)).collect();
             if without.is_empty() {
@@ -102,6 +111,28 @@ pub fn findings(
         }
     }
     (errors, warnings)
+}
+
+fn taken_from_sshd(spec: &Value, nodes: &[Value], seen: &BTreeMap<NodeName, Seen>) -> Option<Finding> {
+    let (service, all) = (spec["Name"].as_str()?, publishers(spec, nodes));
+    published(spec).find_map(|port| {
+        let on: Vec<_> = all
+            .iter()
+            .filter(|name| seen.get(*name).is_some_and(|seen| seen.ssh_ports.contains(&port)))
+            .collect();
+        (!on.is_empty()).then(|| {
+            let message = format!(
+                "{service}: sshd has the port {port} on {}, and you could no longer log in",
+                list(&on)
+            );
+            advice(message, "publish another port, such as `2222:22`")
+        })
+    })
+}
+
+/// The nodes on which a service may publish ports.
+fn publishers(spec: &Value, nodes: &[Value]) -> Vec<NodeName> {
+    names(if publishes_on_all_nodes(spec) { &Value::Null } else { spec }, nodes)
 }
 
 fn about_volume(service: &str, volume: &Volume, fault: &Fault, nodes: &str) -> (String, String) {

@@ -20,6 +20,8 @@ pub mod plan;
 pub mod plugins;
 pub mod program;
 pub mod source;
+pub mod spread;
+pub mod ssh_port;
 pub mod tree;
 pub mod trial;
 pub mod volumes;

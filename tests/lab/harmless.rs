@@ -18,11 +18,11 @@ pub(crate) fn trials() -> Vec<Test> {
     ]
 }
 
-const ONE_MANAGER: [(&str, &str); 3] = [("n1", "manager"), ("n2", "worker"), ("n3", "worker")];
+pub(crate) const ONE_MANAGER: [(&str, &str); 3] = [("n1", "manager"), ("n2", "worker"), ("n3", "worker")];
 const MANAGERS: [(&str, &str); 3] = [("n1", "manager"), ("n2", "manager"), ("n3", "manager")];
 const THREE: [&str; 3] = ["n1 Ready Leader", "n2 Ready Reachable", "n3 Ready Reachable"];
 
-fn swarm(test: &str, nodes: usize, members: &[(&str, &str)]) -> Bench {
+pub(crate) fn swarm(test: &str, nodes: usize, members: &[(&str, &str)]) -> Bench {
     let bench = Bench::with_engine(test, nodes);
     bench.inventory(members, "");
     bench.skep(&["up", "--yes"]).exits(0);

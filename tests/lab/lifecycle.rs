@@ -125,7 +125,7 @@ fn switched_off() {
 }
 
 /// Offers a newer version of a small package, from a folder of the node.
-const NEWER: &str = "
+pub(crate) const NEWER: &str = "
 mkdir -p /srv/newer/p/DEBIAN && cd /srv/newer
 for version in 1 2; do
     printf 'Package: skep-sample\\nVersion: %s\\nArchitecture: all\\nMaintainer: x <x@example.net>\\nDescription: x\\n' $version >p/DEBIAN/control

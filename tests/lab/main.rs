@@ -35,6 +35,7 @@ mod support;
 mod survive;
 mod swarm;
 mod systems;
+mod truthful;
 mod undo;
 
 use std::process::ExitCode;
@@ -69,6 +70,7 @@ fn main() -> ExitCode {
         rescue::trials(),
         survive::trials(),
         harmless::trials(),
+        truthful::trials(),
         stacks::trials(),
         first_login::trials(),
         undo::trials(),

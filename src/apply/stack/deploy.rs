@@ -243,7 +243,7 @@ impl Rollout<'_> {
         let keys: BTreeSet<String> = self.followed.iter().map(Followed::name).collect();
         let (stack, begun) = (&self.deploy.stack.name, self.begun);
         // If the manager does not answer, or the swarm has no leader, skep asks again until the time limit.
-        let Ok(seen) = self.manager.look(stack).await else {
+        let Ok(seen) = self.manager.look(Some(stack)).await else {
             let late = self
                 .followed
                 .iter()

@@ -1,4 +1,4 @@
-//! Rolls services back to their previous version.
+//! Replaces the tasks of services without their files: by those of the previous version, or of the same one.
 
 use std::time::{Duration, Instant};
 
@@ -22,17 +22,53 @@ pub async fn rollback(
     timeout: Duration,
     sink: &Sink,
 ) -> Result<bool, Error> {
-    let begun = Instant::now();
     let mut followed = Vec::new();
     for service in services {
-        let name = service["Spec"]["Name"].as_str().unwrap_or_default().to_owned();
-        sink(Event::ServiceStarted { service: name });
-        let (id, version) = (service["ID"].as_str().unwrap_or_default(), &service["Version"]["Index"]);
-        let path = format!("/services/{id}/update?version={version}&rollback=previous");
-        manager.api.post("roll a service back", &path, &service["Spec"], None).await?;
-        let stored = manager.api.get("read a service", &format!("/services/{id}")).await?;
+        let stored = send(manager, service, "&rollback=previous", sink).await?;
         followed.push(Followed::back(stored, timeout));
     }
+    follow(manager, Some(stack), followed, sink).await
+}
+
+/// Replaces the tasks of services as their `update_config` says, and waits. Returns whether all run.
+///
+/// # Errors
+/// If the engine refuses.
+pub async fn restart(
+    manager: &Manager,
+    services: &[&Value],
+    timeout: Duration,
+    sink: &Sink,
+) -> Result<bool, Error> {
+    let mut followed = Vec::new();
+    for mut service in services.iter().copied().cloned() {
+        let task = &mut service["Spec"]["TaskTemplate"];
+        task["ForceUpdate"] = (task["ForceUpdate"].as_u64().unwrap_or_default() + 1).into();
+        // Engine 28 crashes at the update of a service without it.
+        if task["Placement"].is_null() {
+            task["Placement"] = serde_json::json!({});
+        }
+        followed.push(Followed::new(send(manager, &service, "", sink).await?, true, timeout));
+    }
+    follow(manager, None, followed, sink).await
+}
+
+/// Updates a service, and returns it as the engine has it then.
+async fn send(manager: &Manager, service: &Value, options: &str, sink: &Sink) -> Result<Value, Error> {
+    sink(Event::ServiceStarted { service: service["Spec"]["Name"].as_str().unwrap_or_default().to_owned() });
+    let (id, version) = (service["ID"].as_str().unwrap_or_default(), &service["Version"]["Index"]);
+    let path = format!("/services/{id}/update?version={version}{options}");
+    manager.api.post("update a service", &path, &service["Spec"], None).await?;
+    manager.api.get("read a service", &format!("/services/{id}")).await
+}
+
+async fn follow(
+    manager: &Manager,
+    stack: Option<&str>,
+    mut followed: Vec<Followed>,
+    sink: &Sink,
+) -> Result<bool, Error> {
+    let begun = Instant::now();
     let mut all_well = true;
     while !followed.is_empty() {
         sleep(Duration::from_millis(250)).await;

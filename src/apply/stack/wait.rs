@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use super::{Manager, filter};
+use super::Manager;
 use crate::engine::{Error, query};
 use crate::resource::Progress;
 use crate::stack::converge::{ServiceWatcher, State};
@@ -106,15 +106,17 @@ impl Followed {
 }
 
 impl Manager {
-    /// Looks at a stack's services and tasks, and at all nodes.
-    pub(super) async fn look(&self, stack: &str) -> Result<Seen, Error> {
-        let services =
-            self.list("list the services", &format!("/services?filters={}", filter(stack))).await?;
-        let tasks = self.tasks(stack).await?;
-        let current =
-            serde_json::json!({ "label": [format!("{NAMESPACE}={stack}")], "_up-to-date": ["true"] });
-        let current = format!("/tasks?filters={}", query(&current.to_string()));
-        let current = self.list("list the tasks", &current).await?;
+    /// Looks at the services and tasks of a stack or of the whole swarm, and at all nodes.
+    pub(super) async fn look(&self, stack: Option<&str>) -> Result<Seen, Error> {
+        let mut filters = serde_json::json!({});
+        if let Some(stack) = stack {
+            filters["label"] = vec![format!("{NAMESPACE}={stack}")].into();
+        }
+        let path = |kind: &str, filters: &Value| format!("/{kind}?filters={}", query(&filters.to_string()));
+        let services = self.list("list the services", &path("services", &filters)).await?;
+        let tasks = self.list("list the tasks", &path("tasks", &filters)).await?;
+        filters["_up-to-date"] = vec!["true"].into();
+        let current = self.list("list the tasks", &path("tasks", &filters)).await?;
         let id = |task: &Value| task["ID"].as_str().map(str::to_owned);
         Ok(Seen {
             services,

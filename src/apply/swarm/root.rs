@@ -21,17 +21,12 @@ impl SwarmExecutor<'_> {
         report: &impl Fn(Progress),
     ) -> Result<(), StepError> {
         let (_, manager) = self.manager(node, false).await?;
-        let begun = async {
-            let before = manager.issuer().await?;
-            manager.replace_root().await?;
-            Ok(before)
-        };
-        let before = begun.await.map_err(|error| stuck(node, error))?;
+        let before = manager.replace_root().await.map_err(|error| stuck(node, error))?;
         let deadline = Instant::now() + LIMIT;
         loop {
             // Managers choose a new leader if the old one renews its certificate, and cannot answer then.
             if let Ok(change) = manager.root_change(&before).await {
-                if change.done {
+                if change.done && manager.end_root_change().await.is_ok() {
                     return Ok(());
                 }
                 let (done, total) = (change.renewed as u64, change.nodes as u64);

@@ -34,6 +34,14 @@ pub(in crate::cli) enum Stack {
         after_help = "Examples:\n  skep stack rollback web api\n  skep stack rollback web        all services that can go back"
     )]
     Rollback(Rollback),
+    /// Move tasks to nodes that have fewer, for example after a node was added
+    #[command(
+        after_help = "Restarts only services that are spread unevenly, and none with local volumes.\n\nExamples:\n  skep stack spread\n  skep stack spread web"
+    )]
+    Spread {
+        /// Only this stack
+        stack: Option<String>,
+    },
     /// Replace NFS volumes that nodes keep with old options; their files stay
     #[command(
         after_help = "A node never changes an existing volume. This drains the nodes whose containers use one, one after another.\n\nExample:\n  skep stack recreate-volumes web   after `skep stack deploy web` with other `driver_opts`"

@@ -22,7 +22,9 @@ pub(super) fn steps(input: &PlannerInput<'_>, roster: &OurSwarm, changes: &[Step
         // A node that joins again gets a new node ID and has no labels.
         _ if has(node, |action| matches!(action, SwarmAction::Rejoin { .. })) => {
             let own = membership.record(&node.name).into_iter();
-            Some(first(node, &own.chain(membership.ghosts(&node.name)).collect::<Vec<_>>()))
+            let mut labels = before_removal(input, node).cloned().unwrap_or_default();
+            labels.extend(inherited(node, &own.chain(membership.ghosts(&node.name)).collect::<Vec<_>>()));
+            Some(label(node, None, labels))
         }
         NodeStanding::Member { node_id, .. } => {
             let record = roster.nodes.iter().find(|record| record.id == *node_id)?;
@@ -35,6 +37,15 @@ pub(super) fn steps(input: &PlannerInput<'_>, roster: &OurSwarm, changes: &[Step
         _ => None,
     };
     input.nodes().filter_map(step).collect()
+}
+
+/// The labels that a node had when a run from this computer removed its record.
+pub(super) fn before_removal<'a>(
+    input: &'a PlannerInput<'_>,
+    node: &Node,
+) -> Option<&'a BTreeMap<String, String>> {
+    let NodeStanding::CutOff { node_id, .. } = input.membership.standing(&node.name) else { return None };
+    input.view.history.removed.get(node_id).filter(|labels| !labels.is_empty())
 }
 
 fn joins(action: &SwarmAction) -> bool {

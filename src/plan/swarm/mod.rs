@@ -106,6 +106,9 @@ pub enum SwarmAction {
         node_id: String,
         /// Its name in the inventory, as skep labelled it.
         name: String,
+        /// Its labels, which it gets again if it comes back.
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        labels: BTreeMap<String, String>,
     },
     /// Moves the node's tasks to other nodes while its engine is replaced or the node is rebooted.
     Drain {
@@ -290,10 +293,10 @@ impl SwarmAction {
                 format!("leave the swarm and join again as {role}, advertised at {advertise}")
             }
             Self::RestartEngine { .. } => "restart docker: the managers do not hear from it".to_owned(),
-            Self::Remove { node_id, name } if name.is_empty() => {
+            Self::Remove { node_id, name, .. } if name.is_empty() => {
                 format!("remove the record {node_id}, which an interrupted join left behind")
             }
-            Self::Remove { node_id, name } => {
+            Self::Remove { node_id, name, .. } => {
                 format!("remove the member {name} ({node_id}), which is not in the inventory")
             }
             Self::Drain { .. } => "drain: its tasks move to other nodes".to_owned(),

@@ -3,7 +3,7 @@
 //! Managers count in every quorum, so skep removes those that it added itself. Other members are only reported, because
 //! somebody else may need them.
 
-use crate::cluster::membership::{Membership, NodeStanding, OurSwarm, is_manager, role_differs};
+use crate::cluster::membership::{Membership, NodeStanding, OurSwarm, is_manager, kept, role_differs};
 use crate::cluster::quorum::{Managers, Shift};
 use crate::cluster::{Finding, NODE_LABEL};
 use crate::facts::SwarmNode;
@@ -66,7 +66,10 @@ pub(super) fn remove(
                 help: "to keep it, add it to the inventory".to_owned(),
             });
         }
-        plan.step(&roster.via, SwarmAction::Remove { node_id: record.id.clone(), name: name.0 });
+        plan.step(
+            &roster.via,
+            SwarmAction::Remove { node_id: record.id.clone(), name: name.0, labels: kept(record).0 },
+        );
     }
 }
 

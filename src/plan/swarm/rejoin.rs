@@ -6,7 +6,7 @@ use crate::cluster::quorum::{Managers, Shift};
 use crate::cluster::{Finding, advertise, disk};
 use crate::inventory::model::{Node, Role};
 use crate::plan::swarm::steps::{PlannerInput, SwarmPlan};
-use crate::plan::swarm::{SwarmAction, refusal};
+use crate::plan::swarm::{SwarmAction, labels, refusal};
 
 /// Lets members join again if our swarm no longer accepts them, or if a change of their role failed half way.
 pub(super) fn rejoin(plan: &mut SwarmPlan, input: &PlannerInput<'_>, managers: &mut Managers) {
@@ -66,10 +66,16 @@ pub(super) fn step(
         return plan.problems.push(refusal::no_quorum(&node.name, "renew the membership of", *managers));
     };
     *managers = after;
+    let has_record =
+        input.membership.record(&node.name).is_some() || !input.membership.ghosts(&node.name).is_empty();
+    let help = match has_record || labels::before_removal(input, node).is_some() {
+        true => "its labels and volumes stay; its tasks move to other nodes meanwhile",
+        false => "its volumes stay; it gets the labels in the inventory, and others went with its record",
+    };
     plan.warnings.push(Finding {
         nodes: vec![node.name.clone()],
         message: format!("{} leaves the swarm and joins again: {why}", node.name),
-        help: "its labels and volumes stay; its tasks move to other nodes meanwhile".to_owned(),
+        help: help.to_owned(),
     });
     plan.step(
         &node.name,

@@ -1,6 +1,6 @@
 //! Plans how nodes leave the swarm for good.
 
-use crate::cluster::membership::{Membership, NodeStanding, OurSwarm, Unknown, is_manager};
+use crate::cluster::membership::{Membership, NodeStanding, OurSwarm, Unknown, is_manager, kept};
 use crate::cluster::quorum::{Managers, Shift};
 use crate::cluster::remedy::remedy;
 use crate::cluster::{Finding, NODE_LABEL, View};
@@ -87,7 +87,14 @@ impl Leaving<'_> {
                 if record.state == "down" =>
             {
                 if !is_manager(&record) || self.may_lose(name, Shift::Forget) {
-                    self.step(via, SwarmAction::Remove { node_id: record.id, name: name.0.clone() });
+                    self.step(
+                        via,
+                        SwarmAction::Remove {
+                            labels: kept(&record).0,
+                            node_id: record.id,
+                            name: name.0.clone(),
+                        },
+                    );
                 }
             }
             (NodeStanding::Unknown(_), Some(_), _) => self.refuse(

@@ -14,7 +14,8 @@ pub use past_run::{PastRun, PastStep, What};
 
 use crate::cluster::Holdings;
 use crate::cluster::{Finding, View};
-use crate::inventory::model::NodeName;
+use crate::inventory::model::{NodeName, Role};
+use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::undo;
 use crate::plan::{Action, Phase, PhaseName, Plan, Step, in_turn};
 
@@ -55,7 +56,27 @@ pub fn make(past_run: &PastRun, view: &View<'_>, holdings: Holdings) -> Plan {
     if !plan.refusals.is_empty() {
         plan.phases.clear();
     }
+    let roles: Vec<Finding> = plan.steps().filter_map(|(_, step)| role_still_wanted(view, step)).collect();
+    plan.warnings.extend(roles);
     plan
+}
+
+/// Warns if a step takes a role from a node that the inventory still gives it.
+fn role_still_wanted(view: &View<'_>, step: &Step) -> Option<Finding> {
+    let role = match step.action {
+        Action::Swarm(SwarmAction::Demote { .. }) => Role::Worker,
+        Action::Swarm(SwarmAction::Promote { .. }) => Role::Manager,
+        _ => return None,
+    };
+    let node = view.inventory.node(&step.node).filter(|node| node.role != role)?;
+    Some(Finding {
+        nodes: vec![node.name.clone()],
+        message: format!(
+            "the inventory still wants {} as a {}, so the next `skep up` changes it again",
+            node.name, node.role
+        ),
+        help: format!("write `role: {role}` at {}:{}", view.inventory.path.display(), node.place.line),
+    })
 }
 
 /// Stops the engines of members that stay one after another, as `skep up` does.

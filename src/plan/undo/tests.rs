@@ -379,7 +379,14 @@ fn roles_go_back_promotions_first() {
         role("n4", demote, Role::Manager),
     ]);
     let plan = undo(&past_run, &three());
-    assert_eq!(told(&plan), ["swarm: n4: promote to manager; n1: demote to worker"]);
+    assert_eq!(
+        told(&plan),
+        [
+            "swarm: n4: promote to manager; n1: demote to worker",
+            "warning: the inventory still wants n4 as a worker, so the next `skep up` changes it again",
+            "warning: the inventory still wants n1 as a manager, so the next `skep up` changes it again"
+        ]
+    );
     let members = [("n1", Role::Worker), ("n2", Role::Manager), ("n3", Role::Manager), ("n4", Role::Manager)];
     let back = World::new("home").manager("n1").manager("n2").manager("n3").worker("n4");
     assert_eq!(told(&undo(&past_run, &back.swarm("c1", Some("home"), &members))), [""; 0]);

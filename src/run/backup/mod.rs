@@ -285,7 +285,7 @@ async fn continue_with_all(change: Change<'_>) -> Result<u8, Failure> {
     }
     common.printer().note("the swarm works again; next, the other nodes join it, as with `skep up`");
     // Nodes that did not answer a moment ago are lost, and not booting.
-    let common = &Common { wait: common.wait.max(Duration::from_secs(1)), ..common.clone() };
+    let common = &Common { wait: common.wait.or(Some(Duration::from_secs(1))), ..common.clone() };
     // The rescue itself must work even if files that the inventory names were lost too.
     let inventory = WholeInventory::load(common).await?;
     up::bring_up(common, &inventory, choices(common, &Default::default()), None).await

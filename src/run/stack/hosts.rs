@@ -1,4 +1,4 @@
-//! Checks that the nodes have what a stack needs. Asks only nodes on which its changed services may run.
+//! Checks that the nodes have what a stack needs. Asks only nodes on which its changed services run or publish ports.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,8 +12,8 @@ use crate::resource::{Key, Observed, directory};
 use crate::run::Run;
 use crate::stack::hosts::{Question, Seen, findings, questions};
 use crate::stack::plan::{Folder, Planned};
-use crate::stack::trial;
 use crate::stack::volumes::folder;
+use crate::stack::{ssh_port, trial};
 
 /// The most that the trial of a node's volumes may print, in bytes.
 const MOST_PRINTED: u64 = 1 << 20;
@@ -53,7 +53,10 @@ pub(crate) async fn check(run: &Run<'_>, planned: &mut Planned, members: &[Value
 /// Looks for the paths on a node, and tries the volumes.
 async fn look(session: &HostSession, question: Question) -> Option<Seen> {
     let Question { paths, volumes } = question;
-    let survey = session.survey(paths.into_iter().map(Key::Directory).collect()).await.ok()?;
+    let survey = session.survey(paths.into_iter().map(Key::Directory).collect());
+    let (survey, ports) = tokio::join!(survey, session.output_of(ssh_port::SCRIPT, MOST_PRINTED));
+    let (survey, ssh_ports) =
+        (survey.ok()?, ssh_port::of_sshd(&String::from_utf8_lossy(&ports.unwrap_or_default())));
     let volumes = match volumes.is_empty() {
         true => BTreeSet::new(),
         false => {
@@ -68,7 +71,7 @@ async fn look(session: &HostSession, question: Question) -> Option<Seen> {
     let missing = survey.observed.into_iter().filter_map(is_missing).collect();
     let support = survey.facts.kernel.options.get("IP_VS").copied();
     let lacks_ip_vs = matches!(support, Some(Support::Missing | Support::ModuleMissing));
-    Some(Seen { missing, lacks_ip_vs, volumes })
+    Some(Seen { missing, lacks_ip_vs, ssh_ports, volumes })
 }
 
 /// The missing directories that are folders of shares. skep creates them, so they are no longer faults.

@@ -9,6 +9,7 @@ mod plugins;
 pub(crate) mod project;
 pub(crate) mod remove;
 pub(crate) mod rollback;
+pub(crate) mod spread;
 pub(crate) mod volumes;
 mod wanted;
 

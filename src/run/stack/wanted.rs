@@ -17,7 +17,7 @@ use crate::stack::load::{Project, Request};
 use crate::stack::plan::Options;
 
 /// How long a service may take until it runs.
-const PATIENCE: Duration = Duration::from_secs(600);
+pub(super) const PATIENCE: Duration = Duration::from_secs(600);
 
 /// The stacks of an inventory with what their files say.
 pub(crate) struct Stacks(Vec<(Project, Stack)>);
@@ -66,6 +66,10 @@ impl Stacks {
             }
         }
         None
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
     fn manager(&self, run: &Run<'_>, observation: &Observation) -> Option<Manager> {
