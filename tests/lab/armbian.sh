@@ -10,10 +10,12 @@ sed -i 's/^AcceptEnv/#AcceptEnv/' /etc/ssh/sshd_config
 cat > /usr/local/sbin/firstrun <<'END'
 #!/bin/sh
 while [ ! -e /run/go-on ]; do sleep 0.2; done
+# A restart of sshd without keys would fail until systemd gives it up. The wizard waits for this lock.
+exec 9>/run/host-keys; flock 9
 rm /etc/ssh/ssh_host*; ssh-keygen -qA
 # As after a power cut.
 : > /etc/ssh/ssh_host_ecdsa_key
-systemctl restart ssh; systemctl disable armbian-firstrun
+systemctl reset-failed ssh; systemctl restart ssh; systemctl disable armbian-firstrun
 END
 chmod 755 /usr/local/sbin/firstrun
 printf '[Unit]\nAfter=ssh.service\n[Service]\nExecStart=/usr/local/sbin/firstrun\n[Install]\nWantedBy=multi-user.target\n' \

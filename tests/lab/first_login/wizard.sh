@@ -13,6 +13,6 @@ echo "$PRESET_USER_NAME:$PRESET_USER_PASSWORD" | chpasswd
 [ "$PRESET_DEFAULT_REALNAME" ] || read -r -e -p 'Real name: '
 zone=${PRESET_TIMEZONE:-$(tzselect | tail -n 1)}
 systemctl reset-failed
-systemctl restart ssh
+flock /run/host-keys systemctl restart ssh
 through=yes
 . /root/provisioning.sh
