@@ -1,5 +1,5 @@
 # Prints `works` while Armbian's wizard for the first login, or the owner's script after it, is at work. Otherwise ends
-# the wizard for good, and closes the consoles. Needs root's rights.
+# the wizard for good, and closes the consoles. Needs root's rights. With `keep`, it only copies the presets.
 use strict;
 use warnings;
 
@@ -71,6 +71,7 @@ mkdir $own;
 if (has_presets($marker) && text($marker) ne text("$own/presets")) {
     system("cp $marker $own/presets.new && sync $own/presets.new && mv $own/presets.new $own/presets");
 }
+exit if @ARGV;
 works() if `systemctl is-active $unit` =~ /^activ/;
 # Consoles log root in soon after the boot, and this starts the wizard.
 works() if processes() ? !asks() : has_presets($marker) && autologins() && seconds_since_boot() < 120;

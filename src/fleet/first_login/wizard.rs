@@ -22,10 +22,19 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 const LOOK: &str = include_str!("wizard.pl");
 
+fn perl(user: &str) -> &'static str {
+    if user == "root" { "perl -" } else { "sudo -n perl -" }
+}
+
+/// Copies the presets before the wizard removes them. If that fails, each later check tries again.
+pub(super) async fn keep_presets(session: &Session, user: &str) {
+    let only_keep = format!("{} keep", perl(user));
+    let _ = command::run(session, "the copy of Armbian's presets", &only_keep, LOOK.as_bytes()).await;
+}
+
 /// Whether the wizard works. If not, this ends it for good.
 async fn works(session: &Session, user: &str) -> Result<bool, ExecError> {
-    let perl = if user == "root" { "perl -" } else { "sudo -n perl -" };
-    let output = command::run(session, "the check of Armbian's wizard", perl, LOOK.as_bytes()).await?;
+    let output = command::run(session, "the check of Armbian's wizard", perl(user), LOOK.as_bytes()).await?;
     // If sudo wants a password, this says nothing. A check that a shutdown has ended knows nothing.
     Ok(output.stdout.starts_with(b"works") || output.status.code.is_none())
 }
