@@ -45,7 +45,6 @@ fn board() {
     let Some(agent) = dist("skep-agent-aarch64") else { return };
     let agents = agent.parent().expect("a file is in a folder").display().to_string();
     let bench = Bench::boot("board", 1, vec![Arch::Arm64], false);
-    super::prefer(&bench, 4);
     flash(&bench);
     taken_in(&bench, &agents);
     bench.skep(&["--agent-dir", &agents, "plan", "--exit-code"]).exits(0);

@@ -16,7 +16,6 @@ pub(crate) fn trials() -> Vec<Test> {
 
 fn moves() {
     let bench = two_machines("ways");
-    super::prefer(&bench, 4);
     serve_smb(&bench);
     let plugins = serve_plugin(&bench);
     let server = bench.address("n1");

@@ -36,6 +36,17 @@ const DEVICE: &str = "eth0";
 const FOR_EMULATORS: &str =
     "net.ifnames=0 mitigations=off norandmaps init_on_alloc=0 cryptomgr.notests nowatchdog";
 
+/// Gives the control group of a lab four times the usual share of a busy processor, so that its machines boot
+/// within their own time limits. One of the files exists, depending on the version of cgroups.
+fn prefer(group: &Path) {
+    for (name, usual) in [("cpu.weight", 100), ("cpu.shares", 1024)] {
+        let file = group.join(name);
+        if fs::read_to_string(&file).is_ok_and(|now| now.trim() == usual.to_string()) {
+            let _ = fs::write(file, (4 * usual).to_string());
+        }
+    }
+}
+
 impl Unit<'_> {
     /// Creates the machine's files. Its key and its disk stay if they exist.
     pub(super) fn prepare_machine(&self, arch: Arch, authorized_key: &str) -> Result<(), LabError> {
@@ -79,6 +90,12 @@ impl Unit<'_> {
         own("etc/hostname", 0o644, format!("{name}\n").as_bytes());
         own("etc/hosts", 0o644, node::hosts(&name).as_bytes());
         own("etc/network/interfaces", 0o644, network.as_bytes());
+        // On a busy computer, the boot may give up waiting for the network card.
+        own(
+            "etc/systemd/system/networking.service.d/lab.conf",
+            0o644,
+            b"[Service]\nRestart=on-failure\nRestartSec=5\n",
+        );
         own("etc/resolv.conf", 0o644, servers.as_bytes());
         own("etc/ssh/ssh_host_ed25519_key", 0o600, &read(key)?);
         own("etc/ssh/ssh_host_ed25519_key.pub", 0o644, &read(public)?);
@@ -98,6 +115,7 @@ impl Unit<'_> {
         let mut script =
             String::from("#!/bin/sh\n# Starts a lab machine; written anew by `skep lab up`.\nset -eu\n");
         for group in groups {
+            prefer(&group);
             script += &format!("echo 0 >{}/{}/cgroup.procs\n", group.display(), cgroup::LAUNCH);
         }
         script += &format!("exec {}\n", self.emulator(arch, accelerator, &tap).join(" \\\n    "));
