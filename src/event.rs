@@ -188,6 +188,11 @@ pub enum Event {
         /// The last lines that a failed task printed.
         log: Vec<String>,
     },
+    /// A stack runs, and has services that people can reach.
+    StackReachable {
+        /// The addresses of each such service.
+        addresses: std::collections::BTreeMap<String, Vec<String>>,
+    },
     /// The user asked to stop. Running steps are finished, and no others begin.
     Stopping,
     /// The user has not agreed to the plan, or could not be asked.

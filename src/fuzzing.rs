@@ -16,6 +16,7 @@ use crate::resource::exports::parse;
 use crate::ssh::known_hosts::{HostRecords, Names, Records, Verdict, line};
 use crate::stack::compare::{Difference, compare_services};
 use crate::stack::convert::convert;
+use crate::stack::env_file::EnvFile;
 use crate::stack::load::Project;
 use crate::wire::{Reply, Request, frame, parse_hello};
 
@@ -36,11 +37,15 @@ pub const TARGETS: [(&str, Target); 7] = [
 /// An ed25519 public key that no host has.
 const KEY: &str = "AAAAC3NzaC1lZDI1NTE5AAAAIAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
 
-/// A compose file. A service must not differ from itself, or skep would update it in every run.
+/// A variable file, then the same bytes as a compose file. A service must not differ from itself, or skep would update it
+/// in every run.
 pub fn compose(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
+    let file = EnvFile { text: &text, file: 0, lookup: &|_| None };
+    file.read(&mut Default::default(), &mut Vec::new());
     let project = Project::of_text(&text, [("SET".to_owned(), "value".to_owned())].into());
     if project.is_usable() {
+        crate::stack::config::config(&project);
         for service in convert(&project, "s").0.services {
             let again = compare_services(&service.spec, &service.spec, &Default::default());
             assert_eq!(again, Difference::default());

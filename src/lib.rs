@@ -22,6 +22,7 @@ pub mod inventory;
 pub mod lab;
 mod mask;
 pub mod plan;
+mod registry;
 pub mod report;
 mod run;
 pub mod scan;

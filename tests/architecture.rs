@@ -116,7 +116,7 @@ fn some_crates_are_named_by_one_room_only() {
         .into_iter()
         .filter_map(|(room, job)| Some((room, job.split_once(ONLY)?.1.split(' ').next()?)))
         .collect();
-    assert_eq!(owners.len(), 3, "{owners:?}");
+    assert_eq!(owners.len(), 4, "{owners:?}");
     for (owner, name) in owners {
         let path = format!("{name}::");
         let sources = sources();

@@ -5,25 +5,26 @@ mod images;
 mod logs;
 mod remove;
 mod rollback;
+mod send;
 mod versions;
 mod wait;
 
 use std::collections::BTreeSet;
 
-use futures_util::future::try_join_all;
 use serde_json::{Value, json};
 
 use crate::engine::{Api, Error, SOCKET, query};
 use crate::fleet::HostSession;
-use crate::stack::convert::NAMESPACE;
 use crate::stack::plan::Observed;
+use crate::stack::tasks::text;
 
 pub use deploy::{Deploy, deploy};
 pub use images::{Resolve, images};
-pub use logs::{Line, Logs, logs};
+pub use logs::{Line, LogRange, Logs, logs};
 pub use remove::{clean, remove};
 pub use rollback::{restart, rollback};
 pub use versions::{Contents, versions};
+pub use wait::Waiting;
 
 /// How many registries are asked at the same time.
 const RELAYS: usize = 4;
@@ -48,24 +49,18 @@ impl Manager {
         &self.api
     }
 
-    /// Lists the services, networks, configs, secrets and nodes of the swarm.
+    /// Lists the services, tasks, networks, configs, secrets and nodes of the swarm.
     ///
     /// # Errors
     /// If the engine does not answer, or is not a manager.
     pub async fn observe(&self) -> Result<Observed, Error> {
         let networks = format!("/networks?filters={}", query(r#"{"scope":["swarm"]}"#));
-        let lists = [
-            ("list the services", "/services"),
-            ("list the networks", &networks),
-            ("list the configs", "/configs"),
-            ("list the secrets", "/secrets"),
-            ("list the nodes", "/nodes"),
-        ];
-        let lists = lists.map(|(doing, path)| self.list(doing, path));
-        let mut lists = try_join_all(lists).await?.into_iter();
-        let mut next = || lists.next().unwrap_or_default();
-        let mut observed =
-            Observed { services: next(), networks: next(), configs: next(), secrets: next(), nodes: next() };
+        let mut observed = Observed {
+            networks: self.list("list the networks", &networks).await?,
+            configs: self.list("list the configs", "/configs").await?,
+            secrets: self.list("list the secrets", "/secrets").await?,
+            ..self.running().await?
+        };
         let unlisted = self.unlisted_networks(&observed).await?;
         observed.networks.extend(unlisted);
         Ok(observed)
@@ -92,20 +87,35 @@ impl Manager {
         Ok(unlisted)
     }
 
-    /// The tasks of a stack.
+    /// Lists only the services, tasks and nodes.
     ///
     /// # Errors
     /// As [`Manager::observe`].
-    pub async fn tasks(&self, stack: &str) -> Result<Vec<Value>, Error> {
-        self.list("list the tasks", &format!("/tasks?filters={}", filter(stack))).await
+    pub async fn running(&self) -> Result<Observed, Error> {
+        Ok(Observed {
+            services: self.list("list the services", "/services").await?,
+            tasks: self.list("list the tasks", "/tasks").await?,
+            nodes: self.list("list the nodes", "/nodes").await?,
+            at: jiff::Timestamp::now(),
+            ..Observed::default()
+        })
     }
 
-    /// The tasks of the whole swarm.
-    ///
-    /// # Errors
-    /// As [`Manager::observe`].
-    pub async fn all_tasks(&self) -> Result<Vec<Value>, Error> {
-        self.list("list the tasks", "/tasks").await
+    /// The same, and asks which tasks of these services are up to date. Tasks do not show all that this depends on.
+    async fn look(&self, ids: &[&str]) -> Result<Observed, Error> {
+        let mut observed = self.running().await?;
+        let ids: Vec<_> = observed
+            .services
+            .iter()
+            .map(|service| text(&service["ID"]))
+            .filter(|id| ids.contains(id))
+            .collect();
+        if !ids.is_empty() {
+            let filters = query(&json!({ "service": ids, "_up-to-date": ["true"] }).to_string());
+            let current = self.list("list the tasks", &format!("/tasks?filters={filters}")).await?;
+            observed.current = Some(current.iter().map(|task| text(&task["ID"]).to_owned()).collect());
+        }
+        Ok(observed)
     }
 
     async fn list(&self, doing: &'static str, path: &str) -> Result<Vec<Value>, Error> {
@@ -114,9 +124,4 @@ impl Manager {
             _ => Ok(Vec::new()),
         }
     }
-}
-
-/// The query filter for the objects of a stack.
-fn filter(stack: &str) -> String {
-    query(&json!({ "label": [format!("{NAMESPACE}={stack}")] }).to_string())
 }

@@ -32,9 +32,7 @@ impl Executor<'_> {
                 self.through(node, forget).await
             }
             VolumeAction::Plugin { name, image, settings, rights, update } => {
-                let logins = Logins::of_environment();
-                let login =
-                    logins.to(&Image::read(image).registry).map_err(|error| Fault::new(name, error))?;
+                let login = Logins::of_environment().to(&Image::read(image).registry);
                 let plugin = Plugin { name, image, settings, rights, update: *update };
                 let add = async |_| {
                     let engine = self.swarm.engine(node).await?;

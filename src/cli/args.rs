@@ -13,6 +13,7 @@ use super::node::Node;
 use super::plan::Plan;
 use super::runs::Runs;
 use super::scan::Scan;
+use super::ssh::Ssh;
 use super::stack::Stack;
 use super::status::Status;
 use super::swarm::Swarm;
@@ -91,6 +92,9 @@ pub(super) enum Command {
     /// Run compose files on the swarm: deploy, compare, list, read logs, roll back
     #[command(subcommand)]
     Stack(Stack),
+    /// Open a shell or run a command on a node, with the login of the inventory
+    #[command(after_help = "Examples:\n  skep ssh n2\n  skep ssh n2 df -h")]
+    Ssh(Ssh),
     /// List past runs of this computer, or show one again
     #[command(
         after_help = "Examples:\n  skep runs -n 5\n  skep runs show last -v\n  skep runs show 1204 --json | jq ."

@@ -14,6 +14,7 @@ mod plan;
 mod runs;
 mod scan;
 mod schema;
+mod ssh;
 mod stack;
 mod status;
 mod swarm;
@@ -88,6 +89,7 @@ async fn run(arguments: Arguments) -> Result<u8, Failure> {
         Command::Undo(command) => undo::run(&common, &command).await,
         Command::Inventory(command) => inventory::run(&common, command),
         Command::Node(command) => node::run(&common, command).await,
+        Command::Ssh(command) => ssh::run(&common, &command).await,
         Command::Stack(command) => stack::run(&common, command).await,
         Command::Lab(command) => lab::run(&common, command).await,
         Command::Templates(command) => templates::run(&common, &command),

@@ -1,8 +1,9 @@
 //! `skep stack`: runs compose files on the swarm.
 
 mod args;
-mod list;
-mod logs;
+mod config;
+mod ls;
+mod ps;
 
 pub(super) use args::Stack;
 
@@ -11,15 +12,19 @@ use std::path::PathBuf;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::stack::options::Deploy;
-use crate::run::stack::{deploy, remove, rollback, spread, volumes};
+use crate::run::stack::{deploy, exec, logs, remove, rollback, spread, volumes};
 
 pub(super) async fn run(common: &Common, command: Stack) -> Result<u8, Failure> {
     match command {
         Stack::Deploy(arguments) => deploy::run(common, &arguments).await,
         Stack::Diff(arguments) => deploy::diff(common, &arguments).await,
         Stack::Spread { stack } => spread::run(common, stack.as_deref()).await,
-        Stack::Ls => list::stacks(common).await,
-        Stack::Ps { stack } => list::tasks(common, &stack).await,
+        Stack::Config(arguments) => config::print(common, &arguments),
+        Stack::Check(arguments) => config::check(common, &arguments),
+        Stack::Exec(arguments) => exec::run(common, &arguments).await,
+        Stack::Restart(arguments) => rollback::restart(common, &arguments).await,
+        Stack::Ls(arguments) => ls::run(common, &arguments).await,
+        Stack::Ps { stack } => ps::run(common, &stack).await,
         Stack::Logs(arguments) => logs::run(common, &arguments).await,
         Stack::Rollback(arguments) => rollback::run(common, &arguments).await,
         Stack::RecreateVolumes { stack } => volumes::run(common, &stack).await,

@@ -28,7 +28,7 @@ pub(super) async fn run(common: &Common, command: &Status) -> Result<u8, Failure
     }
     let run = Run::begin(common, &inventory, choices, "status", false)?;
     let observation = run.observe(false).await?;
-    let status = watch::of(&run, &observation);
+    let status = watch::of(&run, &observation, std::time::Duration::from_secs(30)).await;
     run.reporter.status(&status);
     let code = match () {
         () if !observation.unreachable.is_empty() => exit::UNREACHABLE,

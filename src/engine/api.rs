@@ -13,7 +13,8 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt, Either, Full};
 use hyper::body::{Bytes, Incoming};
-use hyper::header::{CONTENT_TYPE, HeaderValue};
+use hyper::header::{CONNECTION, CONTENT_TYPE, HeaderValue, UPGRADE};
+use hyper::upgrade::Upgraded;
 use hyper::{Method, Request, Response};
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::Value;
@@ -113,6 +114,27 @@ impl Api {
             self.patience.request(doing, (self.send)(request(Method::GET, path, None, None))).await?;
         match answer.status().is_success() {
             true => Ok(answer.into_body()),
+            false => Err(self.refusal(doing, answer).await),
+        }
+    }
+
+    /// Sends a POST request after which the connection carries plain bytes. Later requests open another one.
+    pub(super) async fn upgrade(
+        &self,
+        doing: &'static str,
+        path: &str,
+        body: &Value,
+    ) -> Result<Upgraded, Error> {
+        let mut request = request(Method::POST, path, Some(body), None);
+        request.headers_mut().extend(
+            [(CONNECTION, "Upgrade"), (UPGRADE, "tcp")]
+                .map(|(name, value)| (name, HeaderValue::from_static(value))),
+        );
+        let answer = self.patience.request(doing, (self.send)(request)).await?;
+        match answer.status().is_informational() {
+            true => {
+                hyper::upgrade::on(answer).await.map_err(|error| Error::answer(doing, &error.to_string()))
+            }
             false => Err(self.refusal(doing, answer).await),
         }
     }

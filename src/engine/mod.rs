@@ -8,6 +8,7 @@ mod convert;
 mod depart;
 mod drain;
 mod error;
+mod exec;
 mod keys;
 mod manager;
 mod networks;
@@ -33,6 +34,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 pub use api::{Api, query};
 pub use error::Error;
+pub use exec::take_frame;
 pub use keys::{RootChange, Tokens};
 pub use plugins::Plugin;
 pub use tasks::Running;

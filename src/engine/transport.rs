@@ -80,7 +80,7 @@ where
         let stream = (self.dial)().await?;
         let (relay, connection) = http1::handshake(TokioIo::new(stream)).await?;
         // This task ends when the relay is dropped or breaks. The request that fails gets the error.
-        tokio::spawn(connection);
+        tokio::spawn(connection.with_upgrades());
         Ok(relay)
     }
 }

@@ -16,10 +16,10 @@ use super::password::{Keyring, Passwords};
 use super::place::PLACES;
 use super::reconnect::{LogIn, Refusal, Relearn};
 use super::remote::Remote;
+use super::secrets::Secrets;
 use super::session::{HostSession, Privilege};
 use crate::event::{Event, Sink};
 use crate::host::Fault;
-use crate::inventory::SecretSource;
 use crate::inventory::model::{FirstLogin, Login, Node, NodeName};
 use crate::plan::password_that_stays;
 use crate::scan;
@@ -101,15 +101,7 @@ pub async fn connect_each<'n, T, W: Future<Output = T>>(
     work: impl Fn(&'n Node, Result<HostSession, NoSession>) -> W,
 ) -> Result<Vec<T>, std::io::Error> {
     let agents = Arc::new(Agents::find(options.agent_dir.as_deref())?);
-    let ssh = ssh::Options {
-        retry_for: options.retry_for,
-        accept_new_host_keys: options.accept_new_host_keys,
-        ask: options.ask.clone(),
-        ask_secret: options.ask_secret.clone(),
-        on_retry: Some(report_retries(Arc::clone(&sink))),
-        find: Some(find(Arc::clone(&sink))),
-        ..ssh::Options::new(Arc::clone(&options.identities))
-    };
+    let ssh = ssh_options(options, &sink);
     let config = SshConfig::of_user();
     let secrets = Secrets::resolve(nodes, &options.first_logins).await;
     let keyring = Arc::new(Keyring::new(options.ask_secret.clone()));
@@ -118,18 +110,7 @@ pub async fn connect_each<'n, T, W: Future<Output = T>>(
         let (agents, keyring, sink) = (Arc::clone(&agents), Arc::clone(&keyring), &sink);
         async move {
             let session = async {
-                let given = Given {
-                    password: secrets.of(node, &node.login.password)?,
-                    key_passphrase: secrets.of(node, &node.login.key_passphrase)?,
-                    connect_timeout: options.connect_timeout,
-                    ..given(node)
-                };
-                let target = config.target(given).await;
-                let mut target =
-                    target.map_err(|error| Fault::new(&node.name, error.to_string()).help(error.help()))?;
-                // A host behind another host is in none of this computer's networks.
-                let direct = matches!(target.route, Route::Direct);
-                target.whereabouts = node.mac.as_deref().filter(|_| direct).map(CurrentAddress::by);
+                let target = target(node, options, config, secrets).await?;
                 let passwords = Passwords {
                     sudo: secrets.of(node, &node.login.sudo_password)?,
                     login: target.password.clone(),
@@ -145,6 +126,48 @@ pub async fn connect_each<'n, T, W: Future<Output = T>>(
     let mut done: Vec<(usize, T)> = opened.buffer_unordered(options.forks.max(1)).collect().await;
     done.sort_unstable_by_key(|(place, _)| *place);
     Ok(done.into_iter().map(|(_, done)| done).collect())
+}
+
+/// Logs in to one host, without an agent and without becoming root.
+///
+/// # Errors
+/// Fails if the host cannot be reached, or refuses the login.
+pub async fn log_in(node: &Node, options: &Options, sink: &Sink) -> Result<ssh::Session, Fault> {
+    let secrets = Secrets::resolve(std::slice::from_ref(node), &options.first_logins).await;
+    let target = target(node, options, &SshConfig::of_user(), &secrets).await?;
+    ssh::connect(&target, &ssh_options(options, sink)).await.map_err(|error| unreachable(&error))
+}
+
+fn ssh_options(options: &Options, sink: &Sink) -> ssh::Options {
+    ssh::Options {
+        retry_for: options.retry_for,
+        accept_new_host_keys: options.accept_new_host_keys,
+        ask: options.ask.clone(),
+        ask_secret: options.ask_secret.clone(),
+        on_retry: Some(report_retries(Arc::clone(sink))),
+        find: Some(find(Arc::clone(sink))),
+        ..ssh::Options::new(Arc::clone(&options.identities))
+    }
+}
+
+async fn target(
+    node: &Node,
+    options: &Options,
+    config: &SshConfig,
+    secrets: &Secrets,
+) -> Result<Target, Fault> {
+    let given = Given {
+        password: secrets.of(node, &node.login.password)?,
+        key_passphrase: secrets.of(node, &node.login.key_passphrase)?,
+        connect_timeout: options.connect_timeout,
+        ..given(node)
+    };
+    let target = config.target(given).await;
+    let mut target = target.map_err(|error| Fault::new(&node.name, error.to_string()).help(error.help()))?;
+    // A host behind another host is in none of this computer's networks.
+    let direct = matches!(target.route, Route::Direct);
+    target.whereabouts = node.mac.as_deref().filter(|_| direct).map(CurrentAddress::by);
+    Ok(target)
 }
 
 fn report_retries(sink: Sink) -> OnRetry {
@@ -339,44 +362,6 @@ fn unreachable(error: &ConnectError) -> Fault {
 fn no_session(error: &ConnectError) -> NoSession {
     let none = if error.is_transient() { NoSession::Away } else { NoSession::Failed };
     none(unreachable(error))
-}
-
-/// The secrets that the nodes' logins name.
-#[derive(Default)]
-struct Secrets(Vec<(SecretSource, Result<SecretString, String>)>);
-
-/// Where the secrets of a node's logins come from.
-fn sources<'n>(
-    node: &'n Node,
-    first_logins: &BTreeMap<NodeName, bool>,
-) -> impl Iterator<Item = &'n SecretSource> + use<'n> {
-    let Login { password, key_passphrase, sudo_password, .. } = &node.login;
-    let first = node.first_login.as_ref().filter(|_| first_logins.contains_key(&node.name));
-    let first = first.into_iter().flat_map(|first| [&first.password, &first.new_password]);
-    [password, key_passphrase, sudo_password].into_iter().chain(first).flatten()
-}
-
-impl Secrets {
-    /// Fetches each secret once, one after the other, because a command may ask the user for a passphrase.
-    async fn resolve(nodes: &[Node], first_logins: &BTreeMap<NodeName, bool>) -> Self {
-        let mut secrets = Self::default();
-        for source in nodes.iter().flat_map(|node| sources(node, first_logins)) {
-            if secrets.find(source).is_none() {
-                let secret = source.resolve().await.map_err(|error| error.to_string());
-                secrets.0.push((source.clone(), secret));
-            }
-        }
-        secrets
-    }
-
-    fn find(&self, source: &SecretSource) -> Option<&Result<SecretString, String>> {
-        self.0.iter().find(|(known, _)| known == source).map(|(_, secret)| secret)
-    }
-
-    fn of(&self, node: &Node, source: &Option<SecretSource>) -> Result<Option<SecretString>, Fault> {
-        let secret = source.as_ref().and_then(|source| self.find(source));
-        secret.cloned().transpose().map_err(|cause| Fault::new(&node.name, cause))
-    }
 }
 
 impl std::fmt::Debug for Options {

@@ -19,13 +19,14 @@ mod reconnect;
 mod remote;
 mod run_lock;
 mod script;
+mod secrets;
 mod session;
 #[cfg(test)]
 mod tests;
 mod transfer;
 
 pub use agents::{Agents, Build};
-pub use connect::{NoSession, Options, connect_each};
+pub use connect::{NoSession, Options, connect_each, log_in};
 pub use denied::Denied;
 pub use elevation::Elevation;
 pub use failure::{Bootstrap, SessionError};

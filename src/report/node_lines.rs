@@ -103,7 +103,7 @@ impl Board {
             Event::StepFailed { node, phase, fault, .. } => {
                 self.set(node, |_| State::failed(phase, &fault.to_string()));
             }
-            Event::StackPlanned { .. } => self.nodes.clear(),
+            Event::StackPlanned { .. } | Event::StackReachable { .. } => self.nodes.clear(),
             Event::ServiceStarted { service } => {
                 let name = NodeName::from(service.as_str());
                 if self.node(&name).is_none() {

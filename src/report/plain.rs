@@ -126,6 +126,7 @@ impl Plain {
             }
             Event::Finished { summary } => finished(summary, &self.nodes, &self.phases, &out, &err),
             Event::StackPlanned { plan } => vec![Line::Out(stack::plan(plan, &out))],
+            Event::StackReachable { addresses } => vec![Line::Out(stack::addresses(addresses, &out))],
             Event::ServiceProgress { service, progress } => {
                 self.once(&service.as_str().into(), "", &stack::progress(progress))
             }

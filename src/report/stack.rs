@@ -1,5 +1,7 @@
 //! Stacks as text: what a deployment changes, and the progress of each service.
 
+use std::collections::BTreeMap;
+
 use console::measure_text_width;
 
 use super::diff;
@@ -9,6 +11,7 @@ use super::text::{clean, duration, pad};
 use crate::plan::volumes::rights;
 use crate::resource::Progress;
 use crate::stack::compare::Change;
+use crate::stack::health::Condition;
 use crate::stack::plan::{ServiceAction, ServicePlan, StackPlan};
 use crate::stack::plugins::Plugin;
 use crate::words::{count, list};
@@ -48,6 +51,15 @@ pub(super) fn plan(plan: &StackPlan, surface: &Surface) -> String {
     let is_unchanged = |service: &&ServicePlan| service.fate == ServiceAction::Unchanged;
     for service in plan.services.iter().filter(|service| !is_unchanged(service)) {
         lines.extend(service_lines(service, surface));
+    }
+    for health in &plan.unsettled {
+        let what = if health.condition == Condition::Stopped { "resume" } else { "await " };
+        lines.push(format!(
+            "  {}  service {}, {}",
+            surface.paint(Tone::Warn, what),
+            clean(&health.service),
+            clean(&health.summary())
+        ));
     }
     let mut blocks = Vec::new();
     if !lines.is_empty() {
@@ -121,14 +133,15 @@ fn verdict(plan: &StackPlan) -> String {
         return format!("{stack} cannot be deployed like this.");
     }
     let number = |fate| plan.services.iter().filter(|service| service.fate == fate).count();
-    let kept = number(ServiceAction::Unchanged);
-    if plan.is_empty() {
+    let kept = number(ServiceAction::Unchanged).saturating_sub(plan.unsettled.len());
+    if plan.is_empty() && plan.unsettled.is_empty() {
         return format!("{stack} matches its files: {}.", count(kept, "service"));
     }
     let all = [
         (number(ServiceAction::Created), "to create"),
         (number(ServiceAction::Updated) + number(ServiceAction::Replaced), "to change"),
         (number(ServiceAction::Removed), "to remove"),
+        (plan.unsettled.len(), "to wait for"),
         (kept, "unchanged"),
     ];
     let mut told: Vec<String> = Vec::new();
@@ -169,6 +182,18 @@ pub(super) fn failed(service: &str, cause: &str, log: &[String], surface: &Surfa
     lines.join("\n")
 }
 
+/// A line for each service with its first addresses.
+pub(super) fn addresses(services: &BTreeMap<String, Vec<String>>, surface: &Surface) -> String {
+    const SHOWN: usize = 6;
+    let width = services.keys().map(String::len).max().unwrap_or_default();
+    let line = |(service, all): (&String, &Vec<String>)| {
+        let more = if all.len() > SHOWN { format!(" and {} more", all.len() - SHOWN) } else { String::new() };
+        let first = clean(&all[..all.len().min(SHOWN)].join(", "));
+        format!("  {}  {}{more}", pad(&clean(service), width), surface.paint(Tone::Accent, &first))
+    };
+    services.iter().map(line).collect::<Vec<_>>().join("\n")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -195,6 +220,7 @@ mod tests {
         let digest = |digit: &str| format!("nginx:1@sha256:{}", digit.repeat(64));
         let (before, after) = (digest("a"), digest("b"));
         let plan = StackPlan {
+            unsettled: Vec::new(),
             stack: "web".to_owned(),
             networks: vec!["web_default".to_owned()],
             files: vec![NewFile {

@@ -15,6 +15,7 @@ use crate::cluster::health::{Health, Missing, NodeHealth, NodeRef};
 use crate::cluster::{Finding, NODE_LABEL};
 use crate::host::Fault;
 use crate::inventory::model::{NodeName, Role};
+use crate::stack::health::{Condition, ServiceHealth};
 use crate::words::count;
 
 /// Version of [`Status`]'s JSON form. Raise it when an old reader would misread a new status.
@@ -32,12 +33,15 @@ pub struct Status {
     pub unreachable: BTreeMap<NodeName, Fault>,
     /// Differences from the inventory. Empty if there are none.
     pub findings: Vec<Finding>,
+    /// The services of the swarm.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub services: Vec<ServiceHealth>,
 }
 
 impl Status {
     /// A status in the current version of the JSON form.
     pub fn new(health: Health, unreachable: BTreeMap<NodeName, Fault>, findings: Vec<Finding>) -> Self {
-        Self { version: STATUS_VERSION, health, unreachable, findings }
+        Self { version: STATUS_VERSION, health, unreachable, findings, services: Vec::new() }
     }
 }
 
@@ -48,6 +52,7 @@ pub fn status(status: &Status, surface: &Surface) -> String {
     let mut blocks = vec![headline(health, surface)];
     blocks.extend(boxes::draw(&groups(health, surface), surface));
     blocks.push(table(health).render(surface));
+    blocks.extend((!status.services.is_empty()).then(|| services(&status.services).render(surface)));
     blocks.extend(findings(Level::Error, &status.findings, surface));
     blocks.retain(|block| !block.is_empty());
     blocks.join("\n\n")
@@ -181,6 +186,28 @@ fn table(health: &Health) -> Table<'static> {
         table.row(vec![Cell::new(&name.0, Tone::Strong), Cell::from(""), Cell::new(why, Tone::Bad)]);
     }
     table
+}
+
+fn services(all: &[ServiceHealth]) -> Table<'static> {
+    let mut table = Table::new(&["service", "state"]);
+    for health in all {
+        // The reason of a failure stands below the table.
+        let state = health
+            .finding()
+            .map_or_else(|| health.summary(), |_| format!("{}/{} running", health.running, health.wanted));
+        table.row(vec![Cell::new(&health.service, Tone::Strong), Cell::new(state, health.condition.into())]);
+    }
+    table
+}
+
+impl From<Condition> for Tone {
+    fn from(condition: Condition) -> Self {
+        match condition {
+            Condition::Finished | Condition::Running => Self::Good,
+            Condition::Starting => Self::Warn,
+            Condition::Stopped | Condition::Failed => Self::Bad,
+        }
+    }
 }
 
 /// The labels of a node, without the one that repeats its name.

@@ -34,6 +34,11 @@ pub(crate) fn table() -> String {
     ALL.iter().map(|(code, meaning)| format!("{code:>5}  {meaning}\n")).collect()
 }
 
+/// [`OK`] or [`FAILED`].
+pub(crate) fn of(went_well: bool) -> u8 {
+    if went_well { OK } else { FAILED }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

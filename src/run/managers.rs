@@ -31,8 +31,10 @@ pub(crate) fn refuse(
 ) -> Result<Option<u8>, Failure> {
     let Some((refusal, node)) = refusal(inventory) else { return Ok(None) };
     // On a terminal, a run about nodes begins with the words that skep connects to them.
-    let begin = if common.json { Run::begin } else { Run::about_services };
-    let run = begin(common, inventory, choices.clone(), command, journal)?;
+    let run = match common.json {
+        true => Run::begin(common, inventory, choices.clone(), command, journal)?,
+        false => Run::about_services(common, inventory, command, journal)?,
+    };
     let place = format!("{}:{}:{}", inventory.path.display(), node.place.line, node.place.column);
     let refusals = vec![Finding { message: format!("{} ({place})", refusal.message), ..refusal }];
     (run.sink)(Event::Planned { plan: Plan { refusals, ..Plan::new(Vec::new()) } });

@@ -29,6 +29,7 @@ mod read_hosts;
 pub(crate) mod shared_reporter;
 pub(crate) mod stack;
 pub(crate) mod swarm_keys;
+pub(crate) mod terminal;
 pub(crate) mod undo;
 pub(crate) mod up;
 pub(crate) mod upgrade;
@@ -182,11 +183,17 @@ impl<'a> Run<'a> {
     pub(crate) fn about_services(
         common: &'a Common,
         inventory: &'a Inventory,
-        choices: Choices,
         command: &'static str,
         journal: bool,
     ) -> Result<Self, Failure> {
-        Self::begin_with(common, inventory, choices, (command, None), journal, Vec::new())
+        Self::begin_with(
+            common,
+            inventory,
+            inputs::choices(common, &Default::default()),
+            (command, None),
+            journal,
+            Vec::new(),
+        )
     }
 
     /// Begins a run that only reads. It sends no events, so the user sees only its result.

@@ -121,7 +121,7 @@ async fn add_rights(session: &HostSession, changes: &mut Vec<(NodeName, VolumeAc
         let VolumeAction::Plugin { name, image, rights, .. } = action else { continue };
         if !known.contains_key(image) {
             let found = async {
-                let login = logins.to(&Image::read(image).registry)?;
+                let login = logins.to(&Image::read(image).registry);
                 manager.api().plugin_rights(image, login.as_ref()).await.map_err(|error| error.to_string())
             };
             let found = found.await.unwrap_or_else(|cause| {

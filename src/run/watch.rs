@@ -3,12 +3,16 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
+use crate::cluster::Finding;
 use crate::cluster::health::Health;
+use crate::engine::Error;
 use crate::report::{self, Status};
 use crate::run::failure::Failure;
+use crate::run::stack::manager;
 use crate::run::{Observation, Run};
+use crate::stack::health::ServiceHealth;
 
 /// The pause between two looks.
 const PAUSE: Duration = Duration::from_secs(2);
@@ -28,7 +32,7 @@ pub(crate) async fn watch(run: &Run<'_>, observation: &mut Observation) -> Resul
     let mut shown = None;
     let mut tried = Instant::now();
     while !run.stop.is_asked() {
-        let status = of(run, observation);
+        let status = of(run, observation, ANSWER).await;
         if shown.as_ref() != Some(&status) {
             show(run, &status, &mut since);
             shown = Some(status);
@@ -46,12 +50,22 @@ pub(crate) async fn watch(run: &Run<'_>, observation: &mut Observation) -> Resul
     Ok(())
 }
 
-/// The state of the cluster.
-pub(crate) fn of(run: &Run<'_>, observation: &Observation) -> Status {
+/// The state of the cluster. A manager may take `limit` to list the services.
+pub(crate) async fn of(run: &Run<'_>, observation: &Observation, limit: Duration) -> Status {
     let view = run.view(observation);
     let health = Health::of(&view);
     let findings = health.findings(&view);
-    Status::new(health, observation.unreachable.clone(), findings)
+    let mut status = Status::new(health, observation.unreachable.clone(), findings);
+    let Some(manager) = manager::of(run, observation) else { return status };
+    let running = timeout(limit, manager.running()).await;
+    match running.unwrap_or(Err(Error::Timeout { doing: "list the services", after: limit })) {
+        Ok(observed) => status.services = ServiceHealth::of_all(&observed),
+        Err(error) => {
+            status.findings.push(Finding::new(&[], error.to_string(), error.help().unwrap_or_default()))
+        }
+    }
+    status.findings.extend(status.services.iter().filter_map(ServiceHealth::finding));
+    status
 }
 
 fn show(run: &Run<'_>, status: &Status, since: &mut Since) {

@@ -23,6 +23,7 @@ mod pump;
 mod quick_ack;
 mod route;
 mod session;
+mod shell;
 mod target;
 
 pub use ask::{AskSecret, Question};
@@ -38,6 +39,7 @@ pub use identity::Identities;
 pub use jump::Jumps;
 pub use known_hosts::KnownHostsError;
 pub use session::{Output, Session};
+pub use shell::{ShellInput, ShellOutput};
 pub use target::{
     AskHostKey, CurrentAddress, Find, KnownHosts, NewHostKeys, OnRetry, Options, PinLater, Route, Target,
     UnknownKey, WhichAgent,

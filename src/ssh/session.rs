@@ -24,7 +24,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Dropping it ends the connection once the last of its commands has ended or been dropped.
 pub struct Session {
     node: String,
-    handle: Handle<Watcher>,
+    pub(super) handle: Handle<Watcher>,
     seen: ConnectionState,
     standing: PasswordStanding,
 }

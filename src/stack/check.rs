@@ -5,7 +5,9 @@ use serde_json::Value;
 use super::convert::{NAMESPACE, Network, Stack};
 use super::image::Image;
 use super::local_files::{self, local_volumes, moves_between};
-use super::plan::{Observed, ServiceChange, StackPlan, advice};
+use super::plan::{Observed, Planned, ServiceChange, StackPlan, advice};
+use super::tasks::{is_global, name, node_name, takes_tasks, text};
+use super::{placement, plugins, published};
 use crate::cluster::Finding;
 use crate::words::list;
 
@@ -23,6 +25,12 @@ pub(super) fn networks(stack: &Stack, observed: &Observed, plan: &mut StackPlan)
                     network.name
                 );
                 plan.problems.push(advice(message, help));
+            }
+            (Some(there), _) if there["Ingress"] == true => {
+                plan.problems.push(advice(
+                    format!("services cannot join the network `{}`", network.name),
+                    "publish a port instead",
+                ));
             }
             (Some(there), Some(spec)) => plan.warnings.extend(other_options(network, there, spec)),
             _ => {}
@@ -94,38 +102,87 @@ pub(super) fn names(stack: &Stack, observed: &Observed, plan: &mut StackPlan) {
     }
 }
 
-/// Reports ports that another service publishes already.
-pub(super) fn ports(stack: &Stack, observed: &Observed, plan: &mut StackPlan) {
-    let published = |spec: &Value| -> Vec<(u64, String)> {
-        let ports = spec["EndpointSpec"]["Ports"].as_array().cloned().unwrap_or_default();
-        let fixed = ports.iter().filter(|port| port["PublishMode"] != "host");
-        let port = |port: &Value| {
-            Some((
-                port["PublishedPort"].as_u64().filter(|port| *port > 0)?,
-                port["Protocol"].as_str()?.to_owned(),
-            ))
-        };
-        fixed.filter_map(port).collect()
+/// Reports ports that another service publishes after the deploy, and notes those that it gives up during the deploy.
+pub(super) fn ports(observed: &Observed, planned: &mut Planned) {
+    let changes = |there: &&Value| {
+        planned.work.iter().any(|work| work.name() == name(there)) || planned.remove.contains(there)
     };
-    let mut taken: Vec<(u64, String, String)> = Vec::new();
-    let ours = |name: &Value| stack.services.iter().any(|service| *name == service.name.as_str());
-    for there in observed.services.iter().filter(|there| !ours(&there["Spec"]["Name"])) {
-        let name = there["Spec"]["Name"].as_str().unwrap_or_default();
-        taken.extend(
-            published(&there["Spec"]).into_iter().map(|(port, protocol)| (port, protocol, name.to_owned())),
-        );
-    }
-    for service in &stack.services {
-        for (port, protocol) in published(&service.spec) {
-            match taken.iter().find(|(number, kind, _)| (*number, kind) == (port, &protocol)) {
-                Some((_, _, owner)) => {
-                    let message = format!("{}: port {port}/{protocol} is used by {owner}", service.name);
-                    plan.problems.push(advice(message, "publish another port, such as `8081:80`"));
-                }
-                None => taken.push((port, protocol, service.name.clone())),
+    let (changing, staying): (Vec<_>, Vec<_>) = observed.services.iter().partition(changes);
+    let mut after: Vec<&Value> = staying.iter().map(|there| &there["Spec"]).collect();
+    let has_mesh =
+        observed.nodes.is_empty() || observed.networks.iter().any(|network| network["Ingress"] == true);
+    for work in &mut planned.work {
+        let holds = |there: &&&Value| {
+            name(there) != work.name()
+                && published::ports(&work.spec).any(|port| port.conflicts_with(&there["Spec"]))
+        };
+        work.takes_ports_of = changing.iter().filter(holds).map(|there| name(there).to_owned()).collect();
+        for port in published::ports(&work.spec) {
+            if let Some(owner) = after.iter().find(|other| port.conflicts_with(other)) {
+                let message = format!("{}: port {port} is used by {}", work.name(), text(&owner["Name"]));
+                planned.shown.problems.push(advice(message, "publish another port, such as `8081:80`"));
+            } else if !port.on_host && !has_mesh {
+                let message =
+                    format!("{}: the swarm has no ingress network for published ports", work.name());
+                planned.shown.problems.push(advice(
+                    message,
+                    "on a manager, run `docker network create -d overlay --ingress ingress`",
+                ));
             }
         }
+        after.push(&work.spec);
     }
+}
+
+/// Reports what keeps the scheduler from placing the tasks of a service.
+pub(super) fn scheduling(work: &ServiceChange, observed: &Observed, plan: &mut StackPlan) {
+    let spec = &work.spec;
+    let mut report = |is_error: bool, (message, help): (String, String)| {
+        let findings = if is_error { &mut plan.problems } else { &mut plan.warnings };
+        findings.push(advice(format!("{}: {message}", work.name()), help));
+    };
+    let running = work
+        .running
+        .iter()
+        .flat_map(|service| observed.tasks_of(service))
+        .filter(|task| observed.runs(task))
+        .count();
+    let is_off = spec["Mode"]["Replicated"]["Replicas"] == 0;
+    if let Some(why) = placement::why_none(spec, &observed.nodes) {
+        return report(!is_off && (running > 0 || !placement::waits_for_a_node(spec, &observed.nodes)), why);
+    }
+    let mut nodes = placement::eligible(spec, &observed.nodes);
+    nodes.retain(|node| takes_tasks(node));
+    nodes.sort_by_key(|node| node_name(node));
+    let driver = text(&spec["TaskTemplate"]["LogDriver"]["Name"]);
+    let without: Vec<_> =
+        nodes.iter().copied().filter(|node| !plugins::has(node, "Log", driver)).map(node_name).collect();
+    if !["", "none"].contains(&driver) && !without.is_empty() {
+        let message = format!("the log driver `{driver}` is missing on {}", list(&without));
+        let help = "check its name, or install it there with `docker plugin install`";
+        report(!is_off && (is_global(spec) || without.len() == nodes.len()), (message, help.to_owned()));
+    }
+    if spec["UpdateConfig"]["Order"] == "start-first" && fills(spec, spec, nodes.len()) {
+        let blocks = work.running.as_ref().is_some_and(|old| fills(&old["Spec"], spec, nodes.len()));
+        let message =
+            "an update with `order: start-first` never ends, because no node has room for a second task";
+        let help = "use `order: stop-first` with host ports and with `max_replicas_per_node`";
+        report(
+            blocks && work.restarts && !work.replace && running > 0,
+            (message.to_owned(), help.to_owned()),
+        );
+    }
+}
+
+/// Whether the tasks of `old` leave no room for one of `new` on so many nodes.
+fn fills(old: &Value, new: &Value, nodes: usize) -> bool {
+    let is_held = |port: published::Port<'_>| {
+        port.on_host && port.is_fixed() && published::ports(old).any(|own| own == port)
+    };
+    let limit = new["TaskTemplate"]["Placement"]["MaxReplicas"].as_u64().filter(|limit| *limit > 0);
+    let Some(each) = published::ports(new).any(is_held).then_some(1).or(limit) else { return false };
+    let tasks = |spec: &Value| spec["Mode"]["Replicated"]["Replicas"].as_u64().unwrap_or(nodes as u64);
+    nodes > 0 && tasks(old).min(tasks(new)) >= each * nodes as u64
 }
 
 /// Warns about new services whose data stay behind when a task moves to another node.

@@ -29,6 +29,9 @@ const SETS: [&str; 10] = [
     "Ulimits",
 ];
 
+/// The label of a service whose update skep has resumed. Only a changed specification ends an update that hangs.
+pub const RESUMED: &str = "skep.resumed";
+
 /// A difference in one part of a service.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
@@ -85,13 +88,24 @@ fn compare(running: &Value, wanted: &Value) -> Difference {
 /// Whether the swarm replaces the tasks. It keeps them if only the labels of the service, the number of replicas or the
 /// update settings change. If only the placement changes, it keeps the tasks on nodes that are still allowed.
 fn replaces_tasks(running: &Value, wanted: &Value) -> bool {
-    let without_placement = |spec: &Value| {
-        let mut task = spec["TaskTemplate"].as_object().cloned().unwrap_or_default();
-        task.remove("Placement");
-        task
-    };
-    without_placement(running) != without_placement(wanted)
+    !is_same_task(&running["TaskTemplate"], &wanted["TaskTemplate"])
         || running["EndpointSpec"] != wanted["EndpointSpec"]
+}
+
+/// Whether two templates of tasks are the same, apart from their placement.
+pub(super) fn is_same_task(one: &Value, other: &Value) -> bool {
+    let parts = ["ContainerSpec", "Resources", "RestartPolicy", "Networks", "LogDriver"];
+    one["ForceUpdate"] == other["ForceUpdate"] && parts.iter().all(|key| one[key] == other[key])
+}
+
+/// Spells the tasks of `wanted` as the swarm has them, which must mean the same. The swarm compares exactly: it replaces
+/// tasks for another order of variables, and for the empty sections that `docker service update` adds.
+pub(super) fn keep_tasks(wanted: &mut Value, running: &Value) {
+    let placement = wanted["TaskTemplate"]["Placement"].take();
+    for key in ["TaskTemplate", "EndpointSpec"] {
+        wanted[key] = running[key].clone();
+    }
+    wanted["TaskTemplate"]["Placement"] = placement;
 }
 
 fn mode(spec: &Value) -> Option<&String> {
@@ -115,6 +129,19 @@ fn usual(spec: &Value, names: &BTreeMap<String, String>) -> Value {
             }
         }
     }
+    for mount in spec
+        .pointer_mut("/TaskTemplate/ContainerSpec/Mounts")
+        .and_then(Value::as_array_mut)
+        .into_iter()
+        .flatten()
+    {
+        for key in ["Source", "Target"] {
+            if let Some(Value::String(path)) = mount.get_mut(key) {
+                *path = super::source::clean(path.as_ref()).display().to_string();
+            }
+        }
+    }
+    spec["Labels"].as_object_mut().map(|labels| labels.remove(RESUMED));
     reduced("", &spec).unwrap_or_else(|| json!({}))
 }
 
@@ -155,7 +182,8 @@ fn is_default(parent: &str, key: &str, value: &Value) -> bool {
     }
     match (parent, key) {
         // For these keys, a missing value differs from 0 or false.
-        (_, "Init" | "StopGracePeriod") | ("File", "UID" | "GID") => false,
+        (_, "StopGracePeriod") => *value == 10 * SECOND,
+        (_, "Init") | ("File", "UID" | "GID") => false,
         ("UpdateConfig" | "RollbackConfig", "Parallelism") => *value == 1,
         ("UpdateConfig" | "RollbackConfig", "Monitor") => *value == 0 || *value == 5 * SECOND,
         ("RestartPolicy", "Delay") => *value == 5 * SECOND,
@@ -200,10 +228,8 @@ fn collect(prefix: &str, parent: &str, value: &Value, parts: &mut BTreeMap<Strin
         Value::Array(items) if items.iter().any(Value::is_object) => {
             for item in items {
                 let (name, text) = item_of(parent, item);
-                parts.insert(
-                    if name.is_empty() { prefix.to_owned() } else { format!("{prefix}.{name}") },
-                    text,
-                );
+                let key = if name.is_empty() { prefix.to_owned() } else { format!("{prefix}.{name}") };
+                parts.entry(key).and_modify(|first| *first += &format!(", {text}")).or_insert(text);
             }
         }
         Value::Array(items) => {
@@ -353,18 +379,9 @@ fn show(key: &str, value: &str) -> String {
     {
         return "***".to_owned();
     }
-    const TIMES: [&str; 8] = [
-        "delay",
-        "monitor",
-        "interval",
-        "timeout",
-        "start_period",
-        "start_interval",
-        "stop_grace_period",
-        "window",
-    ];
+
     match value.parse::<u64>() {
-        Ok(nanoseconds) if TIMES.contains(&last) => {
+        Ok(nanoseconds) if super::units::DURATIONS.contains(&last) => {
             format!("{:?}", std::time::Duration::from_nanos(nanoseconds))
         }
         Ok(bytes) if last == "memory" && bytes % (1 << 20) == 0 => format!("{}M", bytes >> 20),

@@ -1,153 +1,213 @@
-//! Reads files with variables: `.env`, those of `--env-file`, and a service's `env_file`.
+//! Reads files with variables as Compose does: `.env`, those of `--env-file`, `env_file` and `label_file`.
 
-use super::variables::{Lookup, expand};
+use std::cell::Cell;
+use std::collections::BTreeMap;
 
-/// The number of a line that sets no variable. The first line is 1.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct InvalidLine(pub usize);
+use super::source::Problem;
+use super::tree::Place;
+use super::variables::{Lookup, VariableProblem, expand};
+use crate::mask::is_secret_name;
 
-/// Reads `NAME=value` lines. Quotes around a value are removed. Variables are replaced, except in single quotes, and
-/// may come from the lines above. Comments and `export` before a name are ignored. A name without `=` gets no value.
-///
-/// # Errors
-/// Fails at the first line that is not like this.
-pub(super) fn read(text: &str, lookup: Lookup<'_>) -> Result<Vec<(String, Option<String>)>, InvalidLine> {
-    let mut variables: Vec<(String, Option<String>)> = Vec::new();
-    let text = text.trim_start_matches('\u{feff}');
-    let mut rest = text;
-    loop {
-        let number = text[..text.len() - rest.len()].matches('\n').count() + 1;
-        let (line, after) = rest.split_once('\n').unwrap_or((rest, ""));
-        let line = line.trim();
-        let line = line.strip_prefix("export ").map_or(line, str::trim_start);
-        if !line.is_empty() && !line.starts_with('#') {
-            let (name, value) = match line.split_once('=') {
-                Some((name, value)) => (name.trim_end(), Some(value.trim_start())),
-                None => (line, None),
+/// Values by their names.
+pub(super) type Variables = BTreeMap<String, String>;
+
+/// How many bytes the variables of one file may insert. Each line can double the length of a value.
+const MAX_INSERTED: usize = 64 << 20;
+
+/// A file that is being read.
+pub(crate) struct EnvFile<'a> {
+    pub(crate) text: &'a str,
+    /// Its number among the sources.
+    pub(crate) file: usize,
+    /// Variables from elsewhere. Inside values, they win over those of the lines above.
+    pub(crate) lookup: Lookup<'a>,
+}
+
+impl EnvFile<'_> {
+    /// Adds the variables to `found`. Ends at the first line that cannot be read.
+    pub(crate) fn read(&self, found: &mut Variables, problems: &mut Vec<Problem>) {
+        let inserted = Cell::new(0);
+        let mut rest = skip_comments(self.text);
+        while !rest.is_empty() {
+            let place = self.place(rest);
+            let (name, value, after) = match assignment(rest) {
+                Ok(read) => read,
+                Err(message) => {
+                    let help = "write `NAME=value`, with quotes around a value of several lines, and `#` before a comment";
+                    return problems.push(Problem::error(&place, message, help));
+                }
             };
-            if !is_name(name) {
-                return Err(InvalidLine(number));
+            if rest[..rest.len() - after.len()].lines().any(|line| line.trim_end().contains('\r')) {
+                let message =
+                    "a carriage return alone does not end a line, so what follows it is part of this value";
+                problems.push(Problem::warning(
+                    &place,
+                    message,
+                    "save the file with the line ends of Linux or Windows",
+                ));
             }
             let known = |name: &str| {
-                let above = variables.iter().rev().find(|(known, _)| known == name);
-                lookup(name).or_else(|| above.and_then(|(_, value)| value.clone()))
+                (inserted.get() <= MAX_INSERTED).then_some(())?;
+                let value = (self.lookup)(name).or_else(|| found.get(name).cloned())?;
+                inserted.set(inserted.get() + value.len());
+                Some(value)
             };
-            let value = match value {
-                None => None,
-                Some(value) => match value.chars().next().filter(|quote| ['"', '\''].contains(quote)) {
-                    None => Some(expand(unquoted(value), &known).0),
-                    Some(quote) => {
-                        let start = text.len() - rest.len() + rest.find('=').unwrap_or_default();
-                        let start = start + text[start..].find(quote).unwrap_or_default() + 1;
-                        let length = closing(&text[start..], quote).ok_or(InvalidLine(number))?;
-                        let quoted = &text[start..start + length];
-                        let end = text[start + length..].find('\n').map(|end| start + length + end + 1);
-                        rest = &text[end.unwrap_or(text.len())..];
-                        let value = if quote == '"' {
-                            expand(&unescaped(quoted), &known).0
-                        } else {
-                            quoted.to_owned()
-                        };
-                        variables.push((name.to_owned(), Some(value)));
-                        if rest.is_empty() {
-                            return Ok(variables);
-                        }
-                        continue;
-                    }
-                },
-            };
-            variables.push((name.to_owned(), value));
+            let (value, faults) = value.map(|value| expand(&value, &known)).unzip();
+            if inserted.get() > MAX_INSERTED {
+                let message = "up to here, variables have inserted more than 64 MiB";
+                return problems.push(Problem::error(&place, message, "put large values into configs"));
+            }
+            problems.extend(faults.into_iter().flatten().map(|fault| problem(fault, name, &place)));
+            found.extend(value.or_else(|| (self.lookup)(name)).map(|value| (name.to_owned(), value)));
+            rest = skip_comments(after);
         }
-        if after.is_empty() {
-            return Ok(variables);
-        }
-        rest = after;
+    }
+
+    /// The same for `format: raw`, which has neither quotes nor variables.
+    pub(super) fn read_raw(&self, found: &mut Variables) {
+        let lines = self.text.lines().map(str::trim_start).filter(|line| !line.starts_with('#'));
+        found.extend(lines.filter_map(|line| match line.split_once('=') {
+            Some((name, value)) => Some((name.to_owned(), value.to_owned())),
+            None => Some((line.to_owned(), (self.lookup)(line)?)),
+        }));
+    }
+
+    /// The place of the name at the start of `rest`.
+    fn place(&self, rest: &str) -> Place {
+        let start = self.text.len() - rest.len();
+        Place { file: self.file, span: start..start + name_end(rest) }
     }
 }
 
-fn is_name(name: &str) -> bool {
-    !name.is_empty() && !name.contains(|c: char| c.is_whitespace() || c == '"' || c == '\'')
+/// The text with stars for its values, which messages must not show. Places stay the same.
+pub(super) fn without_values(text: &str) -> String {
+    let hide = |line: &str| {
+        let (name, value) = line.split_at((name_end(line) + 1).min(line.len()));
+        name.to_owned() + &"*".repeat(value.len())
+    };
+    text.split('\n').map(hide).collect::<Vec<_>>().join("\n")
 }
 
-/// Removes the comment after a value without quotes.
-fn unquoted(value: &str) -> &str {
-    let comment = value.match_indices('#').find(|(at, _)| value[..*at].ends_with([' ', '\t']));
-    if value.starts_with('#') { "" } else { comment.map_or(value, |(at, _)| &value[..at]).trim_end() }
-}
-
-/// The place of the closing quote, perhaps several lines below. None if the quote is not closed.
-fn closing(text: &str, quote: char) -> Option<usize> {
-    let mut escaped = false;
-    for (at, c) in text.char_indices() {
-        match c {
-            '\\' if quote == '"' && !escaped => escaped = true,
-            c if c == quote && !escaped => return Some(at),
-            _ => escaped = false,
+fn problem(fault: VariableProblem, of: &str, place: &Place) -> Problem {
+    let help = "put the value in single quotes if its `$` is text";
+    match fault {
+        VariableProblem::Unset { name, .. } => {
+            // In `PASSWORD=pa$word`, the name is a part of the secret.
+            let name = if is_secret_name(of) { "a variable".to_owned() } else { format!("`{name}`") };
+            Problem::warning(place, format!("{name} in the value of `{of}` is not set, so it is empty"), help)
         }
+        VariableProblem::Invalid { .. } => {
+            Problem::error(place, format!("a `${{` in the value of `{of}` does not begin a variable"), help)
+        }
+        required @ VariableProblem::Required { .. } => required.at(place),
     }
-    None
 }
 
-fn unescaped(text: &str) -> String {
-    let mut plain = String::with_capacity(text.len());
-    let mut chars = text.chars();
-    while let Some(c) = chars.next() {
-        match (c, c == '\\') {
-            (c, false) => plain.push(c),
-            (_, true) => match chars.next() {
-                Some('n') => plain.push('\n'),
-                Some('r') => plain.push('\r'),
-                Some('t') => plain.push('\t'),
-                Some('$') => plain.push_str("$$"),
-                Some(c @ ('"' | '\\')) => plain.push(c),
-                Some(other) => plain.extend(['\\', other]),
-                None => plain.push('\\'),
-            },
-        }
+fn skip_comments(text: &str) -> &str {
+    let mut rest = text.trim_start();
+    while rest.starts_with('#') {
+        rest = rest.split_once('\n').map_or("", |(_, below)| below.trim_start());
     }
-    plain
+    rest
+}
+
+fn name_end(text: &str) -> usize {
+    text.find(['=', ':', '\n']).unwrap_or(text.len())
+}
+
+fn is_blank(c: char) -> bool {
+    " \t\r\u{b}\u{c}\u{85}\u{a0}".contains(c)
+}
+
+/// The first name, its value with the variables still in it, and the text after that.
+fn assignment(text: &str) -> Result<(&str, Option<String>, &str), &'static str> {
+    let text = text.strip_prefix("export").filter(|rest| rest.starts_with(is_blank)).unwrap_or(text);
+    let (name, rest) = text.split_at(name_end(text));
+    let name = name.trim();
+    if name.is_empty() || !name.chars().all(|c| c.is_alphanumeric() || "_.-[]".contains(c)) {
+        return Err("this line sets no variable");
+    }
+    let Some(rest) = rest.strip_prefix(['=', ':']) else { return Ok((name, None, rest)) };
+    let rest = rest.trim_start_matches(is_blank);
+    if let Some(quote @ ('"' | '\'')) = rest.chars().next() {
+        let (value, rest) = quoted(&rest[1..], quote).ok_or("the quote of this value is not closed")?;
+        return Ok((name, Some(value), rest));
+    }
+    let (line, rest) = rest.split_once('\n').unwrap_or((rest, ""));
+    let value = line.split_once(" #").map_or(line, |(value, _)| value);
+    Ok((name, Some(value.trim_end().to_owned()), rest))
+}
+
+/// The text up to the closing quote, and the text after it. A dollar sign that is text becomes `$$`.
+fn quoted(mut rest: &str, quote: char) -> Option<(String, &str)> {
+    let mut value = String::new();
+    loop {
+        let (plain, from) = rest.split_at(rest.find([quote, '\\'])?);
+        value.push_str(plain);
+        rest = &from[1..];
+        if from.starts_with(quote) {
+            return Some((if quote == '"' { value } else { value.replace('$', "$$") }, rest));
+        }
+        let next = rest.chars().next()?;
+        let (meant, length) = match escaped(rest) {
+            _ if next == quote => (quote.to_string(), 1),
+            Some(known) if quote == '"' => known,
+            _ => (format!("\\{next}"), next.len_utf8()),
+        };
+        value.push_str(&meant);
+        rest = &rest[length..];
+    }
+}
+
+/// What the text after a backslash stands for in double quotes, and its length.
+fn escaped(text: &str) -> Option<(String, usize)> {
+    let meant = match text.chars().next()? {
+        'a' => "\u{7}",
+        'b' => "\u{8}",
+        'f' => "\u{c}",
+        'n' => "\n",
+        'r' => "\r",
+        't' => "\t",
+        'v' => "\u{b}",
+        '\\' => "\\",
+        '$' => "$$",
+        '0' => return Some((char::from(u8::from_str_radix(text.get(..4)?, 8).ok()?).to_string(), 4)),
+        _ => return None,
+    };
+    Some((meant.to_owned(), 1))
 }
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
 
-    fn read_all(text: &str) -> Vec<(String, Option<String>)> {
-        read(text, &|name| (name == "HOME").then(|| "/home/pi".to_owned())).expect(text)
+    fn read(text: &str) -> (Variables, Vec<Problem>) {
+        let (mut found, mut problems) = Default::default();
+        EnvFile { text, file: 0, lookup: &|_| None }.read(&mut found, &mut problems);
+        (found, problems)
     }
 
     #[test]
-    fn lines_are_read_as_people_write_them() {
-        for (text, name, value) in [
-            ("A=1", "A", Some("1")),
-            ("\u{feff}A=1\r\n", "A", Some("1")),
-            ("export A = two words ", "A", Some("two words")),
-            ("A=\"quoted # text\" # comment", "A", Some("quoted # text")),
-            ("A='$HOME'", "A", Some("$HOME")),
-            ("A=$HOME/x", "A", Some("/home/pi/x")),
-            ("A=a#b", "A", Some("a#b")),
-            ("A=a #b", "A", Some("a")),
-            ("A=", "A", Some("")),
-            ("A", "A", None),
-            ("# no\n\nA=\"x\\ny\"", "A", Some("x\ny")),
-            ("A=\"x\ny\"\n", "A", Some("x\ny")),
-            ("A=x=y", "A", Some("x=y")),
-            ("A=\"\\$HOME\"", "A", Some("$HOME")),
-        ] {
-            assert_eq!(read_all(text), [(name.to_owned(), value.map(str::to_owned))], "{text:?}");
+    fn a_value_cannot_grow_for_ever() {
+        let (_, problems) = read(&format!("A=x\n{}", "A=$A$A\n".repeat(99)));
+        assert!(problems[0].message.contains("64 MiB"), "{problems:?}");
+    }
+
+    proptest! {
+        #[test]
+        fn single_quotes_keep_a_value(value in "[a-z$#{}\"' \n=é]{0,30}") {
+            let (found, problems) = read(&format!("A='{}'", value.replace('\'', "\\'")));
+            prop_assert_eq!((&found["A"], problems), (&value, vec![]));
         }
-    }
 
-    #[test]
-    fn later_lines_know_earlier_ones() {
-        let read = read_all("A=1\nB=\"$A\nx\"\nC=${B}3\nD=4\n");
-        let values: Vec<_> = read.into_iter().map(|(_, value)| value.unwrap_or_default()).collect();
-        assert_eq!(values, ["1", "1\nx", "1\nx3", "4"]);
-    }
-
-    #[test]
-    fn an_odd_line_is_counted() {
-        assert_eq!(read("A=1\nB=\"x\ny\"\nwhat is this=1", &|_| None), Err(InvalidLine(4)));
-        assert_eq!(read("A=\"x", &|_| None), Err(InvalidLine(1)));
+        #[test]
+        fn every_problem_has_a_place_in_the_shown_text(text in "[Aé0=:#$\\\\{}\"' \n]{0,40}") {
+            let shown = without_values(&text);
+            for problem in read(&text).1 {
+                prop_assert!(shown.get(problem.place.span).is_some());
+            }
+        }
     }
 }

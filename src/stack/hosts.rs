@@ -5,12 +5,15 @@ use std::path::PathBuf;
 
 use serde_json::Value;
 
+use super::listeners::Listener;
 use super::local_files::mounts;
 use super::placement::eligible;
 use super::plan::{ServiceChange, advice};
-use super::ssh_port::published;
+use super::plugins::{Plugin, missing};
+use super::published::ports;
+use super::tasks::{hint, inventory_name, is_down, is_global};
 use super::trial::{Fault, Volume, volumes};
-use crate::cluster::{Finding, NODE_LABEL};
+use crate::cluster::Finding;
 use crate::inventory::model::NodeName;
 use crate::plan::WITHOUT_IP_VS;
 use crate::stack::nfs_options::address;
@@ -23,13 +26,15 @@ pub struct Seen {
     pub missing: BTreeSet<PathBuf>,
     /// Whether its kernel lacks IP_VS, which distributes requests to the tasks.
     pub lacks_ip_vs: bool,
-    /// The ports of its sshd.
-    pub ssh_ports: BTreeSet<u64>,
+    /// The ports of its programs.
+    pub listeners: BTreeSet<Listener>,
+    /// The volume plugins that are programs beside its engine. None if that is not known.
+    pub plugins: Option<BTreeSet<String>>,
     /// What is wrong with NFS volumes.
     pub volumes: BTreeSet<(Volume, Fault)>,
 }
 
-/// What to look for on a node. It is always checked for IP_VS and for the ports of sshd.
+/// What to look for on a node. It is always checked for IP_VS and for ports and plugins.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Question {
     /// Paths that services mount.
@@ -41,8 +46,9 @@ pub struct Question {
 /// The nodes to check, by their names in the inventory.
 pub fn questions(work: &[ServiceChange], nodes: &[Value]) -> BTreeMap<NodeName, Question> {
     let mut questions: BTreeMap<NodeName, Question> = BTreeMap::new();
+    questions.extend(missing(work, nodes).into_values().flatten().map(|name| (name, Question::default())));
     for work in work {
-        if published(&work.spec).next().is_some() {
+        if ports(&work.spec).any(|port| port.is_fixed()) {
             for name in publishers(&work.spec, nodes) {
                 questions.entry(name).or_default();
             }
@@ -70,12 +76,14 @@ pub fn findings(
     nodes: &[Value],
     seen: &BTreeMap<NodeName, Seen>,
 ) -> (Vec<Finding>, Vec<Finding>) {
-    let (mut errors, mut warnings) = (Vec::new(), Vec::new());
+    let (mut errors, mut warnings) = (unknown_plugins(work, nodes, seen), Vec::new());
     for work in work {
         let service = work.spec["Name"].as_str().unwrap_or_default();
         let all: Vec<_> =
             names(&work.spec, nodes).into_iter().filter(|name| seen.contains_key(name)).collect();
-        errors.extend(taken_from_sshd(&work.spec, nodes, seen));
+        for (is_error, finding) in taken_ports(&work.spec, nodes, seen) {
+            (if is_error { &mut errors } else { &mut warnings }).push(finding);
+        }
         for path in binds(&work.spec) {
             let without: Vec<_> = all.iter().filter(|name| seen[*name].missing.contains(&path)).collect();
             if without.is_empty() {
@@ -113,22 +121,52 @@ pub fn findings(
     (errors, warnings)
 }
 
-fn taken_from_sshd(spec: &Value, nodes: &[Value], seen: &BTreeMap<NodeName, Seen>) -> Option<Finding> {
-    let (service, all) = (spec["Name"].as_str()?, publishers(spec, nodes));
-    published(spec).find_map(|port| {
-        let on: Vec<_> = all
-            .iter()
-            .filter(|name| seen.get(*name).is_some_and(|seen| seen.ssh_ports.contains(&port)))
-            .collect();
-        (!on.is_empty()).then(|| {
-            let message = format!(
-                "{service}: sshd has the port {port} on {}, and you could no longer log in",
-                list(&on)
-            );
-            advice(message, "publish another port, such as `2222:22`")
-        })
-    })
+fn unknown_plugins(work: &[ServiceChange], nodes: &[Value], seen: &BTreeMap<NodeName, Seen>) -> Vec<Finding> {
+    let programs = missing(work, nodes).into_iter().filter(|(plugin, _)| !Plugin::is_managed(plugin));
+    let unknown = |(plugin, on): (String, BTreeSet<NodeName>)| {
+        let lacks = |name: &&NodeName| {
+            seen.get(*name).and_then(|seen| seen.plugins.as_ref()).is_some_and(|own| !own.contains(&plugin))
+        };
+        let on: Vec<_> = on.iter().filter(lacks).collect();
+        let message = format!("the volume plugin `{plugin}` is missing on {}", list(&on));
+        (!on.is_empty()).then(|| advice(message, "add it to `plugins` in the inventory, and run `skep up`"))
+    };
+    programs.filter_map(unknown).collect()
 }
+
+/// The published ports that programs of the nodes have, each with whether that prevents the deploy.
+fn taken_ports(spec: &Value, nodes: &[Value], seen: &BTreeMap<NodeName, Seen>) -> Vec<(bool, Finding)> {
+    let service = spec["Name"].as_str().unwrap_or_default();
+    let mut findings = Vec::new();
+    for port in ports(spec) {
+        let all = names(if port.on_host { spec } else { &Value::Null }, nodes);
+        let mut programs: BTreeMap<&str, Vec<&NodeName>> = BTreeMap::new();
+        for (name, seen) in seen.iter().filter(|(name, _)| all.contains(name)) {
+            if let Some(own) = seen
+                .listeners
+                .iter()
+                .find(|own| own.port == port.to_string() && (port.on_host || !own.is_local))
+            {
+                programs.entry(&own.program).or_default().push(name);
+            }
+        }
+        for (program, on) in programs {
+            let (is_error, effect, help) = match program {
+                "sshd" => (true, "you could no longer log in", "publish another port, such as `2222:22`"),
+                _ if port.on_host => {
+                    (is_global(spec) || on.len() == all.len(), "tasks cannot start there", OTHER_PORT)
+                }
+                _ => (false, "would get no more connections", OTHER_PORT),
+            };
+            let message =
+                format!("{service}: {program} has the port {} on {}, and {effect}", port.number, list(&on));
+            findings.push((is_error, advice(message, help)));
+        }
+    }
+    findings
+}
+
+const OTHER_PORT: &str = "publish another port, or let that program give it up";
 
 /// The nodes on which a service may publish ports.
 fn publishers(spec: &Value, nodes: &[Value]) -> Vec<NodeName> {
@@ -145,7 +183,9 @@ fn about_volume(service: &str, volume: &Volume, fault: &Fault, nodes: &str) -> (
         ),
         Fault::Mount(reason) => (
             format!("{service}: {nodes} cannot mount `{device}` of {server}: {reason}"),
-            "check the server with `skep audit`, and that its exports name these nodes".to_owned(),
+            hint(reason)
+                .unwrap_or("check the server with `skep audit`, and that its exports name these nodes")
+                .to_owned(),
         ),
         Fault::Other => (
             format!("{service}: {nodes} would keep the old options of the volume `{name}`"),
@@ -161,7 +201,7 @@ fn names(spec: &Value, nodes: &[Value]) -> Vec<NodeName> {
 }
 
 fn name(node: &Value) -> Option<NodeName> {
-    node["Spec"]["Labels"][NODE_LABEL].as_str().map(NodeName::from)
+    inventory_name(node).filter(|_| !is_down(node)).map(NodeName::from)
 }
 
 fn binds(spec: &Value) -> BTreeSet<PathBuf> {
@@ -174,8 +214,7 @@ fn binds(spec: &Value) -> BTreeSet<PathBuf> {
 
 /// Whether the service publishes ports on all nodes, not only on those with its tasks.
 fn publishes_on_all_nodes(spec: &Value) -> bool {
-    let ports = spec["EndpointSpec"]["Ports"].as_array();
-    ports.is_some_and(|ports| ports.iter().any(|port| port["PublishMode"] != "host"))
+    ports(spec).any(|port| !port.on_host)
 }
 
 #[cfg(test)]
@@ -183,16 +222,10 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::cluster::NODE_LABEL;
 
     fn work(spec: Value) -> Vec<ServiceChange> {
-        vec![ServiceChange {
-            key: "web".into(),
-            spec,
-            current: None,
-            running: None,
-            replace: false,
-            image: "x".into(),
-        }]
+        vec![ServiceChange { spec, ..ServiceChange::default() }]
     }
 
     #[test]

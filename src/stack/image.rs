@@ -37,6 +37,36 @@ impl Image {
         Self { registry: registry.to_owned(), path: path.to_owned(), tag, digest }
     }
 
+    /// Why engines refuse the name. None if they accept it.
+    pub fn mistake(&self) -> Option<&'static str> {
+        let has_only = |text: &str, signs: &str| {
+            !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || signs.contains(c))
+        };
+        let is_part = |part: &str| {
+            let mut gaps = part.split(|c: char| c.is_ascii_alphanumeric());
+            has_only(part, "-_.")
+                && part.trim_matches(['-', '_', '.']) == part
+                && gaps.all(|gap| [".", "_", "__"].contains(&gap) || gap.trim_matches('-').is_empty())
+        };
+        let is_digest = |digest: &str| {
+            digest.split_once(':').is_some_and(|(kind, digits)| {
+                kind == format!("sha{}", digits.len() * 4) && digits.chars().all(|c| c.is_ascii_hexdigit())
+            })
+        };
+        Some(match self.tag.as_deref() {
+            Some("") => "its tag is empty",
+            Some(tag) if !has_only(tag, "-_.") || tag.starts_with(['-', '.']) || tag.len() > 128 => {
+                "a tag has at most 128 letters, digits, `-`, `_` and `.`"
+            }
+            _ if self.path.contains(char::is_uppercase) => "it must be in lower case",
+            _ if !has_only(&self.registry, "-_.:[]") || !self.path.split('/').all(is_part) => {
+                "a part of it is empty or has a sign that is not allowed"
+            }
+            _ if !self.digest.as_deref().is_none_or(is_digest) => "its digest is not complete",
+            _ => return None,
+        })
+    }
+
     /// The short form with a tag, and with the digest if there is one.
     pub fn familiar(&self) -> String {
         let registry = if self.registry == HUB { String::new() } else { format!("{}/", self.registry) };

@@ -1,12 +1,14 @@
 //! Reads the user's logins to registries from Docker's `config.json` and from credential helpers.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
-use secrecy::SecretString;
+use secrecy::{ExposeSecret, SecretString};
 use serde_json::{Value, json};
 
 use super::image::HUB;
@@ -15,8 +17,13 @@ use super::image::HUB;
 const HUB_ADDRESS: &str = "https://index.docker.io/v1/";
 
 /// The logins of a `config.json`.
+#[derive(Default)]
 pub struct Logins {
     config: Value,
+    /// The content of `DOCKER_AUTH_CONFIG`, which CI systems set. It wins.
+    given: Value,
+    /// What credential helpers have answered, by the address of the registry.
+    answers: RefCell<BTreeMap<String, Result<Option<SecretString>, String>>>,
 }
 
 impl Logins {
@@ -27,7 +34,21 @@ impl Logins {
         let folder = folder.or_else(|| Some(Path::new(&variable("HOME")?).join(".docker")));
         let read = |folder: PathBuf| std::fs::read(folder.join("config.json")).ok();
         let config = folder.and_then(read).and_then(|bytes| serde_json::from_slice(&bytes).ok());
-        Self { config: config.unwrap_or_default() }
+        let mut logins = Self { config: config.unwrap_or_default(), ..Self::default() };
+        match variable("DOCKER_AUTH_CONFIG")
+            .filter(|text| !text.is_empty())
+            .map(|text| serde_json::from_str(&text))
+        {
+            Some(Ok(given)) => logins.given = given,
+            Some(Err(_)) => {
+                _ = logins
+                    .answers
+                    .get_mut()
+                    .insert(String::new(), Err("`DOCKER_AUTH_CONFIG` is not JSON".to_owned()))
+            }
+            None => {}
+        }
+        logins
     }
 
     /// The same, with the variables of this process.
@@ -36,42 +57,61 @@ impl Logins {
     }
 
     /// The login to a registry, in the form that engines expect. None without a login.
-    ///
-    /// # Errors
-    /// Fails if a credential helper cannot be started or does not answer with JSON. The message names the helper and
-    /// never contains its output.
-    pub fn to(&self, registry: &str) -> Result<Option<SecretString>, String> {
+    pub fn to(&self, registry: &str) -> Option<SecretString> {
         let address = if registry == HUB { HUB_ADDRESS } else { registry };
-        let helper = self.config["credHelpers"][address].as_str().or(self.config["credsStore"].as_str());
-        if let Some(helper) = helper.filter(|helper| !helper.is_empty())
-            && let Some(login) = ask(helper, address)?
-        {
-            return Ok(Some(login));
-        }
-        let Some(auths) = self.config["auths"].as_object() else { return Ok(None) };
-        let host = |address: &str| {
-            let address = address.trim_start_matches("https://").trim_start_matches("http://");
-            address.split('/').next().unwrap_or_default().to_owned()
-        };
-        let known = auths
-            .get(address)
-            .or_else(|| auths.iter().find(|(known, _)| host(known) == host(address)).map(|(_, login)| login));
-        let Some(known) = known else { return Ok(None) };
-        let pair = known["auth"]
-            .as_str()
-            .and_then(|auth| STANDARD.decode(auth).ok())
-            .and_then(|bytes| String::from_utf8(bytes).ok());
-        let (user, password) = match pair.as_deref().and_then(|pair| pair.split_once(':')) {
-            Some((user, password)) => (user.to_owned(), password.trim_end_matches('\0').to_owned()),
-            None => {
-                let text = |key: &str| known[key].as_str().unwrap_or_default().to_owned();
-                (text("username"), text("password"))
-            }
-        };
-        let token = known["identitytoken"].as_str().unwrap_or_default();
-        let is_empty = password.is_empty() && token.is_empty();
-        Ok((!is_empty).then(|| login(&user, &password, token, address)))
+        stored(&self.given, address)
+            .or_else(|| self.of_helper(address))
+            .or_else(|| stored(&self.config, address))
     }
+
+    /// Why logins that were asked for may be missing.
+    pub fn faults(&self) -> Vec<String> {
+        self.answers.borrow().values().filter_map(|answer| answer.as_ref().err().cloned()).collect()
+    }
+
+    fn of_helper(&self, address: &str) -> Option<SecretString> {
+        let helper = self.config["credHelpers"][address].as_str().or(self.config["credsStore"].as_str());
+        let helper = helper.filter(|helper| !helper.is_empty())?;
+        self.answers
+            .borrow_mut()
+            .entry(address.to_owned())
+            .or_insert_with(|| ask(helper, address))
+            .clone()
+            .ok()?
+    }
+}
+
+/// A login in the form of HTTP's `Authorization` header.
+pub fn basic(login: &SecretString) -> Option<SecretString> {
+    let login: Value = serde_json::from_slice(&URL_SAFE.decode(login.expose_secret()).ok()?).ok()?;
+    let pair = format!("{}:{}", login["username"].as_str()?, login["password"].as_str()?);
+    Some(format!("Basic {}", STANDARD.encode(pair)).into())
+}
+
+fn stored(config: &Value, address: &str) -> Option<SecretString> {
+    let auths = config["auths"].as_object()?;
+    let host = |address: &str| {
+        let address = address.trim_start_matches("https://").trim_start_matches("http://");
+        address.split('/').next().unwrap_or_default().to_owned()
+    };
+    let known = auths
+        .get(address)
+        .or_else(|| auths.iter().find(|(known, _)| host(known) == host(address)).map(|(_, login)| login));
+    let known = known?;
+    let pair = known["auth"]
+        .as_str()
+        .and_then(|auth| STANDARD.decode(auth).ok())
+        .and_then(|bytes| String::from_utf8(bytes).ok());
+    let (user, password) = match pair.as_deref().and_then(|pair| pair.split_once(':')) {
+        Some((user, password)) => (user.to_owned(), password.trim_end_matches('\0').to_owned()),
+        None => {
+            let text = |key: &str| known[key].as_str().unwrap_or_default().to_owned();
+            (text("username"), text("password"))
+        }
+    };
+    let token = known["identitytoken"].as_str().unwrap_or_default();
+    let is_empty = password.is_empty() && token.is_empty();
+    (!is_empty).then(|| login(&user, &password, token, address))
 }
 
 /// Asks a credential helper, a program named `docker-credential-…`.
@@ -86,12 +126,14 @@ fn ask(helper: &str, address: &str) -> Result<Option<SecretString>, String> {
         .spawn();
     let mut child = child.map_err(|error| failed(error.to_string()))?;
     if let Some(mut input) = child.stdin.take() {
-        input.write_all(address.as_bytes()).map_err(|error| failed(error.to_string()))?;
+        // A helper that ends without reading says more by its exit code.
+        let _ = input.write_all(address.as_bytes());
     }
     let output = child.wait_with_output().map_err(|error| failed(error.to_string()))?;
     // Helpers also fail if they have no login for the registry.
     if !output.status.success() {
-        return Ok(None);
+        let has_none = String::from_utf8_lossy(&output.stdout).contains("credentials not found");
+        return if has_none { Ok(None) } else { Err(failed(format!("it ended with {}", output.status))) };
     }
     let reply: Value =
         serde_json::from_slice(&output.stdout).map_err(|_| failed("its answer is not JSON".into()))?;
@@ -121,13 +163,13 @@ impl std::fmt::Debug for Logins {
 
 #[cfg(test)]
 mod tests {
-    use secrecy::ExposeSecret;
 
     use super::*;
 
     /// The login that skep sends to an engine.
     fn sent(config: &Value, registry: &str) -> Value {
-        let login = Logins { config: config.clone() }.to(registry).expect("no helper fails");
+        let login =
+            Logins::of_user(|name| (name == "DOCKER_AUTH_CONFIG").then(|| config.to_string())).to(registry);
         let decoded = |login: SecretString| URL_SAFE.decode(login.expose_secret()).expect("URL-safe base64");
         login.map(|login| serde_json::from_slice(&decoded(login)).expect("JSON")).unwrap_or_default()
     }
@@ -159,7 +201,15 @@ mod tests {
     #[test]
     fn a_helper_that_is_missing_is_named() {
         let config = json!({ "credsStore": "skep-test-none" });
-        let told = Logins { config }.to("ghcr.io").expect_err("there is no such program");
+        let logins = Logins { config, ..Logins::default() };
+        assert!(logins.to("ghcr.io").is_none());
+        let told = logins.faults().concat();
         assert!(told.contains("`docker-credential-skep-test-none`"), "{told}");
+    }
+
+    #[test]
+    fn a_variable_that_is_not_json_is_named() {
+        let logins = Logins::of_user(|name| (name == "DOCKER_AUTH_CONFIG").then(|| "me:sesame".to_owned()));
+        assert_eq!(logins.faults(), ["`DOCKER_AUTH_CONFIG` is not JSON"]);
     }
 }

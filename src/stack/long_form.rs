@@ -4,7 +4,7 @@
 use super::ports;
 use super::scalar;
 use super::source::Problem;
-use super::tree::{Node, Place, Value};
+use super::tree::{Mark, Node, Place, Value};
 use super::units;
 
 /// Keys that take a mapping, or a list of `NAME=value` with the same meaning.
@@ -13,40 +13,46 @@ const PAIRS: [&str; 5] = ["environment", "labels", "sysctls", "annotations", "dr
 /// Keys that take one value or a list of them.
 const LISTS: [&str; 6] = ["dns", "dns_search", "dns_opt", "tmpfs", "env_file", "label_file"];
 
+/// The key for an option in the short form of a volume that a swarm cannot use.
+pub(super) const UNUSED_OPTION: &str = "x-skep-unused-option";
+
+/// The key that marks a volume which was written in the short form.
+pub(super) const SHORT: &str = "x-skep-short";
+
 /// Expands the short forms of a service. Adds a problem for each value that cannot be read.
 pub(super) fn service(service: &mut Node, problems: &mut Vec<Problem>) {
-    for key in PAIRS {
-        change(service, key, |node| pairs(node, "="));
-    }
+    resource(service, problems);
     for key in LISTS {
         change(service, key, as_list);
     }
-    change(service, "extra_hosts", hosts);
-    change(service, "networks", names);
-    change(service, "depends_on", names);
+    change(service, "extra_hosts", |node| list_of(hosts(node), problems, host));
+    change(service, "networks", |node| {
+        mapping(node, problems, |name, place| (name, Node::new(Value::Null, place)))
+    });
+    change(service, "depends_on", |node| mapping(node, problems, dependency));
     for key in ["command", "entrypoint"] {
         change(service, key, |node| command(node, problems));
     }
-    change(service, "ports", |node| list_of(node, problems, port));
+    change(service, "ports", |node| with_port_defaults(list_of(node, problems, port)));
     change(service, "volumes", |node| list_of(node, problems, volume));
     for key in ["configs", "secrets"] {
         change(service, key, |node| list_of(node, problems, file));
     }
-    change(service, "ulimits", ulimits);
+
     change(service, "healthcheck", |mut node| {
         change(&mut node, "test", health_test);
         node
     });
     change(service, "deploy", |mut node| {
-        change(&mut node, "labels", |node| pairs(node, "="));
+        resource(&mut node, problems);
         node
     });
 }
 
 /// Expands the short forms of a network, volume, config or secret.
-pub(super) fn resource(resource: &mut Node) {
+pub(super) fn resource(resource: &mut Node, problems: &mut Vec<Problem>) {
     for key in PAIRS {
-        change(resource, key, |node| pairs(node, "="));
+        change(resource, key, |node| mapping(node, problems, pair));
     }
 }
 
@@ -72,61 +78,62 @@ fn as_list(node: Node) -> Node {
     }
 }
 
-/// Turns `[A=1, B]` into `{A: "1", B: null}`. If a name appears twice, the last value counts.
-fn pairs(node: Node, separator: &str) -> Node {
+/// Turns a list of texts into a mapping.
+fn mapping(node: Node, problems: &mut Vec<Problem>, read: impl Fn(String, &Place) -> (String, Node)) -> Node {
     let Value::List(items) = &node.value else { return node };
-    let mut map = Node::map(&node.place);
-    for item in items {
-        let Some(text) = scalar::text(item) else { continue };
-        match text.split_once(separator) {
-            Some((name, value)) => map.set(name, Node::text(value, &item.place)),
-            None => map.set(&text, Node::new(Value::Null, &item.place)),
+    let pairs = items.iter().filter(|item| item.mark != Some(Mark::Reset)).filter_map(|item| {
+        let text = scalar::text(item);
+        if text.is_none() {
+            let help =
+                "remove the `- ` before each name to get a mapping, or put quotes around the whole item";
+            problems.push(Problem::error(
+                &item.place,
+                "an item of this list must be one piece of text",
+                help,
+            ));
         }
-    }
-    map
+        Some(read(text?, &item.place))
+    });
+    Node::of_pairs(pairs, &node.place)
 }
 
-/// Turns `[a, b]` into `{a: null, b: null}`.
-fn names(node: Node) -> Node {
-    let Value::List(items) = &node.value else { return node };
-    let mut map = Node::map(&node.place);
-    for item in items {
-        if let Some(name) = scalar::text(item) {
-            map.set(&name, Node::new(Value::Null, &item.place));
-        }
+/// Reads `A=1`, or `B` without a value.
+fn pair(text: String, place: &Place) -> (String, Node) {
+    match text.split_once('=') {
+        Some((name, value)) => (name.to_owned(), Node::text(value, place)),
+        None => (text, Node::new(Value::Null, place)),
     }
-    map
 }
 
-/// Turns `extra_hosts` into a list of `NAME:ADDRESS`. A list keeps its order, a mapping is sorted.
+fn dependency(name: String, place: &Place) -> (String, Node) {
+    let pairs = [("condition", "service_started"), ("required", "true")];
+    (name, Node::of_pairs(pairs.map(|(key, value)| (key.to_owned(), Node::text(value, place))), place))
+}
+
+/// Turns a mapping of `extra_hosts` into a sorted list.
 fn hosts(node: Node) -> Node {
-    let place = node.place.clone();
-    let host = |name: &str, address: &str, place: &Place| {
-        Node::text(format!("{name}:{}", address.trim_matches(['[', ']'])), place)
-    };
-    let hosts = match node.value {
-        Value::Map(map) => {
-            let mut hosts = Vec::new();
-            for entry in map.iter() {
-                let addresses = as_list(entry.value.clone());
-                for address in addresses.as_list().unwrap_or_default().iter().filter_map(scalar::text) {
-                    hosts.push(host(&entry.key, &address, &entry.place));
-                }
-            }
-            hosts.sort_by_key(scalar::text);
-            hosts
+    let Value::Map(map) = &node.value else { return node };
+    let mut hosts = Vec::new();
+    for entry in map.iter() {
+        for address in entry.value.as_list().unwrap_or(std::slice::from_ref(&entry.value)) {
+            hosts.push(Node::text(
+                format!("{}:{}", entry.key, scalar::text(address).unwrap_or_default()),
+                &entry.place,
+            ));
         }
-        Value::List(items) => {
-            let read = |item: Node| {
-                let text = scalar::text(&item)?;
-                let (name, address) = text.split_once('=').or_else(|| text.split_once(':'))?;
-                Some(host(name, address, &item.place))
-            };
-            items.into_iter().filter_map(read).collect()
-        }
-        value => return Node::new(value, &place),
-    };
-    Node::new(Value::List(hosts), &place)
+    }
+    hosts.sort_by_key(scalar::text);
+    Node::new(Value::List(hosts), &node.place)
+}
+
+/// Writes a host as `NAME:ADDRESS`.
+fn host(item: &Node, text: &str) -> Result<Vec<Node>, Problem> {
+    let (name, address) = text.split_once('=').or_else(|| text.split_once(':')).unwrap_or((text, ""));
+    if name.is_empty() || address.is_empty() {
+        let lacks = if name.is_empty() { "name" } else { "address" };
+        return Err(Problem::error(&item.place, format!("`{text}` has no {lacks}"), "write `NAME=ADDRESS`"));
+    }
+    Ok(vec![Node::text(format!("{name}:{}", address.trim_matches(['[', ']'])), &item.place)])
 }
 
 fn command(node: Node, problems: &mut Vec<Problem>) -> Node {
@@ -146,18 +153,16 @@ fn health_test(node: Node) -> Node {
     Node::new(Value::List(words.into()), &node.place)
 }
 
-fn ulimits(node: Node) -> Node {
-    let Value::Map(mut map) = node.value else { return node };
-    for entry in &mut map.0 {
-        if scalar::integer(&entry.value).is_some() {
-            let single = entry.value.clone();
-            let mut both = Node::map(&single.place);
-            both.set("soft", single.clone());
-            both.set("hard", single);
-            entry.value = both;
+fn with_port_defaults(mut node: Node) -> Node {
+    let Value::List(ports) = &mut node.value else { return node };
+    for port in ports {
+        for (key, value) in [("protocol", "tcp"), ("mode", "ingress")] {
+            if port.get(key).is_none() {
+                port.set(key, Node::text(value, &port.place));
+            }
         }
     }
-    Node::new(Value::Map(map), &node.place)
+    node
 }
 
 fn list_of(
@@ -167,7 +172,7 @@ fn list_of(
 ) -> Node {
     let Value::List(items) = node.value else { return node };
     let mut written_out = Vec::new();
-    for item in items {
+    for item in items.into_iter().filter(|item| item.mark != Some(Mark::Reset)) {
         match scalar::text(&item) {
             None => written_out.push(item),
             Some(text) => match read(&item, &text) {
@@ -189,10 +194,10 @@ fn port(item: &Node, text: &str) -> Result<Vec<Node>, Problem> {
         let mut set = |key: &str, value: String| node.set(key, Node::text(value, &item.place));
         set("target", port.target.to_string());
         if let Some(published) = port.published {
-            set("published", published.to_string());
+            set("published", published);
         }
         set("protocol", port.protocol);
-        set("mode", "ingress".to_owned());
+
         if let Some(address) = &short.address {
             set("host_ip", address.clone());
         }
@@ -224,22 +229,24 @@ fn volume(item: &Node, text: &str) -> Result<Vec<Node>, Problem> {
         node.set("source", word(source));
     }
     node.set("target", word(target));
-    for option in options.split(',').filter(|option| !option.is_empty()) {
-        let mut inner = Node::map(&item.place);
+    let mut inner = Node::map(&item.place);
+    for option in options.split(',') {
         match option {
             "ro" => node.set("read_only", word("true")),
-            "nocopy" => {
-                inner.set("nocopy", word("true"));
-                node.set("volume", inner);
+            "rw" => drop(node.take("read_only")),
+            "nocopy" if !is_path => inner.set("nocopy", word("true")),
+            "private" | "rprivate" | "shared" | "rshared" | "slave" | "rslave" if is_path => {
+                inner.set("propagation", word(option))
             }
-            "private" | "rprivate" | "shared" | "rshared" | "slave" | "rslave" => {
-                inner.set("propagation", word(option));
-                node.set("bind", inner);
-            }
-            // `rw` is the default. `z`, `Z`, `cached` and similar options have no effect in a swarm.
-            _ => {}
+            // These are for Docker Desktop.
+            "" | "cached" | "delegated" | "consistent" => {}
+            _ => node.set(UNUSED_OPTION, word(option)),
         }
     }
+    if !inner.entries().is_empty() {
+        node.set(if is_path { "bind" } else { "volume" }, inner);
+    }
+    node.set(SHORT, word("true"));
     Ok(vec![node])
 }
 
@@ -270,22 +277,11 @@ mod tests {
             ("dns: 9.9.9.9", "dns: [9.9.9.9]"),
             ("extra_hosts: ['a:1.2.3.4', 'b=[::1]']", "extra_hosts: {b: '::1', a: 1.2.3.4}"),
             ("healthcheck: {test: curl x}", "healthcheck: {test: ['CMD-SHELL', 'curl x']}"),
-            ("ulimits: {nofile: 1024}", "ulimits: {nofile: {soft: 1024, hard: 1024}}"),
             ("secrets: [key]", "secrets: [{source: 'key'}]"),
             ("deploy: {labels: [a=b]}", "deploy: {labels: {a: 'b'}}"),
             (
                 "ports: ['8080:80']",
                 "ports: [{target: '80', published: '8080', protocol: 'tcp', mode: 'ingress'}]",
-            ),
-            (
-                "volumes: ['./a:/b:ro', data:/c, /d]",
-                "volumes: [{type: 'bind', source: './a', target: '/b', read_only: 'true'}, \
-                 {type: 'volume', source: 'data', target: '/c'}, {type: 'volume', target: '/d'}]",
-            ),
-            (
-                "volumes: ['data:/c:nocopy', '/a:/b:rslave,z']",
-                "volumes: [{type: 'volume', source: 'data', target: '/c', volume: {nocopy: 'true'}}, \
-                 {type: 'bind', source: '/a', target: '/b', bind: {propagation: 'rslave'}}]",
             ),
         ] {
             let (short_node, problems) = written_out(short);
@@ -298,6 +294,9 @@ mod tests {
     fn what_cannot_be_read_is_named() {
         for (text, part) in [
             ("ports: ['80:web']", "`80:web` is not a port"),
+            ("environment: [{X: 1}]", "one piece of text"),
+            ("networks: [{apps: }]", "one piece of text"),
+            ("extra_hosts: [db]", "`db` has no address"),
             ("volumes: ['a::b']", "a part of it is empty"),
             ("volumes: ['a:b:c:d']", "too many colons"),
             ("command: \"echo 'x\"", "is not closed"),

@@ -1,97 +1,133 @@
 //! Merges several files, or a service with the one that it extends. Mappings are merged, lists are joined, and later
 //! values win. Short forms must be expanded first.
 
+use std::collections::HashSet;
+use std::path::Path;
+
 use super::scalar;
-use super::tree::{Map, Mark, Node, Value};
+use super::tree::{Entry, Map, Mark, Node, Value, below, joined};
 
-/// Lists that a later file replaces as a whole.
-const REPLACED: [&str; 3] = ["command", "entrypoint", "test"];
+/// The path of a service.
+pub(super) const SERVICE: &str = "services.*";
 
-/// The name that identifies an item of a list. A later item with the same name replaces it. None if the items of this
-/// list have no names.
-fn name(list: &str, item: &Node) -> Option<String> {
+/// What a later file replaces as a whole in a service, even by no value.
+const REPLACED: [&str; 9] = [
+    "command",
+    "entrypoint",
+    "healthcheck.test",
+    "ulimits.*",
+    "environment.*",
+    "labels.*",
+    "deploy.labels.*",
+    "sysctls.*",
+    "annotations.*",
+];
+
+/// The lists of a service that have each text once.
+const SETS: [&str; 14] = [
+    "cap_add",
+    "cap_drop",
+    "devices",
+    "dns",
+    "dns_opt",
+    "dns_search",
+    "expose",
+    "extra_hosts",
+    "group_add",
+    "links",
+    "networks.*.aliases",
+    "profiles",
+    "security_opt",
+    "tmpfs",
+];
+
+fn in_service(path: &str) -> &str {
+    path.strip_prefix("services.*.").unwrap_or_default()
+}
+
+/// The name that identifies an item of a list. A later item with the same name replaces it.
+fn name(path: &str, item: &Node) -> Option<String> {
     let part = |key: &str| item.get(key).and_then(scalar::text);
-    match list {
-        "ports" => Some(match part("published") {
-            Some(published) => format!("{published}/{}", part("protocol").unwrap_or_default()),
-            None => part("target").unwrap_or_default(),
-        }),
-        "volumes" => part("target"),
-        "configs" | "secrets" => part("target").or_else(|| part("source")),
+    let file = |folder: &str| {
+        Some(Path::new(folder).join(part("target").or_else(|| part("source"))?).display().to_string())
+    };
+    match in_service(path) {
+        "ports" => {
+            let address = part("host_ip").filter(|address| address != "0.0.0.0");
+            Some(format!("{:?}", [address, part("published"), part("target"), part("protocol")]))
+        }
+        "volumes" => Some(part("target")?.trim_end_matches('/').to_owned()),
+        "configs" => file("/"),
+        "secrets" => file("/run/secrets"),
+        list if SETS.contains(&list) => scalar::text(item),
         _ => None,
     }
 }
 
-/// Merges `over` into `base`. The values of `over` win.
-pub(super) fn merge(base: Node, over: Node) -> Node {
-    merge_key("", base, over)
-}
-
-fn merge_key(key: &str, base: Node, over: Node) -> Node {
-    match over.mark {
-        Some(Mark::Override) => return Node { mark: None, ..over },
-        Some(Mark::Reset) => return Node { mark: None, value: Value::Null, ..over },
-        None => {}
-    }
-    let place = over.place.clone();
-    let value = match (base.value, over.value) {
-        (base, Value::Null) => base,
-        (Value::Map(base), Value::Map(over)) => match key {
-            "logging" if different_drivers(&base, &over) => Value::Map(over),
-            _ => Value::Map(merge_maps(base, over)),
-        },
-        (Value::List(_), Value::List(over)) if REPLACED.contains(&key) => Value::List(over),
-        (Value::List(base), Value::List(over)) => Value::List(merge_lists(key, base, over)),
-        (_, over) => over,
-    };
-    Node::new(value, &place)
-}
-
-fn merge_maps(mut base: Map, over: Map) -> Map {
-    for entry in over.0 {
-        match base.0.iter_mut().find(|old| old.key == entry.key) {
-            Some(old) => {
-                let empty = Node::new(Value::Null, &old.value.place);
-                let value = std::mem::replace(&mut old.value, empty);
-                old.value = merge_key(&entry.key, value, entry.value);
-            }
-            None => base.0.push(entry),
-        }
-    }
+/// Merges `over` into `base`, which both stand at `path`. The tags of `over` stay, for the files before `base`.
+pub(super) fn merge(path: &str, mut base: Node, over: Node) -> Node {
+    settle(path, &mut base);
+    merge_into(path, &mut base, over);
     base
 }
 
-fn merge_lists(key: &str, base: Vec<Node>, over: Vec<Node>) -> Vec<Node> {
-    let mut merged = base;
-    for item in over {
-        let same = |old: &Node| match name(key, &item) {
-            Some(named) => name(key, old) == Some(named),
-            None => *old == item,
-        };
-        match merged.iter().position(same) {
-            Some(at) => merged[at] = item,
-            None => merged.push(item),
-        }
+fn merge_into(path: &str, base: &mut Node, over: Node) {
+    let key = in_service(path);
+    if over.mark.is_some() || REPLACED.contains(&key) || (key == "logging" && different_drivers(base, &over))
+    {
+        *base = over;
+        return;
     }
-    merged
+    match (&mut base.value, over.value) {
+        (_, Value::Null) => return,
+        (Value::Map(Map(old)), Value::Map(Map(new))) => {
+            let join =
+                |old: &mut Entry, new: Entry| merge_into(&below(path, &new.key), &mut old.value, new.value);
+            *old = joined(old.drain(..).chain(new), |entry| Some(entry.key.clone()), join);
+        }
+        (Value::List(old), Value::List(new)) if path == "networks.*.ipam.config" => {
+            let subnet = |pool: &Node| scalar::text(pool.get("subnet")?);
+            old.retain(|pool| new.iter().any(|other| subnet(other) == subnet(pool)));
+            *old = joined(old.drain(..).chain(new), subnet, |old, new| merge_into(path, old, new));
+        }
+        (Value::List(old), Value::List(new)) => {
+            mark_taken_ports(old, &new);
+            old.extend(new);
+        }
+        (old, new) => *old = new,
+    }
+    base.place = over.place;
 }
 
-fn different_drivers(base: &Map, over: &Map) -> bool {
-    let driver = |map: &Map| map.get("driver").and_then(scalar::text);
+fn mark_taken_ports(old: &mut [Node], new: &[Node]) {
+    let published =
+        |port: &Node| scalar::text(port.get("published")?).zip(scalar::text(port.get("protocol")?));
+    let taken: HashSet<_> = new.iter().filter_map(published).collect();
+    for port in old.iter_mut().filter(|port| published(port).is_some_and(|port| taken.contains(&port))) {
+        port.mark = Some(Mark::PortTaken);
+    }
+}
+
+fn different_drivers(base: &Node, over: &Node) -> bool {
+    let driver = |node: &Node| node.get("driver").and_then(scalar::text);
     matches!((driver(base), driver(over)), (Some(base), Some(over)) if base != over)
 }
 
-/// Removes all tags for merging, and the values with `!reset` that replaced nothing.
-pub(super) fn settle(node: &mut Node) {
+/// Ends merging: removes the tags, the values with `!reset`, and the items that later ones replace.
+pub(super) fn settle(path: &str, node: &mut Node) {
     match &mut node.value {
         Value::Map(Map(entries)) => {
             entries.retain(|entry| entry.value.mark != Some(Mark::Reset));
-            entries.iter_mut().for_each(|entry| settle(&mut entry.value));
+            entries.iter_mut().for_each(|entry| settle(&below(path, &entry.key), &mut entry.value));
         }
-        Value::List(items) => items.iter_mut().for_each(settle),
+        Value::List(items) => {
+            let kept = items.drain(..).filter(|item| item.mark != Some(Mark::Reset));
+            *items = joined(kept, |item| name(path, item), |old, new| *old = new);
+            items.iter_mut().for_each(|item| settle(path, item));
+        }
         _ => {}
     }
-    node.mark = None;
+    node.mark.take_if(|mark| *mark != Mark::PortTaken);
 }
 
 #[cfg(test)]
@@ -109,6 +145,12 @@ mod tests {
         node
     }
 
+    fn merge(base: Node, over: Node) -> Node {
+        let mut merged = super::merge(SERVICE, base, over);
+        settle(SERVICE, &mut merged);
+        merged
+    }
+
     #[test]
     fn later_files_win_where_they_must() {
         for (base, over, merged) in [
@@ -116,7 +158,7 @@ mod tests {
             ("image: a", "user: b", "{image: a, user: b}"),
             ("environment: [A=1, B=2]", "environment: {B: 3}", "environment: {A: '1', B: 3}"),
             ("command: a b", "command: c", "command: c"),
-            ("ports: ['80:80', '81:81']", "ports: ['80:8080']", "ports: ['80:8080', '81:81']"),
+            ("ports: ['80:80', '81:81']", "ports: ['80:8080']", "ports: ['80:80', '81:81', '80:8080']"),
             ("ports: ['53:53', '53:53/udp']", "ports: ['1:1']", "ports: ['53:53', '53:53/udp', '1:1']"),
             ("ports: ['80']", "ports: ['81']", "ports: ['80', '81']"),
             ("volumes: ['a:/x']", "volumes: ['b:/x', 'c:/y']", "volumes: ['b:/x', 'c:/y']"),
@@ -134,7 +176,7 @@ mod tests {
                 "logging: {driver: a, options: {x: 1, y: 2}}",
             ),
             ("ports: ['80:80']", "ports: !override ['81:81']", "ports: ['81:81']"),
-            ("{ports: ['80:80'], user: a}", "ports: !reset []", "{ports: , user: a}"),
+            ("{ports: ['80:80'], user: a}", "ports: !reset []", "user: a"),
             ("image: a", "image:", "image: a"),
         ] {
             assert_eq!(merge(service(base), service(over)), service(merged), "{base} + {over}");

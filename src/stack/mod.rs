@@ -3,13 +3,17 @@
 //! [`load`] reads the files as one project, [`convert`] turns it into the engine's specifications, and [`plan`]
 //! compares these with the swarm. Only [`load`], [`content`] and [`login`] read files or start programs.
 
+pub mod addresses;
 pub mod compare;
+pub mod config;
 pub mod content;
 pub mod converge;
 pub mod convert;
+pub mod health;
 pub mod hosts;
 pub mod image;
 pub mod kept_plugins;
+pub mod listeners;
 pub mod load;
 pub mod local_files;
 pub mod login;
@@ -21,16 +25,20 @@ pub mod plugins;
 pub mod program;
 pub mod source;
 pub mod spread;
-pub mod ssh_port;
+pub mod tasks;
 pub mod tree;
 pub mod trial;
 pub mod volumes;
 
 mod check;
-mod env_file;
+pub(crate) mod env_file;
+mod features;
 mod long_form;
 mod merge;
+mod observed;
 mod ports;
+mod published;
+mod replicas;
 mod scalar;
 mod units;
 mod variables;

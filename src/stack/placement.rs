@@ -1,5 +1,8 @@
 //! Finds the nodes that can run a service, by its constraints and the platforms of its image.
 
+use std::net::IpAddr;
+
+use ipnet::IpNet;
 use serde_json::Value;
 
 use crate::inventory::suggestion;
@@ -23,13 +26,47 @@ impl Constraint {
             (_, Some((attribute, value))) => (attribute, false, value),
             _ => return None,
         };
-        let (attribute, value) = (attribute.trim().to_owned(), value.trim().to_owned());
-        (!attribute.is_empty() && !value.is_empty()).then_some(Self { attribute, equal, value })
+        let (mut attribute, value) = (attribute.trim().to_owned(), value.trim().to_owned());
+        // Only the name of a label depends on upper and lower case.
+        let known = attribute
+            .to_ascii_lowercase()
+            .find(".labels.")
+            .map_or(attribute.len(), |at| at + ".labels.".len());
+        attribute[..known].make_ascii_lowercase();
+        let has_only = |text: &str, signs: &str| {
+            !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || signs.contains(c))
+        };
+        (has_only(&attribute, "-_.") && has_only(&value, ":-_ \t.*()?+[]\\^$|/")).then_some(Self {
+            attribute,
+            equal,
+            value,
+        })
+    }
+
+    /// Whether any node, also a future one, could meet it.
+    fn is_possible(&self) -> bool {
+        let value = self.value.to_ascii_lowercase();
+        match self.attribute.as_str() {
+            "node.role" => !self.equal || ["manager", "worker"].contains(&&*value),
+            "node.platform.arch" => !self.equal || !["amd64", "arm64"].contains(&&*value),
+            other => {
+                ATTRIBUTES.contains(&other)
+                    || other.starts_with("node.labels.")
+                    || other.starts_with("engine.labels.")
+            }
+        }
     }
 
     fn is_met(&self, node: &Value) -> bool {
         let actual = value_of(node, &self.attribute).unwrap_or_default();
-        actual.eq_ignore_ascii_case(&self.value) == self.equal
+        if self.attribute == "node.ip" {
+            let network =
+                self.value.parse::<IpNet>().or_else(|_| self.value.parse::<IpAddr>().map(IpNet::from));
+            return network.is_ok_and(|network| {
+                actual.parse::<IpAddr>().is_ok_and(|ip| network.contains(&ip)) == self.equal
+            });
+        }
+        self.is_possible() && actual.eq_ignore_ascii_case(&self.value) == self.equal
     }
 }
 
@@ -82,11 +119,20 @@ fn constraints(spec: &Value) -> Vec<String> {
     list.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
 }
 
+/// The constraints that a manager refuses.
+pub(super) fn invalid_constraints(spec: &Value) -> impl Iterator<Item = String> {
+    constraints(spec).into_iter().filter(|text| Constraint::read(text).is_none())
+}
+
+/// Whether the service only lacks a node that may still come.
+pub(super) fn waits_for_a_node(spec: &Value, nodes: &[Value]) -> bool {
+    let constraints: Vec<_> = constraints(spec).iter().filter_map(|text| Constraint::read(text)).collect();
+    constraints.iter().all(Constraint::is_possible)
+        && !nodes.iter().any(|node| constraints.iter().all(|one| one.is_met(node)))
+}
+
 /// Why no node can run the service, and how to fix it. None if a node can.
 pub fn why_none(spec: &Value, nodes: &[Value]) -> Option<(String, String)> {
-    if let Some(text) = constraints(spec).iter().find(|text| Constraint::read(text).is_none()) {
-        return Some((format!("`{text}` is not a constraint"), "write `node.role == manager`".to_owned()));
-    }
     if nodes.is_empty() || !eligible(spec, nodes).is_empty() {
         return None;
     }
@@ -146,7 +192,7 @@ mod tests {
 
     fn nodes() -> Vec<Value> {
         let node = |name: &str, role: &str, arch: &str, labels: Value| {
-            json!({"ID": name, "Spec": {"Role": role, "Labels": labels},
+            json!({"ID": name, "Status": {"Addr": "172.16.51.7"}, "Spec": {"Role": role, "Labels": labels},
                    "Description": {"Hostname": name, "Platform": {"Architecture": arch, "OS": "linux"}}})
         };
         vec![
@@ -166,6 +212,10 @@ mod tests {
         for (constraint, arch, names) in [
             ("node.role == manager", "", &["n1"][..]),
             ("node.role==Worker", "", &["n2"]),
+            ("Node.Role == worker", "", &["n2"]),
+            ("NODE.Labels.Disk == ssd", "", &[]),
+            ("node.ip == 172.16.51.0/24", "", &["n1", "n2"]),
+            ("node.ip != 172.16.51.0/24", "", &[]),
             ("node.hostname != n1", "", &["n2"]),
             ("node.labels.disk == ssd", "", &["n2"]),
             ("node.labels.disk != ssd", "", &["n1"]),
@@ -187,7 +237,6 @@ mod tests {
             ("node.labels.disc == ssd", "", "no node meets", "`node.labels.disk`"),
             ("node.rol == manager", "", "no node meets", "`node.role`"),
             ("node.hostname == n9", "", "no node meets", "n1, n2"),
-            ("node.role = manager", "", "is not a constraint", "node.role == manager"),
             ("node.role == manager", "arm64", "runs the image", "aarch64 and x86_64"),
         ] {
             let (why, helps) = why_none(&spec(constraint, arch), &nodes()).expect(constraint);

@@ -1,34 +1,26 @@
 //! Plans how to make a swarm match the files of a stack. The plan depends only on the given data.
 
+mod specification;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
+use specification::specification;
 
-use super::compare::{Change, Difference, compare_services};
-use super::convert::{IMAGE, NAMESPACE, Service, Stack};
-use super::image::Image;
+use super::compare::{Change, Difference, compare_services, keep_tasks};
+use super::convert::{NAMESPACE, Service, Stack};
+use super::health::{Condition, ServiceHealth};
+pub use super::observed::Observed;
 use super::plugins::Plugin;
-use super::{check, placement};
+use super::published::{Port, ports};
+use super::tasks::{is_job, text};
+use super::tree::joined;
+use super::{check, features, placement};
 use crate::cluster::Finding;
 use crate::inventory::model::NodeName;
 use crate::resource::TextChange;
-
-/// The state of a swarm, as a manager reports it.
-#[derive(Debug, Clone, Default)]
-pub struct Observed {
-    /// All services.
-    pub services: Vec<Value>,
-    /// All networks of the swarm, and those of the nodes that services use.
-    pub networks: Vec<Value>,
-    /// All configs.
-    pub configs: Vec<Value>,
-    /// All secrets, without their content.
-    pub secrets: Vec<Value>,
-    /// All nodes.
-    pub nodes: Vec<Value>,
-}
 
 /// What a registry reports about an image.
 #[derive(Debug, Clone, PartialEq)]
@@ -68,7 +60,7 @@ pub struct Options {
 }
 
 /// The plan as users see it, also in JSON.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct StackPlan {
     /// The stack.
     pub stack: String,
@@ -86,6 +78,9 @@ pub struct StackPlan {
     pub plugins: Vec<Plugin>,
     /// The services of the stack, with and without changes.
     pub services: Vec<ServicePlan>,
+    /// Services without changes whose tasks are not as they should be. A deploy waits for them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unsettled: Vec<ServiceHealth>,
     /// Warnings, which do not prevent the deployment.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Finding>,
@@ -154,53 +149,90 @@ pub(crate) fn advice(message: impl Into<String>, help: impl Into<String>) -> Fin
 }
 
 /// A service to create or change.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct ServiceChange {
     /// Its name in the files.
     pub key: String,
     /// The new specification. Its configs and secrets have no IDs yet.
     pub spec: Value,
-    /// The ID and version of the running service, if there is one.
-    pub current: Option<(String, u64)>,
-    /// The specification of the running service, if there is one.
+    /// The service as the swarm has it, if it exists.
     pub running: Option<Value>,
+    /// Whether the change replaces tasks.
+    pub restarts: bool,
+    /// The services that have to give up ports for this one.
+    pub takes_ports_of: Vec<String>,
     /// Whether the running service is removed first.
     pub replace: bool,
     /// The image as written in the file. The nodes may have to log in to its registry.
     pub image: String,
 }
 
+impl ServiceChange {
+    /// Its name in the swarm.
+    pub fn name(&self) -> &str {
+        text(&self.spec["Name"])
+    }
+
+    /// Whether it publishes a port that another service has, in any mode.
+    pub fn needs_a_port_of(&self, other: &Value) -> bool {
+        ports(&self.spec).any(|port| Port { on_host: false, ..port }.conflicts_with(&other["Spec"]))
+    }
+}
+
 /// A plan with the data that the deployment needs.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Planned {
     /// The plan as users see it.
     pub shown: StackPlan,
     /// Services to create and change. Each comes after the services that it depends on.
     pub work: Vec<ServiceChange>,
-    /// Services to remove: ID and name.
-    pub remove: Vec<(String, String)>,
+    /// Services to remove.
+    pub remove: Vec<Value>,
+    /// Services to wait for, although they do not change.
+    pub unsettled: Vec<Value>,
 }
 
 impl StackPlan {
     /// An empty plan.
     pub fn of(stack: &str) -> Self {
-        Self {
-            stack: stack.to_owned(),
-            networks: Vec::new(),
-            files: Vec::new(),
-            folders: Vec::new(),
-            plugins: Vec::new(),
-            services: Vec::new(),
-            warnings: Vec::new(),
-            problems: Vec::new(),
+        Self { stack: stack.to_owned(), ..Self::default() }
+    }
+
+    /// Makes one finding of those that differ only in their service.
+    pub fn join_findings(&mut self) {
+        let services = &self.services;
+        let split = |finding: Finding| match finding.message.split_once(": ") {
+            Some((name, rest)) if services.iter().any(|service| service.name == name) => {
+                (vec![name.to_owned()], advice(rest, &finding.help))
+            }
+            _ => (Vec::new(), finding),
+        };
+        let whole = |(mut names, finding): (Vec<String>, Finding)| {
+            names.dedup();
+            if names.is_empty() {
+                finding
+            } else {
+                advice(format!("{}: {}", crate::words::list(&names), finding.message), finding.help)
+            }
+        };
+        for findings in [&mut self.warnings, &mut self.problems] {
+            let groups = joined(
+                findings.drain(..).map(split),
+                |(_, finding)| Some(finding.message.clone()),
+                |all, one| all.0.extend(one.0),
+            );
+            *findings = groups.into_iter().map(whole).collect();
         }
     }
 
-    /// Whether there is nothing to do.
+    /// Whether there is nothing to send.
     pub fn is_empty(&self) -> bool {
         let rests =
             |service: &ServicePlan| matches!(service.fate, ServiceAction::Unchanged | ServiceAction::Left);
-        self.networks.is_empty() && self.files.is_empty() && self.services.iter().all(rests)
+        self.networks.is_empty()
+            && self.files.is_empty()
+            && self.services.iter().all(rests)
+            && self.unsettled.iter().all(|health| health.condition != Condition::Stopped)
     }
 }
 
@@ -216,45 +248,72 @@ pub fn plan(
     let mut shown = StackPlan { files, ..StackPlan::of(&stack.name) };
     check::networks(stack, observed, &mut shown);
     check::names(stack, observed, &mut shown);
-    check::ports(stack, observed, &mut shown);
-    let names = network_names(observed);
-    let mut work = Vec::new();
+    let mut planned = Planned { shown, ..Planned::default() };
     let wanted = |service: &&Service| options.only.is_empty() || options.only.contains(&service.key);
     for service in in_order(&stack.services).into_iter().filter(wanted) {
-        let running =
-            observed.services.iter().find(|running| running["Spec"]["Name"] == service.name.as_str());
-        let spec = specification(service, running, images, versions, &mut shown.warnings);
-        if let Some((why, help)) = placement::why_none(&spec, &observed.nodes) {
-            shown.problems.push(advice(format!("{}: {why}", service.name), help));
-        }
-        let difference = running.map(|running| compare_services(&running["Spec"], &spec, &names));
-        let fate = match &difference {
-            None => ServiceAction::Created,
-            Some(difference) if difference.changes.is_empty() => ServiceAction::Unchanged,
-            Some(difference) if difference.replaces => ServiceAction::Replaced,
-            Some(_) => ServiceAction::Updated,
-        };
-        let Difference { changes, restarts, .. } = difference.unwrap_or_default();
-        shown.services.push(ServicePlan { name: service.name.clone(), fate, restarts, changes });
-        if fate != ServiceAction::Unchanged {
-            let id = |running: &Value| {
-                Some((running["ID"].as_str()?.to_owned(), running["Version"]["Index"].as_u64()?))
-            };
-            work.push(ServiceChange {
-                key: service.key.clone(),
-                spec,
-                current: running.and_then(id),
-                running: running.map(|running| running["Spec"].clone()),
-                replace: fate == ServiceAction::Replaced,
-                image: service.image.clone(),
-            });
-        }
+        let running = observed.service(&service.name);
+        let mut spec = specification(service, running, images, versions, &mut planned.shown.warnings);
+        planned.shown.warnings.extend(features::fit(
+            &mut spec,
+            running.map(|running| &running["Spec"]),
+            &observed.nodes,
+        ));
+        let (key, image) = (service.key.clone(), service.image.clone());
+        planned.add(
+            ServiceChange { key, spec, image, running: running.cloned(), ..ServiceChange::default() },
+            observed,
+        );
     }
-    let created: Vec<&ServiceChange> = work.iter().filter(|work| work.current.is_none()).collect();
-    check::risky_settings(&created, &mut shown);
-    check::data_on_one_node(&created, &observed.nodes, &mut shown);
-    let remove = services_not_in_files(stack, observed, options, &mut shown);
-    Planned { shown, work, remove }
+    let created: Vec<&ServiceChange> = planned.work.iter().filter(|work| work.running.is_none()).collect();
+    check::risky_settings(&created, &mut planned.shown);
+    check::data_on_one_node(&created, &observed.nodes, &mut planned.shown);
+    planned.remove = services_not_in_files(stack, observed, options, &mut planned.shown);
+    check::ports(observed, &mut planned);
+    planned
+}
+
+impl Planned {
+    /// Compares a wanted service with the swarm, and adds what follows.
+    fn add(&mut self, mut work: ServiceChange, observed: &Observed) {
+        let mut shown = ServicePlan {
+            name: work.name().to_owned(),
+            fate: ServiceAction::Created,
+            restarts: false,
+            changes: Vec::new(),
+        };
+        if let Some(running) = &work.running {
+            let Difference { changes, restarts, replaces } =
+                compare_services(&running["Spec"], &work.spec, &network_names(observed));
+            let health = ServiceHealth::of(running, observed);
+            if changes.is_empty() {
+                self.shown.services.push(ServicePlan { fate: ServiceAction::Unchanged, ..shown });
+                if !health.is_well() {
+                    self.shown.unsettled.push(health);
+                    self.unsettled.push(running.clone());
+                }
+                return;
+            }
+            if !restarts {
+                keep_tasks(&mut work.spec, &running["Spec"]);
+            }
+            let allowed = placement::eligible(&work.spec, &observed.nodes);
+            let mut used = observed
+                .tasks_of(running)
+                .filter(|task| observed.runs(task))
+                .filter_map(|task| observed.node_of(task));
+            // Each update runs a job again, and resumes an update that was stopped.
+            work.restarts = restarts
+                || is_job(&work.spec)
+                || health.condition == Condition::Stopped
+                || used.any(|node| !allowed.contains(&node));
+            work.replace = replaces;
+            let fate = if replaces { ServiceAction::Replaced } else { ServiceAction::Updated };
+            shown = ServicePlan { fate, restarts: work.restarts, changes, ..shown };
+        }
+        self.shown.services.push(shown);
+        check::scheduling(&work, observed, &mut self.shown);
+        self.work.push(work);
+    }
 }
 
 fn new_file((key, version): (&String, &Version)) -> Option<NewFile> {
@@ -293,83 +352,13 @@ fn in_order(services: &[Service]) -> Vec<&Service> {
     ordered
 }
 
-/// The specification to send, with the digest of the image and the current versions of configs and secrets.
-fn specification(
-    service: &Service,
-    running: Option<&Value>,
-    images: &Images,
-    versions: &Versions,
-    warnings: &mut Vec<Finding>,
-) -> Value {
-    let mut spec = service.spec.clone();
-    for (section, list, name_key) in
-        [("configs", "Configs", "ConfigName"), ("secrets", "Secrets", "SecretName")]
-    {
-        for reference in spec["TaskTemplate"]["ContainerSpec"][list].as_array_mut().into_iter().flatten() {
-            let key = format!("{section}/{}", reference[name_key].as_str().unwrap_or_default());
-            if let Some(version) = versions.get(&key) {
-                reference[name_key] = version.name.clone().into();
-            }
-        }
-    }
-    let (image, platforms) = image(service, running, images, warnings);
-    let task = &mut spec["TaskTemplate"];
-    task["ContainerSpec"]["Image"] = image.into();
-    if !platforms.is_null() {
-        task["Placement"]["Platforms"] = platforms;
-    }
-    if let Some(running) = running {
-        task["ForceUpdate"] = running["Spec"]["TaskTemplate"]["ForceUpdate"].clone();
-    }
-    spec
-}
-
-/// The image with its digest, and its platforms. If the registry does not answer, the running image stays.
-fn image(
-    service: &Service,
-    running: Option<&Value>,
-    images: &Images,
-    warnings: &mut Vec<Finding>,
-) -> (String, Value) {
-    let image = Image::read(&service.image);
-    let task = running.map(|running| &running["Spec"]["TaskTemplate"]);
-    let runs = task.and_then(|task| task["ContainerSpec"]["Image"].as_str());
-    let runs_on = || task.map(|task| task["Placement"]["Platforms"].clone()).unwrap_or_default();
-    let same_name = running.is_some_and(|running| running["Spec"]["Labels"][IMAGE] == service.image.as_str());
-    match images.get(&service.image) {
-        Some(Ok(Resolved { digest, platforms })) => {
-            let pinned = if image.digest.is_some() { image.familiar() } else { image.pinned(digest) };
-            // If only the platforms differ, the service needs no update.
-            let platforms = if runs == Some(&pinned) { runs_on() } else { json!(platforms) };
-            (pinned, platforms)
-        }
-        Some(Err(why)) => {
-            let kept = runs.filter(|_| same_name);
-            let effect = match kept {
-                Some(_) => "the running image stays",
-                None => "each node looks for the image itself, and nodes may find different versions",
-            };
-            let message =
-                format!("{}: cannot look up the image `{}`, so {effect}: {why}", service.name, service.image);
-            let help = "check the name of the image, and run `docker login` if its registry needs a login; \
-                        `--resolve-image never` skips the lookup";
-            warnings.push(advice(message, help));
-            (kept.map_or_else(|| image.familiar(), str::to_owned), runs_on())
-        }
-        None => match runs.filter(|_| same_name) {
-            Some(runs) => (runs.to_owned(), runs_on()),
-            None => (image.familiar(), Value::Null),
-        },
-    }
-}
-
 /// Adds the running services that the files do not name to the plan. Returns those to remove.
 fn services_not_in_files(
     stack: &Stack,
     observed: &Observed,
     options: &Options,
     shown: &mut StackPlan,
-) -> Vec<(String, String)> {
+) -> Vec<Value> {
     let mut remove = Vec::new();
     for running in of_stack(&observed.services, &stack.name) {
         let name = running["Spec"]["Name"].as_str().unwrap_or_default();
@@ -385,7 +374,7 @@ fn services_not_in_files(
             changes: Vec::new(),
         });
         if prune {
-            remove.push((running["ID"].as_str().unwrap_or_default().to_owned(), name.to_owned()));
+            remove.push(running.clone());
         }
     }
     remove

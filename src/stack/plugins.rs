@@ -9,7 +9,7 @@ use super::image::Image;
 use super::local_files::mounts;
 use super::placement::eligible;
 use super::plan::ServiceChange;
-use crate::cluster::NODE_LABEL;
+use super::tasks::{inventory_name, is_down};
 use crate::inventory::model::NodeName;
 
 /// A plugin to install before a deploy.
@@ -35,8 +35,10 @@ pub fn missing(work: &[ServiceChange], nodes: &[Value]) -> BTreeMap<String, BTre
     let mut missing: BTreeMap<String, BTreeSet<NodeName>> = BTreeMap::new();
     for work in work {
         for driver in drivers(&work.spec) {
-            let without = eligible(&work.spec, nodes).into_iter().filter(|node| !has(node, driver));
-            let names = without.filter_map(|node| node["Spec"]["Labels"][NODE_LABEL].as_str());
+            let without = eligible(&work.spec, nodes)
+                .into_iter()
+                .filter(|node| !is_down(node) && !has(node, "Volume", driver));
+            let names = without.filter_map(inventory_name);
             let names: BTreeSet<_> = names.map(NodeName::from).collect();
             if !names.is_empty() {
                 missing.entry(driver.to_owned()).or_default().extend(names);
@@ -51,12 +53,22 @@ fn drivers(spec: &Value) -> impl Iterator<Item = &str> {
     named.filter(|name| !name.is_empty() && *name != "local" && !name.contains("{{"))
 }
 
-/// Whether a node reports a volume plugin. Engines add the tag `latest` to names without one.
-fn has(node: &Value, driver: &str) -> bool {
+/// Whether a node reports a plugin of this kind. Engines add the tag `latest` to names without one.
+pub(super) fn has(node: &Value, kind: &str, driver: &str) -> bool {
     let plugins = node["Description"]["Engine"]["Plugins"].as_array().into_iter().flatten();
     let mut volumes =
-        plugins.filter(|plugin| plugin["Type"] == "Volume").filter_map(|plugin| plugin["Name"].as_str());
+        plugins.filter(|plugin| plugin["Type"] == kind).filter_map(|plugin| plugin["Name"].as_str());
     volumes.any(|name| name == driver || Image::read(name).familiar() == Image::read(driver).familiar())
+}
+
+/// Prints the files by which an engine finds plugins that are programs.
+pub const SCRIPT: &str =
+    "find /run/docker/plugins/ /etc/docker/plugins/ /usr/lib/docker/plugins/ -maxdepth 2 2>/dev/null || true";
+
+/// The names of the plugins in the output of [`SCRIPT`].
+pub fn programs(printed: &str) -> BTreeSet<String> {
+    let files = printed.lines().filter(|line| line.starts_with('/'));
+    files.filter_map(|file| Some(std::path::Path::new(file).file_stem()?.to_str()?.to_owned())).collect()
 }
 
 #[cfg(test)]
@@ -64,6 +76,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::cluster::NODE_LABEL;
 
     #[test]
     fn nodes_without_a_plugin_are_found() {
@@ -79,10 +92,7 @@ mod tests {
             vec![ServiceChange {
                 key: "web".into(),
                 spec: json!({"TaskTemplate": {"ContainerSpec": {"Mounts": [mount]}}}),
-                current: None,
-                running: None,
-                replace: false,
-                image: "x".into(),
+                ..ServiceChange::default()
             }]
         };
         let without = |driver: &str| {

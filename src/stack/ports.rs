@@ -7,8 +7,8 @@ use std::ops::RangeInclusive;
 pub(super) struct Port {
     /// The port in the container.
     pub target: u16,
-    /// The port on the nodes. None if the swarm chooses it.
-    pub published: Option<u16>,
+    /// The port on the nodes, or a range of them. None if the swarm chooses it.
+    pub published: Option<String>,
     /// `tcp`, `udp` or `sctp`.
     pub protocol: String,
 }
@@ -39,22 +39,19 @@ pub(super) fn read(text: &str) -> Option<Short> {
         },
     };
     let target = range(target)?;
-    let published = published.filter(|published| !published.is_empty()).map(range);
-    let published = match published {
-        None => None,
-        Some(range) => Some(range?),
-    };
-    let (targets, publishes) = (target.len(), published.as_ref().map_or(0, ExactSizeIterator::len));
     let port = |target, published| Port { target, published, protocol: protocol.clone() };
-    let ports = match published {
+    let ports = match published.filter(|published| !published.is_empty()) {
         None => target.map(|target| port(target, None)).collect(),
-        Some(published) if targets == publishes => {
-            target.zip(published).map(|(target, published)| port(target, Some(published))).collect()
+        Some(text) if target.len() == 1 && (text == "0" || range(text)?.len() > 1) => {
+            vec![port(*target.start(), Some(text.to_owned()))]
         }
-        Some(published) if targets == 1 => {
-            published.map(|published| port(*target.start(), Some(published))).collect()
+        Some(text) => {
+            let published = range(text).filter(|published| published.len() == target.len())?;
+            target
+                .zip(published)
+                .map(|(target, published)| port(target, Some(published.to_string())))
+                .collect()
         }
-        Some(_) => return None,
     };
     let address = address.map(|address| address.trim_matches(['[', ']']).to_owned());
     Some(Short { address: address.filter(|address| !address.is_empty()), ports })
@@ -77,7 +74,7 @@ mod tests {
     fn show(text: &str) -> Option<String> {
         let Short { address, ports } = read(text)?;
         let ports = ports.iter().map(|Port { target, published, protocol }| {
-            format!("{}>{target}/{protocol}", published.map_or("?".to_owned(), |port| port.to_string()))
+            format!("{}>{target}/{protocol}", published.as_deref().unwrap_or("?"))
         });
         let ports = ports.collect::<Vec<_>>().join(" ");
         Some(address.map_or(ports.clone(), |address| format!("{address} {ports}")))
@@ -94,10 +91,10 @@ mod tests {
             ("127.0.0.1::80", Some("127.0.0.1 ?>80/tcp")),
             ("[::1]:8080:80", Some("::1 8080>80/tcp")),
             ("8000-8002:80-82", Some("8000>80/tcp 8001>81/tcp 8002>82/tcp")),
-            ("8000-8001:80", Some("8000>80/tcp 8001>80/tcp")),
+            ("8000-8001:80", Some("8000-8001>80/tcp")),
             ("3000-3001", Some("?>3000/tcp ?>3001/tcp")),
             ("8000-8002:80-81", None),
-            ("0:80", None),
+            ("0:80", Some("0>80/tcp")),
             ("80:80/http", None),
             ("web:80", None),
             ("99999", None),

@@ -45,10 +45,12 @@ pub(super) fn number(node: &Node) -> Option<f64> {
     }
 }
 
-/// The value as the mode of a file. `0440`, `0o440` and `"0440"` are octal. 288 is the same mode in decimal.
+/// The value as the mode of a file. `0440`, `0o440` and `"440"` are octal. 288 is the same mode in decimal.
 pub(super) fn file_mode(node: &Node) -> Option<u32> {
     let number = match &node.value {
-        Value::Text(text) if text.starts_with('0') => whole(text),
+        Value::Text(text) => {
+            i64::from_str_radix(text.trim_start_matches("0o"), 8).ok().or_else(|| integer(node))
+        }
         _ => integer(node),
     };
     u32::try_from(number?).ok().filter(|mode| *mode <= 0o7777)
@@ -73,6 +75,7 @@ fn plain(text: &str) -> String {
     }
     match whole(text) {
         Some(number) => number.to_string(),
+        None if text.parse::<u64>().is_ok_and(|number| number.to_string() == text) => text.to_owned(),
         None => float(text).map_or_else(|| text.to_owned(), shortest),
     }
 }

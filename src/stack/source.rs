@@ -2,9 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
-use super::tree::Place;
+use super::tree::{Place, joined};
 use crate::inventory::diagnostic::line_and_column;
 use crate::inventory::{Diagnostic, Severity};
+use crate::words::list;
+
+/// How many messages are shown, and how many places of one message.
+const MAX_SHOWN: usize = 50;
 
 /// The files that a project was read from.
 #[derive(Debug, Clone, Default)]
@@ -41,12 +45,25 @@ pub struct Problem {
     pub place: Place,
     /// How to fix it.
     pub help: String,
+    /// Whether only a swarm has this problem, and Compose would accept the file.
+    pub of_swarm: bool,
 }
 
 impl Problem {
     /// A problem that prevents the deployment.
     pub fn error(place: &Place, message: impl Into<String>, help: impl Into<String>) -> Self {
-        Self { severity: Severity::Error, message: message.into(), place: place.clone(), help: help.into() }
+        Self {
+            severity: Severity::Error,
+            message: message.into(),
+            place: place.clone(),
+            help: help.into(),
+            of_swarm: false,
+        }
+    }
+
+    /// An error for what Compose accepts, but a swarm does not.
+    pub fn refused(place: &Place, message: impl Into<String>, help: impl Into<String>) -> Self {
+        Self { of_swarm: true, ..Self::error(place, message, help) }
     }
 
     /// A probable mistake. The stack can still be deployed.
@@ -77,7 +94,7 @@ impl Sources {
 
     /// The problem as a diagnostic with file, line and column.
     pub fn diagnostic(&self, problem: &Problem) -> Diagnostic {
-        let Problem { severity, message, place, help } = problem;
+        let Problem { severity, message, place, help, .. } = problem;
         let (path, text) = self.of(place).map_or((Path::new("-"), ""), |file| (&*file.path, &*file.text));
         let (line, column) = if text.is_empty() { (0, 0) } else { line_and_column(text, place.span.start) };
         Diagnostic {
@@ -90,16 +107,36 @@ impl Sources {
         }
     }
 
-    /// The problem as text, with the lines of the file that cause it.
-    pub fn render(&self, problem: &Problem, colour: bool) -> String {
-        let text = self.of(&problem.place).map_or("", |file| &*file.text);
-        self.diagnostic(problem).render(text, colour)
+    /// The problems as text, with the lines that cause them. A message for several places is shown once.
+    pub fn render<'p>(&self, problems: impl Iterator<Item = &'p Problem>, colour: bool) -> String {
+        let each = problems.map(|problem| vec![problem]);
+        let groups = joined(each, |group| Some(group[0].message.clone()), Vec::extend);
+        let mut blocks: Vec<_> =
+            groups.iter().take(MAX_SHOWN).map(|group| self.render_group(group, colour)).collect();
+        if groups.len() > MAX_SHOWN {
+            blocks.push(format!("and {} more\n", groups.len() - MAX_SHOWN));
+        }
+        blocks.join("\n")
+    }
+
+    fn render_group(&self, group: &[&Problem], colour: bool) -> String {
+        let line = |problem: &&Problem| {
+            let file = self.of(&problem.place)?.path.file_name()?.display();
+            Some(format!("{file}:{}", self.diagnostic(problem).line))
+        };
+        let lines =
+            joined(group.iter().take(MAX_SHOWN).filter_map(line), |line| Some(line.clone()), |_, _| ());
+        let mut first = self.diagnostic(group[0]);
+        if lines.len() > 1 {
+            first.message += &format!(" (also at {})", list(&lines[1..]));
+        }
+        first.render(self.of(&group[0].place).map_or("", |file| &file.text), colour) + "\n"
     }
 }
 
 /// Removes `.` and resolves `..`, except at the start of a relative path. Docker sends paths such as `./folder` like
 /// this.
-fn clean(path: &Path) -> PathBuf {
+pub(super) fn clean(path: &Path) -> PathBuf {
     let mut cleaned = PathBuf::new();
     for part in path.components() {
         match part {

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::local_files::mounts;
 use super::placement::eligible;
+use super::tasks::{should_run, takes_tasks};
 
 /// Numbers of tasks by node ID.
 pub type Counts<'a> = BTreeMap<&'a str, usize>;
@@ -46,11 +47,6 @@ pub fn uneven<'a>(services: &[&'a Value], tasks: &'a [Value], nodes: &'a [Value]
     services.iter().filter_map(one).collect()
 }
 
-/// Whether the swarm wants a task to run, now or after a delay.
-pub fn should_run(task: &Value) -> bool {
-    task["DesiredState"] == "running" || task["DesiredState"] == "ready"
-}
-
 /// Moves a task from the fullest node to the emptiest. None if that would make nothing more even.
 fn move_one<'a>(own: &mut Counts<'a>, load: &mut Counts<'a>) -> Option<()> {
     let ranks = || own.iter().map(|(id, count)| (*count, load.get(id).copied().unwrap_or_default(), *id));
@@ -69,10 +65,6 @@ fn move_one<'a>(own: &mut Counts<'a>, load: &mut Counts<'a>) -> Option<()> {
 fn is_free(spec: &Value) -> bool {
     let preferences = spec["TaskTemplate"]["Placement"]["Preferences"].as_array();
     spec["Mode"]["Replicated"].is_object() && preferences.is_none_or(Vec::is_empty)
-}
-
-fn takes_tasks(node: &Value) -> bool {
-    node["Spec"]["Availability"] == "active" && node["Status"]["State"] == "ready"
 }
 
 fn is_local_data(mount: &Value) -> bool {

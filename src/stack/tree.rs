@@ -1,5 +1,6 @@
 //! YAML values with their places in the files.
 
+use std::collections::HashMap;
 use std::ops::Range;
 
 /// The place of a value: a file of the project, and a range of bytes in that file.
@@ -29,6 +30,8 @@ pub enum Mark {
     Reset,
     /// `!override`: replaces the value of earlier files instead of merging with it.
     Override,
+    /// Not a tag: a later file publishes this port for another target. Compose keeps both, but a swarm needs one.
+    PortTaken,
 }
 
 /// A YAML value.
@@ -95,6 +98,50 @@ impl Node {
         self.as_map()?.get(key)
     }
 
+    /// The same, to change it.
+    pub fn get_mut(&mut self, key: &str) -> Option<&mut Node> {
+        self.entries_mut().iter_mut().find(|entry| entry.key == key).map(|entry| &mut entry.value)
+    }
+
+    /// The value below keys with dots between them, or else the last one that exists on the way there.
+    pub fn nearest(&self, keys: &str) -> &Node {
+        let (Ok(node) | Err(node)) = keys.split('.').try_fold(self, |node, key| node.get(key).ok_or(node));
+        node
+    }
+
+    /// The entries. Empty if this is not a mapping.
+    pub fn entries(&self) -> &[Entry] {
+        self.as_map().map_or(&[], |map| &map.0)
+    }
+
+    /// The same, to change them.
+    pub fn entries_mut(&mut self) -> &mut [Entry] {
+        match &mut self.value {
+            Value::Map(map) => &mut map.0,
+            _ => &mut [],
+        }
+    }
+
+    /// Removes a key and returns its value.
+    pub fn take(&mut self, key: &str) -> Option<Node> {
+        let Value::Map(map) = &mut self.value else { return None };
+        map.remove(key).map(|entry| entry.value)
+    }
+
+    /// The items of a list, or else the value itself if there is one.
+    pub fn items(&self) -> &[Node] {
+        self.as_list().unwrap_or(if self.is_null() { &[] } else { std::slice::from_ref(self) })
+    }
+
+    /// A mapping of these pairs. If a key appears twice, its last value counts.
+    pub fn of_pairs(pairs: impl IntoIterator<Item = (String, Node)>, place: &Place) -> Self {
+        let entries = pairs.into_iter().map(|(key, value)| Entry { key, place: value.place.clone(), value });
+        Self::new(
+            Value::Map(Map(joined(entries, |entry| Some(entry.key.clone()), |old, new| *old = new))),
+            place,
+        )
+    }
+
     /// The mapping, if this is one.
     pub fn as_map(&self) -> Option<&Map> {
         match &self.value {
@@ -155,5 +202,46 @@ impl Map {
     /// The keys with their values.
     pub fn iter(&self) -> impl Iterator<Item = &Entry> {
         self.0.iter()
+    }
+}
+
+/// The items with each name once, at its first position. `join` gets two items of one name.
+pub(super) fn joined<T>(
+    items: impl IntoIterator<Item = T>,
+    name: impl Fn(&T) -> Option<String>,
+    join: impl Fn(&mut T, T),
+) -> Vec<T> {
+    let (mut kept, mut positions) = (Vec::new(), HashMap::new());
+    for item in items {
+        let position = name(&item).map_or(kept.len(), |name| *positions.entry(name).or_insert(kept.len()));
+        match kept.get_mut(position) {
+            Some(old) => join(old, item),
+            None => kept.push(item),
+        }
+    }
+    kept
+}
+
+/// The path of a key in a compose file, with `*` for names that users choose: `services.*.ulimits.*.soft`.
+pub(super) fn below(path: &str, key: &str) -> String {
+    const NAMED: [&str; 11] = [
+        "services",
+        "networks",
+        "depends_on",
+        "ulimits",
+        "environment",
+        "labels",
+        "sysctls",
+        "annotations",
+        "options",
+        "driver_opts",
+        "args",
+    ];
+    let last = path.rsplit('.').next().unwrap_or(path);
+    match path {
+        "" => key.to_owned(),
+        "volumes" | "configs" | "secrets" => format!("{path}.*"),
+        _ if NAMED.contains(&last) => format!("{path}.*"),
+        _ => format!("{path}.{key}"),
     }
 }

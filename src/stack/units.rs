@@ -1,5 +1,30 @@
 //! Durations, sizes, processors and commands, as Docker reads them.
 
+/// The keys of a compose file whose values are durations.
+pub(super) const DURATIONS: [&str; 8] = [
+    "delay",
+    "monitor",
+    "interval",
+    "timeout",
+    "start_period",
+    "start_interval",
+    "stop_grace_period",
+    "window",
+];
+
+/// A duration as Docker writes it: `500ms`, `1m30s`, `1h0m0s`.
+pub(super) fn duration_text(nanoseconds: i64) -> String {
+    let whole = std::time::Duration::from_nanos(nanoseconds.unsigned_abs());
+    let (sign, minutes) = (if nanoseconds < 0 { "-" } else { "" }, whole.as_secs() / 60);
+    let seconds = (whole - std::time::Duration::from_secs(minutes * 60)).as_secs_f64();
+    match minutes {
+        0 if whole.is_zero() => "0s".to_owned(),
+        0 => format!("{sign}{whole:?}"),
+        1..60 => format!("{sign}{minutes}m{seconds}s"),
+        _ => format!("{sign}{}h{}m{seconds}s", minutes / 60, minutes % 60),
+    }
+}
+
 /// A duration such as `1m30s`, `1.5s` or `250ms`, in nanoseconds.
 pub(super) fn duration(text: &str) -> Option<i64> {
     let (sign, mut rest) = match text.strip_prefix('-') {
@@ -23,6 +48,8 @@ pub(super) fn duration(text: &str) -> Option<i64> {
                 "s" => 1e9,
                 "m" => 60e9,
                 "h" => 3600e9,
+                "d" => 24.0 * 3600e9,
+                "w" => 7.0 * 24.0 * 3600e9,
                 _ => return None,
             };
         rest = &rest[unit..];
@@ -117,7 +144,7 @@ mod tests {
             ("s", None),
             ("", None),
             ("10 s", None),
-            ("1d", None),
+            ("1d", Some(86_400_000_000_000)),
         ] {
             assert_eq!(duration(text), nanoseconds, "{text}");
         }

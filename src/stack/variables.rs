@@ -7,6 +7,9 @@ use super::tree::{Map, Node, Place, Value};
 /// How deep variables may be nested in the defaults of others.
 const MAX_DEPTH: usize = 16;
 
+/// How many problems of one value are reported.
+const MAX_PROBLEMS: usize = 1000;
+
 /// Returns the value of a variable, or None if it is not set.
 pub(super) type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
@@ -45,31 +48,11 @@ impl Substitution<'_> {
 
     fn text(&mut self, text: &str, place: &Place) -> String {
         let (replaced, faults) = expand(text, self.lookup);
-        for fault in faults {
-            self.problems.push(self.problem(fault, place));
+        for fault in faults.into_iter().take(MAX_PROBLEMS) {
+            let place = self.find(fault.written(), place);
+            self.problems.push(fault.at(&place));
         }
         replaced
-    }
-
-    fn problem(&self, fault: VariableProblem, place: &Place) -> Problem {
-        let at = self.find(fault.written(), place);
-        match fault {
-            VariableProblem::Unset { name, .. } => Problem::warning(
-                &at,
-                format!("the variable `{name}` is not set, so it is empty here"),
-                format!("set it in the environment or in `.env`, or write a default: `${{{name}:-value}}`"),
-            ),
-            VariableProblem::Required { name, message, .. } => {
-                let why = if message.is_empty() { String::new() } else { format!(": {message}") };
-                let help = "set it in the environment, in `.env` or in a file for `--env-file`";
-                Problem::error(&at, format!("the variable `{name}` must be set{why}"), help)
-            }
-            VariableProblem::Invalid { written } => Problem::error(
-                &at,
-                format!("`{written}` is not a variable"),
-                "write `$$` for a dollar sign, and `${NAME}` for a variable",
-            ),
-        }
     }
 
     /// The place of a part of a value. If the file spells the part differently, the place of the whole value.
@@ -104,7 +87,7 @@ pub(super) enum VariableProblem {
         /// The variable as written in the file.
         written: String,
     },
-    /// A dollar sign that does not begin a variable.
+    /// A `${` that does not begin a variable.
     Invalid {
         /// The variable as written in the file.
         written: String,
@@ -112,6 +95,26 @@ pub(super) enum VariableProblem {
 }
 
 impl VariableProblem {
+    pub(super) fn at(self, place: &Place) -> Problem {
+        match self {
+            Self::Unset { name, .. } => Problem::warning(
+                place,
+                format!("the variable `{name}` is not set, so it is empty here"),
+                format!("set it in the environment or in `.env`, or write a default: `${{{name}:-value}}`"),
+            ),
+            Self::Required { name, message, .. } => {
+                let why = if message.is_empty() { String::new() } else { format!(": {message}") };
+                let help = "set it in the environment, in `.env` or in a file for `--env-file`";
+                Problem::error(place, format!("the variable `{name}` must be set{why}"), help)
+            }
+            Self::Invalid { written } => Problem::error(
+                place,
+                format!("`{written}` is not a variable"),
+                "write `$$` for a dollar sign, and `${NAME}` for a variable",
+            ),
+        }
+    }
+
     fn written(&self) -> &str {
         let (Self::Unset { written, .. } | Self::Required { written, .. } | Self::Invalid { written }) = self;
         written
@@ -140,6 +143,9 @@ fn expand_within(text: &str, lookup: Lookup<'_>, faults: &mut Vec<VariableProble
             let written = &from[..=name];
             expanded.push_str(&value_or_fault(&after[..name], written, lookup, faults));
             &after[name..]
+        } else if !after.starts_with('{') {
+            expanded.push('$');
+            after
         } else if let Some(end) = closing_brace(after).filter(|_| depth < MAX_DEPTH) {
             let written = &from[..=end + 1];
             expanded.push_str(&braced(&after[1..end], written, lookup, faults, depth));
@@ -148,7 +154,7 @@ fn expand_within(text: &str, lookup: Lookup<'_>, faults: &mut Vec<VariableProble
             let end = after.find(char::is_whitespace).unwrap_or(after.len()).min(20);
             let end = (0..=end).rev().find(|end| after.is_char_boundary(*end)).unwrap_or(0);
             faults.push(VariableProblem::Invalid { written: from[..=end].to_owned() });
-            after
+            ""
         };
     }
     expanded + rest
@@ -219,22 +225,19 @@ fn name_length(text: &str) -> usize {
     text.find(|c: char| !(c.is_ascii_alphanumeric() || c == '_')).unwrap_or(text.len())
 }
 
-/// The place of the brace that closes the first one. Variables inside may have braces, too.
+/// The place of the brace that closes the first one. If the line has too few, that of its last one.
 fn closing_brace(text: &str) -> Option<usize> {
-    let mut open = 0_usize;
-    let mut before = '$';
+    let (mut open, mut last) = (0_usize, None);
     for (at, c) in text.char_indices() {
         match c {
-            '{' if before == '$' => open += 1,
-            '}' => open = open.checked_sub(1)?,
+            '{' => open += 1,
+            '}' if open == 1 => return Some(at),
+            '}' => (open, last) = (open - 1, Some(at)),
+            '\n' if last.is_some() => break,
             _ => {}
         }
-        if open == 0 {
-            return (c == '}').then_some(at);
-        }
-        before = c;
     }
-    None
+    last
 }
 
 #[cfg(test)]
@@ -270,6 +273,8 @@ mod tests {
             ("${B:-a b: {}}", "a b: {}"),
             ("${A:?must}${A?}", "oneone"),
             ("${B:-}", ""),
+            ("${A:-{}} ${B:-{}}", "one {}"),
+            ("$(date) $1 100$", "$(date) $1 100$"),
         ] {
             assert_eq!(expand(text, &lookup), (value.to_owned(), vec![]), "{text}");
         }
@@ -288,7 +293,7 @@ mod tests {
             [VariableProblem::Required { message, .. }] if message == "say it"
         ));
         assert!(matches!(&faults("${EMPTY:?}")[..], [VariableProblem::Required { .. }]));
-        for odd in ["$(date)", "$1", "100$", "${", "${1}", "${A!x}", "$ {A}", "${A:}"] {
+        for odd in ["${", "${1}", "${A!x}", "${A:}"] {
             assert!(
                 matches!(&faults(odd)[..], [VariableProblem::Invalid { .. }]),
                 "{odd}: {:?}",

@@ -35,12 +35,12 @@ pub(super) fn faults(volume: &Node) -> Vec<Problem> {
 fn nfs_faults(kind: &str, o: &str, place: &Place) -> Vec<Problem> {
     let mut problems = Vec::new();
     match address(o) {
-        None => problems.push(Problem::error(
+        None => problems.push(Problem::refused(
             place,
             "the kernel refuses an NFS volume without `addr=` (\"invalid argument\")",
             "add `addr=` with the server's IP address, or use `share: NAME` for a share of the inventory",
         )),
-        Some(name) if kind == "nfs4" && !is_ip(name) => problems.push(Problem::error(
+        Some(name) if kind == "nfs4" && !is_ip(name) => problems.push(Problem::refused(
             place,
             format!("`type: nfs4` cannot use the name `{name}` (\"invalid argument\")"),
             "write `type: nfs` with `vers=4.2`, or an IP address",
@@ -53,7 +53,7 @@ fn nfs_faults(kind: &str, o: &str, place: &Place) -> Vec<Problem> {
     }
     if let Some(option) = options(o).find(|option| is_for_mount(option)) {
         let message = format!("`{option}` is for mount(8); the kernel refuses it");
-        problems.push(Problem::error(place, message, "remove it"));
+        problems.push(Problem::refused(place, message, "remove it"));
     }
     if let Some(option) = options(o).find(|option| ["intr", "nointr"].contains(option)) {
         problems.push(Problem::warning(

@@ -16,15 +16,12 @@ use crate::plan::desire::{NFS_VERSION, server_address};
 use crate::resource::file::sha256;
 
 /// Replaces `share: NAME` by the options of a volume, and adds what is wrong with volumes to the project's problems.
-pub fn prepare(project: &mut Project, stack: &str, inventory: &Inventory) {
-    let Value::Map(root) = &mut project.root.value else { return };
-    let Some(volumes) = root.0.iter_mut().find(|entry| entry.key == "volumes") else { return };
-    let Value::Map(volumes) = &mut volumes.value.value else { return };
-    for volume in &mut volumes.0 {
+pub fn prepare(project: &mut Project, inventory: Option<&Inventory>) {
+    for volume in project.root.get_mut("volumes").into_iter().flat_map(Node::entries_mut) {
         if let Some(share) = volume.value.get("share").cloned() {
-            if let Err(problem) = on_share(volume, &share, stack, inventory) {
-                project.problems.push(problem);
-            }
+            project.problems.extend(
+                inventory.and_then(|inventory| on_share(volume, &share, &project.name, inventory).err()),
+            );
         } else {
             project.problems.extend(faults(&volume.value));
         }
@@ -151,7 +148,8 @@ mod tests {
             "services: {{web: {{image: x, volumes: ['data:/data']}}}}\nvolumes: {{data: {{{volume}}}}}\n"
         );
         let mut project = Project::of_text(&text, std::collections::BTreeMap::new());
-        prepare(&mut project, "s", &inventory());
+        project.name = "s".to_owned();
+        prepare(&mut project, Some(&inventory()));
         project
     }
 

@@ -7,25 +7,23 @@ use serde_saphyr::granit_parser::{Event, Parser, ScalarStyle, ScanError, Span, T
 use super::source::Problem;
 use super::tree::{Entry, Map, Mark, Node, Place, Value};
 
-/// The maximum size of a compose file, in bytes. The largest real files have a tenth of this.
-pub(super) const MAX_BYTES: usize = 4 * 1024 * 1024;
-
 /// The maximum number of values in a file. Values that aliases repeat count each time.
 const MAX_VALUES: usize = 500_000;
 
 /// The maximum depth of nested values.
 const MAX_DEPTH: usize = 64;
 
-/// Reads one YAML document. `file` is its number among the [`Sources`](super::source::Sources).
+/// Reads the first document of a text.
+#[cfg(test)]
+pub(super) fn read(text: &str, file: usize) -> Result<Node, Problem> {
+    Ok(documents(text, file)?.remove(0))
+}
+
+/// Reads the YAML documents of a file, at least one. `file` is its number among the [`Sources`](super::source::Sources).
 ///
 /// # Errors
 /// Returns the first problem.
-pub(super) fn read(text: &str, file: usize) -> Result<Node, Problem> {
-    let whole = Place { file, span: 0..0 };
-    if text.len() > MAX_BYTES {
-        let message = format!("the file is longer than {MAX_BYTES} bytes");
-        return Err(Problem::error(&whole, message, "is this the right file?"));
-    }
+pub(super) fn documents(text: &str, file: usize) -> Result<Vec<Node>, Problem> {
     let options = serde_saphyr::granit_parser::options! {
         emit_comments: false,
         // Docker's parser does the same. It matters for a block of text that ends with the file.
@@ -33,7 +31,7 @@ pub(super) fn read(text: &str, file: usize) -> Result<Node, Problem> {
     };
     let parser = Parser::new_from_str_with_options(text, options);
     let mut reader = Reader { parser, text, file, anchors: HashMap::new(), values: 0 };
-    reader.document()
+    reader.documents()
 }
 
 struct Reader<'t> {
@@ -46,27 +44,20 @@ struct Reader<'t> {
 }
 
 impl<'t> Reader<'t> {
-    fn document(&mut self) -> Result<Node, Problem> {
-        let mut document = None;
+    fn documents(&mut self) -> Result<Vec<Node>, Problem> {
+        let mut documents = Vec::new();
         loop {
-            let (event, span) = self.next()?;
-            match event {
-                Event::StreamStart | Event::DocumentEnd => {}
-                Event::StreamEnd => break,
-                Event::DocumentStart(..) if document.is_some() => {
-                    let help = "one file is one project: remove the `---`, or name two files with `-c`";
-                    return Err(Problem::error(
-                        &self.place(&span),
-                        "a second YAML document begins here",
-                        help,
-                    ));
-                }
-                Event::DocumentStart(..) => {}
-                event => document = Some(self.node(event, &span, 0)?),
+            match self.next()? {
+                (Event::StreamStart | Event::DocumentStart(..) | Event::DocumentEnd, _) => {}
+                (Event::StreamEnd, _) => break,
+                (event, span) => documents.push(self.node(event, &span, 0)?),
             }
         }
-        let empty = || Node::new(Value::Null, &Place { file: self.file, span: 0..0 });
-        Ok(document.unwrap_or_else(empty))
+        documents.retain(|document| !document.is_null());
+        if documents.is_empty() {
+            documents.push(Node::new(Value::Null, &Place { file: self.file, span: 0..0 }));
+        }
+        Ok(documents)
     }
 
     fn next(&mut self) -> Result<(Event<'t>, Span), Problem> {
@@ -163,7 +154,7 @@ impl<'t> Reader<'t> {
     fn count(&mut self, more: usize, depth: usize, place: &Place) -> Result<(), Problem> {
         self.values += more;
         if self.values > MAX_VALUES || depth > MAX_DEPTH {
-            let message = "from here on, the file is too long, too deep or has too many aliases";
+            let message = "this file is too large for a compose file, too deep, or has too many aliases";
             return Err(Problem::error(place, message, "is this a compose file?"));
         }
         Ok(())
@@ -287,7 +278,6 @@ mod tests {
     fn what_cannot_be_read_is_named_with_its_place() {
         for (text, at, part) in [
             ("a: 1\na: 2", 5, "second time"),
-            ("a: 1\n---\nb: 2", 5, "second YAML document"),
             ("a: *x", 3, "not YAML"),
             ("a: {b: 1", 3, "not YAML"),
             ("a: {<<: 1}", 8, "only mappings"),

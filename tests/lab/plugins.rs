@@ -79,7 +79,7 @@ fn plugins() {
     let volumes = "docker volume ls --format '{{.Driver}} {{.Name}}'";
     assert_eq!(bench.on("n2", volumes), format!("{managed}:latest managed_data\n"));
 
-    deploy("other", "shelf").exits(1).says("the volume plugin `shelf` does not work on n1");
+    deploy("other", "shelf").exits(1).prints("the volume plugin `shelf` is missing on n1");
     let address = bench.address("n1");
     bench.on("n1", &format!("cat >/root/serve.py <<'END'\n{SERVER}END"));
     let sum = bench.on("n1", "systemd-run --quiet --working-directory=/root python3 serve.py; sha256sum </root/shelf.py | cut -c-64");

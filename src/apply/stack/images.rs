@@ -32,8 +32,7 @@ pub async fn images(
     logins: &Logins,
 ) -> Images {
     let is_known = |service: &&crate::stack::convert::Service| {
-        let running =
-            observed.services.iter().find(|running| running["Spec"]["Name"] == service.name.as_str());
+        let running = observed.service(&service.name);
         running.is_some_and(|running| running["Spec"]["Labels"][IMAGE] == service.image.as_str())
     };
     let asked = stack.services.iter().filter(|service| match resolve {
@@ -57,7 +56,7 @@ pub async fn images(
 
 async fn one(api: &crate::engine::Api, image: &str, logins: &Logins) -> Result<Resolved, String> {
     let name = Image::read(image);
-    let login = logins.to(&name.registry)?;
+    let login = logins.to(&name.registry);
     let answer = api.image(&name.familiar(), login.as_ref()).await;
     let answer = answer.map_err(|error| error.to_string())?;
     let digest = answer["Descriptor"]["digest"].as_str().ok_or("the registry returned no digest")?.to_owned();

@@ -5,13 +5,14 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use tokio::time::sleep;
 
+use super::Manager;
 use super::versions::is_ours;
-use super::{Manager, filter};
 use crate::engine::{Error, query};
 use crate::event::{Event, Sink};
 use crate::stack::plan::{Observed, of_stack};
+use crate::stack::tasks::{duration, has_ended, name};
 
-/// How long tasks may take to stop. Docker gives each ten seconds, unless its service says otherwise.
+/// How long tasks may take to stop, in addition to their `stop_grace_period`.
 const STOPPING: Duration = Duration::from_secs(120);
 
 /// Removes a stack: its services, and when their tasks are gone, its configs, secrets and networks. Volumes stay.
@@ -20,16 +21,15 @@ const STOPPING: Duration = Duration::from_secs(120);
 /// If the engine refuses.
 pub async fn remove(manager: &Manager, stack: &str, observed: &Observed, sink: &Sink) -> Result<(), Error> {
     let begun = Instant::now();
-    for service in of_stack(&observed.services, stack) {
-        let name = service["Spec"]["Name"].as_str().unwrap_or_default().to_owned();
-        sink(Event::ServiceStarted { service: name });
-        manager.api.delete("remove a service", &format!("/services/{}", id(service))).await?;
+    let services: Vec<_> = of_stack(&observed.services, stack).collect();
+    for service in &services {
+        sink(Event::ServiceStarted { service: name(service).to_owned() });
+        manager.delete_service(service).await?;
     }
-    manager.await_no_tasks(stack, |_| true).await?;
-    for service in of_stack(&observed.services, stack) {
-        let name = service["Spec"]["Name"].as_str().unwrap_or_default().to_owned();
+    manager.await_no_tasks(&services).await?;
+    for service in services {
         sink(Event::ServiceDone {
-            service: name,
+            service: name(service).to_owned(),
             how: "removed".to_owned(),
             ms: crate::apply::millis(begun.elapsed()),
         });
@@ -47,19 +47,9 @@ pub async fn remove(manager: &Manager, stack: &str, observed: &Observed, sink: &
 
 /// Removes versions of a stack's configs and secrets that nothing needs: no service, no previous version of a service
 /// (for a rollback), and no task that has not ended.
-///
-/// # Errors
-/// If the engine does not answer.
-pub async fn clean(manager: &Manager, stack: &str) -> Result<(), Error> {
-    let observed = manager.observe().await?;
-    let tasks = manager.list("list the tasks", "/tasks").await?;
-    let ended = |task: &&Value| {
-        ["complete", "shutdown", "failed", "rejected", "remove", "orphaned"]
-            .iter()
-            .any(|state| task["Status"]["State"] == *state)
-    };
+pub async fn clean(manager: &Manager, stack: &str, observed: &Observed) {
     let mut needed: Vec<&Value> =
-        tasks.iter().filter(|task| !ended(task)).map(|task| &task["Spec"]).collect();
+        observed.tasks.iter().filter(|task| !has_ended(task)).map(|task| &task["Spec"]).collect();
     for service in &observed.services {
         needed.extend([&service["Spec"]["TaskTemplate"], &service["PreviousSpec"]["TaskTemplate"]]);
     }
@@ -77,7 +67,6 @@ pub async fn clean(manager: &Manager, stack: &str) -> Result<(), Error> {
             let _ = manager.api.delete("remove an old version", &format!("/{path}/{}", id(one))).await;
         }
     }
-    Ok(())
 }
 
 fn id(of: &Value) -> &str {
@@ -85,22 +74,24 @@ fn id(of: &Value) -> &str {
 }
 
 impl Manager {
-    /// Removes a service, and waits until its tasks are gone, because its replacement may need their ports.
-    pub(super) async fn remove_service(&self, id: &str, stack: &str) -> Result<(), Error> {
-        self.api.delete("remove a service", &format!("/services/{id}")).await?;
-        self.await_no_tasks(stack, |task| task["ServiceID"] == id).await
+    pub(super) async fn delete_service(&self, service: &Value) -> Result<(), Error> {
+        self.api.delete("remove a service", &format!("/services/{}", id(service))).await
     }
 
-    async fn await_no_tasks(&self, stack: &str, which: impl Fn(&Value) -> bool) -> Result<(), Error> {
-        let path = format!("/tasks?filters={}", filter(stack));
-        let deadline = Instant::now() + STOPPING;
-        while self.list("list the tasks", &path).await?.iter().any(&which) {
-            if Instant::now() > deadline {
-                return Err(Error::Timeout { doing: "stop all tasks", after: STOPPING });
+    /// Waits until the tasks of removed services have stopped. Those of jobs and of nodes that are down stay on record.
+    pub(super) async fn await_no_tasks(&self, services: &[&Value]) -> Result<(), Error> {
+        let grace = services.iter().filter_map(|service| {
+            duration(&service["Spec"]["TaskTemplate"]["ContainerSpec"]["StopGracePeriod"])
+        });
+        let (begun, limit) = (Instant::now(), STOPPING + grace.max().unwrap_or_default());
+        while begun.elapsed() < limit {
+            let now = self.running().await?;
+            if !services.iter().flat_map(|service| now.tasks_of(service)).any(|task| now.is_alive(task)) {
+                return Ok(());
             }
             sleep(Duration::from_millis(300)).await;
         }
-        Ok(())
+        Err(Error::Timeout { doing: "stop all tasks", after: limit })
     }
 
     /// Removes a network. Tries again for a while, because nodes release a network a moment after its last task.

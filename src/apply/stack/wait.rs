@@ -1,128 +1,150 @@
 //! Watches services until they run or have failed.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use tokio::time::sleep;
 
 use super::Manager;
-use crate::engine::{Error, query};
+use crate::apply::{Stop, millis};
+use crate::event::{Event, Sink};
 use crate::resource::Progress;
-use crate::stack::converge::{ServiceWatcher, State};
-use crate::stack::convert::NAMESPACE;
+use crate::stack::compare::RESUMED;
+use crate::stack::converge::{Sent, ServiceWatcher, State};
+use crate::stack::plan::Observed;
+use crate::stack::tasks::{duration, hint, name, text};
 
-/// The state of a stack and of all nodes at one moment.
-pub(super) struct Seen {
-    services: Vec<Value>,
-    tasks: Vec<Value>,
-    /// The IDs of tasks that have the newest specification of their service.
-    current: Vec<String>,
-    nodes: Vec<Value>,
+/// How a command waits for services.
+#[derive(Clone, Copy)]
+pub struct Waiting<'a> {
+    /// How long a service may take until it runs, in addition to its `stop_grace_period`.
+    pub limit: Duration,
+    /// Where events go.
+    pub sink: &'a Sink,
+    /// Says whether the user asked to stop.
+    pub stop: &'a Stop,
 }
 
-/// How far a service is.
-pub(super) enum Outcome {
-    /// It does not run yet. Contains the progress if that has changed.
-    Underway(Option<Progress>),
-    /// It runs, or its job is complete.
-    Done(String),
-    /// It does not run. [`Followed::look`] returns the ID of a task in `log`, and the caller replaces it with the lines
-    /// of that task.
-    Failed { cause: String, log: Vec<String> },
+/// The services that a command waits for.
+pub(super) struct Watch<'a> {
+    manager: &'a Manager,
+    waiting: Waiting<'a>,
+    followed: Vec<Followed>,
+    /// Services that are finished, and whether they run.
+    pub(super) ended: BTreeMap<String, bool>,
 }
 
-/// A service that skep watches.
-pub(super) struct Followed {
-    id: String,
-    name: String,
-    follower: ServiceWatcher,
+struct Followed {
+    service: Value,
+    watcher: ServiceWatcher,
     begun: Instant,
-    limit: Duration,
     reported: Option<Progress>,
 }
 
-impl Followed {
-    /// Watches a service. `stored` is the service as the engine has it after the change.
-    pub(super) fn new(stored: Value, restarts: bool, limit: Duration) -> Self {
-        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        let follower = ServiceWatcher::new(stored["Spec"].clone(), restarts);
-        Self {
-            id: text(&stored["ID"]),
-            name: text(&stored["Spec"]["Name"]),
-            follower,
-            begun: Instant::now(),
-            limit,
-            reported: None,
+impl<'a> Watch<'a> {
+    pub(super) fn new(manager: &'a Manager, waiting: Waiting<'a>) -> Self {
+        Self { manager, waiting, followed: Vec::new(), ended: BTreeMap::new() }
+    }
+
+    pub(super) fn announce(&self, service: &str) {
+        (self.waiting.sink)(Event::ServiceStarted { service: service.to_owned() });
+    }
+
+    /// Watches a service, as the engine has it now.
+    pub(super) fn follow(&mut self, service: Value, sent: Sent) -> &mut ServiceWatcher {
+        let (watcher, at) = (ServiceWatcher::new(service["Spec"].clone(), sent), self.followed.len());
+        self.followed.push(Followed { service, watcher, begun: Instant::now(), reported: None });
+        &mut self.followed[at].watcher
+    }
+
+    pub(super) fn follows(&self, service: &str) -> bool {
+        self.followed.iter().any(|one| name(&one.service) == service)
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.followed.is_empty()
+    }
+
+    pub(super) fn done(&mut self, service: &str, how: String, spent: Duration) {
+        self.ended.insert(service.to_owned(), true);
+        (self.waiting.sink)(Event::ServiceDone { service: service.to_owned(), how, ms: millis(spent) });
+    }
+
+    pub(super) fn fail(&mut self, service: &str, mut cause: String, log: Vec<String>) {
+        cause.extend(log.iter().find_map(|line| hint(line)).map(|hint| format!("; {hint}")));
+        self.ended.insert(service.to_owned(), false);
+        (self.waiting.sink)(Event::ServiceFailed { service: service.to_owned(), cause, log });
+    }
+
+    /// Waits for all services. Returns whether they run.
+    pub(super) async fn finish(mut self) -> bool {
+        while !self.is_idle() && !self.waiting.stop.is_asked() {
+            self.look().await;
         }
+        self.is_idle() && self.ended.values().all(|well| *well)
     }
 
-    /// The same for a service that is rolled back.
-    pub(super) fn back(stored: Value, limit: Duration) -> Self {
-        let mut followed = Self::new(stored, true, limit);
-        followed.follower = followed.follower.going_back();
-        followed
-    }
-
-    pub(super) fn name(&self) -> String {
-        self.name.clone()
-    }
-
-    pub(super) fn spent(&self) -> Duration {
-        self.begun.elapsed()
-    }
-
-    /// Whether its time limit is over.
-    pub(super) fn is_late(&self) -> bool {
-        self.spent() > self.limit
-    }
-
-    pub(super) fn look(&mut self, seen: &Seen, now: Duration) -> Outcome {
-        let Some(service) = seen.services.iter().find(|service| service["ID"] == self.id.as_str()) else {
-            return Outcome::Failed { cause: "somebody has removed the service".to_owned(), log: Vec::new() };
-        };
-        let mut tasks: Vec<&Value> =
-            seen.tasks.iter().filter(|task| task["ServiceID"] == self.id.as_str()).collect();
-        tasks.sort_by_key(|task| task["CreatedAt"].as_str().unwrap_or_default());
-        let is_current = |task: &&&Value| {
-            task["ID"].as_str().is_some_and(|id| seen.current.iter().any(|current| current == id))
-        };
-        let current: Vec<&Value> = tasks.iter().filter(is_current).copied().collect();
-        let old: Vec<&Value> = tasks.iter().filter(|task| !is_current(task)).copied().collect();
-        match self.follower.look(service, &current, &old, &seen.nodes, now) {
-            State::Done(how) => Outcome::Done(how),
-            State::Failed { cause, task } => Outcome::Failed { cause, log: task.into_iter().collect() },
-            State::Underway { running, wanted, text } if self.is_late() => {
-                let text = if text.is_empty() { String::new() } else { format!(": {text}") };
-                let cause = format!("{running} of {wanted} tasks run after {:?}{text}", self.limit);
-                Outcome::Failed { cause, log: Vec::new() }
-            }
-            State::Underway { running, wanted, text } => {
-                let progress = Progress { text, done: running, total: wanted };
-                let is_new = self.reported.as_ref() != Some(&progress);
-                self.reported = Some(progress.clone());
-                Outcome::Underway(is_new.then_some(progress))
+    /// Looks at the services once. If the manager does not answer, the next look tries again.
+    pub(super) async fn look(&mut self) {
+        // Most changes are over soon or take long.
+        let shortest = self.followed.iter().map(|one| one.begun.elapsed()).min().unwrap_or_default();
+        sleep((shortest / 16).clamp(Duration::from_millis(250), Duration::from_secs(1))).await;
+        let ids: Vec<_> = self.followed.iter().map(|one| text(&one.service["ID"])).collect();
+        let observed = self.manager.look(&ids).await;
+        for one in std::mem::take(&mut self.followed) {
+            match &observed {
+                Ok(observed) => self.judge(one, observed).await,
+                Err(error) => self.keep(one, &error.to_string()),
             }
         }
     }
-}
 
-impl Manager {
-    /// Looks at the services and tasks of a stack or of the whole swarm, and at all nodes.
-    pub(super) async fn look(&self, stack: Option<&str>) -> Result<Seen, Error> {
-        let mut filters = serde_json::json!({});
-        if let Some(stack) = stack {
-            filters["label"] = vec![format!("{NAMESPACE}={stack}")].into();
+    async fn judge(&mut self, mut one: Followed, observed: &Observed) {
+        let Some(service) = observed.services.iter().find(|service| service["ID"] == one.service["ID"])
+        else {
+            return self.fail(name(&one.service), "somebody has removed the service".to_owned(), Vec::new());
+        };
+        match one.watcher.look(service, observed, one.begun.elapsed()) {
+            State::Done(how) => self.done(name(service), how, one.begun.elapsed()),
+            State::Failed { cause, task: None } => self.fail(name(service), cause, Vec::new()),
+            State::Failed { cause, task: Some(task) } => {
+                self.fail(name(service), cause, self.manager.last_lines(&task).await)
+            }
+            State::Resumable => self.resume(service).await,
+            State::Underway(health) => {
+                let progress = Progress {
+                    text: health.reason.clone(),
+                    done: health.running as u64,
+                    total: health.wanted as u64,
+                };
+                if one.reported.replace(progress.clone()).as_ref() != Some(&progress) {
+                    (self.waiting.sink)(Event::ServiceProgress { service: health.service, progress });
+                }
+                self.keep(
+                    one,
+                    &format!("{} of {} tasks run: {}", health.running, health.wanted, health.reason),
+                );
+            }
         }
-        let path = |kind: &str, filters: &Value| format!("/{kind}?filters={}", query(&filters.to_string()));
-        let services = self.list("list the services", &path("services", &filters)).await?;
-        let tasks = self.list("list the tasks", &path("tasks", &filters)).await?;
-        filters["_up-to-date"] = vec!["true"].into();
-        let current = self.list("list the tasks", &path("tasks", &filters)).await?;
-        let id = |task: &Value| task["ID"].as_str().map(str::to_owned);
-        Ok(Seen {
-            services,
-            tasks,
-            current: current.iter().filter_map(id).collect(),
-            nodes: self.list("list the nodes", "/nodes").await?,
-        })
+    }
+
+    /// Goes on watching a service, unless its time is over.
+    fn keep(&mut self, one: Followed, state: &str) {
+        let grace = duration(&one.service["Spec"]["TaskTemplate"]["ContainerSpec"]["StopGracePeriod"]);
+        let limit = self.waiting.limit.saturating_add(grace.unwrap_or_default());
+        match one.begun.elapsed() > limit {
+            true => self.fail(name(&one.service), format!("after {limit:?}, {state}"), Vec::new()),
+            false => self.followed.push(one),
+        }
+    }
+
+    async fn resume(&mut self, service: &Value) {
+        let mut spec = service["Spec"].clone();
+        spec["Labels"][RESUMED] = service["Version"]["Index"].to_string().into();
+        match self.manager.send(Some(service), spec, None).await {
+            Ok(stored) => _ = self.follow(stored, Sent::NewTasks),
+            Err(error) => self.fail(name(service), error.to_string(), Vec::new()),
+        }
     }
 }

@@ -1,8 +1,12 @@
 //! The commands of `skep stack` and their help. They use Docker's words, so that a line for `docker stack` works here.
 
-use clap::{Args, Subcommand};
+use clap::Subcommand;
 
-use crate::run::stack::options::{Deploy, Diff, Rollback};
+use super::config::{Check, Config};
+use super::ls::Ls;
+use crate::run::stack::exec::Exec;
+use crate::run::stack::logs::Logs;
+use crate::run::stack::options::{Deploy, Diff, Services};
 
 /// Runs compose files on the swarm.
 #[derive(Debug, Subcommand)]
@@ -18,22 +22,44 @@ pub(in crate::cli) enum Stack {
         after_help = "Examples:\n  skep stack diff web -c web.yml\n  skep stack diff web -c web.yml --exit-code   exit 3 if something would change"
     )]
     Diff(Diff),
-    /// List the stacks of the swarm
+    /// Print the merged files, with the values of all variables; needs no host
+    #[command(
+        after_help = "Examples:\n  skep stack config -c web.yml -c prod.yml\n  skep stack config web --format json   a stack of the inventory"
+    )]
+    Config(Config),
+    /// Find mistakes in the files, and what a swarm refuses or ignores; needs no host
+    #[command(
+        after_help = "Examples:\n  skep stack check -c web.yml\n  skep stack check web --json   for editors"
+    )]
+    Check(Check),
+    /// List the stacks: whether they run, and which images are outdated
     #[command(alias = "list")]
-    Ls,
+    Ls(Ls),
     /// List the tasks of a stack: where they run, and why some do not
     Ps {
         /// The stack
         stack: String,
     },
-    /// Print the logs of a stack
-    #[command(after_help = "Examples:\n  skep stack logs web\n  skep stack logs web api -f --tail 20")]
+    /// Print the logs of a stack or of services, from all nodes, sorted by time
+    #[command(
+        after_help = "Examples:\n  skep stack logs web\n  skep stack logs web api db -f --tail 20\n  skep stack logs web_api --since 2h --grep 'error|panic'"
+    )]
     Logs(Logs),
+    /// Open a shell or run a command in a task of a service, on whatever node it is
+    #[command(
+        after_help = "Examples:\n  skep stack exec web_api\n  skep stack exec web_api.2 env   the second replica\n  skep stack exec web_db psql < dump.sql"
+    )]
+    Exec(Exec),
+    /// Replace the tasks of services as an update would, or run a job again
+    #[command(
+        after_help = "Examples:\n  skep stack restart web_api\n  skep stack restart web   all its services"
+    )]
+    Restart(Services),
     /// Return services to their state before the last change
     #[command(
         after_help = "Examples:\n  skep stack rollback web api\n  skep stack rollback web        all services that can go back"
     )]
-    Rollback(Rollback),
+    Rollback(Services),
     /// Move tasks to nodes that have fewer, for example after a node was added
     #[command(
         after_help = "Restarts only services that are spread unevenly, and none with local volumes.\n\nExamples:\n  skep stack spread\n  skep stack spread web"
@@ -57,18 +83,4 @@ pub(in crate::cli) enum Stack {
         #[arg(required = true, value_name = "STACK")]
         stacks: Vec<String>,
     },
-}
-
-#[derive(Debug, Args)]
-pub(in crate::cli) struct Logs {
-    /// The stack
-    pub(super) stack: String,
-    /// Only this service
-    pub(super) service: Option<String>,
-    /// Keep printing new lines
-    #[arg(short, long)]
-    pub(super) follow: bool,
-    /// Print only the last NUMBER lines of each task [default: all]
-    #[arg(short = 'n', long, value_name = "NUMBER")]
-    pub(super) tail: Option<usize>,
 }

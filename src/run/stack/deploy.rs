@@ -1,19 +1,21 @@
 //! `skep stack deploy` and `skep stack diff`: load, compare, show; then ask, deploy, wait.
 
-use std::time::Instant;
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 use crate::apply::stack::{self, Contents, Manager, Resolve};
 use crate::event::Event;
 use crate::run::failure::Failure;
-use crate::run::inputs::{choices, load};
+use crate::run::inputs::load;
 use crate::run::options::Common;
 use crate::run::stack::options::{Deploy, Diff, Files};
-use crate::run::stack::{finish, folders, hosts, manager, plugins, project, refused};
+use crate::run::stack::{finish, folders, hosts, manager, plugins, project, refused, waiting};
 use crate::run::{Run, ask, exit};
 use crate::stack::convert::Stack;
 use crate::stack::load::Project;
 use crate::stack::login::Logins;
-use crate::stack::plan::{Observed, Options, Planned, Versions, plan};
+use crate::stack::plan::{Observed, Options, Planned, Versions, advice, of_stack, plan};
+use crate::stack::{addresses, tasks};
 
 /// What a deployment needs.
 pub(crate) struct Prepared {
@@ -56,6 +58,9 @@ impl Prepared {
             hosts::check(run, &mut planned, &observed.nodes, options.detach).await;
             plugins::check(manager, &mut planned, &observed.nodes, &logins).await;
         }
+        let help = "skep goes on without this login; check it with `docker login`";
+        planned.shown.warnings.extend(logins.faults().into_iter().map(|fault| advice(fault, help)));
+        planned.shown.join_findings();
         Ok(Self { planned, versions, contents, logins })
     }
 
@@ -74,10 +79,9 @@ impl Prepared {
 
 pub(crate) async fn diff(common: &Common, arguments: &Diff) -> Result<u8, Failure> {
     let inventory = load(common)?;
-    let (project, stack) = project::read(common, &inventory, &arguments.files)?;
-    let run =
-        Run::about_services(common, &inventory, choices(common, &Default::default()), "stack diff", false)?;
-    let begun = Instant::now();
+    let (project, stack) =
+        project::read(common, Some(&inventory), Some(&arguments.files.stack), &arguments.files.sources)?;
+    let run = Run::about_services(common, &inventory, "stack diff", false)?;
     let (session, manager, observed) = manager::connect(&run).await?;
     let prepared =
         Prepared::of(&run, (&manager, &observed), &project, &stack, &arguments.files, false).await?;
@@ -89,47 +93,52 @@ pub(crate) async fn diff(common: &Common, arguments: &Diff) -> Result<u8, Failur
         () => exit::OK,
     };
     session.finish().await;
-    Ok(finish(&run, begun, code, &[]))
+    Ok(finish(&run, code, &[]))
 }
 
 pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failure> {
     let inventory = load(common)?;
-    let (project, stack) = project::read(common, &inventory, &arguments.files)?;
-    let run =
-        Run::about_services(common, &inventory, choices(common, &Default::default()), "stack deploy", true)?;
-    let begun = Instant::now();
+    let (project, stack) =
+        project::read(common, Some(&inventory), Some(&arguments.files.stack), &arguments.files.sources)?;
+    let run = Run::about_services(common, &inventory, "stack deploy", true)?;
     let (session, manager, observed) = manager::connect(&run).await?;
     let detach = arguments.detach.unwrap_or_default();
     let prepared =
         Prepared::of(&run, (&manager, &observed), &project, &stack, &arguments.files, detach).await?;
-    let code = carry_out(&run, &manager, &stack, &prepared, arguments).await;
+    let how =
+        How { sends_logins: arguments.with_registry_auth.unwrap_or(true), detach, limit: arguments.timeout };
+    let went_well = carry_out(&run, &manager, &stack, &prepared, how).await;
     session.finish().await;
-    let next = match code {
-        Ok(exit::FAILED) if prepared.planned.shown.problems.is_empty() => {
-            vec![format!("stack ps {}", stack.name)]
-        }
-        _ => Vec::new(),
-    };
-    Ok(finish(&run, begun, code?, &next))
+    let has_failed = matches!(went_well, Ok(false)) && prepared.planned.shown.problems.is_empty();
+    Ok(finish(&run, exit::of(went_well?), has_failed.then(|| format!("stack ps {}", stack.name)).as_slice()))
 }
 
-async fn carry_out(
+/// How a plan is carried out.
+#[derive(Clone, Copy)]
+pub(super) struct How {
+    pub(super) sends_logins: bool,
+    pub(super) detach: bool,
+    pub(super) limit: Duration,
+}
+
+/// Shows a plan, asks, deploys and waits. Returns whether the stack runs.
+pub(super) async fn carry_out(
     run: &Run<'_>,
     manager: &Manager,
     wanted: &Stack,
     prepared: &Prepared,
-    arguments: &Deploy,
-) -> Result<u8, Failure> {
+    how: How,
+) -> Result<bool, Failure> {
     let shown = &prepared.planned.shown;
     (run.sink)(Event::StackPlanned { plan: shown.clone() });
-    if !shown.problems.is_empty() {
-        return Ok(exit::FAILED);
+    if !shown.problems.is_empty()
+        || run.stop.is_asked()
+        || !(shown.is_empty() || ask::go_ahead(run, "Do this?"))
+    {
+        return Ok(false);
     }
-    if shown.is_empty() {
-        return Ok(exit::OK);
-    }
-    if run.stop.is_asked() || !ask::go_ahead(run, "Do this?") {
-        return Ok(exit::FAILED);
+    if shown.is_empty() && shown.unsettled.is_empty() {
+        return Ok(true);
     }
     folders::make(run, &shown.folders).await?;
     plugins::install(run, manager, &prepared.planned, &prepared.logins).await?;
@@ -138,15 +147,20 @@ async fn carry_out(
         planned: &prepared.planned,
         versions: &prepared.versions,
         contents: &prepared.contents,
-        logins: arguments.with_registry_auth.unwrap_or(true).then_some(&prepared.logins),
-        detach: arguments.detach.unwrap_or_default(),
-        timeout: arguments.timeout,
-        sink: &run.sink,
-        stop: &run.stop,
+        logins: how.sends_logins.then_some(&prepared.logins),
+        detach: how.detach,
+        waiting: waiting(run, how.limit),
     };
     let went_well = stack::deploy(manager, &deploy).await.map_err(|error| refused(&error))?;
     if went_well {
-        stack::clean(manager, &wanted.name).await.map_err(|error| refused(&error))?;
+        let observed = manager.observe().await.map_err(|error| refused(&error))?;
+        stack::clean(manager, &wanted.name, &observed).await;
+        let each = of_stack(&observed.services, &wanted.name)
+            .map(|service| (tasks::name(service).to_owned(), addresses::of(service, &observed)));
+        let addresses: BTreeMap<_, _> = each.filter(|(_, addresses)| !addresses.is_empty()).collect();
+        if !addresses.is_empty() && !how.detach {
+            (run.sink)(Event::StackReachable { addresses });
+        }
     }
-    Ok(if went_well { exit::OK } else { exit::FAILED })
+    Ok(went_well)
 }

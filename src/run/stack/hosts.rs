@@ -13,7 +13,7 @@ use crate::run::Run;
 use crate::stack::hosts::{Question, Seen, findings, questions};
 use crate::stack::plan::{Folder, Planned};
 use crate::stack::volumes::folder;
-use crate::stack::{ssh_port, trial};
+use crate::stack::{listeners, plugins, trial};
 
 /// The most that the trial of a node's volumes may print, in bytes.
 const MOST_PRINTED: u64 = 1 << 20;
@@ -39,6 +39,10 @@ pub(crate) async fn check(run: &Run<'_>, planned: &mut Planned, members: &[Value
     let mut seen: BTreeMap<NodeName, Seen> = seen.unwrap_or_default().into_iter().flatten().collect();
     for seen in seen.values_mut() {
         planned.shown.folders.extend(take_folders(run.inventory, seen));
+        // `up` installs these before it deploys.
+        if let Some(plugins) = &mut seen.plugins {
+            plugins.extend(run.inventory.plugins.iter().map(|plugin| plugin.name.clone()));
+        }
         if detach {
             seen.volumes.retain(|(_, fault)| !matches!(fault, trial::Fault::Mount(_)));
         }
@@ -54,9 +58,11 @@ pub(crate) async fn check(run: &Run<'_>, planned: &mut Planned, members: &[Value
 async fn look(session: &HostSession, question: Question) -> Option<Seen> {
     let Question { paths, volumes } = question;
     let survey = session.survey(paths.into_iter().map(Key::Directory).collect());
-    let (survey, ports) = tokio::join!(survey, session.output_of(ssh_port::SCRIPT, MOST_PRINTED));
-    let (survey, ssh_ports) =
-        (survey.ok()?, ssh_port::of_sshd(&String::from_utf8_lossy(&ports.unwrap_or_default())));
+    let script = [listeners::SCRIPT, plugins::SCRIPT].join("\n");
+    let (survey, printed) = tokio::join!(survey, session.output_of(&script, MOST_PRINTED));
+    let (survey, printed) =
+        (survey.ok()?, printed.ok().map(|bytes| String::from_utf8_lossy(&bytes).into_owned()));
+    let listeners = printed.as_deref().map(listeners::read).unwrap_or_default();
     let volumes = match volumes.is_empty() {
         true => BTreeSet::new(),
         false => {
@@ -71,7 +77,13 @@ async fn look(session: &HostSession, question: Question) -> Option<Seen> {
     let missing = survey.observed.into_iter().filter_map(is_missing).collect();
     let support = survey.facts.kernel.options.get("IP_VS").copied();
     let lacks_ip_vs = matches!(support, Some(Support::Missing | Support::ModuleMissing));
-    Some(Seen { missing, lacks_ip_vs, ssh_ports, volumes })
+    Some(Seen {
+        missing,
+        lacks_ip_vs,
+        listeners,
+        plugins: printed.as_deref().map(plugins::programs),
+        volumes,
+    })
 }
 
 /// The missing directories that are folders of shares. skep creates them, so they are no longer faults.

@@ -7,12 +7,13 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 
 use crate::apply::stack::Manager;
+use crate::cluster::membership::Membership;
 use crate::event::{Event, Sink};
 use crate::fleet::{self, HostSession};
 use crate::host::Fault;
 use crate::inventory::model::{Node, Role};
 use crate::run::failure::Failure;
-use crate::run::{Run, exit};
+use crate::run::{Observation, Run, exit};
 use crate::stack::plan::Observed;
 
 /// How long a manager may take before the next one is tried as well.
@@ -57,7 +58,13 @@ pub(crate) async fn connect(run: &Run<'_>) -> Result<(HostSession, Manager, Obse
     Err(failure.help("`skep status` shows the swarm; `skep up` makes it"))
 }
 
-async fn one(run: &Run<'_>, node: &Node) -> Result<(HostSession, Manager, Observed), Fault> {
+/// The manager that answers for the swarm, of those that a run has reached.
+pub(crate) fn of(run: &Run<'_>, observation: &Observation) -> Option<Manager> {
+    observation.sessions.get(&Membership::read(&run.view(observation)).ours?.via).map(Manager::new)
+}
+
+/// Connects to one node.
+pub(crate) async fn session(run: &Run<'_>, node: &Node) -> Result<HostSession, Fault> {
     // The events of this connection are not shown, because it does not matter if one manager does not answer.
     let sink: Sink = Arc::new({
         let sink = Arc::clone(&run.sink);
@@ -71,7 +78,11 @@ async fn one(run: &Run<'_>, node: &Node) -> Result<(HostSession, Manager, Observ
     let sessions =
         fleet::connect_each(nodes, &run.fleet_options(), sink, |_, session| async { session }).await;
     let mut sessions = sessions.map_err(|error| Fault::new(&node.name, error.to_string()))?;
-    let session = sessions.pop().ok_or_else(|| Fault::new(&node.name, "it was not tried"))??;
+    Ok(sessions.pop().ok_or_else(|| Fault::new(&node.name, "it was not tried"))??)
+}
+
+async fn one(run: &Run<'_>, node: &Node) -> Result<(HostSession, Manager, Observed), Fault> {
+    let session = session(run, node).await?;
     let manager = Manager::new(&session);
     match manager.observe().await {
         Ok(observed) => Ok((session, manager, observed)),

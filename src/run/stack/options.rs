@@ -9,10 +9,8 @@ use crate::apply::stack::Resolve;
 use crate::run::options::seconds;
 
 /// Where a stack comes from.
-#[derive(Debug, Args)]
-pub(crate) struct Files {
-    /// The stack's name
-    pub(crate) stack: String,
+#[derive(Debug, Default, Args)]
+pub(crate) struct Sources {
     /// A compose file, or `-` for standard input; if there are several, later ones win
     /// [default: the files in the inventory, else compose.yaml in this folder]
     #[arg(short, long = "compose-file", value_name = "FILE")]
@@ -20,6 +18,18 @@ pub(crate) struct Files {
     /// A file with variables, instead of `.env` next to the compose file
     #[arg(long, value_name = "FILE")]
     pub(crate) env_file: Vec<PathBuf>,
+    /// Also the services of this profile; `*` stands for all [default: COMPOSE_PROFILES]
+    #[arg(long, value_name = "NAME")]
+    pub(crate) profile: Vec<String>,
+}
+
+/// What to compare with the swarm.
+#[derive(Debug, Args)]
+pub(crate) struct Files {
+    /// The stack's name
+    pub(crate) stack: String,
+    #[command(flatten)]
+    pub(crate) sources: Sources,
     /// Only these services
     #[arg(long, value_name = "SERVICE", value_delimiter = ',')]
     pub(crate) service: Vec<String>,
@@ -51,8 +61,7 @@ impl Deploy {
     pub(crate) fn local(stack: &str, file: PathBuf) -> Self {
         let files = Files {
             stack: stack.to_owned(),
-            compose_file: vec![file],
-            env_file: Vec::new(),
+            sources: Sources { compose_file: vec![file], ..Sources::default() },
             service: Vec::new(),
             prune: false,
             resolve_image: When::Never,
@@ -71,8 +80,8 @@ pub(crate) struct Diff {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct Rollback {
-    /// The stack
+pub(crate) struct Services {
+    /// A stack, or a service such as `web_app`
     pub(crate) stack: String,
     /// Only these services
     pub(crate) services: Vec<String>,

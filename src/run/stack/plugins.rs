@@ -52,7 +52,7 @@ pub(crate) async fn check(
 }
 
 async fn rights(manager: &Manager, name: &str, logins: &Logins) -> Result<serde_json::Value, String> {
-    let login = logins.to(&Image::read(name).registry)?;
+    let login = logins.to(&Image::read(name).registry);
     manager.api().plugin_rights(name, login.as_ref()).await.map_err(|error| error.to_string())
 }
 
@@ -80,7 +80,7 @@ pub(crate) async fn install(
 /// Installs a plugin on all its nodes at the same time.
 async fn on_its_nodes(run: &Run<'_>, plugin: &Plugin, logins: &Logins) -> Result<(), Failure> {
     let login = logins.to(&Image::read(&plugin.name).registry);
-    let login = login.map_err(|error| Failure::new(exit::FAILED, error))?;
+
     let nodes = run.inventory.nodes.iter().filter(|node| plugin.nodes.contains(&node.name));
     let nodes: Vec<Node> = nodes.cloned().collect();
     let work = |node: &Node, session: Result<HostSession, NoSession>| {

@@ -9,7 +9,7 @@ use crate::report::Printer;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
-use crate::run::stack::options::Files;
+use crate::run::stack::options::Sources;
 use crate::stack::convert::{Stack, convert};
 use crate::stack::load::{Project, Request, load};
 use crate::stack::placed::bind_placed;
@@ -19,82 +19,85 @@ use crate::stack::volumes;
 /// The files that skep looks for if the user names none. `docker compose` does the same.
 const DEFAULTS: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
 
-/// Reads a stack's files, and prints what is wrong with them.
-pub(crate) fn read(
-    common: &Common,
-    inventory: &Inventory,
-    files: &Files,
-) -> Result<(Project, Stack), Failure> {
-    let named =
-        inventory.stacks.iter().find(|stack| stack.name == files.stack && files.compose_file.is_empty());
-    let request = match named {
-        Some(stack) => Request {
-            files: stack.files.clone(),
-            env_files: if files.env_file.is_empty() {
-                stack.env_files.clone()
-            } else {
-                files.env_file.clone()
-            },
-            environment: environment(),
-        },
-        None => Request {
-            files: compose_files(files)?,
-            env_files: files.env_file.clone(),
-            environment: environment(),
-        },
-    };
-    from(common, inventory, &request, &files.stack)
+/// What to read for a stack: the files on the command line, else those in the inventory, else those of this folder.
+pub(crate) fn request(
+    inventory: Option<&Inventory>,
+    name: Option<&str>,
+    sources: &Sources,
+) -> Result<Request, Failure> {
+    if let Some((name, why)) = name.zip(name.and_then(odd_name)) {
+        return Err(Failure::new(exit::USAGE, format!("`{name}` cannot be a stack's name: {why}")));
+    }
+    let mut stacks = inventory.into_iter().flat_map(|inventory| &inventory.stacks);
+    let named = stacks.find(|stack| Some(&*stack.name) == name && sources.compose_file.is_empty());
+    let mut environment = environment();
+    if !sources.profile.is_empty() {
+        environment.insert("COMPOSE_PROFILES".to_owned(), sources.profile.join(","));
+    }
+    Ok(Request {
+        name: name.map(str::to_owned),
+        files: named.map_or_else(|| compose_files(sources), |stack| Ok(stack.files.clone()))?,
+        env_files: named
+            .filter(|_| sources.env_file.is_empty())
+            .map_or(&sources.env_file, |stack| &stack.env_files)
+            .clone(),
+        environment,
+    })
 }
 
 /// The variables of this process that are text.
-pub(crate) fn environment() -> BTreeMap<String, String> {
+fn environment() -> BTreeMap<String, String> {
     let text =
         |(name, value): (OsString, OsString)| Some((name.into_string().ok()?, value.into_string().ok()?));
     std::env::vars_os().filter_map(text).collect()
 }
 
-/// Same as [`read`], for files that are already known.
-pub(crate) fn from(
+/// Reads a stack's files, and prints what is wrong with them.
+pub(crate) fn read(
     common: &Common,
-    inventory: &Inventory,
-    request: &Request,
-    name: &str,
+    inventory: Option<&Inventory>,
+    name: Option<&str>,
+    sources: &Sources,
 ) -> Result<(Project, Stack), Failure> {
-    if let Some(why) = odd_name(name) {
-        return Err(Failure::new(exit::USAGE, format!("`{name}` cannot be a stack's name: {why}")));
-    }
-    let mut project = load(request);
-    volumes::prepare(&mut project, name, inventory);
-    let (mut stack, problems) = match project.is_usable() {
-        true => convert(&project, name),
-        false => (Stack::default(), Vec::new()),
-    };
-    let all: Vec<&Problem> = project.problems.iter().chain(&problems).collect();
-    told(&project, &all, &common.printer())?;
-    bind_placed(&mut stack, &inventory.files);
+    let (project, stack) = converted(&request(inventory, name, sources)?, inventory);
+    told(&project, &project.problems.iter().collect::<Vec<_>>(), &common.printer())?;
     Ok((project, stack))
+}
+
+/// The stack, and its project with all problems that need no host to be found.
+pub(crate) fn converted(request: &Request, inventory: Option<&Inventory>) -> (Project, Stack) {
+    let mut project = load(request);
+    volumes::prepare(&mut project, inventory);
+    if project.problems.iter().any(|problem| problem.severity == Severity::Error && !problem.of_swarm) {
+        return (project, Stack::default());
+    }
+    let (mut stack, problems) = convert(&project, &project.name);
+    project.problems.extend(problems);
+    bind_placed(&mut stack, inventory.map_or(&[], |inventory| &inventory.files));
+    (project, stack)
 }
 
 /// Prints warnings, and ends with the errors if there are any.
 pub(crate) fn told(project: &Project, problems: &[&Problem], printer: &Printer) -> Result<(), Failure> {
     let colour = printer.stderr().colour;
     let of = |severity| {
-        let blocks = problems.iter().filter(|problem| problem.severity == severity);
-        blocks.map(|problem| project.sources.render(problem, colour) + "\n").collect::<Vec<_>>().join("\n")
+        project
+            .sources
+            .render(problems.iter().copied().filter(|problem| problem.severity == severity), colour)
     };
     printer.note(&of(Severity::Warning));
     let errors = of(Severity::Error);
     if errors.is_empty() { Ok(()) } else { Err(Failure::told(exit::USAGE, errors)) }
 }
 
-fn compose_files(files: &Files) -> Result<Vec<PathBuf>, Failure> {
+fn compose_files(files: &Sources) -> Result<Vec<PathBuf>, Failure> {
     if !files.compose_file.is_empty() {
         return Ok(files.compose_file.clone());
     }
     let there = DEFAULTS.iter().map(PathBuf::from).find(|path| path.is_file());
     there.map(|path| vec![path]).ok_or_else(|| {
         Failure::new(exit::USAGE, "no compose file is named, and there is no `compose.yaml` here")
-            .help(format!("name it: `skep stack deploy {} -c FILE`", files.stack))
+            .help("name it with `-c FILE`")
     })
 }
 

@@ -1,13 +1,11 @@
 //! `skep stack rm`.
 
-use std::time::Instant;
-
 use futures_util::future::try_join_all;
 
 use crate::apply::stack::remove;
 use crate::event::Event;
 use crate::run::failure::Failure;
-use crate::run::inputs::{choices, load_without_files};
+use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
 use crate::run::stack::{finish, manager, refused};
 use crate::run::{Run, ask, exit};
@@ -15,9 +13,7 @@ use crate::stack::plan::{ServiceAction, ServicePlan, StackPlan, of_stack};
 
 pub(crate) async fn run(common: &Common, stacks: &[String]) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let run =
-        Run::about_services(common, &inventory, choices(common, &Default::default()), "stack rm", true)?;
-    let begun = Instant::now();
+    let run = Run::about_services(common, &inventory, "stack rm", true)?;
     let (session, manager, observed) = manager::connect(&run).await?;
     let mut known = Vec::new();
     for stack in stacks {
@@ -48,5 +44,5 @@ pub(crate) async fn run(common: &Common, stacks: &[String]) -> Result<u8, Failur
         }
     }
     session.finish().await;
-    Ok(finish(&run, begun, code, &[]))
+    Ok(finish(&run, code, &[]))
 }

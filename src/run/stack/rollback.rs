@@ -1,68 +1,62 @@
-//! `skep stack rollback`.
-
-use std::time::Instant;
+//! `skep stack rollback` and `skep stack restart`: change services without their files.
 
 use serde_json::Value;
 
-use crate::apply::stack::rollback;
+use crate::apply::stack;
 use crate::event::Event;
 use crate::run::failure::Failure;
-use crate::run::inputs::{choices, load_without_files};
+use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
-use crate::run::stack::options::Rollback as Arguments;
-use crate::run::stack::{finish, manager, refused};
+use crate::run::stack::options::Services;
+use crate::run::stack::{finish, manager, select, waiting};
 use crate::run::{Run, ask, exit};
-use crate::stack::compare::compare_services;
-use crate::stack::plan::{ServiceAction, ServicePlan, StackPlan, network_names, of_stack};
+use crate::stack::compare::{Difference, compare_services};
+use crate::stack::convert::NAMESPACE;
+use crate::stack::plan::{ServiceAction, ServicePlan, StackPlan, network_names};
+use crate::stack::tasks::name;
 
-pub(crate) async fn run(common: &Common, arguments: &Arguments) -> Result<u8, Failure> {
+pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let run = Run::about_services(
-        common,
-        &inventory,
-        choices(common, &Default::default()),
-        "stack rollback",
-        true,
-    )?;
-    let begun = Instant::now();
+    let run = Run::about_services(common, &inventory, "stack rollback", true)?;
     let (session, manager, observed) = manager::connect(&run).await?;
-    let name = |service: &Value| service["Spec"]["Name"].as_str().unwrap_or_default().to_owned();
-    let wanted = |service: &&Value| {
-        let is = |wanted: &String| {
-            name(service) == *wanted || name(service) == format!("{}_{wanted}", arguments.stack)
-        };
-        arguments.services.is_empty() || arguments.services.iter().any(is)
-    };
-    let services: Vec<&Value> = of_stack(&observed.services, &arguments.stack).filter(wanted).collect();
-    let services: Vec<&Value> =
-        services.into_iter().filter(|service| service["PreviousSpec"].is_object()).collect();
+    let names = network_names(&observed);
+    let back = |service: &Value| compare_services(&service["Spec"], &service["PreviousSpec"], &names);
+    let mut services = select::services(&observed, &arguments.stack, &arguments.services)?;
+    services.retain(|service| service["PreviousSpec"].is_object());
     if services.is_empty() {
         let failure =
             Failure::new(exit::FAILED, format!("no service of `{}` has a previous version", arguments.stack));
         return Err(
-            failure.help("swarms keep one previous version per service; `skep stack ls` lists the stacks")
+            failure.help("swarms keep one previous version per service; deploy the old files instead")
         );
     }
-    let names = network_names(&observed);
-    let back = |service: &&Value| {
-        let difference = compare_services(&service["Spec"], &service["PreviousSpec"], &names);
-        ServicePlan {
-            name: name(service),
-            fate: ServiceAction::Updated,
-            restarts: difference.restarts,
-            changes: difference.changes,
-        }
-    };
-    let plan = StackPlan { services: services.iter().map(back).collect(), ..StackPlan::of(&arguments.stack) };
-    (run.sink)(Event::StackPlanned { plan });
-    let code = match ask::go_ahead(&run, "Roll back to this?") {
-        false => exit::FAILED,
-        true => match rollback(&manager, &arguments.stack, &services, arguments.timeout, &run.sink).await {
-            Ok(true) => exit::OK,
-            Ok(false) => exit::FAILED,
-            Err(error) => return Err(refused(&error)),
-        },
-    };
+    show(&run, &services, back);
+    let went_well = ask::go_ahead(&run, "Roll back to this?")
+        && stack::rollback(&manager, &services, waiting(&run, arguments.timeout)).await;
     session.finish().await;
-    Ok(finish(&run, begun, code, &[]))
+    Ok(finish(&run, exit::of(went_well), &[]))
+}
+
+pub(crate) async fn restart(common: &Common, arguments: &Services) -> Result<u8, Failure> {
+    let inventory = load_without_files(common)?;
+    let run = Run::about_services(common, &inventory, "stack restart", true)?;
+    let (session, manager, observed) = manager::connect(&run).await?;
+    let services = select::services(&observed, &arguments.stack, &arguments.services)?;
+    show(&run, &services, |_| Difference { restarts: true, ..Difference::default() });
+    let went_well = ask::go_ahead(&run, "Restart this?")
+        && stack::restart(&manager, &services, waiting(&run, arguments.timeout)).await;
+    session.finish().await;
+    Ok(finish(&run, exit::of(went_well), &[]))
+}
+
+fn show(run: &Run<'_>, services: &[&Value], difference: impl Fn(&Value) -> Difference) {
+    let plan = |service: &&Value| {
+        let Difference { changes, restarts, .. } = difference(service);
+        ServicePlan { name: name(service).to_owned(), fate: ServiceAction::Updated, restarts, changes }
+    };
+    let stacks = services.iter().map(|service| service["Spec"]["Labels"][NAMESPACE].as_str());
+    let stack = stacks.reduce(|one, other| one.filter(|_| one == other)).flatten().unwrap_or("*");
+    (run.sink)(Event::StackPlanned {
+        plan: StackPlan { services: services.iter().map(plan).collect(), ..StackPlan::of(stack) },
+    });
 }

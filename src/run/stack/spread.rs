@@ -4,25 +4,23 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::wanted::PATIENCE;
+use super::{START_LIMIT, waiting};
 use crate::apply::stack::{Manager, restart};
-use crate::cluster::NODE_LABEL;
-use crate::engine::Error;
 use crate::event::Event;
 use crate::fleet::HostSession;
 use crate::run::failure::Failure;
-use crate::run::inputs::{choices, load_without_files};
+use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
 use crate::run::stack::{finish, manager, refused};
 use crate::run::{Run, ask, exit};
 use crate::stack::compare::Change;
 use crate::stack::plan::{Observed, ServiceAction, ServicePlan, StackPlan, of_stack};
-use crate::stack::spread::{Uneven, should_run, uneven};
+use crate::stack::spread::{Uneven, uneven};
+use crate::stack::tasks::{node_name, should_run};
 
 pub(crate) async fn run(common: &Common, stack: Option<&str>) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let run =
-        Run::about_services(common, &inventory, choices(common, &Default::default()), "stack spread", true)?;
+    let run = Run::about_services(common, &inventory, "stack spread", true)?;
     let (session, manager, observed) = manager::connect(&run).await?;
     if let Some(stack) = stack.filter(|stack| of_stack(&observed.services, stack).next().is_none()) {
         let failure = Failure::new(exit::USAGE, format!("the swarm has no stack `{stack}`"));
@@ -30,8 +28,7 @@ pub(crate) async fn run(common: &Common, stack: Option<&str>) -> Result<u8, Fail
     }
     let went_well = spread(&run, &manager, &observed, stack, || ask::go_ahead(&run, "Do this?")).await;
     session.finish().await;
-    let code = if went_well.map_err(|error| refused(&error))? { exit::OK } else { exit::FAILED };
-    Ok(finish(&run, run.begun, code, &[]))
+    Ok(finish(&run, exit::of(went_well), &[]))
 }
 
 /// Spreads the tasks that the first nodes got. Returns whether all of them run again.
@@ -40,12 +37,18 @@ pub(crate) async fn after_start(run: &Run<'_>, session: &HostSession) -> Result<
     let went_well = async {
         // The scheduler needs up to a second. A task that fits no node never gets one.
         for _ in 0..12 {
-            if manager.all_tasks().await?.iter().all(|task| !should_run(task) || task["NodeID"].is_string()) {
+            if manager
+                .running()
+                .await?
+                .tasks
+                .iter()
+                .all(|task| !should_run(task) || task["NodeID"].is_string())
+            {
                 break;
             }
             tokio::time::sleep(Duration::from_millis(250)).await;
         }
-        spread(run, &manager, &manager.observe().await?, None, || true).await
+        Ok(spread(run, &manager, &manager.running().await?, None, || true).await)
     };
     went_well.await.map_err(|error| refused(&error))
 }
@@ -56,13 +59,13 @@ async fn spread(
     observed: &Observed,
     stack: Option<&str>,
     agrees: impl FnOnce() -> bool,
-) -> Result<bool, Error> {
+) -> bool {
     let services: Vec<&Value> = match stack {
         Some(stack) => of_stack(&observed.services, stack).collect(),
         None => observed.services.iter().collect(),
     };
-    let tasks = manager.all_tasks().await?;
-    let uneven = uneven(&services, &tasks, &observed.nodes);
+
+    let uneven = uneven(&services, &observed.tasks, &observed.nodes);
     let (staying, moving): (Vec<_>, Vec<_>) = uneven.iter().partition(|one| one.has_local_data);
     let note = |text: &str| run.reporter.pause(|| run.common.printer().note(text));
     for one in staying {
@@ -70,12 +73,12 @@ async fn spread(
     }
     if moving.is_empty() {
         note("no task has to move");
-        return Ok(true);
+        return true;
     }
     let services = moving.iter().map(|one| shown(one, &observed.nodes)).collect();
     (run.sink)(Event::StackPlanned { plan: StackPlan { services, ..StackPlan::of(stack.unwrap_or("*")) } });
     let services: Vec<&Value> = moving.iter().map(|one| one.service).collect();
-    Ok(!run.stop.is_asked() && agrees() && restart(manager, &services, PATIENCE, &run.sink).await?)
+    !run.stop.is_asked() && agrees() && restart(manager, &services, waiting(run, START_LIMIT)).await
 }
 
 fn name<'a>(one: &Uneven<'a>) -> &'a str {
@@ -84,7 +87,7 @@ fn name<'a>(one: &Uneven<'a>) -> &'a str {
 
 fn shown(one: &Uneven<'_>, nodes: &[Value]) -> ServicePlan {
     let place = |node: &Value| {
-        let name = node["Spec"]["Labels"][NODE_LABEL].as_str().or(node["Description"]["Hostname"].as_str())?;
+        let name = node_name(node);
         Some(format!("{} on {name}", one.now.get(node["ID"].as_str()?)?))
     };
     let before = Some(nodes.iter().filter_map(place).collect::<Vec<_>>().join(", "));

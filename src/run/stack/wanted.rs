@@ -1,23 +1,18 @@
 //! The stacks in the inventory. skep reads their files before it connects to a host, and deploys them when the swarm is
 //! complete.
 
-use std::time::Duration;
-
-use crate::apply::stack::{self, Deploy, Manager, Resolve};
-use crate::cluster::membership::Membership;
+use crate::apply::stack::{Manager, Resolve};
 use crate::event::Event;
 use crate::inventory::Inventory;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
-use crate::run::stack::deploy::Prepared;
-use crate::run::stack::project;
-use crate::run::{Observation, Run, ask, exit};
+use crate::run::stack::deploy::{How, Prepared, carry_out};
+use crate::run::stack::options::Sources;
+use crate::run::stack::{START_LIMIT, manager, project};
+use crate::run::{Observation, Run, exit};
 use crate::stack::convert::Stack;
-use crate::stack::load::{Project, Request};
+use crate::stack::load::Project;
 use crate::stack::plan::Options;
-
-/// How long a service may take until it runs.
-pub(super) const PATIENCE: Duration = Duration::from_secs(600);
 
 /// The stacks of an inventory with what their files say.
 pub(crate) struct Stacks(Vec<(Project, Stack)>);
@@ -26,14 +21,9 @@ pub(crate) struct Stacks(Vec<(Project, Stack)>);
 /// belong to the whole swarm.
 pub(crate) fn read(common: &Common, inventory: &Inventory) -> Result<Stacks, Failure> {
     let stacks = if common.limit.is_empty() { &inventory.stacks[..] } else { &[] };
-    let read = stacks.iter().map(|stack| {
-        let request = Request {
-            files: stack.files.clone(),
-            env_files: stack.env_files.clone(),
-            environment: project::environment(),
-        };
-        project::from(common, inventory, &request, &stack.name)
-    });
+    let read = stacks
+        .iter()
+        .map(|stack| project::read(common, Some(inventory), Some(&stack.name), &Sources::default()));
     Ok(Stacks(read.collect::<Result<_, _>>()?))
 }
 
@@ -52,20 +42,25 @@ impl Stacks {
         Ok(pending)
     }
 
-    /// Deploys all stacks, one after another. Returns the exit code if one of them fails.
+    /// Deploys all stacks, one after another, except those that need one that has failed. Returns
+    /// the exit code if one of them fails.
     pub(crate) async fn deploy(&self, run: &Run<'_>, observation: &Observation) -> Option<u8> {
         let manager = self.manager(run, observation)?;
-        for (project, wanted) in &self.0 {
-            match one(run, &manager, project, wanted).await {
-                Ok(true) => {}
-                Ok(false) => return Some(exit::FAILED),
-                Err(failure) => {
-                    failure.print(&run.common.printer());
-                    return Some(exit::FAILED);
-                }
+        let mut failed = Vec::new();
+        for ((project, wanted), named) in self.0.iter().zip(&run.inventory.stacks) {
+            let went_well = match named.needs.iter().find(|needed| failed.contains(needed)) {
+                _ if run.stop.is_asked() => return Some(exit::FAILED),
+                Some(needed) => Err(Failure::new(
+                    exit::FAILED,
+                    format!("{} is not deployed, because {needed} does not run", named.name),
+                )),
+                None => one(run, &manager, project, wanted).await,
+            };
+            if !went_well.inspect_err(|failure| failure.print(&run.common.printer())).unwrap_or_default() {
+                failed.push(&named.name);
             }
         }
-        None
+        (!failed.is_empty()).then_some(exit::FAILED)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -76,8 +71,7 @@ impl Stacks {
         if self.0.is_empty() {
             return None;
         }
-        let roster = Membership::read(&run.view(observation)).ours?;
-        observation.sessions.get(&roster.via).map(Manager::new)
+        manager::of(run, observation)
     }
 }
 
@@ -94,33 +88,6 @@ async fn prepare(
 
 async fn one(run: &Run<'_>, manager: &Manager, project: &Project, wanted: &Stack) -> Result<bool, Failure> {
     let prepared = prepare(run, manager, project, wanted).await?;
-    let shown = &prepared.planned.shown;
-    (run.sink)(Event::StackPlanned { plan: shown.clone() });
-    if !shown.problems.is_empty() {
-        return Ok(false);
-    }
-    if shown.is_empty() {
-        return Ok(true);
-    }
-    if run.stop.is_asked() || !ask::go_ahead(run, "Deploy this?") {
-        return Ok(false);
-    }
-    super::folders::make(run, &shown.folders).await?;
-    super::plugins::install(run, manager, &prepared.planned, &prepared.logins).await?;
-    let deploy = Deploy {
-        stack: wanted,
-        planned: &prepared.planned,
-        versions: &prepared.versions,
-        contents: &prepared.contents,
-        logins: Some(&prepared.logins),
-        detach: false,
-        timeout: PATIENCE,
-        sink: &run.sink,
-        stop: &run.stop,
-    };
-    let went_well = stack::deploy(manager, &deploy).await.map_err(|error| super::refused(&error))?;
-    if went_well {
-        stack::clean(manager, &wanted.name).await.map_err(|error| super::refused(&error))?;
-    }
-    Ok(went_well)
+    carry_out(run, manager, wanted, &prepared, How { sends_logins: true, detach: false, limit: START_LIMIT })
+        .await
 }

@@ -3,184 +3,184 @@
 use serde_json::json;
 
 use super::*;
+use crate::stack::tasks::without_passwords;
 
-fn service(spec: &Value, rest: &Value) -> Value {
-    let mut service = json!({ "Spec": spec });
-    for (key, value) in rest.as_object().expect("a mapping") {
-        service[key] = value.clone();
+/// A swarm with one service, at second 1000. n1 is up, and n2 is down.
+fn swarm(replicas: u64, update: &str, tasks: &[Value]) -> Observed {
+    let node = |id, state| json!({"ID": id, "Spec": {"Availability": "active"}, "Status": {"State": state}, "Description": {"Hostname": id}});
+    let spec = json!({"Mode": {"Replicated": {"Replicas": replicas}}, "TaskTemplate": {}});
+    Observed {
+        services: vec![json!({"Spec": spec, "UpdateStatus": {"State": update}})],
+        nodes: vec![node("n1", "ready"), node("n2", "down")],
+        tasks: tasks.to_vec(),
+        at: jiff::Timestamp::from_second(1000).unwrap(),
+        ..Observed::default()
     }
-    service
 }
 
-fn replicated(replicas: u64) -> Value {
-    json!({"Mode": {"Replicated": {"Replicas": replicas}}, "TaskTemplate": {}})
+/// A task that was made at this second.
+fn task(second: i64, slot: u64, state: &str) -> Value {
+    let at = jiff::Timestamp::from_second(second).unwrap();
+    let (desired, error) = match state {
+        "failed" => ("shutdown", Some("task: non-zero exit (3)")),
+        "complete" => ("shutdown", None),
+        "pending" => ("running", Some("no suitable node")),
+        _ => ("running", None),
+    };
+    json!({"ID": second.to_string(), "Slot": slot, "NodeID": "n1", "Spec": {}, "CreatedAt": at, "DesiredState": desired, "Status": {"State": state, "Err": error, "Timestamp": at}})
 }
 
-fn task(id: &str, slot: u64, desired: &str, state: &str, err: &str) -> Value {
-    json!({"ID": id, "Slot": slot, "DesiredState": desired, "Status": {"State": state, "Err": err}})
+fn with(mut task: Value, key: &str, value: impl Into<Value>) -> Value {
+    task[key] = value.into();
+    task
 }
 
-fn seconds(seconds: u64) -> Duration {
-    Duration::from_secs(seconds)
+fn old(slot: u64) -> Value {
+    with(task(0, slot, "running"), "Spec", json!({"ForceUpdate": 9}))
 }
 
-/// Looks at an unchanged service at these times, in seconds. Returns the last state.
-fn seen(spec: &Value, status: &Value, tasks: &[Value], times: &[u64]) -> State {
-    let service = service(spec, status);
-    let mut follower = ServiceWatcher::new(spec.clone(), true);
-    let tasks: Vec<_> = tasks.iter().collect();
-    let looks = times.iter().map(|time| follower.look(&service, &tasks, &[], &[], seconds(*time)));
-    looks.last().expect("at least one look")
+fn restarting(mut swarm: Observed, policy: &Value) -> Observed {
+    swarm.services[0]["Spec"]["TaskTemplate"]["RestartPolicy"] = policy.clone();
+    swarm.tasks.iter_mut().for_each(|task| task["Spec"]["RestartPolicy"] = policy.clone());
+    swarm
+}
+
+/// Looks at each of these at its second. Returns the last state as text.
+fn watched(sent: Sent, looks: &[(u64, &Observed)]) -> String {
+    let mut watcher = ServiceWatcher::new(looks[0].1.services[0]["Spec"].clone(), sent);
+    let states: Vec<_> = looks
+        .iter()
+        .map(|(at, seen)| watcher.look(&seen.services[0], seen, Duration::from_secs(*at)))
+        .collect();
+    match states.last().unwrap() {
+        State::Underway(_) => "underway".to_owned(),
+        State::Resumable => "resumable".to_owned(),
+        State::Done(how) => how.clone(),
+        State::Failed { cause, .. } => format!("failed: {cause}"),
+    }
+}
+
+fn health(seen: &Observed) -> (Condition, String) {
+    let health = ServiceHealth::of(&seen.services[0], seen);
+    (health.condition, health.summary())
 }
 
 #[test]
 fn tasks_that_stay_up_are_done() {
-    let up = [task("a", 1, "running", "running", ""), task("b", 2, "running", "running", "")];
-    let none = json!({});
-    assert!(matches!(
-        seen(&replicated(2), &none, &up, &[0, 4]),
-        State::Underway { running: 2, wanted: 2, .. }
-    ));
-    assert_eq!(seen(&replicated(2), &none, &up, &[0, 5]), State::Done("2/2 running".into()));
-    assert!(matches!(
-        seen(&replicated(3), &none, &up, &[0, 50]),
-        State::Underway { running: 2, wanted: 3, .. }
-    ));
-    assert_eq!(seen(&replicated(0), &none, &[], &[0]), State::Done("0/0 running".into()));
-    let updating = json!({"UpdateStatus": {"State": "updating"}});
-    assert!(matches!(seen(&replicated(2), &updating, &up, &[0, 9]), State::Underway { .. }));
+    let up = [task(1, 1, "running"), task(2, 2, "running")];
+    for (seen, at, state) in [
+        (swarm(2, "", &up), 4, "underway"),
+        (swarm(2, "", &up), 5, "2/2 running"),
+        (swarm(3, "", &up), 50, "underway"),
+        (swarm(2, "updating", &up), 50, "underway"),
+        (swarm(0, "", &[]), 0, "0/0 running"),
+    ] {
+        assert_eq!(watched(Sent::NewTasks, &[(0, &seen), (at, &seen)]), state);
+    }
 }
 
 #[test]
 fn a_task_that_was_replaced_has_to_prove_itself_again() {
-    let spec = replicated(1);
-    let service = service(&spec, &json!({}));
-    let mut follower = ServiceWatcher::new(spec, true);
-    let (first, second) = (task("a", 1, "running", "running", ""), task("b", 1, "running", "running", ""));
-    follower.look(&service, &[&first], &[], &[], seconds(0));
-    assert!(matches!(follower.look(&service, &[&second], &[], &[], seconds(5)), State::Underway { .. }));
-    assert!(matches!(follower.look(&service, &[&second], &[], &[], seconds(10)), State::Done(_)));
+    let [first, second] = [1, 2].map(|at| swarm(1, "", &[task(at, 1, "running")]));
+    assert_eq!(watched(Sent::NewTasks, &[(0, &first), (5, &second)]), "underway");
+    assert_eq!(watched(Sent::NewTasks, &[(0, &first), (5, &second), (10, &second)]), "1/1 running");
 }
 
 #[test]
 fn old_tasks_have_to_be_gone() {
-    let spec = replicated(1);
-    let (new, old) = (task("a", 1, "running", "running", ""), task("b", 1, "running", "running", ""));
-    let state = ServiceWatcher::new(spec.clone(), true).look(
-        &service(&spec, &json!({})),
-        &[&new],
-        &[&old],
-        &[],
-        seconds(9),
-    );
-    assert_eq!(state, State::Underway { running: 1, wanted: 1, text: "old tasks are stopping".into() });
+    assert_eq!(health(&swarm(1, "", &[old(1), task(1, 1, "running")])).0, Condition::Starting);
+}
+
+#[test]
+fn a_service_between_two_crashes_is_not_well_until_it_outlives_them() {
+    let since = |at: i64| {
+        swarm(
+            1,
+            "",
+            &[
+                task(at - 60, 1, "failed"),
+                task(at - 40, 1, "failed"),
+                task(at - 20, 1, "failed"),
+                task(at, 1, "running"),
+            ],
+        )
+    };
+    assert_eq!(health(&since(990)), (Condition::Failed, "0/1 running: non-zero exit (3)".into()));
+    assert_eq!(watched(Sent::Settings, &[(0, &since(970))]), "1/1 running");
 }
 
 #[test]
 fn failures_end_the_wait_with_their_first_cause() {
-    let crash = |id: &str| task(id, 1, "shutdown", "failed", "task: non-zero exit (3)");
-    let loops = [crash("a"), crash("b"), crash("c")];
-    let cases = [
-        (replicated(1), json!({}), loops.to_vec(), "non-zero exit (3)"),
+    let crashes = [1, 2, 3].map(|at| task(at, 1, "failed"));
+    for (seen, part) in [
+        (swarm(1, "", &crashes), "non-zero exit (3)"),
+        (swarm(1, "", &[task(1, 1, "pending")]), "no suitable node"),
+        (swarm(1, "paused", &crashes[..1]), "stopped, and nothing runs: non-zero exit (3)"),
+        (swarm(2, "rollback_completed", &crashes[..1]), "gone back to the old version: non-zero exit (3)"),
         (
-            replicated(1),
-            json!({}),
-            vec![task(
-                "a",
-                1,
-                "running",
-                "pending",
-                "no suitable node (scheduling constraints not satisfied on 3 nodes)",
-            )],
-            "no suitable node",
+            swarm(1, "updating", &[old(1), with(task(1, 1, "assigned"), "NodeID", "n2")]),
+            "n2 went down, so the update hangs",
         ),
-        (
-            replicated(1),
-            json!({"UpdateStatus": {"State": "rollback_completed", "Message": "rollback completed"}}),
-            vec![crash("a")],
-            "gone back to the old version: non-zero exit (3)",
-        ),
-        (
-            replicated(1),
-            json!({"UpdateStatus": {"State": "paused", "Message": "update paused due to failure"}}),
-            vec![],
-            "update paused due to failure",
-        ),
-        (
-            json!({"Mode": {"Replicated": {"Replicas": 1}}, "TaskTemplate": {"RestartPolicy": {"Condition": "none"}}}),
-            json!({}),
-            vec![crash("a")],
-            "non-zero exit (3)",
-        ),
-        (
-            json!({"Mode": {"ReplicatedJob": {"TotalCompletions": 1}}, "TaskTemplate": {"RestartPolicy": {"Condition": "on-failure", "MaxAttempts": 1}}}),
-            json!({"JobStatus": {"JobIteration": {"Index": 4}}}),
-            vec![crash("a"), crash("b")]
-                .into_iter()
-                .map(|mut task| {
-                    task["JobIteration"] = json!({"Index": 4});
-                    task
-                })
-                .collect(),
-            "non-zero exit (3)",
-        ),
-    ];
-    for (spec, status, tasks, part) in cases {
-        match seen(&spec, &status, &tasks, &[0, 11]) {
-            State::Failed { cause, .. } => assert!(cause.contains(part), "{part}: {cause}"),
-            other => panic!("{part}: {other:?}"),
-        }
+    ] {
+        let state = watched(Sent::NewTasks, &[(0, &swarm(1, "", &[])), (1, &seen), (11, &seen)]);
+        assert!(state.starts_with("failed") && state.contains(part), "{part}: {state}");
+    }
+    for policy in [json!({"Condition": "none"}), json!({"MaxAttempts": 2})] {
+        let seen = restarting(swarm(1, "", &crashes), &policy);
+        assert_eq!(watched(Sent::Nothing, &[(0, &seen)]), "failed: non-zero exit (3)");
+    }
+}
+
+#[test]
+fn a_task_may_wait_for_the_port_of_one_that_stops() {
+    let seen = swarm(1, "updating", &[with(old(1), "DesiredState", "shutdown"), task(1, 1, "pending")]);
+    assert_eq!(watched(Sent::NewTasks, &[(0, &seen), (90, &seen)]), "underway");
+}
+
+#[test]
+fn an_update_goes_on_only_if_its_new_tasks_run() {
+    for (state, then) in [("running", "resumable"), ("ready", "underway")] {
+        let seen = swarm(2, "paused", &[old(2), task(1, 1, "failed"), task(2, 1, state)]);
+        assert_eq!(watched(Sent::Nothing, &[(0, &seen), (5, &seen)]), then);
     }
 }
 
 #[test]
 fn what_ends_by_itself_is_finished() {
-    let once = json!({"Mode": {"Replicated": {"Replicas": 1}}, "TaskTemplate": {"RestartPolicy": {"Condition": "none"}}});
-    let ended = task("a", 1, "shutdown", "complete", "");
-    assert_eq!(
-        seen(&once, &json!({}), std::slice::from_ref(&ended), &[0]),
-        State::Done("finished, 1 task".into())
-    );
-    let job = json!({"Mode": {"ReplicatedJob": {"TotalCompletions": 2}}, "TaskTemplate": {}});
-    let status = json!({"JobStatus": {"JobIteration": {"Index": 4}}});
-    let of = |id: &str, slot, iteration: u64, state: &str| {
-        let mut task = task(id, slot, "complete", state, "");
-        task["JobIteration"] = json!({ "Index": iteration });
-        task
-    };
-    let half = [of("a", 1, 4, "complete"), of("b", 2, 4, "running"), of("c", 2, 3, "complete")];
-    assert!(matches!(seen(&job, &status, &half, &[0]), State::Underway { .. }));
-    let whole = [of("a", 1, 4, "complete"), of("b", 2, 4, "complete")];
-    assert_eq!(seen(&job, &status, &whole, &[0]), State::Done("finished, 2 tasks".into()));
+    let once = restarting(swarm(1, "paused", &[task(1, 1, "complete")]), &json!({"Condition": "none"}));
+    assert_eq!(health(&once).1, "finished, 1 task");
+    let hourly = swarm(1, "", &[task(1, 1, "complete"), task(2, 1, "complete"), task(3, 1, "ready")]);
+    assert_eq!(health(&hourly).0, Condition::Failed);
+    assert_eq!(health(&restarting(hourly, &json!({"Delay": 3_600_000_000_000_u64}))).0, Condition::Finished);
+    for (state, condition) in [("running", Condition::Starting), ("complete", Condition::Finished)] {
+        let tasks = [(0, 4, "complete"), (1, 4, state), (1, 3, "complete")];
+        let mut job =
+            swarm(0, "", &tasks.map(|(slot, run, state)| with(task(1, slot, state), "JobIteration", run)));
+        job.services[0]["Spec"]["Mode"] = json!({"ReplicatedJob": {"TotalCompletions": 2}});
+        job.services[0]["JobStatus"]["JobIteration"] = 4.into();
+        assert_eq!(health(&job).0, condition);
+    }
 }
 
 #[test]
 fn a_global_service_needs_the_nodes_that_can_run_it() {
-    let node = |id: &str, arch: &str, state: &str| json!({"ID": id, "Spec": {"Availability": "active"}, "Status": {"State": state}, "Description": {"Platform": {"Architecture": arch, "OS": "linux"}}});
-    let nodes = [node("n1", "x86_64", "ready"), node("n2", "aarch64", "ready"), node("n3", "x86_64", "down")];
-    let spec = json!({"Mode": {"Global": {}}, "TaskTemplate": {"Placement": {"Platforms": [{"Architecture": "amd64", "OS": "linux"}]}}});
-    assert_eq!(wanted(&service(&spec, &json!({})), &nodes), 1);
+    let mut seen = swarm(0, "", &[task(1, 0, "running"), with(task(2, 0, "running"), "NodeID", "n2")]);
+    seen.services[0]["Spec"]["Mode"] = json!({"Global": {}});
+    assert_eq!(watched(Sent::Nothing, &[(0, &seen)]), "1/1 running; n2 went down");
+    seen.services[0]["Spec"]["TaskTemplate"]["Placement"] = json!({"Platforms": [{"Architecture": "s390x"}]});
+    assert_eq!(health(&seen).1, "0/0 running");
 }
 
 #[test]
 fn somebody_else_may_be_faster() {
-    let state = ServiceWatcher::new(replicated(1), true).look(
-        &service(&replicated(2), &json!({})),
-        &[],
-        &[],
-        &[],
-        seconds(0),
+    assert!(
+        watched(Sent::NewTasks, &[(0, &swarm(1, "", &[])), (1, &swarm(2, "", &[]))])
+            .contains("somebody else")
     );
-    assert!(matches!(state, State::Failed { cause, .. } if cause.contains("somebody else")));
 }
 
 #[test]
 fn passwords_of_mounts_are_never_told() {
-    let told = without_passwords(
-        "mount //nas/x, data: username=me,password=a b=c,vers=3.0: permission denied, pass=x",
-    );
-    assert_eq!(
-        told,
-        "mount //nas/x, data: username=me,password=*** b=c,vers=3.0: permission denied, pass=***"
-    );
+    let told = without_passwords("data: username=me,password=a b=c,vers=3.0: denied, pass=x");
+    assert_eq!(told, "data: username=me,password=*** b=c,vers=3.0: denied, pass=***");
 }

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::Context;
 use super::read::{Problems, Section};
+use super::{Context, entries, templates};
 use crate::stack::scalar;
 use crate::stack::source::Problem;
 use crate::stack::tree::Entry;
@@ -34,7 +34,7 @@ impl Context<'_> {
             "Hosts": hosts(service, problems),
             "DNSConfig": dns,
             "Healthcheck": health(service, problems),
-            "Env": self.environment(service, problems),
+            "Env": environment(service, problems),
             "Labels": self.labels(service.pairs("labels", problems)),
             "Dir": service.text("working_dir", problems),
             "User": service.text("user", problems),
@@ -47,9 +47,7 @@ impl Context<'_> {
             "ReadOnly": service.boolean("read_only", problems),
             "Isolation": service.text("isolation", problems),
             "Init": service.boolean("init", problems),
-            "Sysctls": service.pairs("sysctls", problems).into_iter()
-                .map(|(name, value)| (name, Value::from(value.unwrap_or_default())))
-                .collect::<serde_json::Map<_, _>>(),
+            "Sysctls": service.options("sysctls", problems),
             "CapabilityAdd": added,
             "CapabilityDrop": dropped,
             "Ulimits": limits(service, problems),
@@ -66,29 +64,26 @@ impl Context<'_> {
         }
         json!({ "ContainerSpec": container, "LogDriver": logging(service, problems) })
     }
-
-    /// The environment as `NAME=value`, sorted. A name without a value gets the value of the caller's variable. If the
-    /// caller has none, the engine removes the variable that the image sets.
-    fn environment(&self, service: Section<'_>, problems: &mut Problems) -> Vec<String> {
-        let mut environment: Vec<String> = Vec::new();
-        for (name, value) in service.pairs("environment", problems) {
-            let value = value.or_else(|| self.project.variables.get(&name).cloned());
-            environment.push(value.map_or(name.clone(), |value| format!("{name}={value}")));
-        }
-        if let Some(map) = service.get("environment").and_then(|node| node.as_map()) {
-            let odd = map.iter().filter(|entry| is_open_template(&entry.value));
-            problems.extend(odd.map(|entry| {
-                let message = "engines read `{{` in the environment as a template, but this one has no `}}`";
-                Problem::error(&entry.value.place, message, "write `{{\"{{\"}}` for two braces")
-            }));
-        }
-        environment.sort_unstable();
-        environment
-    }
 }
 
-fn is_open_template(node: &crate::stack::tree::Node) -> bool {
-    scalar::text(node).is_some_and(|text| text.rfind("{{").is_some_and(|at| !text[at..].contains("}}")))
+/// The environment as `NAME=value`, sorted. For a name without a value, the engine removes the variable of the image.
+fn environment(service: Section<'_>, problems: &mut Problems) -> Vec<String> {
+    let pairs = service.pairs("environment", problems).into_iter();
+    let variable = |(name, value): (String, Option<String>)| match value {
+        Some(value) if templates::is_refused(&value) => {
+            let all = service.node.nearest("environment");
+            let message =
+                format!("engines cannot read `{name}` as a template, so its value is passed on as it stands");
+            let help = "write `{{\"{{\"}}` for two braces, or a template such as `{{.Node.Hostname}}`";
+            problems.push(Problem::warning(&all.get(&name).unwrap_or(all).place, message, help));
+            format!("{name}={}", templates::literal(&value))
+        }
+        Some(value) => format!("{name}={value}"),
+        None => name,
+    };
+    let mut environment: Vec<_> = pairs.map(variable).collect();
+    environment.sort_unstable();
+    environment
 }
 
 /// The hosts in the engine's form, `ADDRESS NAME`.
@@ -119,11 +114,16 @@ fn capabilities(service: Section<'_>, problems: &mut Problems) -> (Vec<String>, 
 }
 
 fn limits(service: Section<'_>, problems: &mut Problems) -> Vec<Value> {
-    let Some(map) = service.get("ulimits").and_then(|node| node.as_map()) else { return Vec::new() };
+    let Some(node) = service.get("ulimits") else { return Vec::new() };
     let mut limits = Vec::new();
-    for entry in map.iter() {
-        let limit = Section::new(&entry.value, &["soft", "hard"], problems);
-        let (soft, hard) = (limit.integer("soft", problems), limit.integer("hard", problems));
+    for entry in entries(node, problems) {
+        let [soft, hard] = match scalar::integer(&entry.value) {
+            Some(both) => [Some(both); 2],
+            None => {
+                let limit = Section::new(&entry.value, &["soft", "hard"], problems);
+                ["soft", "hard"].map(|key| limit.integer(key, problems))
+            }
+        };
         limits.push(json!({ "Name": entry.key, "Soft": soft, "Hard": hard }));
     }
     limits.sort_by_key(|limit| limit["Name"].as_str().unwrap_or_default().to_owned());
@@ -160,8 +160,6 @@ fn health(service: Section<'_>, problems: &mut Problems) -> Value {
 fn logging(service: Section<'_>, problems: &mut Problems) -> Value {
     let Some(node) = service.get("logging") else { return Value::Null };
     let logging = Section::new(node, &["driver", "options"], problems);
-    let options = logging.pairs("options", problems).into_iter();
-    let options: serde_json::Map<_, _> =
-        options.map(|(name, value)| (name, Value::from(value.unwrap_or_default()))).collect();
+    let options = logging.options("options", problems);
     json!({ "Name": logging.text("driver", problems), "Options": options })
 }

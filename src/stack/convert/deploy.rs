@@ -41,15 +41,13 @@ fn mode(deploy: Section<'_>, service: Section<'_>, problems: &mut Problems) -> V
     };
     if let Some(node) = deploy.get("replicas").filter(|_| mode.starts_with("global")) {
         let help = "remove `replicas`, or use `mode: replicated`";
-        problems.push(Problem::error(
+        problems.push(Problem::refused(
             &node.place,
             format!("a {mode} service has one task on each node"),
             help,
         ));
     }
-    if let Some(node) = deploy.get("replicas").filter(|_| replicas.is_some_and(|replicas| replicas < 0)) {
-        problems.push(Problem::error(&node.place, "`replicas` cannot be less than 0", ""));
-    }
+
     match mode {
         "global" => json!({ "Global": {} }),
         "global-job" => json!({ "GlobalJob": {} }),

@@ -9,9 +9,6 @@ use super::{Context, Stack, check_name, entries, external};
 use crate::stack::source::Problem;
 use crate::stack::tree::{Entry, Place};
 
-/// The longest name of a config or secret that engines accept.
-const LONGEST: usize = 64;
-
 /// A config or secret of a stack.
 #[derive(Debug, Clone)]
 pub struct FileObject {
@@ -83,19 +80,9 @@ impl Context<'_> {
                 problems.push(Problem::error(&item.place, message, help));
                 continue;
             };
-            let mode = match file.get("mode") {
-                None => Some(0o444),
-                Some(node) => {
-                    let mode = crate::stack::scalar::file_mode(node);
-                    if mode.is_none() {
-                        let help = "write it as for chmod, such as `0440`";
-                        problems.push(Problem::error(&node.place, "this is not a file mode", help));
-                    }
-                    mode
-                }
-            };
+            let mode = file.file_mode(problems).unwrap_or(0o444);
             let file = json!({
-                "Name": file.text("target", problems).unwrap_or_else(|| source.clone()),
+                "Name": file.text("target", problems).filter(|target| !target.is_empty()).unwrap_or_else(|| source.clone()),
                 "UID": file.text("uid", problems).unwrap_or_else(|| "0".to_owned()),
                 "GID": file.text("gid", problems).unwrap_or_else(|| "0".to_owned()),
                 "Mode": mode,
@@ -151,16 +138,14 @@ impl Context<'_> {
             return uses(stack, section, &object.name).then_some(object);
         }
         let what = section.trim_end_matches('s');
-        check_name(&name, LONGEST, what, &place, problems);
+        check_name(&name, what, &place, problems);
         let content = self.content(file, entry, problems)?;
         let mut driver = json!({});
         if let Some(name) = file.text("template_driver", problems) {
             driver["Templating"] = json!({ "Name": name });
         }
         if let Some(name) = file.text("driver", problems) {
-            let options = file.pairs("driver_opts", problems).into_iter();
-            let options: serde_json::Map<_, _> =
-                options.map(|(name, value)| (name, Value::from(value.unwrap_or_default()))).collect();
+            let options = file.options("driver_opts", problems);
             driver["Driver"] = json!({ "Name": name, "Options": options });
         }
         Some(FileObject {
@@ -173,10 +158,7 @@ impl Context<'_> {
     }
 
     fn content(&self, file: Section<'_>, entry: &Entry, problems: &mut Problems) -> Option<Content> {
-        let path = |path: String| {
-            let place = &file.node.get("file").unwrap_or(file.node).place;
-            Content::File(self.project.sources.resolve(place, &PathBuf::from(path)))
-        };
+        let path = |_| Content::File(self.project.path(file.node.nearest("file")));
         let mut found = [
             file.text("file", problems).map(path),
             file.text("environment", problems).map(Content::Variable),

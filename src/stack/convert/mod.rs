@@ -8,8 +8,12 @@ mod deploy;
 mod files;
 mod mounts;
 mod networks;
+mod ports;
 mod read;
+mod refused;
 mod service;
+mod templates;
+mod traefik;
 mod unsupported;
 
 use serde_json::{Map, Value};
@@ -28,9 +32,6 @@ pub const NAMESPACE: &str = "com.docker.stack.namespace";
 
 /// The label with the image of a service, as written in the compose file.
 pub const IMAGE: &str = "com.docker.stack.image";
-
-/// The longest name of a service that engines accept.
-const LONGEST_SERVICE: usize = 63;
 
 /// A stack as its files describe it.
 #[derive(Debug, Clone, Default)]
@@ -56,7 +57,7 @@ pub fn convert(project: &Project, name: &str) -> (Stack, Vec<Problem>) {
     let mut stack = Stack { name: name.to_owned(), ..Stack::default() };
     let Some(services) = top.get("services") else {
         let help = "a compose file has its services under `services:`, each with an `image`";
-        problems.push(Problem::error(&project.root.place, "there are no services here", help));
+        problems.push(Problem::refused(&project.root.place, "there are no services here", help));
         return (stack, problems);
     };
     let context = Context { project, top, stack: name };
@@ -70,6 +71,7 @@ pub fn convert(project: &Project, name: &str) -> (Stack, Vec<Problem>) {
     stack.configs = context.files("configs", &stack, &mut problems);
     stack.secrets = context.files("secrets", &stack, &mut problems);
     check_dependencies(&stack, &mut problems);
+    refused::shared_ports(&stack.services, &mut problems);
     (stack, problems)
 }
 
@@ -131,22 +133,20 @@ fn external(section: Section<'_>, problems: &mut Problems) -> Option<Option<Stri
     section.boolean("external", problems)?.then_some(None)
 }
 
-/// Checks that engines accept a name: it is short enough and has only letters, digits, `-`, `_` and `.`.
-fn check_name(name: &str, longest: usize, what: &str, place: &Place, problems: &mut Problems) {
+/// Checks that engines accept the name of a service, network, config or secret.
+fn check_name(name: &str, what: &str, place: &Place, problems: &mut Problems) {
+    let (longest, signs) = if ["config", "secret"].contains(&what) { (64, "-_.") } else { (63, "-_") };
+    let is_sign = |c: char| signs.contains(c);
     if name.len() > longest {
         let message = format!("the {what} would be named `{name}`, which has {} characters", name.len());
-        problems.push(Problem::error(
-            place,
-            message,
-            format!("at most {longest} are possible; give the {what} or the stack a shorter name"),
-        ));
-    } else if name.contains(|c: char| !(c.is_ascii_alphanumeric() || "-_.".contains(c))) {
+        let help = format!("at most {longest} are possible; give the {what} or the stack a shorter name");
+        problems.push(Problem::refused(place, message, help));
+    } else if name.trim_matches(is_sign) != name
+        || !name.chars().all(|c| c.is_ascii_alphanumeric() || is_sign(c))
+    {
         let message = format!("the {what} would be named `{name}`, which engines refuse");
-        problems.push(Problem::error(
-            place,
-            message,
-            "use letters without accents, digits, `-`, `_` and `.` only",
-        ));
+        let help = format!("use letters without accents and digits, with only `{signs}` between them");
+        problems.push(Problem::refused(place, message, help));
     }
 }
 

@@ -1,11 +1,10 @@
 //! Converts the mounts of a service's containers: volumes, paths of the nodes, and memory (tmpfs).
 
-use std::path::Path;
-
 use serde_json::{Value, json};
 
 use super::read::{Problems, Section};
 use super::{Context, external};
+use crate::stack::long_form::UNUSED_OPTION;
 use crate::stack::source::Problem;
 
 const KNOWN: [&str; 10] =
@@ -29,8 +28,20 @@ impl Context<'_> {
         let target = mount.text("target", problems);
         if target.as_ref().is_none_or(|target| !target.starts_with('/')) {
             let help = "write the full path in the container, such as `target: /data`";
-            problems.push(Problem::error(place, "this volume needs a `target` that begins with `/`", help));
+            problems.push(Problem::refused(place, "this volume needs a `target` that begins with `/`", help));
         }
+        if let Some(option) = mount.text(UNUSED_OPTION, problems) {
+            problems.push(Problem::warning(
+                place,
+                format!("the option `{option}` has no effect here in a swarm"),
+                "remove it",
+            ));
+        }
+        let is_anonymous = kind == "volume" && source.is_none();
+        mount.ignore(
+            &TYPES.into_iter().filter(|other| *other != kind || is_anonymous).collect::<Vec<_>>(),
+            problems,
+        );
         let mut spec = json!({
             "Type": kind,
             "Source": source,
@@ -44,20 +55,34 @@ impl Context<'_> {
                 if let Some(node) = mount.get("tmpfs") {
                     let memory = Section::new(node, &["size", "mode"], problems);
                     spec["TmpfsOptions"] = json!({ "SizeBytes": memory.size("size", problems) });
+                    if let Some(mode) = memory.file_mode(problems) {
+                        spec["TmpfsOptions"]["Mode"] = mode.into();
+                    }
                 }
             }
-            ("bind" | "npipe", Some(path)) => {
-                spec["Source"] = self.path(mount, path).into();
+            ("image" | "npipe", _) => {
+                let help = "use a volume or a config, or copy the files into the service's image";
+                problems.push(Problem::refused(
+                    place,
+                    format!("this swarm cannot mount `type: {kind}`"),
+                    help,
+                ));
+            }
+            ("bind", Some(_)) => {
+                spec["Source"] = self.project.path(mount.node.nearest("source")).display().to_string().into();
                 if let Some(node) = mount.get("bind") {
                     let bind = Section::new(
                         node,
                         &["propagation", "create_host_path", "selinux", "recursive"],
                         problems,
                     );
-                    spec["BindOptions"] = json!({ "Propagation": bind.text("propagation", problems) });
+                    bind.ignore(&["create_host_path", "selinux", "recursive"], problems);
+                    let known = ["private", "rprivate", "shared", "rshared", "slave", "rslave"];
+                    spec["BindOptions"] =
+                        json!({ "Propagation": bind.word("propagation", &known, problems) });
                 }
             }
-            ("image" | "cluster", Some(_)) | ("volume", None) => {}
+            ("cluster", Some(_)) | ("volume", None) => {}
             ("tmpfs", Some(_)) => {
                 problems.push(Problem::error(place, "a tmpfs mount cannot have a source", "remove `source`"));
             }
@@ -69,19 +94,8 @@ impl Context<'_> {
         Some(spec)
     }
 
-    /// The path on the nodes. A relative path starts from the folder of the compose file on this computer.
-    fn path(&self, mount: Section<'_>, path: &str) -> String {
-        let home = || self.project.variables.get("HOME").filter(|home| !home.is_empty());
-        let path = match path.strip_prefix('~').zip(home()) {
-            Some((rest, home)) => format!("{home}{rest}"),
-            None => path.to_owned(),
-        };
-        let place = mount.node.get("source").map_or(&mount.node.place, |node| &node.place);
-        self.project.sources.resolve(place, Path::new(&path)).display().to_string()
-    }
-
     fn volume(&self, mount: Section<'_>, key: &str, spec: &mut Value, problems: &mut Problems) {
-        const KNOWN: [&str; 5] = ["name", "driver", "driver_opts", "external", "labels"];
+        const KNOWN: [&str; 6] = ["share", "name", "driver", "driver_opts", "external", "labels"];
         let empty = crate::stack::tree::Node::map(&mount.node.place);
         let Some(declared) = self.top.get("volumes").and_then(|volumes| volumes.as_map()?.get(key)) else {
             let message = format!("the volume `{key}` is not declared");
@@ -96,6 +110,7 @@ impl Context<'_> {
             "NoCopy": options.boolean("nocopy", problems),
             "Subpath": options.text("subpath", problems),
         });
+        options.ignore(&["labels"], problems);
         let named = volume.text("name", problems);
         if let Some(name) = external(volume, problems) {
             spec["Source"] = named.or(name).unwrap_or_else(|| key.to_owned()).into();
@@ -105,9 +120,7 @@ impl Context<'_> {
         spec["VolumeOptions"]["Labels"] = self.labels(volume.pairs("labels", problems));
         let driver = volume.text("driver", problems);
         if driver.is_some() || volume.get("driver_opts").is_some() {
-            let options = volume.pairs("driver_opts", problems).into_iter();
-            let options: serde_json::Map<_, _> =
-                options.map(|(name, value)| (name, Value::from(value.unwrap_or_default()))).collect();
+            let options = volume.options("driver_opts", problems);
             spec["VolumeOptions"]["DriverConfig"] = json!({ "Name": driver, "Options": options });
         }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::read::{Problems, Section};
-use super::{Context, Stack, external};
+use super::{Context, Stack, check_name, entries, external};
 use crate::stack::source::Problem;
 use crate::stack::tree::{Node, Place};
 
@@ -41,7 +41,7 @@ impl Context<'_> {
         service: Section<'_>,
         problems: &mut Problems,
     ) -> (Vec<String>, Value) {
-        const KNOWN: [&str; 8] = [
+        const KNOWN: [&str; 9] = [
             "aliases",
             "driver_opts",
             "ipv4_address",
@@ -50,14 +50,16 @@ impl Context<'_> {
             "gw_priority",
             "link_local_ips",
             "mac_address",
+            "interface_name",
         ];
         let default = Node::map(&service.node.place);
         let mut named = default.clone();
         named.set(DEFAULT, default);
-        let networks = service.get("networks").and_then(Node::as_map).filter(|map| !map.0.is_empty());
-        let networks = networks.or(named.as_map()).cloned().unwrap_or_default();
+        let networks =
+            service.get("networks").map(|node| entries(node, problems)).filter(|entries| !entries.is_empty());
+        let networks = networks.unwrap_or(named.entries());
         let mut attachments: Vec<(String, Value)> = Vec::new();
-        for entry in networks.iter() {
+        for entry in networks {
             let declared = self.declared("networks", &entry.key);
             let is_declared =
                 self.top.get("networks").is_some_and(|networks| networks.get(&entry.key).is_some());
@@ -68,6 +70,7 @@ impl Context<'_> {
                 continue;
             }
             let attachment = Section::new(&entry.value, &KNOWN, problems);
+            attachment.ignore(&KNOWN[4..], problems);
             for key in ["ipv4_address", "ipv6_address"] {
                 if let Some(node) = attachment.get(key) {
                     let help = "other services reach this one by its name";
@@ -83,9 +86,7 @@ impl Context<'_> {
             if !OF_THE_NODE.contains(&name.as_str()) {
                 aliases.push(service_key.to_owned());
             }
-            let options = attachment.pairs("driver_opts", problems).into_iter();
-            let options: serde_json::Map<_, _> =
-                options.map(|(name, value)| (name, Value::from(value.unwrap_or_default()))).collect();
+            let options = attachment.options("driver_opts", problems);
             attachments
                 .push((name.clone(), json!({ "Target": name, "Aliases": aliases, "DriverOpts": options })));
         }
@@ -141,15 +142,15 @@ impl Context<'_> {
         let driver = network.text("driver", problems).unwrap_or_else(|| "overlay".to_owned());
         if driver == "bridge" || driver == "host" {
             let help = "remove `driver`: the default, `overlay`, connects containers on all nodes";
-            problems.push(Problem::error(
+            problems.push(Problem::refused(
                 &place,
                 format!("a stack cannot create a network with the driver `{driver}`"),
                 help,
             ));
         }
-        let options = network.pairs("driver_opts", problems).into_iter();
-        let options: serde_json::Map<_, _> =
-            options.map(|(name, value)| (name, Value::from(value.unwrap_or_default()))).collect();
+        let options = network.options("driver_opts", problems);
+        network.ignore(&["enable_ipv4"], problems);
+        check_name(&name, "network", &place, problems);
         let spec = json!({
             "Name": name,
             "CheckDuplicate": true,
@@ -169,9 +170,18 @@ impl Context<'_> {
 fn address_pools(network: Section<'_>, problems: &mut Problems) -> Value {
     let Some(node) = network.get("ipam") else { return Value::Null };
     let pools = Section::new(node, &["driver", "config", "options"], problems);
+    pools.ignore(&["options"], problems);
     let mut config = Vec::new();
     for item in pools.items("config", problems) {
         let pool = Section::new(item, &["subnet", "gateway", "ip_range", "aux_addresses"], problems);
+        pool.ignore(&["aux_addresses"], problems);
+        if pool.text("subnet", problems).is_none_or(|subnet| subnet.parse::<ipnet::IpNet>().is_err()) {
+            problems.push(Problem::refused(
+                &item.nearest("subnet").place,
+                "this is not a subnet",
+                "write `subnet: 10.20.0.0/24`",
+            ));
+        }
         config.push(json!({
             "Subnet": pool.text("subnet", problems),
             "Gateway": pool.text("gateway", problems),

@@ -150,6 +150,26 @@ impl<'n> Section<'n> {
         pairs
     }
 
+    /// A mapping of texts as the engine takes it.
+    pub(super) fn options(&self, key: &str, problems: &mut Problems) -> serde_json::Value {
+        self.pairs(key, problems).into_iter().map(|(name, value)| (name, value.unwrap_or_default())).collect()
+    }
+
+    pub(super) fn file_mode(&self, problems: &mut Problems) -> Option<u32> {
+        self.read("mode", scalar::file_mode, "a file mode", "write it as for chmod, such as `0440`", problems)
+    }
+
+    /// Warns about those of `keys` that are set.
+    pub(super) fn ignore(&self, keys: &[&str], problems: &mut Problems) {
+        for entry in self.node.entries().iter().filter(|entry| keys.contains(&entry.key.as_str())) {
+            problems.push(Problem::warning(
+                &entry.place,
+                format!("`{}` has no effect here in a swarm", entry.key),
+                "remove it",
+            ));
+        }
+    }
+
     fn read<T>(
         &self,
         key: &str,

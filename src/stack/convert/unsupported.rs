@@ -7,7 +7,7 @@ use crate::stack::tree::{Map, Node, Value};
 use super::read::Problems;
 
 /// Keys of a service that have no effect in a swarm, each with a severity, the consequence and an alternative.
-const KEYS: [(&str, Severity, &str, &str); 44] = {
+const KEYS: [(&str, Severity, &str, &str); 48] = {
     use Severity::{Error, Warning};
     [
         ("annotations", Warning, "containers get no annotations", "use `labels`"),
@@ -47,17 +47,17 @@ const KEYS: [(&str, Severity, &str, &str); 44] = {
             "devices",
             Warning,
             "containers get no devices",
-            "mount the device's path as a volume, or run the service outside the swarm",
+            "a mounted device cannot be opened either; use `docker run --device` on its node with an `attachable` network, or ser2net for a serial stick",
         ),
         ("domainname", Warning, "containers get no domain name", "use `hostname`"),
         ("external_links", Warning, "containers are not linked", "put both services into one network"),
         ("gpus", Warning, "containers get no GPUs", "use `deploy.resources.reservations.generic_resources`"),
         ("ipc", Warning, "containers have their own shared memory", ""),
-        ("label_file", Error, "labels are read from the compose file only", "write them under `labels`"),
         ("links", Warning, "containers are not linked", "services in one network reach each other by name"),
         ("mac_address", Warning, "the engine chooses the MAC addresses", ""),
         ("mem_swappiness", Warning, "it does not limit swapping", ""),
         ("memswap_limit", Warning, "it does not limit swapping", ""),
+        ("models", Warning, "no model is started", "run its server as a service"),
         (
             "network_mode",
             Warning,
@@ -73,6 +73,12 @@ const KEYS: [(&str, Severity, &str, &str); 44] = {
             "use the constraint `node.platform.arch == x86_64` or `aarch64`",
         ),
         ("post_start", Warning, "nothing runs after the start", ""),
+        (
+            "pre_start",
+            Warning,
+            "nothing runs before the start",
+            "use a job, and `depends_on` with a condition",
+        ),
         ("pre_stop", Warning, "nothing runs before the stop", ""),
         (
             "privileged",
@@ -82,6 +88,7 @@ const KEYS: [(&str, Severity, &str, &str); 44] = {
         ),
         ("provider", Error, "a swarm runs only containers", ""),
         ("pull_policy", Warning, "nodes pull an image only if they do not have it", ""),
+        ("pull_refresh_after", Warning, "each deploy asks the registry", ""),
         (
             "runtime",
             Warning,
@@ -107,7 +114,9 @@ const KEYS: [(&str, Severity, &str, &str); 44] = {
             "nothing is mounted there",
             "write it under `volumes`, with `type: tmpfs` and `target`",
         ),
+        ("use_api_socket", Warning, "containers get no socket", "mount `/var/run/docker.sock`"),
         ("userns_mode", Warning, "containers get the engine's own user namespace", ""),
+        ("uts", Warning, "containers have their own host name", "use `hostname: \"{{.Node.Hostname}}\"`"),
         (
             "volumes_from",
             Error,
@@ -118,7 +127,7 @@ const KEYS: [(&str, Severity, &str, &str); 44] = {
 };
 
 /// Keys that need no warning: they are read elsewhere, or their effect is not missed.
-pub(super) const HARMLESS: [&str; 5] = ["expose", "restart", "scale", "profiles", "uts"];
+pub(super) const HARMLESS: [&str; 6] = ["expose", "restart", "scale", "profiles", "env_file", "label_file"];
 
 /// The keys of [`KEYS`].
 pub(super) fn keys() -> impl Iterator<Item = &'static str> {
@@ -126,17 +135,12 @@ pub(super) fn keys() -> impl Iterator<Item = &'static str> {
 }
 
 /// Reports the keys of a service that have no effect in a swarm.
-pub(super) fn check(name: &str, service: &Node, problems: &mut Problems) {
+pub(super) fn check(service: &Node, problems: &mut Problems) {
     let Value::Map(Map(entries)) = &service.value else { return };
     for entry in entries.iter().filter(|entry| !asks_for_nothing(&entry.value)) {
         if let Some((key, severity, effect, help)) = KEYS.iter().find(|(key, ..)| *key == entry.key) {
-            let message = format!("`{key}` of `{name}` has no effect in a swarm: {effect}");
-            problems.push(Problem {
-                severity: *severity,
-                message,
-                place: entry.place.clone(),
-                help: (*help).to_owned(),
-            });
+            let message = format!("`{key}` has no effect in a swarm: {effect}");
+            problems.push(Problem { severity: *severity, ..Problem::refused(&entry.place, message, *help) });
         }
     }
 }

@@ -115,7 +115,7 @@ fn services_extend_others_here_and_elsewhere() {
 #[test]
 fn what_cannot_be_followed_is_named_where_it_is_asked_for() {
     for (text, part, place) in [
-        ("include: [a.yml]\nservices: {}", "includes or extends itself", "a.yml"),
+        ("include: [a.yml]\nservices: {}", "includes itself", "a.yml"),
         ("services: {a: {extends: b}, b: {extends: a}}", "extends itself", "a"),
         ("services: {a: {extends: gone}}", "no service `gone`", "gone"),
         ("services: {a: {image: x, env_file: gone.env}}", "cannot read", "gone.env"),

@@ -1,0 +1,85 @@
+//! `skep stack config` and `skep stack check`: read compose files without a host.
+
+use clap::{Args, ValueEnum};
+use serde_json::json;
+
+use crate::inventory::{Inventory, Severity};
+use crate::run::exit;
+use crate::run::failure::Failure;
+use crate::run::inputs::load_without_files;
+use crate::run::options::Common;
+use crate::run::stack::options::Sources;
+use crate::run::stack::project::{converted, request, told};
+use crate::stack::config::config;
+use crate::stack::convert::convert;
+use crate::stack::load::load;
+use crate::stack::source::Problem;
+use crate::words::count;
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct Check {
+    /// The stack's name [default: COMPOSE_PROJECT_NAME, else `name` in the file, else that of its folder]
+    stack: Option<String>,
+    #[command(flatten)]
+    sources: Sources,
+}
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct Config {
+    #[command(flatten)]
+    files: Check,
+    /// How to print it
+    #[arg(long, value_enum, default_value = "yaml")]
+    format: Format,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum Format {
+    Yaml,
+    Json,
+}
+
+impl Check {
+    /// The inventory, if it may name the files.
+    fn inventory(&self, common: &Common) -> Result<Option<Inventory>, Failure> {
+        let is_needed =
+            self.stack.is_some() && self.sources.compose_file.is_empty() && common.inventory.exists();
+        is_needed.then(|| load_without_files(common)).transpose()
+    }
+}
+
+pub(super) fn print(common: &Common, arguments: &Config) -> Result<u8, Failure> {
+    let (files, printer) = (&arguments.files, common.printer());
+    let project = load(&request(files.inventory(common)?.as_ref(), files.stack.as_deref(), &files.sources)?);
+    told(&project, &project.problems.iter().collect::<Vec<_>>(), &printer)?;
+    let (_, problems) = convert(&project, &project.name);
+    let is_mistake = |problem: &&Problem| problem.severity == Severity::Error && !problem.of_swarm;
+    told(&project, &problems.iter().filter(is_mistake).collect::<Vec<_>>(), &printer)?;
+    let config = config(&project);
+    printer.result(&match arguments.format {
+        _ if printer.json() => config.to_string(),
+        Format::Json => format!("{config:#}"),
+        Format::Yaml => {
+            serde_saphyr::to_string(&config).map_err(|error| Failure::new(exit::FAILED, error))?
+        }
+    });
+    Ok(exit::OK)
+}
+
+pub(super) fn check(common: &Common, files: &Check) -> Result<u8, Failure> {
+    let (inventory, printer) = (files.inventory(common)?, common.printer());
+    let (project, stack) =
+        converted(&request(inventory.as_ref(), files.stack.as_deref(), &files.sources)?, inventory.as_ref());
+    if printer.json() {
+        let found: Vec<_> =
+            project.problems.iter().map(|problem| project.sources.diagnostic(problem)).collect();
+        printer.result(
+            &json!({ "good": project.is_usable(), "services": stack.services.len(), "diagnostics": found })
+                .to_string(),
+        );
+        return Ok(if project.is_usable() { exit::OK } else { exit::USAGE });
+    }
+    told(&project, &project.problems.iter().collect::<Vec<_>>(), &printer)?;
+    printer.result(&format!("{}: {}, no errors", project.name, count(stack.services.len(), "service")));
+    Ok(exit::OK)
+}

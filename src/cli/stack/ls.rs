@@ -1,0 +1,97 @@
+//! `skep stack ls`: lists the stacks with their health and their outdated images.
+
+use std::collections::BTreeMap;
+
+use clap::Args;
+use serde::Serialize;
+
+use crate::report::{Cell, Level, Table, Tone, finding};
+use crate::run::failure::Failure;
+use crate::run::inputs::{choices, load_without_files};
+use crate::run::options::Common;
+use crate::run::stack::manager;
+use crate::run::stack::outdated::{self, Outdated};
+use crate::run::{Run, exit};
+use crate::stack::health::{Condition, ServiceHealth};
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct Ls {
+    /// Do not ask registries for newer images
+    #[arg(long)]
+    offline: bool,
+}
+
+#[derive(Serialize)]
+struct Row<'a> {
+    stack: &'a str,
+    services: usize,
+    running: usize,
+    wanted: usize,
+    condition: Condition,
+    unsettled: Vec<&'a ServiceHealth>,
+    /// The images that have a newer version, by service.
+    outdated: BTreeMap<&'a String, &'a String>,
+}
+
+pub(super) async fn run(common: &Common, arguments: &Ls) -> Result<u8, Failure> {
+    let inventory = load_without_files(common)?;
+    let run = Run::quietly(common, &inventory, choices(common, &Default::default()), "stack ls")?;
+    let (session, manager, observed) = manager::connect(&run).await?;
+    let outdated =
+        if arguments.offline { Outdated::default() } else { outdated::find(&manager, &observed).await };
+    session.finish().await;
+    let mut services = ServiceHealth::of_all(&observed);
+    services.sort_by(|one, other| one.stack.cmp(&other.stack));
+    let rows: Vec<_> = services
+        .chunk_by(|one, other| one.stack == other.stack)
+        .filter_map(|services| row(services, &outdated))
+        .collect();
+    let printer = common.printer();
+    match rows.is_empty() {
+        _ if printer.json() => {
+            rows.iter().for_each(|row| printer.result(&serde_json::json!(row).to_string()))
+        }
+        true => printer.note("the swarm has no stacks; `skep stack deploy NAME -c FILE` makes one"),
+        false => printer.result(&table(&rows).render(printer.stdout())),
+    }
+    outdated
+        .unknown
+        .iter()
+        .for_each(|unknown| printer.note(&finding(Level::Warning, unknown, printer.stderr())));
+    Ok(exit::OK)
+}
+
+fn row<'a>(services: &'a [ServiceHealth], outdated: &'a Outdated) -> Option<Row<'a>> {
+    Some(Row {
+        stack: services.first()?.stack.as_ref()?,
+        services: services.len(),
+        running: services.iter().map(|health| health.running).sum(),
+        wanted: services.iter().map(|health| health.wanted).sum(),
+        condition: services.iter().map(|health| health.condition).max()?,
+        unsettled: services.iter().filter(|health| !health.is_well()).collect(),
+        outdated: services
+            .iter()
+            .filter_map(|health| outdated.images.get_key_value(&health.service))
+            .collect(),
+    })
+}
+
+fn table(rows: &[Row<'_>]) -> Table<'static> {
+    let mut table = Table::new(&["stack", "services>", "tasks>", "outdated", "problem"]);
+    for row in rows {
+        let images: std::collections::BTreeSet<_> =
+            row.outdated.values().map(|image| image.as_str()).collect();
+        let worst = row.unsettled.iter().find(|health| health.condition == row.condition);
+        table.row(vec![
+            row.stack.into(),
+            row.services.to_string().into(),
+            Cell::new(format!("{}/{}", row.running, row.wanted), row.condition.into()),
+            Cell::new(Vec::from_iter(images).join(", "), Tone::Warn),
+            Cell::new(
+                worst.map(|health| format!("{}: {}", health.service, health.reason)).unwrap_or_default(),
+                row.condition.into(),
+            ),
+        ]);
+    }
+    table
+}

@@ -1,0 +1,89 @@
+//! `skep stack ps`: lists the tasks of a stack.
+
+use serde_json::{Value, json};
+
+use crate::report::{Cell, Table, Tone};
+use crate::run::failure::Failure;
+use crate::run::inputs::{choices, load_without_files};
+use crate::run::options::Common;
+use crate::run::stack::manager;
+use crate::run::{Run, exit};
+use crate::stack::plan::of_stack;
+use crate::stack::tasks::{cause, has_ended, is_down, name, task_name, text};
+
+pub(super) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
+    let inventory = load_without_files(common)?;
+    let run = Run::quietly(common, &inventory, choices(common, &Default::default()), "stack ps")?;
+    let (session, _, observed) = manager::connect(&run).await?;
+    session.finish().await;
+    let mut tasks: Vec<_> =
+        of_stack(&observed.services, stack).flat_map(|service| observed.tasks_of(service)).collect();
+    let name_of = |task: &Value| {
+        task_name(
+            observed.services.iter().find(|service| service["ID"] == task["ServiceID"]).map_or("?", name),
+            task,
+        )
+    };
+    let node_of =
+        |task: &Value| observed.node_of(task).map_or("", |node| text(&node["Description"]["Hostname"]));
+    tasks.sort_by_key(|task| {
+        let made = task["CreatedAt"].as_str().unwrap_or_default().to_owned();
+        (name_of(task), node_of(task), std::cmp::Reverse(made))
+    });
+    let printer = common.printer();
+    let mut table = Table::new(&["task", "node", "state", "since", "image", "error"]);
+    for task in &tasks {
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        let state = text(&task["Status"]["State"]);
+        let is_lost = !has_ended(task) && observed.node_of(task).is_some_and(is_down);
+        let error = match task["Status"]["Err"].is_string() {
+            true => cause(task),
+            false if is_lost => "its node is down".to_owned(),
+            false => String::new(),
+        };
+        let image = text(&task["Spec"]["ContainerSpec"]["Image"]);
+        let image = image.split('@').next().unwrap_or_default().to_owned();
+        let since = text(&task["Status"]["Timestamp"]);
+        if printer.json() {
+            let task = json!({ "task": name_of(task), "id": task["ID"], "node": node_of(task), "state": state, "desired": task["DesiredState"], "since": since, "image": image, "error": error });
+            printer.result(&task.to_string());
+            continue;
+        }
+        let tone = match (state.as_str(), task["DesiredState"].as_str()) {
+            _ if is_lost => Tone::Bad,
+            ("running" | "complete", _) => Tone::Good,
+            ("failed" | "rejected", _) => Tone::Bad,
+            (_, Some("shutdown" | "remove")) => Tone::Dim,
+            _ => Tone::Warn,
+        };
+        table.row(vec![
+            name_of(task).into(),
+            node_of(task).into(),
+            Cell::new(&state, tone),
+            ago(&since).into(),
+            image.into(),
+            error.into(),
+        ]);
+    }
+    if !printer.json() {
+        printer.result(&table.render(printer.stdout()));
+    }
+    if tasks.is_empty() {
+        let failure =
+            Failure::new(exit::FAILED, format!("the swarm has no stack `{stack}`, or it has no tasks"));
+        return Err(failure.help("`skep stack ls` lists the stacks"));
+    }
+    Ok(exit::OK)
+}
+
+/// The rough time since then.
+fn ago(timestamp: &str) -> String {
+    let Ok(then) = timestamp.parse::<jiff::Timestamp>() else { return String::new() };
+    let seconds = jiff::Timestamp::now().duration_since(then).as_secs().max(0);
+    match seconds {
+        0..120 => format!("{seconds} s"),
+        120..7200 => format!("{} min", seconds / 60),
+        7200..172_800 => format!("{} h", seconds / 3600),
+        _ => format!("{} days", seconds / 86_400),
+    }
+}

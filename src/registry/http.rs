@@ -1,0 +1,79 @@
+//! One HTTP request without a body, from this computer.
+
+use std::error::Error;
+use std::sync::{Arc, LazyLock};
+use std::time::Duration;
+
+use http_body_util::{BodyExt, Empty, Limited};
+use hyper::body::Bytes;
+use hyper::{Method, Request, Response, Uri, header};
+use hyper_util::rt::TokioIo;
+use secrecy::{ExposeSecret, SecretString};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
+
+const TIME_LIMIT: Duration = Duration::from_secs(5);
+const MAX_BODY: usize = 4 << 20;
+
+type Answer = Result<Response<Bytes>, Box<dyn Error + Send + Sync>>;
+
+/// Trusts what this computer trusts.
+static TLS: LazyLock<Result<TlsConnector, rustls::Error>> = LazyLock::new(|| {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    #[expect(
+        deprecated,
+        reason = "the other provider would be a second stack of cryptography, see deny.toml"
+    )]
+    let config = ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into());
+    Ok(Arc::new(
+        config.with_safe_default_protocol_versions()?.with_root_certificates(roots).with_no_client_auth(),
+    )
+    .into())
+});
+
+pub(super) async fn request(
+    method: Method,
+    url: &Uri,
+    accept: &str,
+    authorization: Option<&SecretString>,
+) -> Result<Response<Bytes>, String> {
+    let host = url.host().unwrap_or_default();
+    let mut request = Request::builder()
+        .method(method)
+        .uri(url.path_and_query().map_or("/", |path| path.as_str()))
+        .header(header::HOST, url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}")))
+        .header(header::USER_AGENT, concat!("skep/", env!("CARGO_PKG_VERSION")))
+        .header(header::ACCEPT, accept);
+    if let Some(authorization) = authorization {
+        request = request.header(header::AUTHORIZATION, authorization.expose_secret());
+    }
+    let answer =
+        tokio::time::timeout(TIME_LIMIT, async { connect(url, request.body(Empty::new())?).await }).await;
+    answer
+        .map_err(|_| format!("{host} did not answer within {TIME_LIMIT:?}"))?
+        .map_err(|error| format!("{host}: {error}"))
+}
+
+async fn connect(url: &Uri, request: Request<Empty<Bytes>>) -> Answer {
+    let (host, is_plain) =
+        (url.host().unwrap_or_default().trim_matches(['[', ']']), url.scheme_str() == Some("http"));
+    let stream =
+        TcpStream::connect((host, url.port_u16().unwrap_or(if is_plain { 80 } else { 443 }))).await?;
+    match is_plain {
+        true => exchange(stream, request).await,
+        false => exchange(TLS.clone()?.connect(host.to_owned().try_into()?, stream).await?, request).await,
+    }
+}
+
+async fn exchange(
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    request: Request<Empty<Bytes>>,
+) -> Answer {
+    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+    tokio::spawn(connection);
+    let (head, body) = sender.send_request(request).await?.into_parts();
+    Ok(Response::from_parts(head, Limited::new(body, MAX_BODY).collect().await?.to_bytes()))
+}

@@ -1,0 +1,115 @@
+//! `skep stack exec`: runs a command in a task, through the engine of the task's node.
+
+use std::io;
+
+use clap::Args;
+use serde_json::Value;
+use tokio::io::{AsyncRead, AsyncReadExt};
+
+use crate::engine::{Api, SOCKET, take_frame};
+use crate::run::failure::Failure;
+use crate::run::inputs::{choices, load_without_files};
+use crate::run::options::Common;
+use crate::run::stack::{manager, refused, select};
+use crate::run::terminal::{self, Terminal};
+use crate::run::{Run, exit};
+use crate::stack::plan::Observed;
+use crate::stack::tasks::{name, node_name, should_run, state, text};
+
+/// Starts the best shell that an image has.
+const SHELL: [&str; 3] = ["sh", "-c", "command -v bash >/dev/null && exec bash; exec sh"];
+
+#[derive(Debug, Args)]
+pub(crate) struct Exec {
+    /// The user in the container [default: that of the service]
+    #[arg(short, long)]
+    user: Option<String>,
+    /// The service, such as `web_app`; `web_app.2` chooses a replica, `web_app@n3` a node
+    service: String,
+    /// The command and its arguments [default: a shell]
+    #[arg(trailing_var_arg = true)]
+    command: Vec<String>,
+}
+
+pub(crate) async fn run(common: &Common, arguments: &Exec) -> Result<u8, Failure> {
+    let inventory = load_without_files(common)?;
+    let run = Run::quietly(common, &inventory, choices(common, &Default::default()), "stack exec")?;
+    let (mut session, _, observed) = manager::connect(&run).await?;
+    let (task, node) = task(&observed, &arguments.service)?;
+    if session.node().0 != node {
+        session.finish().await;
+        let unknown =
+            || Failure::new(exit::FAILED, format!("the task runs on {node}, which is not in the inventory"));
+        let other = manager::session(&run, inventory.node(&node.into()).ok_or_else(unknown)?).await;
+        session = other.map_err(|fault| Failure::new(exit::UNREACHABLE, fault))?;
+    }
+    let api = Api::new(session.dialer(SOCKET));
+    let code = tokio::select! {
+            code = attach(&api, text(&task["Status"]["ContainerStatus"]["ContainerID"]), arguments) => code,
+            () = run.stop.asked() => Ok(exit::INTERRUPTED),
+    };
+    session.finish().await;
+    code
+}
+
+/// A task with a container, and its node. One that is not healthy yet is the last choice.
+fn task<'o>(observed: &'o Observed, written: &str) -> Result<(&'o Value, &'o str), Failure> {
+    let (rest, node) = written.split_once('@').unwrap_or((written, ""));
+    let (service, slot) = rest.split_once('.').unwrap_or((rest, ""));
+    let service = select::service(observed.services.iter().collect(), service)?;
+    let tasks = observed
+        .tasks_of(service)
+        .filter(|task| observed.is_alive(task) && ["running", "starting"].contains(&state(task)));
+    let tasks =
+        tasks.filter(|task| slot.is_empty() || slot.parse::<u64>().is_ok_and(|slot| task["Slot"] == slot));
+    let placed = tasks.filter_map(|task| Some((task, observed.node_of(task)?)));
+    let placed =
+        placed.filter(|(_, own)| ["", node_name(own), text(&own["Description"]["Hostname"])].contains(&node));
+    let best = placed.map(|(task, own)| (task, node_name(own))).min_by_key(|(task, node)| {
+        (!should_run(task), state(task) != "running", task["Slot"].as_u64(), *node)
+    });
+    best.ok_or_else(|| {
+        Failure::new(exit::FAILED, format!("`{written}` has no running task"))
+            .help(format!("see `skep status` and `skep stack logs {}`", name(service)))
+    })
+}
+
+async fn attach(api: &Api, container: &str, arguments: &Exec) -> Result<u8, Failure> {
+    let command = if arguments.command.is_empty() {
+        SHELL.map(str::to_owned).to_vec()
+    } else {
+        arguments.command.clone()
+    };
+    let terminal = Terminal::take();
+    let started = api
+        .exec(
+            container,
+            &command,
+            arguments.user.as_deref(),
+            terminal.as_ref().map(|terminal| &*terminal.kind),
+        )
+        .await;
+    let (id, stream) = started.map_err(|error| refused(&error))?;
+    let (output, input) = tokio::io::split(stream);
+    let shown = terminal::attend(
+        terminal.as_ref(),
+        input,
+        async |size| api.resize_exec(&id, size).await,
+        show(output, terminal.as_ref()),
+    );
+    shown.await.map_err(|error| Failure::new(exit::FAILED, error))?;
+    api.exit_code(&id).await.map_err(|error| refused(&error))
+}
+
+async fn show(mut output: impl AsyncRead + Unpin, terminal: Option<&Terminal>) -> io::Result<()> {
+    let mut buffer = Vec::with_capacity(64 << 10);
+    while output.read_buf(&mut buffer).await? > 0 {
+        if terminal.is_some() {
+            terminal::print(false, buffer.drain(..).as_slice())?;
+        }
+        while let Some((is_error, bytes)) = take_frame(&mut buffer) {
+            terminal::print(is_error, &bytes)?;
+        }
+    }
+    Ok(())
+}

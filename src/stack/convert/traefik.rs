@@ -1,0 +1,46 @@
+//! Warns about settings that Traefik does not see in a swarm, or that only its older versions know.
+
+use super::read::Problems;
+use crate::stack::image::Image;
+use crate::stack::scalar;
+use crate::stack::source::Problem;
+use crate::stack::tree::Node;
+
+pub(super) fn check(service: &Node, image: &str, problems: &mut Problems) {
+    let label = |of: &Node| {
+        let entry = of.get("labels")?.entries().iter().find(|entry| entry.key.starts_with("traefik."))?;
+        Some(entry.place.clone())
+    };
+    if let (Some(place), None) = (label(service), service.get("deploy").and_then(label)) {
+        let message = "in a swarm, Traefik reads the labels of services, not those of containers";
+        problems.push(Problem::warning(&place, message, "move them to `deploy.labels`"));
+    }
+    let Some(version) = version(&Image::read(image)) else { return };
+    let outdated = service.get("command").into_iter().flat_map(Node::items).find_map(|argument| {
+        let option = scalar::text(argument)?.split('=').next()?.to_lowercase();
+        let last = last_version(&option).filter(|last| *last < version)?;
+        let message =
+            format!("`{option}` is an option of Traefik {last}, and `{image}` does not start with it");
+        let help = "Traefik 3 needs `--providers.swarm`, and labels such as `traefik.http.routers.NAME.rule`";
+        Some(Problem::warning(&argument.place, message, help))
+    });
+    problems.extend(outdated);
+}
+
+/// The major version, if this is Traefik and its tag shows it.
+fn version(image: &Image) -> Option<u32> {
+    image.path.rsplit('/').next().filter(|name| *name == "traefik")?;
+    if image.floats() {
+        Some(3)
+    } else {
+        image.tag.as_ref()?.trim_start_matches('v').split('.').next()?.parse().ok()
+    }
+}
+
+/// The last version that has an option. None if the newest has it.
+fn last_version(option: &str) -> Option<u32> {
+    match option.split('.').next()? {
+        "--web" | "--docker" | "--acme" | "--loglevel" | "--defaultentrypoints" => Some(1),
+        _ => (option == "--providers.docker.swarmmode").then_some(2),
+    }
+}

@@ -1,0 +1,79 @@
+//! Completes the specification of a service with what the registry and the swarm have.
+
+use serde_json::{Value, json};
+
+use super::{Images, Resolved, Versions, advice};
+use crate::cluster::Finding;
+use crate::stack::convert::{IMAGE, Service};
+use crate::stack::image::Image;
+use crate::stack::tasks::hint;
+
+/// The specification to send, with the digest of the image and the current versions of configs and secrets.
+pub(super) fn specification(
+    service: &Service,
+    running: Option<&Value>,
+    images: &Images,
+    versions: &Versions,
+    warnings: &mut Vec<Finding>,
+) -> Value {
+    let mut spec = service.spec.clone();
+    for (section, list, name_key) in
+        [("configs", "Configs", "ConfigName"), ("secrets", "Secrets", "SecretName")]
+    {
+        for reference in spec["TaskTemplate"]["ContainerSpec"][list].as_array_mut().into_iter().flatten() {
+            let key = format!("{section}/{}", reference[name_key].as_str().unwrap_or_default());
+            if let Some(version) = versions.get(&key) {
+                reference[name_key] = version.name.clone().into();
+            }
+        }
+    }
+    let (image, platforms) = image(service, running, images, warnings);
+    let task = &mut spec["TaskTemplate"];
+    task["ContainerSpec"]["Image"] = image.into();
+    if !platforms.is_null() {
+        task["Placement"]["Platforms"] = platforms;
+    }
+    if let Some(running) = running {
+        task["ForceUpdate"] = running["Spec"]["TaskTemplate"]["ForceUpdate"].clone();
+    }
+    spec
+}
+
+/// The image with its digest, and its platforms. If the registry does not answer, the running image stays.
+fn image(
+    service: &Service,
+    running: Option<&Value>,
+    images: &Images,
+    warnings: &mut Vec<Finding>,
+) -> (String, Value) {
+    let image = Image::read(&service.image);
+    let task = running.map(|running| &running["Spec"]["TaskTemplate"]);
+    let runs = task.and_then(|task| task["ContainerSpec"]["Image"].as_str());
+    let runs_on = || task.map(|task| task["Placement"]["Platforms"].clone()).unwrap_or_default();
+    let same_name = running.is_some_and(|running| running["Spec"]["Labels"][IMAGE] == service.image.as_str());
+    match images.get(&service.image) {
+        Some(Ok(Resolved { digest, platforms })) => {
+            let pinned = if image.digest.is_some() { image.familiar() } else { image.pinned(digest) };
+            // If only the platforms differ, the service needs no update.
+            let platforms = if runs == Some(&pinned) { runs_on() } else { json!(platforms) };
+            (pinned, platforms)
+        }
+        Some(Err(why)) => {
+            let kept = runs.filter(|_| same_name);
+            let effect = match kept {
+                Some(_) => "the running image stays",
+                None => "each node looks for the image itself, and nodes may find different versions",
+            };
+            let message =
+                format!("{}: cannot look up the image `{}`, so {effect}: {why}", service.name, service.image);
+            let help = "check the name of the image, and run `docker login` if its registry needs a login; \
+                        `--resolve-image never` skips the lookup";
+            warnings.push(advice(message, hint(why).unwrap_or(help)));
+            (kept.map_or_else(|| image.familiar(), str::to_owned), runs_on())
+        }
+        None => match runs.filter(|_| same_name) {
+            Some(runs) => (runs.to_owned(), runs_on()),
+            None => (image.familiar(), Value::Null),
+        },
+    }
+}
