@@ -13,6 +13,7 @@ mod bare;
 mod boot;
 mod clones;
 mod data;
+mod deploys;
 mod engine;
 mod faults;
 mod first_login;
@@ -71,6 +72,7 @@ fn main() -> ExitCode {
         survive::trials(),
         harmless::trials(),
         truthful::trials(),
+        deploys::trials(),
         stacks::trials(),
         first_login::trials(),
         undo::trials(),

@@ -15,6 +15,7 @@ pub(crate) fn trials() -> Vec<Test> {
         }),
         ("compose_files_mean_the_same_to_docker", || same_as_docker(Engine::Own)),
         ("compose_files_mean_the_same_to_the_newest_docker", || same_as_docker(Engine::Newest)),
+        ("compose_files_mean_the_same_to_docker_26", || same_as_docker(Engine::Trixie)),
         ("up_deploys_the_stacks_of_the_inventory", from_the_inventory),
     ]
 }
@@ -23,6 +24,7 @@ pub(crate) fn trials() -> Vec<Test> {
 enum Engine {
     /// That of this computer's release.
     Own,
+    Trixie,
     Newest,
     /// With its images in containerd, as engine 29 has them.
     NewestWithSnapshotter,
@@ -31,7 +33,12 @@ enum Engine {
 /// A swarm whose engines find images of the usual names in a registry on n1. All images have one layer, which is packed
 /// once.
 fn swarm(test: &str, nodes: usize, engine: Engine, rest: &str) -> Bench {
-    let bench = Bench::with_registry(test, nodes, (engine != Engine::Own).then_some(NEWEST));
+    let release = match engine {
+        Engine::Own => None,
+        Engine::Trixie => Some("trixie"),
+        Engine::Newest | Engine::NewestWithSnapshotter => Some(NEWEST),
+    };
+    let bench = Bench::with_registry(test, nodes, release);
     if engine == Engine::NewestWithSnapshotter {
         let options = r#"echo '{"features": {"containerd-snapshotter": true}}' >/etc/docker/daemon.json"#;
         for (node, _) in &NODES[..nodes] {
@@ -112,14 +119,7 @@ fn deployed(engine: Engine) {
     bench.skep(&deploy).exits(0);
     assert!(answer(&bench, "hello", "/hello/world").contains("(from "));
 
-    // A new service has no version to go back to, and would be started for ever.
-    let crash = bench.file("crash.yml");
-    fs::write(&crash, "services: {bad: {image: bare, command: sh -c 'echo oops; exit 3'}}").unwrap();
-    let crashed = bench.skep(&["stack", "deploy", "crash", "-c", crash.to_str().unwrap(), "--yes"]).exits(1);
-    for part in ["crash_bad  non-zero exit (3)", "| oops"] {
-        assert!(crashed.stderr.contains(part), "{part}: {}", crashed.stderr);
-    }
-    bench.skep(&["stack", "rm", "demo", "crash", "--yes"]).exits(0);
+    bench.skep(&["stack", "rm", "demo", "--yes"]).exits(0);
     assert_eq!(
         bench.on("n1", "docker service ls -q; docker config ls -q; docker network ls -qf name=demo_"),
         ""
@@ -202,6 +202,12 @@ fn from_the_inventory() {
             "{said}"
         );
     }
+    bench.skep(&["stack", "ls", "--json"]).exits(0).never("bare").never("warning");
+    bench.on("n1", "n=localhost:5000/library; docker tag $n/traefik:3 $n/bare && docker push -q $n/bare");
+    bench.skep(&["stack", "ls", "--json"]).exits(0).prints(r#""outdated":{"web_app":"bare:latest"}"#);
+    let asked = "journalctl -u docker-registry -o cat | grep '\"skep/' | grep -o '\"[A-Z]* /' | sort -u";
+    bench.settles_to("n1", asked, "\"HEAD /");
+
     write("web.yml", "services:\n  app: {image: bare, ports: [x]}\n");
     let wrong = bench.skep(&["up", "--yes"]).exits(2);
     assert!(
