@@ -224,9 +224,7 @@ fn handshake_failure(error: HandshakeError, seen: &ConnectionState) -> ConnectFa
             ConnectFailure::Unreachable(Unreachable::Closed { server_said: seen.server_said() })
         }
         // The connection was reset or ended in the middle of a packet: the server is not ready.
-        russh::Error::IO(error) => {
-            ConnectFailure::Unreachable(Unreachable::Closed { server_said: Some(error.to_string()) })
-        }
+        russh::Error::IO(_) => ConnectFailure::Unreachable(Unreachable::Closed { server_said: None }),
         russh::Error::NoCommonAlgo { kind, theirs, .. } => {
             ConnectFailure::NoCommonAlgorithm { kind: kind_word(&kind).into(), offered: theirs }
         }

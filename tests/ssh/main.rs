@@ -109,6 +109,7 @@ async fn a_listener_that_hangs_up_is_unreachable() {
     std::thread::spawn(move || listener.accept().map(drop));
     let error = refusal(&Target { port, ..target(&server) }, &trusting()).await;
     assert!(matches!(*error.cause, ConnectFailure::Unreachable(Unreachable::Closed { .. })), "{error}");
+    assert!(error.hangs_up(), "a reset is not a reason that the server gave: {error}");
 }
 
 #[tokio::test]
