@@ -63,7 +63,7 @@ pub(super) fn has(node: &Value, kind: &str, driver: &str) -> bool {
 
 /// Prints the files by which an engine finds plugins that are programs.
 pub const SCRIPT: &str =
-    "find /run/docker/plugins/ /etc/docker/plugins/ /usr/lib/docker/plugins/ -maxdepth 2 2>/dev/null || true";
+    "find /run/docker/plugins/ /etc/docker/plugins/ /usr/lib/docker/plugins/ -maxdepth 1 2>/dev/null || true";
 
 /// The names of the plugins in the output of [`SCRIPT`].
 pub fn programs(printed: &str) -> BTreeSet<String> {
