@@ -138,40 +138,47 @@ fn same_as_docker(engine: Engine) {
         files.into_iter().filter(|path| path.extension().is_some_and(|ending| ending == "yml")).collect();
     files.sort();
     assert!(files.len() >= 60, "{} files", files.len());
-    let name = |file: &Path| file.file_stem().unwrap().to_str().unwrap().to_owned();
+
     bench.on("n1", &format!("mkdir -p {0}/files && docker volume create theirs", folder.display()));
     for file in files.iter().cloned().chain(["files/app.conf", "files/key.txt"].map(|file| folder.join(file)))
     {
         let text = fs::read_to_string(&file).unwrap();
         bench.on("n1", &format!("cat > {} <<'EOF'\n{}\nEOF", file.display(), text.trim_end()));
     }
-    let docker = |files: &[PathBuf], prefix: &str| {
-        let deploy =
-            |file: &PathBuf| format!("docker stack deploy -c {} {prefix}{}\n", file.display(), name(file));
-        bench.on("n1", &format!("set -e\n{}", files.iter().map(deploy).collect::<String>()));
-    };
-    docker(&files, "d-");
-    for file in &files {
-        let stack = format!("d-{}", name(file));
-        let diff = bench.skep(&["stack", "diff", &stack, "-c", file.to_str().unwrap(), "--exit-code"]);
-        diff.exits(0);
-    }
-    let removed: Vec<String> = files.iter().map(|file| format!("d-{}", name(file))).collect();
-    let removed: Vec<&str> =
-        ["stack", "rm", "--yes"].into_iter().chain(removed.iter().map(String::as_str)).collect();
-    bench.skep(&removed).exits(0);
+    // Each command lists all services and tasks, so few at a time are quicker.
+    files.chunks(12).for_each(|files| compare_both_ways(&bench, files));
+}
 
-    for file in &files {
-        let stack = format!("s-{}", name(file));
-        bench.skep(&["stack", "deploy", &stack, "-c", file.to_str().unwrap(), "--yes", "--detach"]).exits(0);
+fn compare_both_ways(bench: &Bench, files: &[PathBuf]) {
+    let stacks = |prefix: &str| -> Vec<_> {
+        files
+            .iter()
+            .map(|file| (format!("{prefix}{}", file.file_stem().unwrap().display()), file.to_str().unwrap()))
+            .collect()
+    };
+    let docker = |stacks: &[(String, &str)]| {
+        let lines = stacks.iter().map(|(stack, file)| format!("docker stack deploy -c {file} {stack}\n"));
+        bench.on("n1", &format!("set -e\n{}", lines.collect::<String>()));
+    };
+    let remove = |stacks: &[(String, &str)]| {
+        let names = stacks.iter().map(|(stack, _)| stack.as_str());
+        bench.skep(&["stack", "rm", "--yes"].into_iter().chain(names).collect::<Vec<_>>()).exits(0);
+    };
+    let (theirs, ours) = (stacks("d-"), stacks("s-"));
+    docker(&theirs);
+    for (stack, file) in &theirs {
+        bench.skep(&["stack", "diff", stack, "-c", file, "--exit-code"]).exits(0);
+    }
+    remove(&theirs);
+
+    for (stack, file) in &ours {
+        bench.skep(&["stack", "deploy", stack, "-c", file, "--yes", "--detach"]).exits(0);
     }
     let templates = "docker service inspect $(docker service ls -q) --format '{{.Spec.Name}} {{json .Spec.TaskTemplate}}' | sort";
     let before = bench.on("n1", templates);
-    docker(&files, "s-");
-    let after = bench.on("n1", templates);
-    for (before, after) in before.lines().zip(after.lines()) {
-        assert_eq!(before, after);
-    }
+    docker(&ours);
+    assert_eq!(bench.on("n1", templates), before);
+    remove(&ours);
 }
 
 /// The cluster and all that runs on it, from one file.
