@@ -37,6 +37,7 @@ pub(crate) mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use futures_util::future::join_all;
@@ -409,5 +410,21 @@ fn computer() -> String {
 pub(crate) fn run_id() -> String {
     // This uses UTC, because jiff searches many folders for the local time zone.
     let now = jiff::Timestamp::now().to_zoned(jiff::tz::TimeZone::UTC);
-    format!("{}-{}", now.strftime("%Y%m%dT%H%M%S"), std::process::id())
+    let id = format!("{}-{}", now.strftime("%Y%m%dT%H%M%S"), std::process::id());
+    // Some commands make several runs, even within one second.
+    static EARLIER: AtomicUsize = AtomicUsize::new(0);
+    match EARLIER.fetch_add(1, Ordering::Relaxed) {
+        0 => id,
+        earlier => format!("{id}-{earlier}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn runs_of_one_command_have_different_ids() {
+        assert_eq!(BTreeSet::from([run_id(), run_id(), run_id()]).len(), 3);
+    }
 }
