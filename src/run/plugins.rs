@@ -136,6 +136,7 @@ async fn add_rights(session: &HostSession, changes: &mut Vec<(NodeName, VolumeAc
         }
         rights.clone_from(&known[image]);
     }
+    plan.warnings.extend(logins.warnings());
     let is_known =
         |action: &VolumeAction| !matches!(action, VolumeAction::Plugin { rights: Value::Null, .. });
     changes.retain(|(_, action)| is_known(action));

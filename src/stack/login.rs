@@ -12,6 +12,7 @@ use secrecy::{ExposeSecret, SecretString};
 use serde_json::{Value, json};
 
 use super::image::HUB;
+use crate::cluster::Finding;
 
 /// The name of Docker Hub in `config.json`.
 const HUB_ADDRESS: &str = "https://index.docker.io/v1/";
@@ -27,6 +28,11 @@ pub struct Logins {
 }
 
 impl Logins {
+    /// Warns of the logins that could not be read.
+    pub fn warnings(&self) -> Vec<Finding> {
+        let help = "skep goes on without this login; check it with `docker login`";
+        self.faults().into_iter().map(|fault| Finding::new(&[], fault, help)).collect()
+    }
     /// Reads the logins of the user from `$DOCKER_CONFIG/config.json`, else from `~/.docker/config.json`. There are
     /// none if the file does not exist.
     pub fn of_user(variable: impl Fn(&str) -> Option<String>) -> Self {

@@ -14,7 +14,7 @@ use crate::run::{Run, ask, exit};
 use crate::stack::convert::Stack;
 use crate::stack::load::Project;
 use crate::stack::login::Logins;
-use crate::stack::plan::{Observed, Options, Planned, Versions, advice, of_stack, plan};
+use crate::stack::plan::{Observed, Options, Planned, Versions, of_stack, plan};
 use crate::stack::{addresses, tasks};
 
 /// What a deployment needs.
@@ -58,8 +58,7 @@ impl Prepared {
             hosts::check(run, &mut planned, &observed.nodes, options.detach).await;
             plugins::check(manager, &mut planned, &observed.nodes, &logins).await;
         }
-        let help = "skep goes on without this login; check it with `docker login`";
-        planned.shown.warnings.extend(logins.faults().into_iter().map(|fault| advice(fault, help)));
+        planned.shown.warnings.extend(logins.warnings());
         planned.shown.join_findings();
         Ok(Self { planned, versions, contents, logins })
     }
@@ -154,7 +153,10 @@ pub(super) async fn carry_out(
     let went_well = stack::deploy(manager, &deploy).await.map_err(|error| refused(&error))?;
     if went_well {
         let observed = manager.observe().await.map_err(|error| refused(&error))?;
-        stack::clean(manager, &wanted.name, &observed).await;
+        // A deploy that only waits has not asked, so it removes nothing.
+        if !shown.is_empty() {
+            stack::clean(manager, &wanted.name, &observed).await;
+        }
         let each = of_stack(&observed.services, &wanted.name)
             .map(|service| (tasks::name(service).to_owned(), addresses::of(service, &observed)));
         let addresses: BTreeMap<_, _> = each.filter(|(_, addresses)| !addresses.is_empty()).collect();
