@@ -23,6 +23,13 @@ const BOOT_LIMIT: Duration = Duration::from_secs(120);
 const BOUND: [(&str, &str); 3] =
     [("docker", "/var/lib/docker"), ("containerd", "/var/lib/containerd"), ("srv", "/srv")];
 
+/// Files that save processor time, which all nodes share. Docker starts many short programs, and these would spend a
+/// quarter of their time on collecting garbage. ifupdown would run a script for each interface of a container.
+pub(super) const SAVING: [(&str, &str); 2] = [
+    ("etc/systemd/system.conf", "[Manager]\nDefaultEnvironment=GOGC=400\n"),
+    ("etc/udev/rules.d/80-ifupdown.rules", ""),
+];
+
 /// A node with everything that is needed to start it.
 #[derive(Debug, Clone)]
 pub(super) struct Unit<'a> {
@@ -141,6 +148,9 @@ impl<'a> Unit<'a> {
         self.place("etc/hosts", &hosts(&name))?;
         let network = interfaces("host0", self.address(), gateway(&self.state.subnet));
         self.place("etc/network/interfaces", &network)?;
+        for (path, text) in SAVING {
+            self.place(path, text)?;
+        }
         for home in ["root", "home/pi"] {
             self.authorize(home, authorized_key)?;
         }
@@ -358,7 +368,7 @@ pub(super) fn enter(init: u32, argv: &[&str], limit: Duration) -> Result<std::pr
     command
         .env_clear()
         .env("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
-        .envs([("HOME", "/root"), ("LANG", "C.UTF-8")])
+        .envs([("HOME", "/root"), ("LANG", "C.UTF-8"), ("GOGC", "400")])
         .arg(format!("--target={init}"))
         .args(["--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup", "--root", "--wd", "--"])
         // What starts here does not come from the node's init, which has no right to set the clock.

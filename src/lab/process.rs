@@ -34,7 +34,13 @@ impl Process {
 
 /// The IDs of the processes that have one of `marks` as an argument.
 pub(super) fn marked(marks: &[String]) -> Vec<u32> {
-    with_mark(&all(), marks).iter().map(|process| process.pid).collect()
+    let has_mark = |pid: &u32| {
+        // `status` is much slower to read, and is only needed for the few processes that have a mark.
+        let line = fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+        marks.iter().any(|mark| line.contains(mark))
+    };
+    let processes: Vec<_> = pids().filter(has_mark).filter_map(read).collect();
+    with_mark(&processes, marks).iter().map(|process| process.pid).collect()
 }
 
 /// The ID of the node's init: the first process in the namespace that the process with this argument created.
@@ -67,7 +73,7 @@ pub(super) fn end(marks: &[String], init: Option<u32>) -> Result<(), LabError> {
             let what = format!("the shutdown of the node's processes {found:?} (init {init:?})");
             return Err(LabError::Timeout { what, limit: KILL_LIMIT });
         }
-        thread::sleep(Duration::from_millis(5));
+        thread::sleep(Duration::from_millis(25));
     }
 }
 
@@ -90,8 +96,12 @@ fn find_init(processes: &[Process], mark: &str) -> Option<u32> {
 }
 
 fn all() -> Vec<Process> {
-    let Ok(entries) = fs::read_dir("/proc") else { return Vec::new() };
-    entries.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok()).filter_map(read).collect()
+    pids().filter_map(read).collect()
+}
+
+fn pids() -> impl Iterator<Item = u32> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
 }
 
 /// Reads a process. None if it ends in the meantime.

@@ -58,7 +58,7 @@ fn swarm(test: &str, nodes: usize, engine: Engine, rest: &str) -> Bench {
         "printf 'version: 0.1\\nstorage: {filesystem: {rootdirectory: /srv/registry}}\\nhttp: {addr: \":5000\"}\\n' > /etc/docker/registry/config.yml
          install -d -o docker-registry /srv/registry && systemctl restart docker-registry
          ln -sf python3 /usr/bin/python
-         cd / && tar -ch --exclude=__pycache__ --exclude=dist-packages --exclude=ensurepip --exclude=lib2to3 --exclude='config-*' usr/bin/python usr/bin/python3 usr/lib/python3* bin/sh bin/sleep $(ldd bin/sh bin/sleep usr/bin/python3 |
+         cd / && tar -ch --exclude=pydoc_data --exclude=dist-packages --exclude=ensurepip --exclude=lib2to3 --exclude='config-*' usr/bin/python usr/bin/python3 usr/lib/python3* bin/sh bin/sleep $(ldd bin/sh bin/sleep usr/bin/python3 |
              grep -o '/lib[^ ]*' | sort -u) 2>/dev/null > /tmp/root.tar
          name=localhost:5000/library
          docker import -c 'ENV PATH=/usr/bin:/bin' - $name/bare < /tmp/root.tar >/dev/null

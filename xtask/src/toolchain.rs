@@ -12,6 +12,7 @@
 use std::env;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::LazyLock;
 
 use crate::arch::{self, Arch};
 use crate::failure::{Failure, Result};
@@ -20,6 +21,10 @@ use crate::smallest;
 /// The compiler of Debian's `rustc-web`. It needs its full path, because rustup's compiler comes first in the `PATH`.
 const DEBIAN_RUSTC: &str = "/usr/bin/rustc";
 
+/// The compiler for what the default one cannot build: the one in `SKEP_CROSS_RUSTC`, or else Debian's.
+static CROSS_RUSTC: LazyLock<String> =
+    LazyLock::new(|| env::var("SKEP_CROSS_RUSTC").unwrap_or_else(|_| DEBIAN_RUSTC.to_owned()));
+
 /// What this computer can compile with.
 #[derive(Debug)]
 pub(crate) struct Machine {
@@ -27,9 +32,9 @@ pub(crate) struct Machine {
     pub(crate) host: &'static Arch,
     /// Targets for which the default rustc has a standard library.
     pub(crate) targets: Vec<&'static str>,
-    /// Targets for which Debian's rustc has a standard library. Empty if Debian's rustc is the default one.
-    pub(crate) debian_targets: Vec<&'static str>,
-    /// Whether Debian's rustc has the source of its standard library.
+    /// Targets for which [`CROSS_RUSTC`] has a standard library. Empty if [`CROSS_RUSTC`] is the default one.
+    pub(crate) cross_targets: Vec<&'static str>,
+    /// Whether [`CROSS_RUSTC`] has the source of its standard library.
     pub(crate) source: bool,
     /// Cross compilers in the `PATH`.
     pub(crate) compilers: Vec<&'static str>,
@@ -80,13 +85,13 @@ impl Machine {
     pub(crate) fn look() -> Result<Self> {
         let host = arch::named(env::consts::ARCH).ok_or(Failure::UnknownHost(env::consts::ARCH))?;
         let usual = sysroot(&env::var("RUSTC").unwrap_or_else(|_| "rustc".to_owned()))?;
-        let debian = if Path::new(DEBIAN_RUSTC).exists() { Some(sysroot(DEBIAN_RUSTC)?) } else { None };
+        let debian = if Path::new(&*CROSS_RUSTC).exists() { Some(sysroot(&CROSS_RUSTC)?) } else { None };
         let source = debian.as_deref().is_some_and(smallest::has_source);
         let debian = debian.filter(|debian| *debian != usual);
         Ok(Self {
             host,
             targets: targets(&usual),
-            debian_targets: debian.as_deref().map(targets).unwrap_or_default(),
+            cross_targets: debian.as_deref().map(targets).unwrap_or_default(),
             source,
             compilers: arch::ALL
                 .into_iter()
@@ -101,7 +106,7 @@ impl Machine {
     pub(crate) fn agent(&self, arch: &'static Arch) -> Option<Toolchain> {
         let (target, cc) = (arch.musl, None);
         if self.source && [arch.gcc, arch.musl_gcc].iter().all(|gcc| self.compilers.contains(gcc)) {
-            let (rustc, linker) = (Some(DEBIAN_RUSTC), Some(arch.musl_gcc));
+            let (rustc, linker) = (Some(CROSS_RUSTC.as_str()), Some(arch.musl_gcc));
             return Some(Toolchain { target, rustc, linker, cc, with_std: true });
         }
         if self.targets.contains(&target) {
@@ -115,8 +120,8 @@ impl Machine {
         let target = arch.gnu;
         let rustc = if self.targets.contains(&target) {
             None
-        } else if self.debian_targets.contains(&target) {
-            Some(DEBIAN_RUSTC)
+        } else if self.cross_targets.contains(&target) {
+            Some(CROSS_RUSTC.as_str())
         } else {
             return None;
         };
@@ -153,13 +158,13 @@ mod tests {
 
     fn machine(
         targets: &[&'static str],
-        debian_targets: &[&'static str],
+        cross_targets: &[&'static str],
         compilers: &[&'static str],
     ) -> Machine {
         Machine {
             host: &X86_64,
             targets: targets.to_vec(),
-            debian_targets: debian_targets.to_vec(),
+            cross_targets: cross_targets.to_vec(),
             source: false,
             compilers: compilers.to_vec(),
         }
@@ -180,7 +185,7 @@ mod tests {
         let machine = machine(&[X86_64.gnu], &[X86_64.gnu, AARCH64.gnu], &[AARCH64.gcc]);
         let cross = Toolchain {
             target: AARCH64.gnu,
-            rustc: Some("/usr/bin/rustc"),
+            rustc: Some(CROSS_RUSTC.as_str()),
             linker: Some("aarch64-linux-gnu-gcc"),
             cc: Some("aarch64-linux-gnu-gcc"),
             with_std: false,
@@ -223,7 +228,7 @@ mod tests {
         let machine = Machine { source: true, ..machine };
         let agent = Toolchain {
             target: AARCH64.musl,
-            rustc: Some("/usr/bin/rustc"),
+            rustc: Some(CROSS_RUSTC.as_str()),
             linker: Some("aarch64-linux-musl-gcc"),
             cc: None,
             with_std: true,
