@@ -4,6 +4,8 @@
 //! this one stream. The JSON form is public: one event per line, with its kind under `event`. Names and meanings do not
 //! change.
 
+mod command;
+
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
@@ -16,6 +18,8 @@ use crate::plan::{PhaseName, Plan};
 use crate::resource::{Progress, Receipt};
 use crate::stack::plan::StackPlan;
 
+pub use command::Command;
+
 /// Something that happened.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
@@ -25,7 +29,7 @@ pub enum Event {
         /// The run's ID. IDs sort by time.
         run: String,
         /// The command: `up`, `plan`, `status`, `undo`.
-        command: String,
+        command: Command,
         /// Version of skep.
         version: String,
         /// All nodes the run looks at.
@@ -220,11 +224,6 @@ pub struct Summary {
     pub nodes: Vec<NodeSummary>,
     /// Commands to run next, if something is left to do.
     pub next: Vec<String>,
-}
-
-/// Whether a command makes the hosts as the inventory says, or shows how it would.
-pub fn follows_inventory(command: &str) -> bool {
-    ["plan", "up", "node add", "node promote", "node demote", "node replace"].contains(&command)
 }
 
 /// How a run ended for one node.

@@ -249,7 +249,7 @@ fn a_share_that_its_server_no_longer_knows_is_mounted_anew() {
     assert_eq!(machine.plan(&share()), None);
     machine.write("/stale", "");
     let change = machine.plan(&share()).unwrap();
-    assert!(change.describe().disrupts.unwrap().contains("/mnt/shared"));
+    assert!(change.describe().effect.warning().unwrap().contains("/mnt/shared"));
     fs::remove_file(machine.host.path("/stale")).unwrap();
     machine.apply(&change).unwrap();
     assert!(machine.log().contains(&"restart -- mnt-shared.mount".to_owned()), "{:?}", machine.log());

@@ -33,7 +33,7 @@ impl Case {
                 let description = change.describe();
                 Expected::Change {
                     title: description.title,
-                    disrupts: description.disrupts,
+                    disrupts: description.effect.warning(),
                     change: Box::new(change),
                 }
             }

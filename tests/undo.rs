@@ -206,7 +206,7 @@ fn the_engines_options() {
     let back = serde_json::from_value::<Receipt>(receipt).unwrap().undo().unwrap();
     for running in [true, false] {
         let observed = serde_json::from_value(observed(json!("{}"), running)).unwrap();
-        let disrupts = back.rest(&observed).change.unwrap().describe().disrupts;
+        let disrupts = back.rest(&observed).change.unwrap().describe().effect.warning();
         assert_eq!(disrupts.is_some(), running, "an engine that runs is restarted");
     }
 }

@@ -4,7 +4,8 @@ use super::Placed;
 use crate::inventory::model::Role;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::{Action, Repair, Step};
-use crate::resource::{Change, mount};
+use crate::resource::Change;
+use crate::resource::Effect;
 
 /// How a step affects the steps of other nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,60 +55,20 @@ pub(super) fn effect(step: &Step) -> StepEffect {
         Action::Swarm(SwarmAction::Drain { .. } | SwarmAction::Undrain { .. })
         | Action::Volumes(_)
         | Action::Repair(Repair::Engine { .. }) => StepEffect::Restart,
-        Action::Swarm(action) if changes_managers(action) => StepEffect::Managers,
+        Action::Swarm(action) if action.changes_managers() => StepEffect::Managers,
         Action::Swarm(_) => StepEffect::Swarm,
         Action::Local(_) => StepEffect::ControllerHook,
         Action::FirstLogin(_) | Action::Repair(_) | Action::PowerOff => StepEffect::Harmless,
-        Action::Change(change) if stops_engine(change) => StepEffect::Restart,
-        Action::Change(change) if interrupts(change) => StepEffect::Interrupt,
-        Action::Change(_) => StepEffect::Harmless,
-    }
-}
-
-fn stops_engine(change: &Change) -> bool {
-    match change {
-        Change::Daemon(change) => change.restart,
-        Change::Dropin(change) => change.restart,
-        Change::Iptables(change) => change.restart,
-        Change::Networkd(change) => change.restart,
-        Change::Packages(change) => change.service.is_some(),
-        Change::Unit(change) => change.start == Some(false) && change.name.starts_with("docker."),
-        Change::Reboot(_) => true,
-        _ => false,
-    }
-}
-
-fn interrupts(change: &Change) -> bool {
-    match change {
-        Change::Mount(change) => matches!(change.action, mount::Action::Remount | mount::Action::Unmount),
-        Change::Unit(change) => change.start == Some(false),
-        _ => false,
-    }
-}
-
-fn changes_managers(action: &SwarmAction) -> bool {
-    match action {
-        SwarmAction::Forget { manager, .. } => *manager,
-        SwarmAction::Demote { .. } | SwarmAction::Remove { .. } => true,
-        _ => adds_manager(action),
-    }
-}
-
-pub(super) fn adds_manager(action: &SwarmAction) -> bool {
-    match action {
-        SwarmAction::Join { role, .. }
-        | SwarmAction::Rejoin { role, .. }
-        | SwarmAction::FinishJoin { role, .. } => *role == Role::Manager,
-        SwarmAction::Promote { .. } => true,
-        _ => false,
+        Action::Change(_) => match step.action.effect() {
+            Effect::None => StepEffect::Harmless,
+            effect if effect.stops_engine() => StepEffect::Restart,
+            _ => StepEffect::Interrupt,
+        },
     }
 }
 
 /// Whether the engine runs again after a change that interrupts it. It does not if an undo removes the engine.
 pub(super) fn engine_comes_back(change: &Change) -> bool {
-    match change {
-        Change::Daemon(_) | Change::Dropin(_) | Change::Iptables(_) | Change::Networkd(_) => true,
-        Change::Packages(packages) => !packages.install.is_empty(),
-        _ => false,
-    }
+    let only_removes = matches!(change, Change::Packages(packages) if packages.install.is_empty());
+    change.describe().effect == Effect::RestartsEngine && !only_removes
 }

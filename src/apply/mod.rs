@@ -37,12 +37,11 @@ use futures_util::future::join_all;
 use tokio::sync::Semaphore;
 use tracing::Instrument;
 
-use effect::{StepEffect, adds_manager, effect, engine_comes_back, turns};
+use effect::{StepEffect, effect, engine_comes_back, turns};
 pub use history::{Ending, FindRunError, Record, find, list};
 pub use journal::{Journal, JournalError, LOG, state_dir};
 pub use leave::{encrypted_networks, holdings, services};
 pub use past_members::{former_names, past_members};
-use state_files::StateFiles;
 pub use state_files::{ARCHIVE, NODE_KEY, fetch_state, remove_state_copies};
 pub use stop::Stop;
 pub use swarm::label_swarm;
@@ -237,39 +236,8 @@ impl Executor<'_> {
             Action::Change(change) => {
                 Ok(Done { receipt: self.change(&step.node, change).await?, swarm: None })
             }
-            Action::Swarm(SwarmAction::RestartEngine { node_id }) => {
-                self.restart_engine(&step.node, node_id).await?;
-                Ok(Done { receipt: None, swarm: None })
-            }
-            Action::Swarm(SwarmAction::SaveState { root }) => {
-                self.save_state(&step.node, root).await?;
-                Ok(Done { receipt: None, swarm: None })
-            }
-            Action::Swarm(SwarmAction::SetAside { root }) => {
-                self.set_aside(&step.node, root).await?;
-                Ok(Done { receipt: None, swarm: None })
-            }
-            Action::Swarm(SwarmAction::Revive { root, advertise, from_backup, locked }) => {
-                let files = StateFiles { root, from_backup: *from_backup, locked: *locked };
-                self.revive(&step.node, &files, *advertise).await?;
-                Ok(Done { receipt: None, swarm: None })
-            }
-            Action::Swarm(SwarmAction::ReplaceRoot) => {
-                let report = |progress| {
-                    (self.sink)(Event::StepProgress { node: step.node.clone(), progress });
-                };
-                self.through(&step.node, async |_| self.swarm.replace_root(&step.node, &report).await)
-                    .await?;
-                Ok(Done { receipt: None, swarm: None })
-            }
             Action::Swarm(action) => {
-                let act = async |again| self.swarm.act(&step.node, action, again).await;
-                let swarm = self.through(&step.node, act).await?;
-                if adds_manager(action) {
-                    let votes = async |again| self.swarm.await_vote(&step.node, again).await;
-                    self.through(&step.node, votes).await?;
-                }
-                Ok(Done { receipt: None, swarm })
+                Ok(Done { receipt: None, swarm: self.change_swarm(&step.node, action).await? })
             }
             Action::Volumes(action) => {
                 self.volumes(&step.node, action).await?;

@@ -48,33 +48,9 @@ fn follow(members: &mut BTreeSet<NodeName>, run: &PastRun) {
             SwarmAction::Leave { .. } | SwarmAction::Dissolve { .. } => drop(members.remove(&step.node)),
             SwarmAction::Remove { name, .. } => drop(members.remove(&NodeName(name.clone()))),
             SwarmAction::Release { .. } => members.clear(),
-            // These steps are done through any manager, or concern an old record.
-            SwarmAction::Forget { .. }
-            | SwarmAction::SetAvailability { .. }
-            | SwarmAction::SetAside { .. }
-            | SwarmAction::PauseTasks
-            | SwarmAction::ResumeTasks { .. }
-            | SwarmAction::ReplaceTokens
-            | SwarmAction::ReplaceRoot
-            | SwarmAction::SetLock { .. }
-            | SwarmAction::ReplaceUnlockKey
-            | SwarmAction::Adopt { .. }
-            | SwarmAction::Rename { .. }
-            | SwarmAction::Configure { .. } => {}
-            SwarmAction::Init { .. }
-            | SwarmAction::Join { .. }
-            | SwarmAction::AwaitJoin
-            | SwarmAction::FinishJoin { .. }
-            | SwarmAction::Rejoin { .. }
-            | SwarmAction::Recover { .. }
-            | SwarmAction::RestartEngine { .. }
-            | SwarmAction::Promote { .. }
-            | SwarmAction::Demote { .. }
-            | SwarmAction::SaveState { .. }
-            | SwarmAction::Revive { .. }
-            | SwarmAction::Drain { .. }
-            | SwarmAction::Undrain { .. }
-            | SwarmAction::Label { .. } => drop(members.insert(step.node.clone())),
+            // These concern an old record or an old swarm. Only members do any other step.
+            SwarmAction::Forget { .. } | SwarmAction::SetAside { .. } => {}
+            _ => drop(members.insert(step.node.clone())),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Does the steps that change the swarm, through the engines of the nodes.
 
+mod actions;
 mod back;
 mod demote;
 mod quorum;
@@ -24,7 +25,7 @@ use crate::fleet::HostSession;
 use crate::host::Fault;
 use crate::inventory::model::{NodeName, Role};
 use crate::plan::CONTROLLER;
-use crate::plan::swarm::{SwarmAction, SwarmReceipt};
+use crate::plan::swarm::SwarmReceipt;
 
 /// How long an engine may take to start after its host, and how long the swarm may take to find a leader again.
 const STARTING: Duration = Duration::from_secs(90);
@@ -64,54 +65,6 @@ impl<'a> SwarmExecutor<'a> {
             demoted: Mutex::default(),
             addresses: Mutex::default(),
             unlock_key: Mutex::default(),
-        }
-    }
-
-    /// Does a step. `again` means that a connection was lost during the step, so this first checks how far the step
-    /// got.
-    pub(super) async fn act(
-        &self,
-        node: &NodeName,
-        action: &SwarmAction,
-        again: bool,
-    ) -> Result<Option<SwarmReceipt>, StepError> {
-        let own = self.engine(node).await?;
-        match action {
-            SwarmAction::Init { advertise, name, address_pool, subnet_size, task_history } => {
-                let init = engine::Init {
-                    advertise: *advertise,
-                    name,
-                    address_pool,
-                    subnet_size: *subnet_size,
-                    task_history: *task_history,
-                };
-                self.init(node, &own, &init, again).await?;
-                self.membership(node, &own).await
-            }
-            SwarmAction::Join { role, advertise } => {
-                if *role == Role::Manager && !again {
-                    self.managers_reach(node, *advertise).await?;
-                }
-                self.join(node, &own, *role, *advertise, again).await?;
-                self.membership(node, &own).await
-            }
-            SwarmAction::Recover { advertise } => self.lead_alone(node, *advertise).await.map(|()| None),
-            SwarmAction::AwaitJoin => {
-                own.await_active().await.map_err(|error| stuck(node, error).help(failed_join_help(node)))?;
-                Ok(None)
-            }
-            SwarmAction::FinishJoin { node_id, role, advertise } => {
-                self.finish_join(node, &own, node_id, (*role, *advertise), again).await?;
-                self.membership(node, &own).await
-            }
-            SwarmAction::Rejoin { node_id, role, advertise } => {
-                self.rejoin(node, &own, node_id, (*role, *advertise), again).await?;
-                self.membership(node, &own).await
-            }
-            SwarmAction::Leave { node_id, .. } => self.leave(node, &own, node_id, again).await,
-            SwarmAction::Dissolve { swarm, .. } => self.dissolve(node, &own, swarm).await,
-            SwarmAction::Demote { node_id } => self.demote(node, &own, node_id, again).await,
-            through_manager => self.through_manager(node, &own, through_manager, again).await,
         }
     }
 
@@ -181,93 +134,6 @@ impl<'a> SwarmExecutor<'a> {
         let node_id = own.node_id().await.map_err(|error| stuck(node, error))?;
         let swarm = self.ours.lock().await.clone();
         Ok(swarm.map(|swarm| SwarmReceipt::Member { swarm, node_id }))
-    }
-
-    /// Makes a change through a manager, to the swarm or to the record of a node. Each change is safe to repeat.
-    async fn through_manager(
-        &self,
-        node: &NodeName,
-        own: &Engine,
-        action: &SwarmAction,
-        again: bool,
-    ) -> Result<Option<SwarmReceipt>, StepError> {
-        let (_, manager) = self.manager(node, again).await?;
-        if matches!(action, SwarmAction::Promote { .. }) && !again {
-            let address = own.local().await.map_err(|error| stuck(node, error))?.addr.parse();
-            if let Ok(address) = address {
-                self.managers_reach(node, address).await?;
-            }
-        }
-        if let SwarmAction::Remove { node_id, .. } = action {
-            self.managers_decide_without(node, &manager, node_id).await?;
-        }
-        let done = async {
-            match action {
-                SwarmAction::Promote { node_id } => {
-                    let before = manager.set_role(node_id, Role::Manager).await?;
-                    self.managers.lock().await.insert(node.clone());
-                    Ok(Some(SwarmReceipt::Role { node_id: node_id.clone(), before }))
-                }
-                SwarmAction::Forget { node_id, manager: is_manager } => {
-                    if *is_manager {
-                        manager.set_role(node_id, Role::Worker).await?;
-                    }
-                    manager.remove_node(node_id, false).await.map(|()| None)
-                }
-                SwarmAction::Remove { node_id, .. } => self.remove(&manager, node_id).await.map(|()| None),
-                SwarmAction::Drain { node_id } => {
-                    let running = manager.drain(node_id).await?;
-                    self.running.lock().await.insert(node.clone(), running);
-                    Ok(None)
-                }
-                SwarmAction::Undrain { node_id } => {
-                    manager.undrain(node_id).await?;
-                    // The tasks of global services start on the node a moment later.
-                    sleep(PAUSE).await;
-                    let before = self.running.lock().await.remove(node).unwrap_or_default();
-                    manager.await_tasks(&before, false).await.map(|()| None)
-                }
-                SwarmAction::SetAvailability { node_id, availability, .. } => {
-                    manager.set_availability(node_id, availability).await.map(|()| None)
-                }
-                SwarmAction::PauseTasks => manager.pause_tasks().await.map(|()| None),
-                SwarmAction::ResumeTasks { node_ids } => manager.resume_tasks(node_ids).await.map(|()| None),
-                SwarmAction::ReplaceTokens => manager.replace_tokens().await.map(|()| None),
-                SwarmAction::SetLock { on } => manager.set_autolock(*on).await.map(|_| None),
-                SwarmAction::ReplaceUnlockKey => manager.replace_unlock_key().await.map(|()| None),
-                SwarmAction::Adopt { name } | SwarmAction::Rename { to: name, .. } => {
-                    manager.adopt(name).await.map(|()| None)
-                }
-                SwarmAction::Release { .. } => manager.release().await.map(|()| None),
-                SwarmAction::Configure { task_history } => {
-                    let before = manager.configure(*task_history).await?;
-                    Ok(before.map(|before| SwarmReceipt::TaskHistory { before }))
-                }
-                SwarmAction::Label { node_id, labels, remove } => {
-                    let node_id = match node_id {
-                        Some(known) => known.clone(),
-                        None => own.node_id().await?,
-                    };
-                    let before = manager.set_labels(&node_id, labels, remove).await?;
-                    Ok(Some(labels_receipt(node_id, &before, labels, remove)))
-                }
-                SwarmAction::Init { .. }
-                | SwarmAction::Join { .. }
-                | SwarmAction::AwaitJoin
-                | SwarmAction::FinishJoin { .. }
-                | SwarmAction::Rejoin { .. }
-                | SwarmAction::Recover { .. }
-                | SwarmAction::RestartEngine { .. }
-                | SwarmAction::ReplaceRoot
-                | SwarmAction::SaveState { .. }
-                | SwarmAction::SetAside { .. }
-                | SwarmAction::Revive { .. }
-                | SwarmAction::Demote { .. }
-                | SwarmAction::Leave { .. }
-                | SwarmAction::Dissolve { .. } => Ok(None),
-            }
-        };
-        done.await.map_err(|error| stuck(node, error))
     }
 }
 

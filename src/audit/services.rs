@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use crate::cluster::View;
-use crate::cluster::membership::Membership;
 use crate::engine::{Api, Error, SOCKET, query};
 use crate::fleet::HostSession;
 use crate::inventory::model::NodeName;
@@ -29,7 +28,7 @@ pub(crate) async fn read(
     view: &View<'_>,
     sessions: &BTreeMap<NodeName, HostSession>,
 ) -> Option<Result<Services, String>> {
-    let session = sessions.get(&Membership::read(view).ours?.via)?;
+    let session = sessions.get(&view.manager()?)?;
     let api = Api::new(session.dialer(SOCKET));
     Some(services(&api).await.map_err(|error| error.to_string()))
 }

@@ -5,6 +5,7 @@ use clap_complete::ArgValueCandidates;
 
 use crate::cluster::join;
 use crate::cluster::quorum::one_more;
+use crate::event::Command;
 use crate::inventory::HostArg;
 use crate::inventory::edit::{NewNode, add_node, free_name, set_host, set_role};
 use crate::inventory::model::{NodeName, Role};
@@ -118,7 +119,7 @@ async fn add(common: &Common, hosts: Vec<HostArg>, name: Option<String>, role: R
     let change = change.map_err(|failure| advised(failure, help))?;
     let names: Vec<NodeName> = new.into_iter().map(|node| NodeName(node.name)).collect();
     let note = format!("added {} to {}", join(&names), common.inventory.display());
-    bring_up(common, names, &change.by("node add", note)).await
+    bring_up(common, names, &change.by(Command::NodeAdd, note)).await
 }
 
 /// Gives a node the address of another machine, then sets that machine up. The swarm still has the record of the old one,
@@ -127,13 +128,13 @@ async fn replace(common: &Common, node: NodeName, host: HostArg) -> Result<u8, F
     load_without_files(common)?;
     let change = InventoryChange::prepare(common, |path, text| set_host(path, text, &node.0, &host))?;
     let note = format!("{node} is {} now, in {}", host.host, common.inventory.display());
-    bring_up(common, vec![node], &change.by("node replace", note)).await
+    bring_up(common, vec![node], &change.by(Command::NodeReplace, note)).await
 }
 
 /// Changes the role of nodes in the inventory, then in the swarm.
 async fn change_roles(common: &Common, nodes: Vec<NodeName>, role: Role) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let command = if role == Role::Manager { "node promote" } else { "node demote" };
+    let command = if role == Role::Manager { Command::NodePromote } else { Command::NodeDemote };
     let change = InventoryChange::prepare(common, |path, text| {
         nodes.iter().try_fold(text.to_owned(), |text, name| set_role(path, &text, &name.0, role))
     });

@@ -3,6 +3,7 @@
 use clap::Args;
 
 use crate::apply::Accounts;
+use crate::event::Command;
 use crate::event::Event;
 use crate::plan;
 use crate::run::end::End;
@@ -25,10 +26,10 @@ pub(super) async fn run(common: &Common, arguments: Plan) -> Result<u8, Failure>
     let inventory = WholeInventory::load(common).await?;
     let stacks = stack::read_wanted(common, &inventory)?;
     let choices = choices(common, &arguments.changing);
-    if let Some(code) = managers::refuse(common, &inventory, &choices, "plan", false)? {
+    if let Some(code) = managers::refuse(common, &inventory, &choices, Command::Plan, false)? {
         return Ok(code);
     }
-    let run = Run::begin(common, &inventory, choices, "plan", false)?;
+    let run = Run::begin(common, &inventory, choices, Command::Plan, false)?;
     let observation = run.observe(false).await?;
     let mut plan = plan::make(&run.view(&observation));
     name_interrupted(&run, &observation, &mut plan).await;

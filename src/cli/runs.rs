@@ -95,7 +95,7 @@ impl Row {
     fn command(&self) -> String {
         match &self.began {
             Some(Event::Started { command, undoes: Some(undoes), .. }) => format!("{command} {undoes}"),
-            Some(Event::Started { command, .. }) => command.clone(),
+            Some(Event::Started { command, .. }) => command.to_string(),
             _ => String::new(),
         }
     }

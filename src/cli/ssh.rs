@@ -3,6 +3,7 @@
 use clap::Args;
 use clap_complete::engine::ArgValueCandidates;
 
+use crate::event::Command;
 use crate::inventory::model::{Node, NodeName};
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
@@ -29,7 +30,7 @@ pub(super) async fn run(common: &Common, arguments: &Ssh) -> Result<u8, Failure>
         Failure::new(exit::USAGE, format!("the inventory has no node {}", arguments.node))
             .help(format!("it has {}", list(&names)))
     })?;
-    let run = Run::quietly(common, &inventory, Default::default(), "ssh")?;
+    let run = Run::quietly(common, &inventory, Default::default(), Command::Ssh)?;
     tokio::select! {
             code = attach(&run, node, arguments.command.join(" ")) => code,
             () = run.stop.asked() => Ok(exit::INTERRUPTED),

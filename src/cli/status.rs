@@ -3,6 +3,7 @@
 use clap::Args;
 
 use crate::apply::Accounts;
+use crate::event::Command;
 use crate::run::end::End;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
@@ -20,13 +21,13 @@ pub(super) async fn run(common: &Common, command: &Status) -> Result<u8, Failure
     let inventory = load_without_files(common)?;
     let choices = choices(common, &Default::default());
     if command.watch {
-        let run = Run::quietly(common, &inventory, choices, "status")?;
+        let run = Run::quietly(common, &inventory, choices, Command::Status)?;
         let mut observation = run.observe(false).await?;
         watch::watch(&run, &mut observation).await?;
         run.leave(&observation.sessions).await;
         return Ok(exit::OK);
     }
-    let run = Run::begin(common, &inventory, choices, "status", false)?;
+    let run = Run::begin(common, &inventory, choices, Command::Status, false)?;
     let observation = run.observe(false).await?;
     let status = watch::of(&run, &observation, std::time::Duration::from_secs(30)).await;
     run.reporter.status(&status);

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::Subcommand;
 use clap_complete::ArgValueCandidates;
 
+use crate::event::Command;
 use crate::inventory::model::NodeName;
 use crate::plan::swarm::secrets::{new_root, new_tokens};
 use crate::run::failure::Failure;
@@ -83,8 +84,8 @@ pub(super) enum Swarm {
 
 pub(super) async fn run(common: &Common, command: Swarm) -> Result<u8, Failure> {
     match command {
-        Swarm::RotateTokens => swarm_keys::replace(common, "swarm rotate-tokens", new_tokens).await,
-        Swarm::RotateCa => swarm_keys::replace(common, "swarm rotate-ca", new_root).await,
+        Swarm::RotateTokens => swarm_keys::replace(common, Command::SwarmRotateTokens, new_tokens).await,
+        Swarm::RotateCa => swarm_keys::replace(common, Command::SwarmRotateCa, new_root).await,
         Swarm::Lock { rotate: true, .. } => swarm_keys::lock(common, Lock::NewKey).await,
         Swarm::Lock { off: true, .. } => swarm_keys::lock(common, Lock::Off).await,
         Swarm::Lock { .. } => swarm_keys::lock(common, Lock::On).await,

@@ -13,7 +13,7 @@ pub(crate) const GOSSIP: u16 = 7946;
 /// The port that overlay networks send their packets to. Without a swarm, this is the port of the swarm that skep would
 /// make.
 pub(crate) fn port(view: &View<'_>) -> u16 {
-    Membership::read(view).data_path_port()
+    view.membership().data_path_port()
 }
 
 impl Membership {

@@ -84,7 +84,7 @@ pub struct Missing {
 impl Health {
     /// The swarm's health, as seen by the hosts that answered.
     pub fn of(view: &View<'_>) -> Self {
-        let (inventory, membership) = (view.inventory, &Membership::read(view));
+        let (inventory, membership) = (view.inventory, view.membership());
         let records = membership.ours.as_ref().map_or(&[][..], |roster| &roster.nodes);
         let place = |name: Option<&NodeName>| {
             let place = name.and_then(|name| inventory.nodes.iter().position(|node| node.name == *name));
@@ -122,7 +122,7 @@ impl Health {
 
     /// What differs from the inventory. Empty if all is well.
     pub fn findings(&self, view: &View<'_>) -> Vec<Finding> {
-        let (inventory, membership) = (view.inventory, &Membership::read(view));
+        let (inventory, membership) = (view.inventory, view.membership());
         let Some(roster) = &membership.ours else {
             let lost = membership.lost_state(view).or_else(|| membership.unused_backup(view));
             return vec![lost.unwrap_or_else(|| self.without_swarm(inventory, membership))];

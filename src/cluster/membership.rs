@@ -14,6 +14,7 @@ use standing::{
     addresses, cut_off, has_other_root, hidden, is_made_of, managed, others, split, standing, without_leader,
 };
 
+use super::quorum::Managers;
 use crate::cluster::on_disk::OnDisk;
 use crate::cluster::{AVAILABILITY_LABEL, NODE_LABEL, SWARM_LABEL, View, leaderless};
 use crate::facts::SwarmNode;
@@ -159,21 +160,21 @@ pub enum Unknown {
 
 /// The ID of our swarm. None if none of its managers answers for it. skep changes no other swarm.
 pub fn ours(view: &View<'_>) -> Option<String> {
-    Membership::read(view).ours.map(|roster| roster.cluster.id)
+    view.membership().ours.as_ref().map(|roster| roster.cluster.id.clone())
 }
 
 /// The nodes of the inventory that are managers of our swarm.
 pub fn managers(view: &View<'_>) -> BTreeSet<NodeName> {
-    let standings = Membership::read(view).standings.into_iter();
+    let standings = view.membership().standings.iter();
     let managers = standings
         .filter(|(_, standing)| matches!(standing, NodeStanding::Member { role: Role::Manager, .. }));
-    managers.map(|(name, _)| name).collect()
+    managers.map(|(name, _)| name.clone()).collect()
 }
 
 impl Membership {
     /// Derives the membership from the facts of the hosts that answered. The swarm that the user wants to take over
     /// counts as ours, although it has no label yet.
-    pub fn read(view: &View<'_>) -> Self {
+    pub(super) fn of(view: &View<'_>) -> Self {
         let inventory = view.inventory;
         let managed = managed(view);
         let is_ours = |cluster: &Cluster| {
@@ -249,6 +250,18 @@ impl Membership {
         Self { ours, others, standings, on_disk, split, addresses, hostnames }
     }
 
+    /// The members of our swarm. Empty if no manager answers.
+    pub fn records(&self) -> std::slice::Iter<'_, SwarmNode> {
+        self.ours.as_ref().map(|swarm| swarm.nodes.iter()).unwrap_or_default()
+    }
+
+    /// How many managers our swarm has, and how many of them answer.
+    pub fn managers(&self) -> Managers {
+        let count =
+            |which: &dyn Fn(&SwarmNode) -> bool| self.records().filter(|record| which(record)).count();
+        Managers { total: count(&is_manager), reachable: count(&|record| self.answers(record)) }
+    }
+
     /// How a node of the inventory relates to our swarm.
     pub fn standing(&self, name: &NodeName) -> &NodeStanding {
         const UNREACHABLE: NodeStanding = NodeStanding::Unknown(Unknown::Unreachable);
@@ -282,7 +295,7 @@ impl Membership {
     /// Nodes whose engine is in a swarm, but whose managers do not see them as working, or have no leader. This passes
     /// if a manager has just joined, left or become the leader. It lasts if the nodes cannot reach each other.
     pub fn unsettled_nodes(&self) -> Vec<NodeName> {
-        let record = |id: &str| self.ours.iter().flat_map(|ours| &ours.nodes).find(|record| record.id == id);
+        let record = |id: &str| self.records().find(|record| record.id == id);
         let at_rest = |standing: &NodeStanding| match standing {
             NodeStanding::Member { node_id, ready, .. } => {
                 let settled = |record: &SwarmNode| {
@@ -312,13 +325,13 @@ impl Membership {
                     | NodeStanding::Member { ready: false, .. }
             )
         };
-        self.ours.iter().flat_map(|ours| &ours.nodes).any(role_differs) || self.standings.values().any(tries)
+        self.records().any(role_differs) || self.standings.values().any(tries)
     }
 
     /// The record of a node of the inventory. None if the node is not a member.
     pub(crate) fn record(&self, name: &NodeName) -> Option<&SwarmNode> {
         let NodeStanding::Member { node_id, .. } = self.standing(name) else { return None };
-        self.ours.iter().flat_map(|ours| &ours.nodes).find(|record| record.id == *node_id)
+        self.records().find(|record| record.id == *node_id)
     }
 }
 

@@ -2,12 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::sync::OnceLock;
 
 use jiff::Timestamp;
 
+use super::membership::Membership;
 use crate::cluster::revisions::FileState;
 use crate::facts::Facts;
 use crate::host::Fault;
+use crate::inventory::model::Node;
 use crate::inventory::model::{Inventory, NodeName};
 use crate::resource::{Key, Observed, file};
 
@@ -30,6 +33,25 @@ pub struct View<'a> {
     pub choices: Choices,
     /// The run's ID, which hooks can read.
     pub run: &'a str,
+    /// Empty at first; see [`View::membership`].
+    pub(crate) membership: OnceLock<Membership>,
+}
+
+impl<'a> View<'a> {
+    /// Which swarm is ours, and how each node relates to it. It is computed once.
+    pub fn membership(&self) -> &Membership {
+        self.membership.get_or_init(|| Membership::of(self))
+    }
+
+    /// The manager that answers for our swarm.
+    pub fn manager(&self) -> Option<NodeName> {
+        self.membership().ours.as_ref().map(|swarm| swarm.via.clone())
+    }
+
+    /// Nodes that answered, in the order of the inventory.
+    pub fn seen(&self) -> impl Iterator<Item = (&'a Node, &'a Host)> {
+        self.inventory.nodes.iter().filter_map(|node| Some((node, self.hosts.get(&node.name)?)))
+    }
 }
 
 /// What this computer knows of the inventory file and of earlier runs. Each part is only read if a plan depends on it.

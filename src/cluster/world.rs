@@ -69,6 +69,7 @@ impl World {
     /// What the planner is given.
     pub(crate) fn view(&self) -> View<'_> {
         View {
+            membership: Default::default(),
             inventory: &self.inventory,
             hosts: &self.hosts,
             fresh: &self.fresh,

@@ -11,7 +11,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::make::keep_to_limit;
+use super::draft::{Draft, keep_to_limit};
 use crate::cluster::membership::{Membership, NodeStanding, is_manager};
 use crate::cluster::twins::{Duplicates, HOST_KEYS, Identity};
 use crate::cluster::{Choices, Finding, Host, NODE_LABEL, View};
@@ -19,8 +19,8 @@ use crate::facts::Engine;
 use crate::facts::engine::Running;
 use crate::host::engine_data;
 use crate::inventory::model::{Node, NodeName};
-use crate::plan::{Action, Phase, PhaseName, Plan, Step, validate};
-use crate::resource::daemon::restarts;
+use crate::plan::{Action, PhaseName, Plan, Step, validate};
+use crate::resource::Effect;
 use crate::resource::{Change, Description, Key, Resource, basics};
 use crate::words::list;
 
@@ -79,7 +79,7 @@ impl Repair {
             Self::Engine { member, .. } => {
                 let own = "give the engine an ID of its own";
                 Description {
-                    disrupts: Some(restarts()),
+                    effect: Effect::RestartsEngine,
                     ..Description::line(match member {
                         Some(CopiedMembership { id, of }) => {
                             format!("forget the copied membership of {id}, which {of} keeps, and {own}")
@@ -127,20 +127,14 @@ pub(super) fn cut_short(view: &View<'_>) -> Vec<Finding> {
 /// The repairs, which are done before everything else. Empty if there are no clones, or if the user did not ask for
 /// repairs.
 pub fn repairs(view: &View<'_>) -> Plan {
-    let mut plan = Plan::new(Vec::new());
-    let steps = read(view).steps;
-    if steps.is_empty() {
-        return plan;
+    let (steps, mut draft) = (read(view).steps, Draft::new());
+    if !steps.is_empty() {
+        draft.plan.refusals = validate::refusals(view);
+        draft.plan.warnings.push(more_later(&steps));
     }
-    plan.refusals = validate::refusals(view);
-    plan.warnings.push(more_later(&steps));
-    let mut phases: BTreeMap<PhaseName, Vec<Step>> = BTreeMap::new();
-    for (phase, step) in steps {
-        phases.entry(phase).or_default().push(step);
-    }
-    keep_to_limit(view, &mut phases, &mut plan);
-    plan.phases = phases.into_iter().map(|(name, steps)| Phase { name, steps }).collect();
-    plan
+    steps.into_iter().for_each(|(phase, step)| draft.phase(phase).push(step));
+    keep_to_limit(view, &mut draft);
+    draft.finish()
 }
 
 fn more_later(steps: &[(PhaseName, Step)]) -> Finding {
@@ -161,8 +155,8 @@ pub(super) fn read(view: &View<'_>) -> Repairs {
     if !view.choices.repair_clones {
         return repairs;
     }
-    let membership = Membership::read(view);
-    let copies = copies(view, &membership, &mut repairs);
+    let membership = view.membership();
+    let copies = copies(view, membership, &mut repairs);
     let rank = |name: &NodeName| match membership.standing(name) {
         _ if copies.contains_key(name) => 2,
         NodeStanding::Member { .. } => 0,
@@ -178,7 +172,7 @@ pub(super) fn read(view: &View<'_>) -> Repairs {
             // The repair of a copied membership also gives the engine a new ID.
             let done = |node: &&Node| identity == Identity::Engine && copies.contains_key(&node.name);
             for node in others.filter(|node| Some(&node.name) != keeper && !done(node)) {
-                repairs.repair(view, identity, node, &membership);
+                repairs.repair(view, identity, node, membership);
             }
         }
     }
@@ -244,7 +238,7 @@ fn member<'a>(
         [] => return Err("none of them has the address under which it joined".to_owned()),
         _ => return Err("more than one of them has the address under which it joined".to_owned()),
     };
-    let mut records = membership.ours.iter().flat_map(|ours| &ours.nodes);
+    let mut records = membership.records();
     let Some(record) = records.find(|record| record.id == twins.value) else {
         return Err("no manager of the inventory's swarm has it in its records".to_owned());
     };

@@ -1,9 +1,10 @@
 //! Stops the engines of a swarm's members one after another: each node is drained, changed and available again before
 //! the next one. Also decides whether a member may be away at all.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use crate::cluster::membership::{Membership, NodeStanding, Unknown, is_manager, is_ready};
+use super::draft::Draft;
+use crate::cluster::membership::{Membership, NodeStanding, Unknown, is_ready};
 use crate::cluster::quorum::{Managers, can_lose, quorum};
 use crate::cluster::{AVAILABILITY_LABEL, Finding, View};
 use crate::facts::SwarmNode;
@@ -14,17 +15,11 @@ use crate::resource::Change;
 
 /// Drains a member before the steps that stop its engine, and makes it available again after them. A member that an
 /// earlier run left drained is always made available again, unless an earlier phase does this.
-pub(super) fn arrange(
-    view: &View<'_>,
-    given_back: &BTreeSet<NodeName>,
-    phases: &mut BTreeMap<PhaseName, Vec<Step>>,
-    plan: &mut Plan,
-) {
+pub(super) fn arrange(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
     let steps = phases.remove(&PhaseName::Engine).unwrap_or_default();
-    let arranged = in_turn(view, given_back, steps, plan);
-    if !arranged.is_empty() {
-        phases.insert(PhaseName::Engine, arranged);
-    }
+    let undrains = |step: &&Step| matches!(step.action, Action::Swarm(SwarmAction::Undrain { .. }));
+    let given_back = phases.values().flatten().filter(undrains).map(|step| step.node.clone()).collect();
+    phases.insert(PhaseName::Engine, in_turn(view, &given_back, steps, plan));
 }
 
 /// The steps of the engine phase, one node after another. The leader comes last, so that the managers elect a new
@@ -36,8 +31,8 @@ pub(super) fn in_turn(
     mut steps: Vec<Step>,
     plan: &mut Plan,
 ) -> Vec<Step> {
-    let membership = Membership::read(view);
-    let leads = |name: &NodeName| record(name, &membership).is_some_and(|record| record.leader);
+    let membership = view.membership();
+    let leads = |name: &NodeName| record(name, membership).is_some_and(|record| record.leader);
     let mut names: Vec<&NodeName> = view.inventory.nodes.iter().map(|node| &node.name).collect();
     names.retain(|name| view.hosts.contains_key(*name));
     let replaces = steps.iter().any(replaces_engine);
@@ -50,8 +45,7 @@ pub(super) fn in_turn(
     for name in names {
         let (mut own, others): (Vec<Step>, _) = steps.into_iter().partition(|step| step.node == *name);
         steps = others;
-        let record =
-            record(name, &membership).filter(|record| record.labels.contains_key(AVAILABILITY_LABEL));
+        let record = record(name, membership).filter(|record| record.labels.contains_key(AVAILABILITY_LABEL));
         if own.is_empty() && !given_back.contains(name) {
             left_drained.extend(record.map(|record| (name, record.id.clone())));
             continue;
@@ -59,9 +53,9 @@ pub(super) fn in_turn(
         // The step that moves the data comes first. Any other step that restarts the engine would make it look for its
         // data in the new directory.
         own.sort_by_key(|step| !moves_data(step));
-        arranged.extend(turn(name, own, given_back.contains(name), &membership, plan));
+        arranged.extend(turn(name, own, given_back.contains(name), membership, plan));
     }
-    arranged.extend(undrain(left_drained, &membership));
+    arranged.extend(undrain(left_drained, membership));
     arranged
 }
 
@@ -91,8 +85,7 @@ fn turn(
 ) -> Vec<Step> {
     let record = record(node, membership);
     let drained = record.is_some_and(|record| record.labels.contains_key(AVAILABILITY_LABEL));
-    let swarm = |action| Step { node: node.clone(), action: Action::Swarm(action) };
-    let undrain = |record: &SwarmNode| swarm(SwarmAction::Undrain { node_id: record.id.clone() });
+    let undrain = |record: &SwarmNode| Step::swarm(node, SwarmAction::Undrain { node_id: record.id.clone() });
     if steps.iter().any(stops_engine) {
         warn_of_lock(node, membership, plan);
     }
@@ -118,29 +111,32 @@ fn turn(
             return steps.into_iter().filter(stays).collect();
         }
     }
-    let is_member = matches!(membership.standing(node), NodeStanding::Member { .. });
-    let drain =
-        record.filter(|_| is_member).map(|record| swarm(SwarmAction::Drain { node_id: record.id.clone() }));
-    // A node that its user drained stays drained.
-    let back = record.filter(|record| drained || record.availability != "drain").map(undrain);
-    drain.into_iter().chain(steps).chain(back).collect()
+    while_drained(node, steps, membership)
+}
+
+/// Drains a member before these steps, and makes it available after them. A node that its user drained stays drained.
+pub(super) fn while_drained(node: &NodeName, mut steps: Vec<Step>, membership: &Membership) -> Vec<Step> {
+    let Some(record) = record(node, membership) else { return steps };
+    if matches!(membership.standing(node), NodeStanding::Member { .. }) {
+        steps.insert(0, Step::swarm(node, SwarmAction::Drain { node_id: record.id.clone() }));
+    }
+    if record.labels.contains_key(AVAILABILITY_LABEL) || record.availability != "drain" {
+        steps.push(Step::swarm(node, SwarmAction::Undrain { node_id: record.id.clone() }));
+    }
+    steps
 }
 
 /// Whether a node is a member, and other members can take its tasks.
 fn can_give_away_tasks(node: &NodeName, membership: &Membership) -> bool {
     let takes_tasks = |record: &SwarmNode| is_ready(record) && record.availability == "active";
-    let others = membership.ours.iter().flat_map(|roster| &roster.nodes);
+    let others = membership.records();
     let mut others = others.filter(|record| membership.name_of(record) != Some(node));
     matches!(membership.standing(node), NodeStanding::Member { ready: true, .. }) && others.any(takes_tasks)
 }
 
 /// The node's record in our swarm, even if its engine is not running.
 pub(super) fn record<'m>(node: &NodeName, membership: &'m Membership) -> Option<&'m SwarmNode> {
-    membership
-        .ours
-        .iter()
-        .flat_map(|roster| &roster.nodes)
-        .find(|record| membership.name_of(record) == Some(node))
+    membership.records().find(|record| membership.name_of(record) == Some(node))
 }
 
 /// Whether a step stops a running engine to replace it.
@@ -154,7 +150,7 @@ fn moves_data(step: &Step) -> bool {
 
 /// Whether a step stops a running engine, even if it only restarts it.
 fn stops_engine(step: &Step) -> bool {
-    step.action.describe().disrupts.is_some()
+    step.action.effect().stops_engine()
 }
 
 /// Warns if a node is a manager that needs the swarm's unlock key whenever its engine starts. One warning names all such
@@ -221,7 +217,7 @@ pub(super) fn in_the_way(
             ));
         }
     };
-    match (role, managers(membership).total) {
+    match (role, membership.managers().total) {
         (Role::Worker, _) => Ok(None),
         (Role::Manager, 1) => Ok(Some(finding(
             format!("{node} is the only manager: {meanwhile}, the swarm cannot be changed"),
@@ -231,18 +227,10 @@ pub(super) fn in_the_way(
     }
 }
 
-fn managers(membership: &Membership) -> Managers {
-    let nodes = membership.ours.iter().flat_map(|roster| &roster.nodes);
-    Managers {
-        total: nodes.clone().filter(|record| is_manager(record)).count(),
-        reachable: nodes.filter(|record| membership.answers(record)).count(),
-    }
-}
-
 /// The problem if the other managers are too few for a quorum without this one. None for the only manager of a swarm,
 /// because nothing can replace it.
 fn costs_quorum(node: &NodeName, membership: &Membership, not: &str) -> Option<Finding> {
-    let Managers { total, reachable } = managers(membership);
+    let Managers { total, reachable } = membership.managers();
     let counts = record(node, membership).is_some_and(|record| membership.answers(record));
     (counts && total > 1 && !can_lose(reachable, total)).then(|| Finding {
         nodes: vec![node.clone()],

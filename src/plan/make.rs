@@ -2,22 +2,49 @@
 
 use std::collections::BTreeMap;
 
+use super::draft::{Draft, keep_to_limit};
 use super::engine::obstacles;
-use super::templates::{TemplateError, Texts};
+use super::host;
 use super::{
-    architecture, clocks, clones, desire, first_login, hooks, in_turn, moved, placed, pools, reboot, shares,
-    storage, underlay, unmounted, validate,
+    architecture, clones, desire, first_login, hooks, in_turn, moved, pools, reboot, shares, underlay,
+    validate,
 };
-use crate::audit::foreseen_of_shares;
 use crate::cluster::twins::Identity;
 use crate::cluster::{Finding, Host, View};
 use crate::facts::Support;
 use crate::inventory::model::{Node, NodeName};
 use crate::plan::swarm::{old_inventory, steps};
-use crate::plan::{Action, Origin, Phase, PhaseName, Plan, Step};
+use crate::plan::{Action, PhaseName, Plan, Step};
+use crate::resource::Change;
 use crate::resource::daemon::relocation::{OLD, Relocation};
-use crate::resource::{Change, Observed, Problem, Resource, directory};
 use crate::words::list;
+
+/// What makes a plan, in this order. Each pass sees the steps of those before it.
+const PASSES: &[fn(&View<'_>, &mut Draft)] = &[
+    refuse_unfit_hosts,
+    host::compare_all,
+    reboot::arrange,
+    in_turn::arrange,
+    warn,
+    first_logins_or_swarm,
+    obstacles::arrange,
+    keep_to_limit,
+    add_hooks,
+    doubt_old_inventory,
+];
+
+/// What the user should know, whatever the steps are.
+const WARNINGS: &[fn(&View<'_>) -> Vec<Finding>] = &[
+    moved::warnings,
+    shares::warnings,
+    pools::warnings,
+    |view| Identity::HostKey.findings(view).collect(),
+    clones::cut_short,
+    kernel_warnings,
+    architecture::warnings,
+    first_login::passwords_owed,
+    first_login::preset_passwords,
+];
 
 /// Makes the plan that brings hosts and swarm from their present state to what the inventory wants.
 pub fn make(view: &View<'_>) -> Plan {
@@ -25,37 +52,22 @@ pub fn make(view: &View<'_>) -> Plan {
     if !repairs.is_empty() {
         return repairs;
     }
-    let mut plan = Plan { refusals: validate::refusals(view), ..Plan::new(Vec::new()) };
-    let mut phases: BTreeMap<PhaseName, Vec<Step>> = BTreeMap::new();
-    for (node, host) in seen(view) {
-        for (phase, step) in shares::remove_old_mounts(view.inventory, node, host) {
-            phases.entry(phase).or_default().push(step);
-        }
-        phases.entry(PhaseName::Files).or_default().extend(placed::removals(view.inventory, node, host));
-        plan_host(node, host, view, &mut phases, &mut plan);
-        let has_steps = |phase: PhaseName| {
-            phases.get(&phase).is_some_and(|steps| steps.iter().any(|step| step.node == node.name))
-        };
-        plan.refusals.extend(storage::refusal(node, host, has_steps));
-        plan.refusals.extend(unmounted::refusals(view.inventory, node, host, has_steps));
-        let foreseen = foreseen_of_shares(view.inventory, node, host, has_steps(PhaseName::Exports));
-        plan.refusals.extend(foreseen.refusals);
-        plan.warnings.extend(foreseen.warnings);
-    }
-    let given_back = reboot::arrange(view, &mut phases, &mut plan);
-    in_turn::arrange(view, &given_back, &mut phases, &mut plan);
-    plan.warnings.extend(moved::warnings(view));
-    plan.warnings.extend(shares::warnings(view));
-    plan.warnings.extend(pools::warnings(view));
-    plan.warnings.extend(Identity::HostKey.findings(view));
-    plan.warnings.extend(clones::cut_short(view));
-    plan.warnings.extend(kernel_warnings(view));
-    plan.warnings.extend(architecture::warnings(view));
-    plan.warnings.extend(first_login::passwords_owed(view));
-    plan.warnings.extend(first_login::preset_passwords(view));
-    plan.problems.extend(nfs_problems(view));
-    plan.warnings.extend(old_data(&phases));
+    let mut draft = Draft::new();
+    PASSES.iter().for_each(|pass| pass(view, &mut draft));
+    draft.finish()
+}
 
+fn refuse_unfit_hosts(view: &View<'_>, draft: &mut Draft) {
+    draft.plan.refusals.extend(validate::refusals(view));
+}
+
+fn warn(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
+    plan.warnings.extend(WARNINGS.iter().flat_map(|rule| rule(view)).chain(old_data(phases)));
+    plan.problems.extend(nfs_problems(view));
+}
+
+/// The swarm is only planned once skep can log in to all new hosts.
+fn first_logins_or_swarm(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
     let taken_in = first_login::steps(view);
     if taken_in.is_empty() {
         let swarm = steps::steps(view);
@@ -69,20 +81,18 @@ pub fn make(view: &View<'_>) -> Plan {
         plan.warnings.push(first_login::more_later(&taken_in));
         phases.entry(PhaseName::FirstLogin).or_default().splice(..0, taken_in);
     }
+}
 
-    obstacles::arrange(view, &mut phases, &mut plan);
-    keep_to_limit(view, &mut phases, &mut plan);
-    hooks::insert(view.inventory, view.run, &mut phases);
-    plan.phases = phases
-        .into_iter()
-        .filter(|(_, steps)| !steps.is_empty())
-        .map(|(name, steps)| Phase { name, steps })
-        .collect();
+fn add_hooks(view: &View<'_>, draft: &mut Draft) {
+    hooks::insert(view.inventory, view.run, &mut draft.phases);
+}
+
+fn doubt_old_inventory(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
+    let has_steps = phases.values().any(|steps| !steps.is_empty());
     // Stacks and plugins follow the plan, even if it has no steps.
-    let changes = !plan.is_empty() || !view.inventory.stacks.is_empty() || !view.inventory.plugins.is_empty();
+    let changes = has_steps || !view.inventory.stacks.is_empty() || !view.inventory.plugins.is_empty();
     let findings = if changes { &mut plan.refusals } else { &mut plan.warnings };
     findings.splice(..0, old_inventory::doubt(view));
-    plan
 }
 
 /// Warns of the old data that stay if the data directories of engines move.
@@ -107,100 +117,6 @@ fn old_data(phases: &BTreeMap<PhaseName, Vec<Step>>) -> Option<Finding> {
         ),
         nodes,
     })
-}
-
-/// Nodes that answered, in the order of the inventory.
-fn seen<'a>(view: &'a View<'_>) -> impl Iterator<Item = (&'a Node, &'a Host)> {
-    view.inventory.nodes.iter().filter_map(|node| Some((node, view.hosts.get(&node.name)?)))
-}
-
-/// Plans one host: compares what it has with what it should have.
-fn plan_host(
-    node: &Node,
-    host: &Host,
-    view: &View<'_>,
-    phases: &mut BTreeMap<PhaseName, Vec<Step>>,
-    plan: &mut Plan,
-) {
-    let about = |(message, help): (String, String)| Finding {
-        nodes: vec![node.name.clone()],
-        message: format!("{}: {message}", node.name),
-        help,
-    };
-    let texts = Texts::new(&view.inventory.templates, node);
-    let (resources, problem) = desire::resources(view.inventory, node, host, &view.choices, &texts);
-    if let Some(Problem { message, help }) = problem {
-        // With the present engine, a host can still do the other steps. Without any engine, it cannot.
-        let findings = if host.facts.engine.is_installed() { &mut plan.problems } else { &mut plan.refusals };
-        findings.push(about((message, help)));
-    }
-    // The clock is set before any download, because the checks of signatures and certificates depend on it.
-    if let Some(change) = clocks::set_right(host, view) {
-        let action = Action::Change(Change::Clock(change));
-        phases.entry(PhaseName::Packages).or_default().push(Step { node: node.name.clone(), action });
-    }
-    for (phase, resource) in resources {
-        if matches!(&resource, Resource::Mount(mount) if shares::is_not_served(view, node, &mount.at)) {
-            continue;
-        }
-        let change = match &resource {
-            // The directory that was observed is on an old mount, which will be removed.
-            Resource::Directory(desired)
-                if shares::is_on_old_mount(view.inventory, node, host, &desired.path) =>
-            {
-                let absent = Observed::Directory(directory::Observed::Absent);
-                let change = resource.diff(&absent).map_err(|problem| (problem.message, problem.help));
-                change.map(|change| change.map(Action::Change))
-            }
-            _ => change(&resource, host),
-        };
-        match change {
-            Ok(None) => {}
-            Ok(Some(action)) => {
-                if let Some(problem) = shares::cannot_be_mounted(view, node, &action) {
-                    plan.problems.push(about(problem));
-                    continue;
-                }
-                plan.origins.extend(origin(node, &action, &texts));
-                phases.entry(phase).or_default().push(Step { node: node.name.clone(), action });
-            }
-            Err(problem) => plan.problems.push(about(problem)),
-        }
-    }
-    for error in texts.errors() {
-        refuse_template(node, &error, &mut plan.refusals);
-    }
-}
-
-/// The template lines of the text that a step writes.
-fn origin(node: &Node, action: &Action, texts: &Texts<'_>) -> Option<Origin> {
-    let change = action.describe().text?;
-    let lines = texts.origin(&change.after?)?;
-    Some(Origin { node: node.name.clone(), path: change.path, lines })
-}
-
-/// Refuses a template that cannot be used. One finding names all nodes that need the template.
-fn refuse_template(node: &Node, error: &TemplateError, refusals: &mut Vec<Finding>) {
-    let (message, help) = (error.message(), error.help().to_owned());
-    match refusals.iter_mut().find(|refusal| refusal.message == message) {
-        Some(refusal) if refusal.nodes.contains(&node.name) => {}
-        Some(refusal) => refusal.nodes.push(node.name.clone()),
-        None => refusals.push(Finding { nodes: vec![node.name.clone()], message, help }),
-    }
-}
-
-/// The change that a resource needs on a host. Fails with a message and help if the change cannot be planned.
-fn change(resource: &Resource, host: &Host) -> Result<Option<Action>, (String, String)> {
-    let observed = match host.observed.get(&resource.key()) {
-        Some(Ok(observed)) => observed,
-        Some(Err(fault)) => {
-            let help = fault.help.clone().unwrap_or_else(|| "run `skep plan` again".to_owned());
-            return Err((fault.to_string(), help));
-        }
-        None => unreachable!("all keys that a plan may ask for were observed: {:?}", resource.key()),
-    };
-    let change = resource.diff(observed).map_err(|problem| (problem.message, problem.help))?;
-    Ok(change.map(Action::Change))
 }
 
 /// Reports nodes whose kernel lacks options for the NFS shares in the inventory.
@@ -267,24 +183,10 @@ fn lacking(
     finding: impl Fn(Vec<NodeName>, Vec<String>) -> Finding,
 ) -> Vec<Finding> {
     let mut groups: BTreeMap<Vec<&str>, Vec<NodeName>> = BTreeMap::new();
-    for (node, host) in seen(view) {
+    for (node, host) in view.seen() {
         groups.entry(missing(node, host)).or_default().push(node.name.clone());
     }
     groups.remove(&Vec::new());
     let configured = |options: Vec<&str>| options.iter().map(|option| format!("CONFIG_{option}")).collect();
     groups.into_iter().map(|(options, nodes)| finding(nodes, configured(options))).collect()
-}
-
-/// Removes steps and findings that are only about nodes outside `--limit`.
-pub(super) fn keep_to_limit(view: &View<'_>, phases: &mut BTreeMap<PhaseName, Vec<Step>>, plan: &mut Plan) {
-    for steps in phases.values_mut() {
-        steps.retain(|step| view.choices.includes(&step.node));
-    }
-    let concerns = |finding: &Finding| {
-        finding.nodes.is_empty() || finding.nodes.iter().any(|node| view.choices.includes(node))
-    };
-    plan.origins.retain(|origin| view.choices.includes(&origin.node));
-    plan.refusals.retain(concerns);
-    plan.problems.retain(concerns);
-    plan.warnings.retain(concerns);
 }

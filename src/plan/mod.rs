@@ -9,10 +9,12 @@ pub(crate) mod clocks;
 mod clones;
 pub mod desire;
 pub(crate) mod distribution;
+mod draft;
 mod engine;
 pub(crate) mod engine_options;
 mod first_login;
 mod hooks;
+mod host;
 mod in_turn;
 mod make;
 mod mounting;
@@ -44,6 +46,7 @@ use crate::cluster::Finding;
 use crate::inventory::model::NodeName;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::volumes::VolumeAction;
+use crate::resource::Effect;
 use crate::resource::{Change, Description, Kind, hook};
 
 pub use clones::{CopiedMembership, Repair, repairs};
@@ -122,6 +125,13 @@ pub struct Step {
     pub action: Action,
 }
 
+impl Step {
+    /// A step that changes the swarm.
+    pub fn swarm(node: &NodeName, action: SwarmAction) -> Self {
+        Self { node: node.clone(), action: Action::Swarm(action) }
+    }
+}
+
 /// What a step does.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -160,6 +170,11 @@ impl Action {
         matches!(self, Self::Local(_) | Self::Change(Change::Hook(_)))
     }
 
+    /// What the action does to the containers of its node.
+    pub fn effect(&self) -> Effect {
+        self.describe().effect
+    }
+
     /// Describes the action for the user.
     pub fn describe(&self) -> Description {
         match self {
@@ -169,10 +184,9 @@ impl Action {
             Self::Local(change) => hook::Hook::describe(change),
             Self::FirstLogin(first) => first.describe(),
             Self::Repair(repair) => repair.describe(),
-            Self::PowerOff => Description {
-                disrupts: Some("stops its containers".to_owned()),
-                ..Description::line("switch the host off")
-            },
+            Self::PowerOff => {
+                Description { effect: Effect::SwitchesOff, ..Description::line("switch the host off") }
+            }
         }
     }
 }

@@ -7,7 +7,6 @@ use ipnet::{IpNet, Ipv4Net};
 use serde_json::Value;
 
 use crate::cluster::advertise::is_containers;
-use crate::cluster::membership::Membership;
 use crate::cluster::{Finding, Host, View};
 use crate::facts::Facts;
 use crate::facts::inspection::network::Route;
@@ -107,7 +106,7 @@ pub(crate) fn of_engine(view: &View<'_>, name: &NodeName, host: &Host) -> Option
 /// networks are checked, because few swarms have more overlay networks.
 fn of_swarm(view: &View<'_>) -> Option<Finding> {
     let wanted = &view.inventory.swarm;
-    if Membership::read(view).ours.is_some() {
+    if view.membership().ours.is_some() {
         return None;
     }
     let pools: Vec<Ipv4Net> = match wanted.address_pool.is_empty() {
@@ -222,7 +221,7 @@ pub(crate) fn propose(view: &View<'_>, purpose: Purpose) -> Option<Ipv4Net> {
     let mut taken = taken(view);
     match purpose {
         Purpose::Bridges => {
-            let ours = Membership::read(view).ours;
+            let ours = view.membership().ours.as_ref();
             let made =
                 ours.iter().flat_map(|ours| &ours.cluster.address_pool).filter_map(|pool| pool.parse().ok());
             taken.extend(made);

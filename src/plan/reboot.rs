@@ -6,14 +6,15 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::in_turn::{in_the_way, record, stays_away, warn_of_lock};
-use crate::cluster::membership::{Membership, NodeStanding};
-use crate::cluster::{AVAILABILITY_LABEL, Finding, Host, View};
+use super::draft::Draft;
+use super::in_turn::while_drained;
+use super::in_turn::{in_the_way, stays_away, warn_of_lock};
+use crate::cluster::membership::Membership;
+use crate::cluster::{Finding, Host, View};
 use crate::facts::kernel_options::built_without;
 use crate::facts::{Engine, Facts};
 use crate::inventory::model::{Node, NodeName, RebootPolicy};
-use crate::plan::swarm::SwarmAction;
-use crate::plan::{Action, PhaseName, Plan, Step, clones};
+use crate::plan::{Action, PhaseName, Step, clones};
 use crate::resource::boot::outlook::{BootAction, outlook};
 use crate::resource::boot::{self, SWITCHED, controllers_named};
 use crate::resource::{Change, Key, Observed, Resource, reboot};
@@ -101,64 +102,42 @@ fn observed(host: &Host) -> Option<&boot::Observed> {
 }
 
 /// Adds the reboots to the end of the kernel phase. A node is drained before its reboot and made available again
-/// afterwards. Returns the nodes that are made available again.
-pub(super) fn arrange(
-    view: &View<'_>,
-    phases: &mut BTreeMap<PhaseName, Vec<Step>>,
-    plan: &mut Plan,
-) -> BTreeSet<NodeName> {
+/// afterwards.
+pub(super) fn arrange(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
     plan.warnings.extend(hopeless(view));
     let due = due(view);
-    if due.is_empty() {
-        return BTreeSet::new();
-    }
     if !allowed(view) {
-        plan.warnings.extend(put_off(view, &due));
-        return BTreeSet::new();
+        return plan.warnings.extend(put_off(view, &due));
     }
-    let membership = Membership::read(view);
-    let mut given_back = BTreeSet::new();
+    let membership = view.membership();
     for node in &view.inventory.nodes {
         let (Some(due), Some(host)) = (due.get(&node.name), view.hosts.get(&node.name)) else {
             continue;
         };
-        match in_the_way(&node.name, &membership, &stays_away::REBOOT) {
+        match in_the_way(&node.name, membership, &stays_away::REBOOT) {
             Ok(warning) => plan.warnings.extend(warning),
             Err(problem) => {
                 plan.problems.push(problem);
                 continue;
             }
         }
-        warn_of_lock(&node.name, &membership, plan);
-        let steps = turn(node, host, due, &membership);
-        let undrains = |step: &Step| matches!(step.action, Action::Swarm(SwarmAction::Undrain { .. }));
-        if steps.iter().any(undrains) {
-            given_back.insert(node.name.clone());
-        }
-        phases.entry(PhaseName::Kernel).or_default().extend(steps);
+        warn_of_lock(&node.name, membership, plan);
+        phases.entry(PhaseName::Kernel).or_default().extend(turn(node, host, due, membership));
     }
-    given_back
 }
 
 /// One node's steps.
 fn turn(node: &Node, host: &Host, due: &Due, membership: &Membership) -> Vec<Step> {
-    let record = record(&node.name, membership);
-    let is_member = matches!(membership.standing(&node.name), NodeStanding::Member { .. });
-    let swarm = |action| Action::Swarm(action);
-    let drain =
-        record.filter(|_| is_member).map(|record| swarm(SwarmAction::Drain { node_id: record.id.clone() }));
-    let back = record
-        .filter(|record| record.labels.contains_key(AVAILABILITY_LABEL) || record.availability != "drain")
-        .map(|record| swarm(SwarmAction::Undrain { node_id: record.id.clone() }));
+    let step = |action| Step { node: node.name.clone(), action };
     let reboot = Action::Change(Change::Reboot(reboot::Desired {
         boot_id: host.facts.system.boot_id.clone(),
         what_for: due.what_for(),
         engine: matches!(host.facts.engine, Engine::Running(_)),
     }));
     let check = || Action::Change(Change::Boot(boot::Change::Check { controllers: due.controllers.clone() }));
-    let check = (!due.controllers.is_empty()).then(check);
-    let actions = drain.into_iter().chain([reboot]).chain(back).chain(check);
-    actions.map(|action| Step { node: node.name.clone(), action }).collect()
+    let mut steps = while_drained(&node.name, vec![step(reboot)], membership);
+    steps.extend((!due.controllers.is_empty()).then(check).map(step));
+    steps
 }
 
 /// Warns of hosts that need a reboot, if this run does not reboot them.

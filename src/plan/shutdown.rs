@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use crate::cluster::membership::Membership;
 use crate::cluster::{AVAILABILITY_LABEL, Finding, NODE_LABEL, View, join};
 use crate::facts::SwarmNode;
 use crate::inventory::model::{Node, NodeName, Role};
@@ -27,9 +26,9 @@ pub fn shutdown(view: &View<'_>) -> Plan {
             nodes.map(|node| Step { node: node.name.clone(), action: Action::PowerOff }).collect();
         (!steps.is_empty()).then_some(Phase { name: PhaseName::Engine, steps })
     };
-    let services = Membership::read(view).ours.map(|roster| Phase {
+    let services = view.membership().ours.as_ref().map(|roster| Phase {
         name: PhaseName::Swarm,
-        steps: vec![Step { node: roster.via, action: Action::Swarm(SwarmAction::PauseTasks) }],
+        steps: vec![Step::swarm(&roster.via, SwarmAction::PauseTasks)],
     });
     let missed: Vec<NodeName> = off.iter().map(|node| node.name.clone()).collect();
     let warnings = (!missed.is_empty()).then(|| Finding {

@@ -5,13 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::in_turn::record;
+use super::in_turn::while_drained;
 use super::{Action, Phase, PhaseName, Plan, Step};
-use crate::cluster::membership::Membership;
 use crate::cluster::{Finding, View};
 use crate::inventory::model::NodeName;
 use crate::mask::{masked, masked_arguments};
-use crate::plan::swarm::SwarmAction;
 use crate::resource::Description;
 use crate::words::list;
 
@@ -151,29 +149,16 @@ pub fn plugins(view: &View<'_>, changes: Vec<(NodeName, VolumeAction)>) -> Vec<P
 
 /// First the nodes whose tasks notice nothing, all at once. Then the others, one after another.
 fn arranged(view: &View<'_>, changes: Vec<(NodeName, VolumeAction, bool)>) -> Vec<Phase> {
-    let membership = Membership::read(view);
+    let membership = view.membership();
     let disturbed: BTreeSet<NodeName> =
         changes.iter().filter(|(_, _, disturbs)| *disturbs).map(|(node, _, _)| node.clone()).collect();
     let steps = changes.into_iter().map(|(node, action, _)| Step { node, action: Action::Volumes(action) });
     let (in_turn, mut steps): (Vec<_>, Vec<_>) = steps.partition(|step| disturbed.contains(&step.node));
     for node in &disturbed {
         let own = in_turn.iter().filter(|step| step.node == *node).cloned().collect();
-        steps.extend(without_tasks(node, own, &membership));
+        steps.extend(while_drained(node, own, membership));
     }
     if steps.is_empty() { Vec::new() } else { vec![Phase { name: PhaseName::Mounts, steps }] }
-}
-
-/// Drains a member for these steps. A node that its user drained stays drained.
-fn without_tasks(node: &NodeName, steps: Vec<Step>, membership: &Membership) -> Vec<Step> {
-    let swarm = |action| Step { node: node.clone(), action: Action::Swarm(action) };
-    match record(node, membership).filter(|record| record.availability != "drain") {
-        None => steps,
-        Some(record) => {
-            let node_id = record.id.clone();
-            let drain = swarm(SwarmAction::Drain { node_id: node_id.clone() });
-            [drain].into_iter().chain(steps).chain([swarm(SwarmAction::Undrain { node_id })]).collect()
-        }
-    }
 }
 
 #[cfg(test)]

@@ -147,7 +147,7 @@ fn title(group: &Group<'_>, room: usize, surface: &Surface) -> Vec<String> {
         let painted = surface.paint(tone, &format!("({text})"));
         if fits { *last = format!("{last} {painted}") } else { lines.push(painted) }
     };
-    if let Some(disrupts) = &group.what.disrupts {
+    if let Some(disrupts) = &group.what.effect.warning() {
         note(Tone::Warn, &clean(disrupts));
     }
     if let Some(later) = group.later {
@@ -205,7 +205,7 @@ fn nothing_to_do(nodes: &Nodes, surface: &Surface) -> String {
 fn disruptions(rows: &[&Row]) -> BTreeMap<String, Vec<NodeName>> {
     let mut found: BTreeMap<String, Vec<NodeName>> = BTreeMap::new();
     for row in rows {
-        if let Some(what) = &row.what.disrupts {
+        if let Some(what) = &row.what.effect.warning() {
             let nodes = found.entry(clean(what)).or_default();
             if !nodes.contains(&row.node) {
                 nodes.push(row.node.clone());
@@ -219,6 +219,7 @@ fn disruptions(rows: &[&Row]) -> BTreeMap<String, Vec<NodeName>> {
 mod tests {
     use super::*;
     use crate::report::samples::{finding, node_names, nodes, swarm_plan};
+    use crate::resource::Effect;
     use crate::resource::TextChange;
 
     const COLOURED: Surface = Surface { colour: true, width: Some(80), ..Surface::PLAIN };
@@ -229,7 +230,7 @@ mod tests {
     }
 
     fn line(title: &str) -> Description {
-        Description { title: title.into(), text: None, disrupts: None }
+        Description { title: title.into(), text: None, effect: Effect::None }
     }
 
     fn section(name: PhaseName, rows: &[(&str, Description)]) -> Section {
@@ -254,7 +255,7 @@ mod tests {
                 before: Some("{\n  \"log-driver\": \"json-file\"\n}\n".into()),
                 after: Some("{\n  \"log-driver\": \"local\",\n  \"debug\": false\n}\n".into()),
             }),
-            disrupts: Some("restarts docker".into()),
+            effect: Effect::RestartsEngine,
         }
     }
 
@@ -365,10 +366,7 @@ mod tests {
         let everywhere: Vec<_> = all.iter().map(|node| (node.0.as_str(), long.clone())).collect();
         let mut some = vec![];
         for node in all.iter().step_by(7).chain(&all[50..80]) {
-            some.push((
-                node.0.as_str(),
-                Description { disrupts: Some("restarts docker".into()), ..long.clone() },
-            ));
+            some.push((node.0.as_str(), Description { effect: Effect::RestartsEngine, ..long.clone() }));
         }
         let sections = [section(PhaseName::Packages, &everywhere), section(PhaseName::Engine, &some)];
         insta::assert_snapshot!(render(
@@ -393,7 +391,8 @@ mod tests {
 
     #[test]
     fn no_text_of_a_host_steers_the_terminal() {
-        let evil = Description { disrupts: Some("\u{1b}[2Jx".into()), ..line("write \u{9b}31m\r\u{7}it") };
+        let evil =
+            Description { effect: Effect::Stops("\u{1b}[2Jx".into()), ..line("write \u{9b}31m\r\u{7}it") };
         let text = render(
             &[section(PhaseName::Kernel, &[("n\u{1b}c1", evil)])],
             &silent(),

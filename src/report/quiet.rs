@@ -61,9 +61,7 @@ impl Reporter for Quiet {
     fn event(&mut self, event: &Event) {
         self.nodes.apply(event);
         match event {
-            Event::Started { command, .. } => {
-                self.plan_is_result = command.ends_with("plan") || command.ends_with("diff")
-            }
+            Event::Started { command, .. } => self.plan_is_result = command.only_plans(),
             Event::Planned { plan } => self.planned(plan),
             Event::Verified { findings: found } => self.errors(&findings(Level::Error, found, &self.err)),
             Event::StackPlanned { plan } if self.plan_is_result => {
@@ -112,7 +110,15 @@ mod tests {
         let Event::Started { run, version, nodes, inventory, cluster, undoes, .. } = begun(1) else {
             panic!("a run begins with its start")
         };
-        Event::Started { run, command: command.into(), version, nodes, inventory, cluster, undoes }
+        Event::Started {
+            run,
+            command: serde_json::from_value(command.into()).unwrap(),
+            version,
+            nodes,
+            inventory,
+            cluster,
+            undoes,
+        }
     }
 
     #[test]

@@ -81,7 +81,7 @@ pub(super) fn ended(node: &str, outcome: Outcome, changed: usize, ms: u64) -> No
 pub(super) fn begun(number: usize) -> Event {
     Event::Started {
         run: "r1".into(),
-        command: "up".into(),
+        command: crate::event::Command::Up,
         version: "0.1.0".into(),
         nodes: nodes(number),
         inventory: "cluster.yml".into(),

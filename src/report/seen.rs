@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::event::{Event, follows_inventory};
+use crate::event::{Command, Event};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 
@@ -33,11 +33,11 @@ pub(super) enum Goal {
 }
 
 impl Goal {
-    fn of(command: &str, undoes: Option<&String>) -> Self {
+    fn of(command: &Command, undoes: Option<&String>) -> Self {
         match (undoes, command) {
             (Some(_), _) => Self::Undo,
-            (None, "status" | "audit") => Self::Inventory,
-            _ if follows_inventory(command) => Self::Inventory,
+            (None, Command::Status | Command::Audit) => Self::Inventory,
+            _ if command.follows_inventory() => Self::Inventory,
             _ => Self::Command,
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::apply;
 use crate::cluster::NODE_LABEL;
-use crate::cluster::membership::{Membership, OurSwarm};
+use crate::cluster::membership::OurSwarm;
 use crate::inventory::model::NodeName;
 use crate::run::{Observation, Run, Unobserved};
 
@@ -23,9 +23,9 @@ impl Run<'_> {
         if !self.makes_plan() || missed.is_empty() {
             return BTreeSet::new();
         }
-        let members = match Membership::read(&self.view(observation)).ours {
+        let members = match self.view(observation).membership().ours.as_ref() {
             None => apply::past_members(&apply::state_dir(), &self.inventory.name),
-            Some(swarm) => members_not_down(&swarm),
+            Some(swarm) => members_not_down(swarm),
         };
         members.into_iter().filter(|name| missed.contains_key(name)).collect()
     }

@@ -2,6 +2,7 @@
 
 use crate::apply::{Accounts, add, any_failed};
 use crate::cluster::View;
+use crate::event::Command;
 use crate::event::Event;
 use crate::inventory::model::{Inventory, NodeName};
 use crate::plan::Plan;
@@ -28,7 +29,7 @@ impl<'a> Change<'a> {
     pub(crate) async fn begin(
         common: &'a Common,
         inventory: &'a Inventory,
-        command: &'static str,
+        command: Command,
         nodes: &[NodeName],
     ) -> Result<Self, Failure> {
         if let Some(unknown) = nodes.iter().find(|name| inventory.node(name).is_none()) {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::apply::{Accounts, millis};
 use crate::cluster::Finding;
+use crate::event::Command;
 use crate::event::{Event, NodeSummary, Outcome, Summary};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
@@ -32,10 +33,9 @@ impl Run<'_> {
         let names = names.chain(end.accounts.contains_key(&controller).then_some(&controller));
         let nodes: Vec<_> = names.map(|name| self.node_summary(name, end)).collect();
         let exit_code = end.code.unwrap_or_else(|| exit_code(&nodes, end));
-        let mut next = next_steps(&self.again(), exit_code, &nodes);
+        let mut next = next_steps(&self.again(), &self.words(), exit_code, &nodes);
         // A swarm moves no task to a node that has become available.
-        let has_more_room = ["node activate", "node add", "node replace"].contains(&self.command);
-        if has_more_room && exit_code == exit::OK && !end.accounts.is_empty() {
+        if self.command.makes_room() && exit_code == exit::OK && !end.accounts.is_empty() {
             next.push("stack spread".to_owned());
         }
         // `up` would not repeat a change that is not in the inventory.
@@ -100,31 +100,27 @@ fn exit_code(nodes: &[NodeSummary], end: &End<'_>) -> u8 {
 }
 
 /// The commands to run next, if something is left to do or to look at.
-fn next_steps(command: &str, exit_code: u8, nodes: &[NodeSummary]) -> Vec<String> {
+fn next_steps(command: &Command, words: &str, exit_code: u8, nodes: &[NodeSummary]) -> Vec<String> {
+    let typed = format!("{command}{words}");
     let left: Vec<&str> = nodes
         .iter()
         .filter(|node| !matches!(node.outcome, Outcome::Ok | Outcome::Changed | Outcome::Skipped))
         .map(|node| node.node.0.as_str())
         .collect();
     match exit_code {
-        exit::OK if command == "up" && nodes.iter().any(|node| node.outcome == Outcome::Changed) => {
+        exit::OK if *command == Command::Up && nodes.iter().any(|node| node.outcome == Outcome::Changed) => {
             vec!["status".to_owned()]
         }
         // A hook on this computer runs for all nodes. If it fails, the command has to run for all of them again.
-        exit::FAILED if left.contains(&CONTROLLER) => vec![command.to_owned()],
+        exit::FAILED if left.contains(&CONTROLLER) => vec![typed],
         exit::FAILED | exit::UNREACHABLE
-            if !left.is_empty() && left.len() < nodes.len() && heeds_limit(command) =>
+            if !left.is_empty() && left.len() < nodes.len() && command.heeds_limit() =>
         {
-            vec![format!("{command} --limit {}", left.join(","))]
+            vec![format!("{typed} --limit {}", left.join(","))]
         }
-        exit::FAILED | exit::UNREACHABLE => vec![command.to_owned()],
+        exit::FAILED | exit::UNREACHABLE => vec![typed],
         _ => Vec::new(),
     }
-}
-
-/// Whether `--limit` chooses the nodes that this command changes. Others name them, or mean all.
-fn heeds_limit(command: &str) -> bool {
-    !["node ", "swarm ", "shutdown", "start"].iter().any(|start| command.starts_with(start))
 }
 
 #[cfg(test)]
@@ -159,17 +155,17 @@ mod tests {
             let end =
                 End { unreachable: &BTreeMap::new(), accounts: &Accounts::new(), findings: &[], code: None };
             assert_eq!(exit_code(nodes, &end), *code, "{nodes:?}");
-            assert_eq!(next_steps("up", *code, nodes), *next, "{nodes:?}");
+            assert_eq!(next_steps(&Command::Up, "", *code, nodes), *next, "{nodes:?}");
         }
     }
 
     #[test]
     fn a_limit_is_proposed_only_to_commands_that_heed_it() {
         let nodes = nodes(&[("n1", Outcome::Ok), ("n2", Outcome::Stopped)]);
-        let next = |command| next_steps(command, exit::FAILED, &nodes);
-        assert_eq!(next("undo 7"), ["undo 7 --limit n2"]);
-        assert_eq!(next("node rm n2"), ["node rm n2"]);
-        assert_eq!(next("shutdown"), ["shutdown"]);
+        let next = |command, words| next_steps(&command, words, exit::FAILED, &nodes);
+        assert_eq!(next(Command::Undo, " 7"), ["undo 7 --limit n2"]);
+        assert_eq!(next(Command::NodeRm, " n2"), ["node rm n2"]);
+        assert_eq!(next(Command::Shutdown, ""), ["shutdown"]);
     }
 
     #[test]

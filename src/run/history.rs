@@ -6,7 +6,7 @@ use std::path::Path;
 use jiff::Timestamp;
 
 use crate::apply::{self, Record, state_dir};
-use crate::cluster::membership::{Membership, NodeStanding};
+use crate::cluster::membership::NodeStanding;
 use crate::cluster::revisions::{FileState, Revisions};
 use crate::cluster::{LocalHistory, REVISIONS_LABEL};
 use crate::event::Event;
@@ -20,12 +20,13 @@ impl Run<'_> {
     /// Reads the parts of the history that matter for these hosts. A healthy swarm needs no journal.
     pub(super) fn history(&self, observation: &Observation) -> LocalHistory {
         let mut history = LocalHistory { file: self.file.clone(), ..LocalHistory::default() };
-        let membership = Membership::read(&self.view(observation));
+        let view = self.view(observation);
+        let membership = view.membership();
         match &membership.ours {
             None => history.backup = backup::notes::newest(self.inventory),
             Some(roster)
                 if roster.old_name(self.inventory).is_some()
-                    || outsiders::strangers(&membership, roster).next().is_some() => {}
+                    || outsiders::strangers(membership, roster).next().is_some() => {}
             Some(_)
                 if membership.standings.values().any(|one| matches!(one, NodeStanding::CutOff { .. })) => {}
             Some(_) => return history,
@@ -42,7 +43,7 @@ impl Run<'_> {
         file: Option<&FileState>,
     ) {
         let view = self.view(observation);
-        let Some((roster, file)) = Membership::read(&view).ours.zip(file) else { return };
+        let Some((roster, file)) = view.membership().ours.as_ref().zip(file) else { return };
         let label =
             Revisions::of(&roster.cluster).label_after(inventory, file, &self.owner.who, Timestamp::now());
         let Some(label) = label.filter(|_| old_inventory::doubt(&view).is_none()) else { return };

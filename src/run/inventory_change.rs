@@ -4,6 +4,7 @@ use std::path::Path;
 
 use crate::cluster::revisions::FileState;
 use crate::cluster::{Finding, quorum};
+use crate::event::Command;
 use crate::inventory::edit::EditError;
 use crate::inventory::{self, Inventory, Surroundings, write_atomically};
 use crate::run::failure::Failure;
@@ -17,7 +18,7 @@ pub(crate) struct InventoryChange<'a> {
     /// The text that was changed.
     before: String,
     /// The command that makes it.
-    pub(super) command: &'static str,
+    pub(super) command: Command,
     /// What to print once the file is written.
     note: String,
     /// The inventory after the change, without the other files that it names.
@@ -42,11 +43,18 @@ impl<'a> InventoryChange<'a> {
         let changed = inventory::read(path, &text, &Surroundings::of(path)).map_err(usage)?;
         let refusal = |finding: Finding| Failure::new(exit::REFUSED, finding.message).help(finding.help);
         quorum::check_inventory(&changed.inventory).map_err(refusal)?;
-        Ok(Self { path, text, before, command: "up", note: String::new(), inventory: changed.inventory })
+        Ok(Self {
+            path,
+            text,
+            before,
+            command: Command::Up,
+            note: String::new(),
+            inventory: changed.inventory,
+        })
     }
 
     /// The same change by `command`, which prints `note` once it is written.
-    pub(crate) fn by(self, command: &'static str, note: String) -> Self {
+    pub(crate) fn by(self, command: Command, note: String) -> Self {
         Self { command, note, ..self }
     }
 

@@ -3,6 +3,7 @@
 use crate::apply::Accounts;
 use crate::cluster::quorum::{MOST_MANAGERS, check_inventory};
 use crate::cluster::{Choices, Finding};
+use crate::event::Command;
 use crate::event::Event;
 use crate::inventory::Inventory;
 use crate::inventory::model::Node;
@@ -26,7 +27,7 @@ pub(crate) fn refuse(
     common: &Common,
     inventory: &Inventory,
     choices: &Choices,
-    command: &'static str,
+    command: Command,
     journal: bool,
 ) -> Result<Option<u8>, Failure> {
     let Some((refusal, node)) = refusal(inventory) else { return Ok(None) };

@@ -1,6 +1,7 @@
 //! `skep node rm`, `drain` and `activate`, and `skep swarm leave`.
 
 use crate::cluster::join;
+use crate::event::Command;
 use crate::inventory::edit::remove_node;
 use crate::inventory::model::NodeName;
 use crate::plan::swarm::removal::{availability, removal};
@@ -28,7 +29,7 @@ pub(crate) async fn remove(common: &Common, nodes: &[NodeName], remains: Remains
     let edit = InventoryChange::prepare(common, |path, text| {
         nodes.iter().try_fold(text.to_owned(), |text, name| remove_node(path, &text, &name.0))
     })?;
-    let mut change = Change::begin(common, &inventory, "node rm", nodes).await?;
+    let mut change = Change::begin(common, &inventory, Command::NodeRm, nodes).await?;
     let is_done = change.make("Do this?", |view| removal(view, nodes)).await;
     if is_done {
         change.run.remember(&change.observation, &edit.inventory, edit.file_state().as_ref()).await;
@@ -55,7 +56,7 @@ pub(crate) async fn remove(common: &Common, nodes: &[NodeName], remains: Remains
 /// Lets nodes leave the swarm. They stay in the inventory.
 pub(crate) async fn leave(common: &Common, nodes: &[NodeName]) -> Result<u8, Failure> {
     let inventory = load(common)?;
-    let mut change = Change::begin(common, &inventory, "swarm leave", nodes).await?;
+    let mut change = Change::begin(common, &inventory, Command::SwarmLeave, nodes).await?;
     change.make("Do this?", |view| removal(view, nodes)).await;
     Ok(change.end().await)
 }
@@ -67,7 +68,7 @@ pub(crate) async fn set_availability(
     wanted: &'static str,
 ) -> Result<u8, Failure> {
     let inventory = load(common)?;
-    let command = if wanted == "drain" { "node drain" } else { "node activate" };
+    let command = if wanted == "drain" { Command::NodeDrain } else { Command::NodeActivate };
     let mut change = Change::begin(common, &inventory, command, nodes).await?;
     change.make("Do this?", |view| availability(view, nodes, wanted)).await;
     Ok(change.end().await)

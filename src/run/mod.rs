@@ -45,6 +45,7 @@ use futures_util::future::join_all;
 use crate::apply::{Journal, LOG, Sessions, Stop, state_dir};
 use crate::cluster::revisions::FileState;
 use crate::cluster::{Choices, Host, LocalHistory, View};
+use crate::event::Command;
 use crate::event::{Event, Sink};
 use crate::fleet::{self, HostSession, NoSession, SessionError};
 use crate::host::Fault;
@@ -69,7 +70,7 @@ pub(crate) struct Run<'a> {
     pub(crate) reporter: SharedReporter,
     pub(crate) sink: Sink,
     pub(crate) stop: Stop,
-    pub(crate) command: &'static str,
+    pub(crate) command: Command,
     pub(crate) begun: Instant,
     /// Kept for the whole run, so that the user is asked once for each passphrase and password.
     identities: Arc<Identities>,
@@ -152,7 +153,7 @@ impl<'a> Run<'a> {
         common: &'a Common,
         inventory: &'a Inventory,
         choices: Choices,
-        command: &'static str,
+        command: Command,
         journal: bool,
     ) -> Result<Self, Failure> {
         Self::begin_as(common, inventory, choices, (command, None), journal)
@@ -166,7 +167,7 @@ impl<'a> Run<'a> {
         past_run: &PastRun,
         journal: bool,
     ) -> Result<Self, Failure> {
-        let command = if journal { "undo" } else { "undo --plan" };
+        let command = if journal { Command::Undo } else { Command::UndoPlan };
         let run = Self::begin_as(common, inventory, choices, (command, Some(past_run.run.clone())), journal)?;
         Ok(Self { keys: Some(past_run.keys()), ..run })
     }
@@ -177,14 +178,14 @@ impl<'a> Run<'a> {
         inventory: &'a Inventory,
         choices: Choices,
     ) -> Result<Self, Failure> {
-        Ok(Self { inspect: true, ..Self::begin(common, inventory, choices, "audit", false)? })
+        Ok(Self { inspect: true, ..Self::begin(common, inventory, choices, Command::Audit, false)? })
     }
 
     /// Begins a run that is about services, so its output shows no nodes.
     pub(crate) fn about_services(
         common: &'a Common,
         inventory: &'a Inventory,
-        command: &'static str,
+        command: Command,
         journal: bool,
     ) -> Result<Self, Failure> {
         Self::begin_with(
@@ -202,7 +203,7 @@ impl<'a> Run<'a> {
         common: &'a Common,
         inventory: &'a Inventory,
         choices: Choices,
-        command: &'static str,
+        command: Command,
     ) -> Result<Self, Failure> {
         let run = Self::new(common, inventory, choices, (command, None), false)?;
         Ok(Self { sink: Arc::new(|_| ()), ..run })
@@ -212,7 +213,7 @@ impl<'a> Run<'a> {
         common: &'a Common,
         inventory: &'a Inventory,
         choices: Choices,
-        command: (&'static str, Option<String>),
+        command: (Command, Option<String>),
         journal: bool,
     ) -> Result<Self, Failure> {
         let names = inventory.nodes.iter().map(|node| node.name.clone()).collect();
@@ -223,7 +224,7 @@ impl<'a> Run<'a> {
         common: &'a Common,
         inventory: &'a Inventory,
         choices: Choices,
-        command: (&'static str, Option<String>),
+        command: (Command, Option<String>),
         journal: bool,
         nodes: Vec<NodeName>,
     ) -> Result<Self, Failure> {
@@ -244,7 +245,7 @@ impl<'a> Run<'a> {
         common: &'a Common,
         inventory: &'a Inventory,
         choices: Choices,
-        (command, undoes): (&'static str, Option<String>),
+        (command, undoes): (Command, Option<String>),
         journal: bool,
     ) -> Result<Self, Failure> {
         let printer = common.printer();
@@ -272,7 +273,6 @@ impl<'a> Run<'a> {
             reporter,
             sink,
             stop,
-            command,
             begun: Instant::now(),
             identities: Arc::new(Identities::from_env()),
             undoes,
@@ -281,7 +281,8 @@ impl<'a> Run<'a> {
             words: Vec::new(),
             keys: None,
             inspect: false,
-            owner: owner(common, command, &id),
+            owner: owner(common, &command, &id),
+            command,
             id,
         })
     }
@@ -315,7 +316,7 @@ impl<'a> Run<'a> {
 
     /// Whether this run makes a plan for the whole inventory.
     fn makes_plan(&self) -> bool {
-        crate::event::follows_inventory(self.command)
+        self.command.follows_inventory()
     }
 
     /// Whether this run does the first login to a node, if the node is freshly flashed.
@@ -340,16 +341,19 @@ impl<'a> Run<'a> {
         (name, seen, Instant::now())
     }
 
-    /// The command as the user has to type it again, without `skep`.
-    pub(crate) fn again(&self) -> String {
-        match &self.undoes {
-            Some(run) => format!("undo {run}"),
+    /// The command that continues this run.
+    fn again(&self) -> Command {
+        match &self.command {
+            Command::UndoPlan => Command::Undo,
             // The change is in the inventory by now.
-            None if self.makes_plan() && self.command != "plan" => "up".to_owned(),
-            None => {
-                self.words.iter().fold(self.command.to_owned(), |command, word| format!("{command} {word}"))
-            }
+            command if command.follows_inventory() && !command.only_plans() => Command::Up,
+            command => command.clone(),
         }
+    }
+
+    /// What the user has to type after that command.
+    fn words(&self) -> String {
+        self.undoes.iter().chain(&self.words).map(|word| format!(" {word}")).collect()
     }
 
     /// The resources that this run reads on a node.
@@ -376,6 +380,7 @@ impl<'a> Run<'a> {
     /// Everything the plan is made from.
     pub(crate) fn view<'v>(&'v self, observation: &'v Observation) -> View<'v> {
         View {
+            membership: Default::default(),
             inventory: self.inventory,
             hosts: &observation.hosts,
             fresh: &observation.fresh,
@@ -389,7 +394,7 @@ impl<'a> Run<'a> {
 }
 
 /// The owner that the run locks of a run name.
-fn owner(common: &Common, command: &str, run: &str) -> LockOwner {
+fn owner(common: &Common, command: &Command, run: &str) -> LockOwner {
     LockOwner {
         who: Surroundings::of(&common.inventory).user,
         host: computer(),

@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 
-use crate::cluster::membership::Membership;
 use crate::cluster::quorum::quorum;
+use crate::event::Command;
 use crate::plan::shutdown;
 use crate::run::change::Change;
 use crate::run::exit;
@@ -27,7 +27,7 @@ const ELECTION: Duration = Duration::from_secs(90);
 /// Stops all services, then switches all nodes off.
 pub(crate) async fn shut_down(common: &Common) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let mut change = Change::begin(common, &inventory, "shutdown", &[]).await?;
+    let mut change = Change::begin(common, &inventory, Command::Shutdown, &[]).await?;
     let is_done = change.make("Switch them off?", shutdown::shutdown).await;
     let code = change.end().await;
     if is_done {
@@ -41,14 +41,15 @@ pub(crate) async fn start(common: &Common) -> Result<u8, Failure> {
     let has_own_limit = common.wait.is_some();
     let common = &Common { wait: common.wait.or(Some(LATE)), ..common.clone() };
     let inventory = load_without_files(common)?;
-    let mut change = Change::begin(common, &inventory, "start", &[]).await?;
+    let mut change = Change::begin(common, &inventory, Command::Start, &[]).await?;
     if !has_own_limit {
         await_nodes(&mut change).await?;
     }
     unlock_managers(&change).await?;
     let deadline = Instant::now() + ELECTION;
     loop {
-        let membership = Membership::read(&change.run.view(&change.observation));
+        let view = change.run.view(&change.observation);
+        let membership = view.membership();
         if membership.ours.is_some() || change.run.stop.is_asked() || Instant::now() > deadline {
             break;
         }
@@ -56,7 +57,7 @@ pub(crate) async fn start(common: &Common) -> Result<u8, Failure> {
         change.run.look_again(&mut change.observation).await;
     }
     if change.make("Start the services?", shutdown::start).await && change.has_begun() {
-        let via = Membership::read(&change.run.view(&change.observation)).ours.map(|swarm| swarm.via);
+        let via = change.run.view(&change.observation).manager();
         if let Some(session) = via.and_then(|via| change.observation.sessions.get(&via))
             && !spread::after_start(&change.run, session).await?
         {

@@ -7,8 +7,9 @@ use secrecy::{ExposeSecret, SecretString};
 use serde_json::json;
 
 use crate::apply;
-use crate::cluster::membership::{Membership, NodeStanding};
+use crate::cluster::membership::NodeStanding;
 use crate::cluster::{View, join};
+use crate::event::Command;
 use crate::inventory::model::NodeName;
 use crate::plan::Plan;
 use crate::plan::swarm::secrets;
@@ -30,7 +31,7 @@ pub(crate) enum Lock {
 /// Makes one change of the swarm's secrets.
 pub(crate) async fn replace(
     common: &Common,
-    command: &'static str,
+    command: Command,
     plan: fn(&View<'_>) -> Plan,
 ) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
@@ -42,7 +43,7 @@ pub(crate) async fn replace(
 /// Locks the swarm and prints its key, or unlocks it for good.
 pub(crate) async fn lock(common: &Common, wanted: Lock) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let mut change = Change::begin(common, &inventory, "swarm lock", &[]).await?;
+    let mut change = Change::begin(common, &inventory, Command::SwarmLock, &[]).await?;
     let is_done = change
         .make("Do this?", |view| match wanted {
             Lock::On => secrets::lock(view, true),
@@ -50,7 +51,7 @@ pub(crate) async fn lock(common: &Common, wanted: Lock) -> Result<u8, Failure> {
             Lock::NewKey => secrets::new_unlock_key(view),
         })
         .await;
-    let via = Membership::read(&change.run.view(&change.observation)).ours.map(|roster| roster.via);
+    let via = change.run.view(&change.observation).manager();
     let key = match via.filter(|_| is_done && wanted != Lock::Off) {
         Some(via) => apply::unlock_key(&change.observation.sessions, &via).await,
         None => Ok(None),
@@ -78,7 +79,7 @@ fn show(common: &Common, key: &SecretString) {
 /// Gives all locked managers their key.
 pub(crate) async fn unlock(common: &Common) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let change = Change::begin(common, &inventory, "swarm unlock", &[]).await?;
+    let change = Change::begin(common, &inventory, Command::SwarmUnlock, &[]).await?;
     let unlocked = unlock_managers(&change).await?;
     let code = change.end().await;
     let printer = common.printer();
@@ -91,7 +92,7 @@ pub(crate) async fn unlock(common: &Common) -> Result<u8, Failure> {
 
 /// Gives all locked managers their key, and returns their names. Asks for the key only if a manager is locked.
 pub(crate) async fn unlock_managers(change: &Change<'_>) -> Result<Vec<NodeName>, Failure> {
-    let standings = Membership::read(&change.run.view(&change.observation)).standings;
+    let standings = change.run.view(&change.observation).membership().standings.clone();
     let is_locked = |(_, standing): &(NodeName, NodeStanding)| *standing == NodeStanding::Locked;
     let locked: Vec<NodeName> = standings.into_iter().filter(is_locked).map(|(name, _)| name).collect();
     if locked.is_empty() {

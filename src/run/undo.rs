@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use crate::apply::{Accounts, Record, find, former_names, holdings, list, state_dir};
-use crate::cluster::membership::Membership;
 use crate::cluster::{Finding, Holdings};
 use crate::event::Event;
 use crate::inventory::model::{Inventory, NodeName};
@@ -142,8 +141,9 @@ fn check(record: &Record, inventory: &Inventory) -> Result<(), Failure> {
 
 /// What the swarm holds, if the past run made the swarm. Otherwise empty.
 async fn held(run: &Run<'_>, past_run: &PastRun, observation: &Observation) -> Result<Holdings, Failure> {
-    let membership = Membership::read(&run.view(observation));
-    let Some(roster) = membership.ours.filter(|_| past_run.made_a_swarm()) else {
+    let view = run.view(observation);
+    let membership = view.membership();
+    let Some(roster) = membership.ours.as_ref().filter(|_| past_run.made_a_swarm()) else {
         return Ok(Holdings::default());
     };
     holdings(&observation.sessions, &roster.via).await.map_err(|fault| {

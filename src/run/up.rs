@@ -6,8 +6,9 @@ use std::time::{Duration, Instant};
 use crate::apply::{self, Accounts, ExecuteOptions};
 use crate::audit;
 use crate::cluster::health::Health;
-use crate::cluster::membership::{self, Membership};
+use crate::cluster::membership::{self};
 use crate::cluster::{Choices, Finding};
+use crate::event::Command;
 use crate::event::Event;
 use crate::inventory::model::{NodeName, RebootPolicy};
 use crate::plan::swarm::interruption;
@@ -36,8 +37,8 @@ pub(crate) async fn bring_up(
     edit: Option<&InventoryChange<'_>>,
 ) -> Result<u8, Failure> {
     let stacks = stack::read_wanted(common, inventory)?;
-    let command = edit.map_or("up", |edit| edit.command);
-    if let Some(code) = managers::refuse(common, inventory, &choices, command, true)? {
+    let command = edit.map_or(Command::Up, |edit| edit.command.clone());
+    if let Some(code) = managers::refuse(common, inventory, &choices, command.clone(), true)? {
         return Ok(code);
     }
     let mut run = Run { edit, ..Run::begin(common, inventory, choices, command, true)? };
@@ -204,7 +205,7 @@ pub(crate) async fn name_interrupted(run: &Run<'_>, observation: &Observation, p
     if interruption::drained(plan).is_empty() {
         return;
     }
-    if let Some(roster) = Membership::read(&run.view(observation)).ours {
+    if let Some(roster) = run.view(observation).membership().ours.as_ref() {
         let services = apply::services(&observation.sessions, &roster.via).await;
         plan.warnings.extend(interruption::warnings(plan, &services));
     }
@@ -217,7 +218,7 @@ async fn plan_at_rest(run: &Run<'_>, observation: &mut Observation) -> Plan {
     let mut reported = false;
     loop {
         let view = run.view(observation);
-        let (plan, membership) = (plan::make(&view), Membership::read(&view));
+        let (plan, membership) = (plan::make(&view), view.membership());
         // While a role is changing, it looks like a role whose change has failed.
         if plan.problems.is_empty() && plan.refusals.is_empty() && !membership.is_unsettled() {
             return plan;
@@ -266,7 +267,7 @@ pub(crate) async fn verify(
         }
         let differences = differences(run, accounts, observation);
         let view = run.view(observation);
-        let membership = Membership::read(&view);
+        let membership = view.membership();
         // Managers need a while to notice hosts that have just booted, even if this run did not reboot them.
         look_again =
             (changed || !membership.unsettled_nodes().is_empty()) && membership.lost_state(&view).is_none();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 
 use crate::apply;
-use crate::cluster::membership::Membership;
+use crate::event::Command;
 use crate::event::Event;
 use crate::plan::distribution::engines;
 use crate::plan::upgrade::offers::{Offers, script};
@@ -22,7 +22,7 @@ const MOST: u64 = 8 << 20;
 /// Upgrades packages, or only shows the plan.
 pub(crate) async fn run(common: &Common, scope: Scope, plan_only: bool) -> Result<u8, Failure> {
     let inventory = load(common)?;
-    let command = if plan_only { "upgrade --plan" } else { "upgrade" };
+    let command = if plan_only { Command::UpgradePlan } else { Command::Upgrade };
     let mut change = Change::begin(common, &inventory, command, &[]).await?;
     let found = look(&change).await?;
     if plan_only {
@@ -56,7 +56,7 @@ async fn look(change: &Change<'_>) -> Result<Found, Failure> {
         }
     });
     let offers = join_all(asked).await.into_iter().collect();
-    let via = Membership::read(&run.view(observation)).ours.map(|roster| roster.via);
+    let via = run.view(observation).manager();
     let encrypted = match via {
         Some(via) => apply::encrypted_networks(&observation.sessions, &via).await,
         None => Vec::new(),

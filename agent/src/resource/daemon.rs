@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use super::Effect;
 use crate::host::{Fault, Host, processes};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChange};
 
@@ -13,7 +14,6 @@ mod merge;
 pub mod relocation;
 pub mod swarm;
 
-pub use engine::restarts;
 pub use relocation::Relocation;
 
 /// Where the engine reads its options.
@@ -168,8 +168,8 @@ impl Kind for Daemon {
             None if change.after.is_none() => "restart docker".to_owned(),
             None => format!("restart docker, which runs without the options of {FILE}"),
         };
-        let disrupts = change.restart.then(restarts);
-        Description { title, text: change.file(), disrupts }
+        let effect = Effect::restart_if(change.restart);
+        Description { title, text: change.file(), effect }
     }
 }
 

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+use super::Effect;
 use super::daemon::engine;
 use crate::host::{Fault, Host, processes, systemd};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChange};
@@ -137,7 +138,7 @@ impl Kind for Dropin {
             None => format!("make systemd read the drop-ins of {} again", change.unit),
             Some(file) => format!("{} {}, for {}", file.verb(), file.path.display(), change.unit),
         };
-        Description { title, text: change.file.clone(), disrupts: change.restart.then(engine::restarts) }
+        Description { title, text: change.file.clone(), effect: Effect::restart_if(change.restart) }
     }
 }
 

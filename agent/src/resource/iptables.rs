@@ -5,6 +5,7 @@ use std::fs;
 
 use serde::{Deserialize, Serialize};
 
+use super::Effect;
 use super::daemon::engine::{self, UNIT};
 use crate::host::{Fault, Host, Support, engine_data, processes};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
@@ -247,7 +248,7 @@ impl Kind for Iptables {
             Some(backend) => format!("switch iptables to {}, which the kernel supports", backend.name()),
             None => "switch iptables back to the distribution's default".to_owned(),
         };
-        Description { disrupts: change.restart.then(engine::restarts), ..Description::line(title) }
+        Description { effect: Effect::restart_if(change.restart), ..Description::line(title) }
     }
 }
 

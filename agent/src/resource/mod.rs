@@ -19,6 +19,7 @@ pub mod clock;
 pub mod daemon;
 pub mod directory;
 pub mod dropin;
+mod effect;
 pub mod exports;
 pub mod file;
 pub mod hold;
@@ -39,6 +40,7 @@ pub mod tree;
 pub mod unit;
 pub mod wizard;
 
+pub use effect::Effect;
 pub use rest::Remainder;
 
 use crate::host::{Fault, Host};
@@ -98,20 +100,20 @@ pub trait Kind {
 }
 
 /// Describes a change for the user.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Description {
     /// One line in the imperative: `install docker.io`.
     pub title: String,
     /// The text before and after, if the change is one of text.
     pub text: Option<TextChange>,
-    /// What the change interrupts: `restarts docker`.
-    pub disrupts: Option<String>,
+    /// What the change does to containers.
+    pub effect: Effect,
 }
 
 impl Description {
     /// A description that needs only one line.
     pub fn line(title: impl Into<String>) -> Self {
-        Self { title: title.into(), text: None, disrupts: None }
+        Self { title: title.into(), text: None, effect: Effect::None }
     }
 }
 

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use super::Effect;
 use crate::host::mounts::{self, MountInfo};
 use crate::host::{Fault, Host, systemd};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChange};
@@ -227,20 +228,21 @@ impl Kind for Mount {
 
     fn describe(change: &Change) -> Description {
         let (source, at) = (&change.source, change.at.display());
-        let (title, disrupts) = match change.action {
-            Action::Mount => (format!("mount {source} at {at}"), None),
-            Action::Remount => {
-                (format!("mount {source} at {at} again"), Some(format!("unmounts {at} for a moment")))
-            }
-            Action::Unmount => (format!("unmount {at}"), Some(format!("unmounts {at}"))),
-            Action::Keep => match (&change.file, change.enable) {
-                (Some(file), _) => (format!("{} {}", file.verb(), file.path.display()), None),
-                (None, Some(true)) => (format!("mount {at} at each boot"), None),
-                (None, Some(false)) => (format!("no longer mount {at} at boot"), None),
-                (None, None) => (format!("make systemd read {} again", change.unit), None),
-            },
+        let title = match (&change.action, &change.file, change.enable) {
+            (Action::Mount, ..) => format!("mount {source} at {at}"),
+            (Action::Remount, ..) => format!("mount {source} at {at} again"),
+            (Action::Unmount, ..) => format!("unmount {at}"),
+            (Action::Keep, Some(file), _) => format!("{} {}", file.verb(), file.path.display()),
+            (Action::Keep, None, Some(true)) => format!("mount {at} at each boot"),
+            (Action::Keep, None, Some(false)) => format!("no longer mount {at} at boot"),
+            (Action::Keep, None, None) => format!("make systemd read {} again", change.unit),
         };
-        Description { title, text: change.file.clone(), disrupts }
+        let effect = match change.action {
+            Action::Remount => Effect::Remounts(change.at.clone()),
+            Action::Unmount => Effect::Unmounts(change.at.clone()),
+            Action::Mount | Action::Keep => Effect::None,
+        };
+        Description { title, text: change.file.clone(), effect }
     }
 }
 

@@ -10,6 +10,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+use super::Effect;
 use super::daemon::engine;
 use crate::host::{Fault, Host, processes, systemd};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChange};
@@ -107,11 +108,7 @@ impl Kind for Networkd {
             ),
             None => format!("let {} apply to the interfaces of containers again", change.taken_by.display()),
         };
-        Description {
-            title,
-            text: Some(change.file.clone()),
-            disrupts: change.restart.then(engine::restarts),
-        }
+        Description { title, text: Some(change.file.clone()), effect: Effect::restart_if(change.restart) }
     }
 }
 

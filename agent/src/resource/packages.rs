@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::daemon::engine;
+use super::Effect;
 use crate::host::dpkg::Status;
 use crate::host::{Fault, Host, systemd};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
@@ -270,8 +270,8 @@ impl Kind for Packages {
         if !change.install.is_empty() {
             parts.push(format!("install {}", names(&change.install)));
         }
-        let disrupts = change.service.as_ref().map(|_| engine::restarts());
-        Description { disrupts, ..Description::line(parts.join(", ")) }
+        let effect = Effect::restart_if(change.service.is_some());
+        Description { effect, ..Description::line(parts.join(", ")) }
     }
 }
 

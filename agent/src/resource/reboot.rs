@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::Effect;
 use crate::host::{Fault, Host};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 
@@ -75,10 +76,7 @@ impl Kind for Reboot {
     }
 
     fn describe(change: &Desired) -> Description {
-        Description {
-            disrupts: Some("reboots the host, and stops every container on it meanwhile".to_owned()),
-            ..Description::line(format!("reboot, {}", change.what_for))
-        }
+        Description { effect: Effect::Reboots, ..Description::line(format!("reboot, {}", change.what_for)) }
     }
 }
 

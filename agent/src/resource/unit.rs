@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::Effect;
 use crate::host::{Fault, Host, systemd};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 
@@ -144,8 +145,9 @@ impl Kind for Unit {
         let enable = change.enable.map(|on| word(on, "enable", "disable"));
         let start = change.start.map(|on| word(on, "start", "stop"));
         let verbs: Vec<String> = enable.into_iter().chain(start).collect();
-        let disrupts = (change.start == Some(false)).then(|| format!("stops {}", change.name));
-        Description { disrupts, ..Description::line(format!("{} {}", verbs.join(" and "), change.name)) }
+        let effect =
+            if change.start == Some(false) { Effect::Stops(change.name.clone()) } else { Effect::None };
+        Description { effect, ..Description::line(format!("{} {}", verbs.join(" and "), change.name)) }
     }
 }
 

@@ -3,7 +3,7 @@
 use crate::audit::reach::{Hold, hold};
 use crate::audit::{AuditedHost, Check, CheckInput, Family, Judgement, Protocol, Verdict};
 use crate::cluster::data_path::GOSSIP;
-use crate::cluster::membership::{Membership, NodeStanding};
+use crate::cluster::membership::NodeStanding;
 use crate::facts::port_holders::{PortHolders, Program};
 
 pub(in crate::audit) const HOLDERS: Check = Check {
@@ -21,7 +21,7 @@ pub(in crate::audit) const HOLDERS: Check = Check {
 
 fn examine(case: &CheckInput<'_>) -> Vec<Verdict> {
     let Some(reach) = case.reach else { return Vec::new() };
-    let membership = Membership::read(case.view);
+    let membership = case.view.membership();
     case.each(|subject| {
         let name = &subject.node.name;
         let is_member = matches!(membership.standing(name), NodeStanding::Member { .. });

@@ -10,7 +10,7 @@ use tokio::time::sleep;
 use super::trial::{Party, ROUNDS, Trial};
 use crate::audit::Reach;
 use crate::audit::ask::{ask, why};
-use crate::cluster::membership::{Membership, NodeStanding};
+use crate::cluster::membership::NodeStanding;
 use crate::cluster::{View, advertise, data_path};
 use crate::fleet::HostSession;
 use crate::inventory::model::{Node, NodeName};
@@ -45,7 +45,7 @@ pub(crate) async fn drive_newcomers(
     sessions: &BTreeMap<NodeName, HostSession>,
     joined: &BTreeSet<NodeName>,
 ) -> Reach {
-    let membership = Membership::read(view);
+    let membership = view.membership();
     let is_member = |name: &NodeName| matches!(membership.standing(name), NodeStanding::Member { .. });
     let (parties, agents) = parties(view, sessions, is_member);
     let port = membership.data_path_port();

@@ -20,8 +20,8 @@ pub(in crate::audit) const ADDRESS: Check = Check {
         reports it. The check reads the engine's NodeAddr, the interfaces, and the leases of networkd, \
         NetworkManager and dhclient.",
     examine: |case| {
-        let membership = Membership::read(case.view);
-        case.each(|subject| address(subject, &membership))
+        let membership = case.view.membership();
+        case.each(|subject| address(subject, membership))
     },
 };
 

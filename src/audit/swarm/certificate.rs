@@ -25,8 +25,8 @@ pub(in crate::audit) const CERTIFICATE: Check = Check {
         in the engine's data directory, never the key beside it. It is a warning if its node ID or role \
         differs from the engine's, or if another root than the swarm's has signed it.",
     examine: |case| {
-        let membership = Membership::read(case.view);
-        case.each(|subject| certificate(subject, &membership))
+        let membership = case.view.membership();
+        case.each(|subject| certificate(subject, membership))
     },
 };
 
@@ -124,7 +124,7 @@ fn age(subject: &AuditedHost<'_>, certificate: &Certificate, membership: &Member
 }
 
 fn record<'a>(membership: &'a Membership, node_id: &str) -> Option<&'a SwarmNode> {
-    membership.ours.iter().flat_map(|roster| &roster.nodes).find(|record| record.id == node_id)
+    membership.records().find(|record| record.id == node_id)
 }
 
 fn other_node(running: &Running, certificate: &Certificate) -> Option<Judgement> {
@@ -188,7 +188,7 @@ pub(in crate::audit) const ROOT: Check = Check {
 };
 
 fn root(case: &CheckInput<'_>) -> Vec<Verdict> {
-    let membership = Membership::read(case.view);
+    let membership = case.view.membership();
     let Some(roster) = &membership.ours else { return Vec::new() };
     let Some(subject) = case.subjects().find(|subject| subject.node.name == roster.via) else {
         return Vec::new();

@@ -24,12 +24,12 @@ pub(in crate::audit) const NODE: Check = Check {
 };
 
 fn nodes(case: &CheckInput<'_>) -> Vec<Verdict> {
-    let (health, membership) = (Health::of(case.view), Membership::read(case.view));
+    let (health, membership) = (Health::of(case.view), case.view.membership());
     let is_member = |node: &&Node| health.nodes.iter().any(|member| member.name.as_ref() == Some(&node.name));
     let nodes = case.inventory().nodes.iter();
     // A host that was not reached is judged only if the managers have a record of it.
     let judged = nodes.filter(|node| is_member(node) || case.view.hosts.contains_key(&node.name));
-    judged.map(|node| place(node, &health, &membership).about([node.name.clone()])).collect()
+    judged.map(|node| place(node, &health, membership).about([node.name.clone()])).collect()
 }
 
 fn place(node: &Node, health: &Health, membership: &Membership) -> Judgement {
@@ -114,10 +114,10 @@ pub(in crate::audit) const MEMBERS: Check = Check {
 };
 
 fn members(case: &CheckInput<'_>) -> Vec<Verdict> {
-    let membership = Membership::read(case.view);
+    let membership = case.view.membership();
     let mut verdicts: Vec<Verdict> = refusal::clones(case.view)
         .iter()
-        .chain(&refusal::rivals(&membership))
+        .chain(&refusal::rivals(membership))
         .map(|finding| {
             told(Severity::Error, finding)
                 .seen(NODES, "node IDs and the label skep.node")
@@ -125,7 +125,7 @@ fn members(case: &CheckInput<'_>) -> Vec<Verdict> {
         })
         .collect();
     let Some(roster) = &membership.ours else { return verdicts };
-    if let Some(finding) = outsiders::warning(case.inventory(), &membership, roster) {
+    if let Some(finding) = outsiders::warning(case.inventory(), membership, roster) {
         verdicts.push(
             told(Severity::Warning, &finding)
                 .seen(NODES, format!("{} members", roster.nodes.len()))

@@ -6,7 +6,6 @@ use super::super::engine::addresses;
 use super::super::network::neighbour;
 use crate::audit::{Check, CheckInput, Family, Judgement, Verdict};
 use crate::cluster::advertise;
-use crate::cluster::membership::Membership;
 use crate::inventory::model::Swarm;
 use crate::plan::pools;
 use crate::subnets::Purpose;
@@ -31,7 +30,7 @@ pub(in crate::audit) const POOL: Check = Check {
 };
 
 fn pool(case: &CheckInput<'_>) -> Vec<Verdict> {
-    let ours = Membership::read(case.view).ours;
+    let ours = case.view.membership().ours.as_ref();
     let wanted = &case.inventory().swarm;
     let (pools, size, place): (Vec<IpNet>, u8, String) = match &ours {
         Some(roster) => (

@@ -5,7 +5,7 @@ use super::{NODES, told};
 use crate::audit::engine::INFO;
 use crate::audit::{Check, CheckInput, Family, Judgement, Severity, Verdict};
 use crate::cluster::health::Health;
-use crate::cluster::membership::{Membership, NodeStanding};
+use crate::cluster::membership::NodeStanding;
 use crate::cluster::quorum::{check_inventory, even, quorum, tolerance};
 use crate::inventory::model::{NodeName, Role};
 
@@ -67,7 +67,7 @@ fn swarm(case: &CheckInput<'_>) -> Vec<Judgement> {
     let (view, inventory) = (case.view, case.inventory());
     let health = Health::of(view);
     if health.cluster.is_none() {
-        let membership = Membership::read(view);
+        let membership = view.membership();
         let outside = |name: &NodeName| *membership.standing(name) == NodeStanding::Outside;
         let answering: Vec<_> = case.subjects().map(|subject| subject.node.name.clone()).collect();
         if answering.is_empty() {
@@ -122,7 +122,7 @@ pub(in crate::audit) const LOCK: Check = Check {
         choice, so it is only a note: keep the key at hand, or you lose the swarm when all managers restart. \
         The check asks one of the managers.",
     examine: |case| {
-        let Some(roster) = Membership::read(case.view).ours else { return Vec::new() };
+        let Some(roster) = case.view.membership().ours.as_ref() else { return Vec::new() };
         let judgement = match roster.cluster.autolock {
             true => Judgement::note("autolock is on: each manager that restarts waits for the unlock key")
                 .remedy(

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use clap::Args;
 use serde::Serialize;
 
+use crate::event::Command;
 use crate::report::{Cell, Level, Table, Tone, finding};
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
@@ -35,7 +36,7 @@ struct Row<'a> {
 
 pub(super) async fn run(common: &Common, arguments: &Ls) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let run = Run::quietly(common, &inventory, choices(common, &Default::default()), "stack ls")?;
+    let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::StackLs)?;
     let (session, manager, observed) = manager::connect(&run).await?;
     let outdated =
         if arguments.offline { Outdated::default() } else { outdated::find(&manager, &observed).await };

@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use crate::event::Command;
 use crate::report::{Cell, Table, Tone};
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
@@ -13,7 +14,7 @@ use crate::stack::tasks::{cause, has_ended, is_down, name, task_name, text};
 
 pub(super) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let run = Run::quietly(common, &inventory, choices(common, &Default::default()), "stack ps")?;
+    let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::StackPs)?;
     let (session, _, observed) = manager::connect(&run).await?;
     session.finish().await;
     let mut tasks: Vec<_> =

@@ -10,14 +10,14 @@ impl Membership {
     /// Old records of a host. It has another node ID now, or none. They are down, or have its address and will soon be
     /// down.
     pub fn ghosts(&self, name: &NodeName) -> Vec<&SwarmNode> {
-        let records = self.ours.iter().flat_map(|roster| &roster.nodes);
+        let records = self.records();
         records.filter(|record| self.is_past(name, record) && self.name_of(record).is_none()).collect()
     }
 
     /// Records that have the name of a host, but belong to other machines. They are not down, and the host does not
     /// have their address.
     pub fn rivals(&self, name: &NodeName) -> Vec<&SwarmNode> {
-        let records = self.ours.iter().flat_map(|roster| &roster.nodes);
+        let records = self.records();
         let has_its_name = |record: &&SwarmNode| is_labelled(record, name) && self.name_of(record).is_none();
         // A host that has just begun to join has no node ID yet.
         let is_elsewhere = |record| {

@@ -10,7 +10,7 @@ fn three() -> World {
 const MEMBERS: &[(&str, Role)] = &[("n1", Role::Manager), ("n2", Role::Worker), ("n3", Role::Worker)];
 
 fn read(world: &World) -> Membership {
-    Membership::read(&world.view())
+    Membership::of(&world.view())
 }
 
 fn member(name: &str, role: Role) -> NodeStanding {
@@ -315,7 +315,7 @@ fn a_manager_that_cannot_vote_has_to_join_again() {
     world.facts_mut("n1").swarm_files.log = log(90, 80);
     world.facts_mut("n3").swarm_files.log = log(20, 16);
     let broken = |world: &World| {
-        let membership = Membership::read(&world.view());
+        let membership = Membership::of(&world.view());
         matches!(membership.standing(&"n3".into()), NodeStanding::CutOff { why: CutOff::Broken { .. }, .. })
     };
     assert!(!broken(&world), "it hears from a leader, and will have the rest soon");

@@ -10,8 +10,10 @@ use crate::cluster::{Finding, Host, View};
 use crate::facts::Engine;
 use crate::facts::engine::setup::{Command, SNAP_DATA};
 use crate::inventory::model::NodeName;
+use crate::plan::draft::Draft;
+use crate::plan::engine_options;
 use crate::plan::swarm::SwarmAction;
-use crate::plan::{Action, PhaseName, Plan, Step};
+use crate::plan::{Action, PhaseName, Step};
 use crate::resource::packages::version::is_older;
 use crate::resource::{Change, Key, Observed, Problem, daemon};
 
@@ -32,11 +34,7 @@ enum Stops {
 
 /// Removes the steps that would fail, and reports why. Refuses the whole plan if a host would get a new engine that
 /// does not start, or if the swarm would be made on a host whose engine does not start.
-pub(in super::super) fn arrange(
-    view: &View<'_>,
-    phases: &mut BTreeMap<PhaseName, Vec<Step>>,
-    plan: &mut Plan,
-) {
+pub(in super::super) fn arrange(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
     for (node, host) in view.hosts {
         plan.warnings.extend(rootless(node, host).into_iter().chain(snap_beside_engine(node, host)));
         for Obstacle { stops, problem } in obstacles(view, host, &of(node, phases)) {
@@ -70,12 +68,7 @@ fn makes_swarm(step: &Step) -> bool {
 
 /// Removes the node's steps that an obstacle would make fail.
 fn remove_steps(node: &NodeName, stops: Stops, phases: &mut BTreeMap<PhaseName, Vec<Step>>) {
-    let is_join = |step: &&Step| {
-        matches!(
-            step.action,
-            Action::Swarm(SwarmAction::Join { .. } | SwarmAction::AwaitJoin | SwarmAction::FinishJoin { .. })
-        )
-    };
+    let is_join = |step: &&Step| matches!(&step.action, Action::Swarm(action) if action.joins());
     let joins = of(node, phases).iter().any(is_join);
     let needs = |step: &Step| match (&step.action, stops) {
         (Action::Change(Change::Unit(change)), Stops::Start) => change.name == UNIT,
@@ -170,11 +163,7 @@ fn program(command: &Command, coming: Option<&str>) -> Option<Problem> {
 
 /// The `hosts` that daemon.json will have after the run; empty if there are none.
 fn hosts(view: &View<'_>, host: &Host) -> Vec<String> {
-    let there = match host.observed.get(&Key::Daemon(())) {
-        Some(Ok(Observed::Daemon(observed))) => observed.options().unwrap_or_default(),
-        _ => serde_json::Map::new(),
-    };
-    match view.inventory.engine.options.get("hosts").or_else(|| there.get("hosts")) {
+    match engine_options::configured(view.inventory, host).get("hosts") {
         None => Vec::new(),
         Some(Value::Array(hosts)) => {
             hosts.iter().map(|host| host.as_str().unwrap_or_default().to_owned()).collect()

@@ -397,7 +397,7 @@ fn an_engine_that_the_quorum_needs_keeps_running() {
     });
     // Other changes do not restart the engine either.
     let plan = plan(&without_nftables(world.off("n2")));
-    let disrupted = plan.steps().filter(|(_, step)| step.action.describe().disrupts.is_some());
+    let disrupted = plan.steps().filter(|(_, step)| step.action.describe().effect.warning().is_some());
     assert!(disrupted.into_iter().all(|(_, step)| step.node.0 == "n4"), "{plan:?}");
     let told: Vec<_> =
         plan.problems.iter().filter(|problem| problem.message.contains("is not replaced")).collect();

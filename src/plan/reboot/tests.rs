@@ -113,8 +113,9 @@ fn members_are_rebooted_one_after_another_once_all_files_are_changed() {
         let plan = plan(&world);
         assert!(plan.problems.is_empty() && plan.warnings.is_empty(), "{plan:?}");
         assert_eq!(turns(&plan), expected);
-        let last = plan.phases[0].steps.iter().rev().find(|step| step.action.describe().disrupts.is_some());
-        assert!(last.unwrap().action.describe().disrupts.unwrap().starts_with("reboots the host"));
+        let last =
+            plan.phases[0].steps.iter().rev().find(|step| step.action.describe().effect.warning().is_some());
+        assert!(last.unwrap().action.describe().effect.warning().unwrap().starts_with("reboots the host"));
     }
     let mut world = swarm(&ALL);
     world.choices.reboot = true;

@@ -3,23 +3,12 @@
 use std::collections::BTreeSet;
 
 use crate::cluster::{Finding, Service};
-use crate::plan::swarm::SwarmAction;
 use crate::plan::{Action, Plan};
 
 /// The members whose tasks a plan moves, by node ID.
 pub fn drained(plan: &Plan) -> BTreeSet<&String> {
     let drained = plan.steps().filter_map(|(_, step)| match &step.action {
-        Action::Swarm(
-            SwarmAction::Drain { node_id }
-            | SwarmAction::Rejoin { node_id, .. }
-            | SwarmAction::Remove { node_id, .. }
-            | SwarmAction::Leave { node_id, .. },
-        ) => Some(node_id),
-        Action::Swarm(SwarmAction::SetAvailability { node_id, availability, .. })
-            if availability == "drain" =>
-        {
-            Some(node_id)
-        }
+        Action::Swarm(action) => action.drains(),
         _ => None,
     });
     drained.collect()
@@ -59,6 +48,7 @@ pub fn warnings(plan: &Plan, services: &[Service]) -> Vec<Finding> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::plan::swarm::SwarmAction;
     use crate::plan::{Phase, PhaseName, Step};
 
     fn service(name: &str, nodes: &[&str]) -> Service {

@@ -33,7 +33,7 @@ pub(super) fn steps(input: &PlannerInput<'_>, roster: &OurSwarm, changes: &[Step
                 inherited(node, &membership.ghosts(&node.name)).into_iter().filter(differs).collect();
             (!labels.is_empty()).then(|| label(node, Some(node_id.clone()), labels))
         }
-        _ if has(node, joins) => Some(first(node, &membership.ghosts(&node.name))),
+        _ if has(node, SwarmAction::joins) => Some(first(node, &membership.ghosts(&node.name))),
         _ => None,
     };
     input.nodes().filter_map(step).collect()
@@ -46,10 +46,6 @@ pub(super) fn before_removal<'a>(
 ) -> Option<&'a BTreeMap<String, String>> {
     let NodeStanding::CutOff { node_id, .. } = input.membership.standing(&node.name) else { return None };
     input.view.history.removed.get(node_id).filter(|labels| !labels.is_empty())
-}
-
-fn joins(action: &SwarmAction) -> bool {
-    matches!(action, SwarmAction::Join { .. } | SwarmAction::FinishJoin { .. } | SwarmAction::AwaitJoin)
 }
 
 /// Sets the labels of a node that has not joined yet.
@@ -66,8 +62,5 @@ fn inherited(node: &Node, ghosts: &[&SwarmNode]) -> BTreeMap<String, String> {
 }
 
 fn label(node: &Node, node_id: Option<String>, labels: BTreeMap<String, String>) -> Step {
-    Step {
-        node: node.name.clone(),
-        action: Action::Swarm(SwarmAction::Label { node_id, labels, remove: BTreeSet::new() }),
-    }
+    Step::swarm(&node.name, SwarmAction::Label { node_id, labels, remove: BTreeSet::new() })
 }

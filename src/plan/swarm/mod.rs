@@ -21,7 +21,8 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use crate::inventory::model::Role;
-use crate::resource::{Description, daemon::restarts};
+use crate::resource::Description;
+use crate::resource::Effect;
 
 /// A change of the swarm. Node IDs that are only known once the node has joined are absent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -274,6 +275,39 @@ impl SwarmAction {
         matches!(self, Self::Label { .. })
     }
 
+    /// Whether the node becomes a member.
+    pub fn joins(&self) -> bool {
+        matches!(self, Self::Join { .. } | Self::FinishJoin { .. } | Self::AwaitJoin)
+    }
+
+    /// Whether the node becomes a manager beside others.
+    pub fn adds_manager(&self) -> bool {
+        match self {
+            Self::Join { role, .. } | Self::Rejoin { role, .. } | Self::FinishJoin { role, .. } => {
+                *role == Role::Manager
+            }
+            _ => matches!(self, Self::Promote { .. }),
+        }
+    }
+
+    /// Whether the quorum may be another one afterwards.
+    pub fn changes_managers(&self) -> bool {
+        self.adds_manager()
+            || matches!(self, Self::Forget { manager: true, .. } | Self::Demote { .. } | Self::Remove { .. })
+    }
+
+    /// The ID of the member whose tasks move to other nodes.
+    pub fn drains(&self) -> Option<&String> {
+        match self {
+            Self::Drain { node_id }
+            | Self::Rejoin { node_id, .. }
+            | Self::Remove { node_id, .. }
+            | Self::Leave { node_id, .. } => Some(node_id),
+            Self::SetAvailability { node_id, availability, .. } if availability == "drain" => Some(node_id),
+            _ => None,
+        }
+    }
+
     /// Describes the action for the user.
     pub fn describe(&self) -> Description {
         let title = match self {
@@ -346,14 +380,14 @@ impl SwarmAction {
             Self::Leave { role, .. } => format!("leave the swarm, as {role}"),
             Self::Dissolve { name, .. } => format!("end the swarm {name} as its last member"),
         };
-        let disrupts = match self {
-            Self::Leave { .. } | Self::Rejoin { .. } => Some("its tasks move to other nodes".to_owned()),
+        let effect = match self {
+            Self::Leave { .. } | Self::Rejoin { .. } => Effect::MovesTasks,
             Self::RestartEngine { .. }
             | Self::SaveState { .. }
             | Self::SetAside { .. }
-            | Self::Revive { .. } => Some(restarts()),
-            _ => None,
+            | Self::Revive { .. } => Effect::RestartsEngine,
+            _ => Effect::None,
         };
-        Description { title, text: None, disrupts }
+        Description { title, text: None, effect }
     }
 }

@@ -14,9 +14,9 @@ const LISTED: usize = 3;
 
 /// Why this inventory should not change the swarm. None if it is the newest one, or if the user trusts it.
 pub(crate) fn doubt(view: &View<'_>) -> Option<Finding> {
-    let membership = Membership::read(view);
+    let membership = view.membership();
     let roster = membership.ours.as_ref().filter(|_| !view.choices.trust_inventory)?;
-    let case = Case { view, membership: &membership, roster, revisions: Revisions::of(&roster.cluster) };
+    let case = Case { view, membership, roster, revisions: Revisions::of(&roster.cluster) };
     case.older().or_else(|| case.unknown_members()).or_else(|| case.unknown_name())
 }
 

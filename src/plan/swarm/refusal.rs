@@ -258,7 +258,7 @@ pub(super) fn unplaced(membership: &Membership) -> Vec<Finding> {
 
 /// Whether our swarm has a record with the name of this node.
 fn has_record(membership: &Membership, name: &NodeName) -> bool {
-    let mut records = membership.ours.iter().flat_map(|roster| &roster.nodes);
+    let mut records = membership.records();
     records.any(|record| membership.name_of(record) == Some(name))
 }
 

@@ -33,7 +33,7 @@ pub(super) fn rejoin(plan: &mut SwarmPlan, input: &PlannerInput<'_>, managers: &
 pub(super) fn lost_its_manager(input: &PlannerInput<'_>, node: &Node) -> bool {
     let Some(host) = input.view.hosts.get(&node.name) else { return false };
     let Some(through) = &host.facts.swarm_files.joined_through else { return false };
-    let records = input.membership.ours.iter().flat_map(|roster| &roster.nodes);
+    let records = input.membership.records();
     !records.into_iter().any(|record| record.addr == ip(through) && input.membership.answers(record))
 }
 
@@ -56,7 +56,7 @@ pub(super) fn step(
         Ok(address) => address.addr(),
         Err(problem) => return plan.problems.push(problem),
     };
-    let mut records = input.membership.ours.iter().flat_map(|roster| &roster.nodes);
+    let mut records = input.membership.records();
     let manager = records.find(|record| record.id == node_id && is_manager(record));
     let gives_up =
         manager.map(|record| if input.membership.answers(record) { Shift::Demote } else { Shift::Forget });

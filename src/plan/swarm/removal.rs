@@ -7,16 +7,12 @@ use crate::cluster::{Finding, NODE_LABEL, View};
 use crate::facts::SwarmNode;
 use crate::inventory::model::{NodeName, Role};
 use crate::plan::swarm::{SwarmAction, refusal};
-use crate::plan::{Action, Phase, PhaseName, Plan, Step};
+use crate::plan::{Phase, PhaseName, Plan, Step};
 
 /// The plan after which `nodes` are no longer in the swarm. Workers leave first. Nodes that are in no swarm need no step.
 pub fn removal(view: &View<'_>, nodes: &[NodeName]) -> Plan {
-    let membership = &Membership::read(view);
-    let records = || membership.ours.iter().flat_map(|roster| &roster.nodes);
-    let managers = Managers {
-        total: records().filter(|record| is_manager(record)).count(),
-        reachable: records().filter(|record| membership.answers(record)).count(),
-    };
+    let membership = view.membership();
+    let managers = membership.managers();
     let mut leaving = Leaving { membership, managers, steps: Vec::new(), refusals: Vec::new() };
     let is_manager = |name: &&NodeName| leaving.record(name).is_some_and(is_manager);
     let (last, first): (Vec<_>, Vec<_>) = nodes.iter().partition(is_manager);
@@ -26,18 +22,18 @@ pub fn removal(view: &View<'_>, nodes: &[NodeName]) -> Plan {
 
 /// The plan after which `nodes` have this availability: `active` or `drain`.
 pub fn availability(view: &View<'_>, nodes: &[NodeName], wanted: &str) -> Plan {
-    let membership = Membership::read(view);
+    let membership = view.membership();
     let (mut steps, mut refusals) = (Vec::new(), Vec::new());
     for name in nodes {
         let labelled = |record: &&SwarmNode| record.labels.get(NODE_LABEL) == Some(&name.0);
-        let records = membership.ours.iter().flat_map(|roster| &roster.nodes);
+        let records = membership.records();
         let via = membership.ours.as_ref().map(|roster| &roster.via);
         match (membership.record(name).or_else(|| records.into_iter().find(labelled)), via) {
             (Some(record), Some(_)) if record.availability == wanted => {}
             (Some(record), Some(via)) => {
                 let (node_id, availability) = (record.id.clone(), wanted.to_owned());
                 let action = SwarmAction::SetAvailability { node_id, name: name.0.clone(), availability };
-                steps.push(Step { node: via.clone(), action: Action::Swarm(action) });
+                steps.push(Step::swarm(via, action));
             }
             _ => refusals.push(Finding {
                 nodes: vec![name.clone()],
@@ -68,7 +64,7 @@ struct Leaving<'a> {
 impl Leaving<'_> {
     /// The member that skep labelled with this name.
     fn record(&self, name: &NodeName) -> Option<&SwarmNode> {
-        let records = self.membership.ours.iter().flat_map(|roster| &roster.nodes);
+        let records = self.membership.records();
         records.into_iter().find(|record| match self.membership.standing(name) {
             NodeStanding::Member { node_id, .. } => record.id == *node_id,
             _ => record.labels.get(NODE_LABEL) == Some(&name.0),
@@ -140,7 +136,7 @@ impl Leaving<'_> {
     }
 
     fn step(&mut self, node: &NodeName, action: SwarmAction) {
-        self.steps.push(Step { node: node.clone(), action: Action::Swarm(action) });
+        self.steps.push(Step::swarm(node, action));
     }
 }
 

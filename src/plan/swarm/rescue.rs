@@ -12,12 +12,12 @@ use crate::cluster::{Finding, Host, View, disk, join, leaderless};
 use crate::facts::Engine;
 use crate::inventory::model::{NodeName, Role};
 use crate::plan::swarm::SwarmAction;
-use crate::plan::{Action, Phase, PhaseName, Plan, Step, in_turn};
+use crate::plan::{Phase, PhaseName, Plan, Step, in_turn};
 use crate::resource::packages::version::is_older;
 
 /// Copies the state of one manager. Its engine stops for that, so it is not the leader if there are others.
 pub fn backup(view: &View<'_>) -> Plan {
-    let membership = Membership::read(view);
+    let membership = view.membership();
     let Some(roster) = &membership.ours else {
         return refused(Health::of(view).findings(view));
     };
@@ -35,7 +35,7 @@ pub fn backup(view: &View<'_>) -> Plan {
         return refused(vec![Finding::new(&[], message, "look at `skep status`")]);
     };
     let action = SwarmAction::SaveState { root: root(&view.hosts[manager]) };
-    let steps = vec![Step { node: manager.clone(), action: Action::Swarm(action) }];
+    let steps = vec![Step::swarm(manager, action)];
     let mut plan = Plan::new(Vec::new());
     let steps = in_turn::in_turn(view, &BTreeSet::new(), steps, &mut plan);
     plan.refusals = std::mem::take(&mut plan.problems);
@@ -48,7 +48,7 @@ pub fn backup(view: &View<'_>) -> Plan {
 /// Starts the swarm of a backup on `node`. `locked` is whether managers of that swarm need an unlock key. Old managers
 /// that answer give up their state first.
 pub fn restore(view: &View<'_>, backup: &Manifest, locked: bool, node: &NodeName) -> Plan {
-    let membership = Membership::read(view);
+    let membership = view.membership();
     let mut refusals = Vec::new();
     if let Some(roster) = &membership.ours {
         refusals.push(Finding::new(
@@ -98,8 +98,8 @@ pub fn restore(view: &View<'_>, backup: &Manifest, locked: bool, node: &NodeName
         return refused(refusals);
     };
     let revive = SwarmAction::Revive { root: root(host), advertise, from_backup: true, locked };
-    let mut plan = alone(view, &membership, node, revive);
-    let unreached: Vec<NodeName> = unreached(view, &membership);
+    let mut plan = alone(view, membership, node, revive);
+    let unreached: Vec<NodeName> = unreached(view, membership);
     if !unreached.is_empty() {
         plan.warnings.push(Finding::new(
             &unreached,
@@ -113,7 +113,7 @@ pub fn restore(view: &View<'_>, backup: &Manifest, locked: bool, node: &NodeName
 /// Starts the swarm again from the manager that knows most, after too many managers were lost. `lost` are nodes that
 /// are off for good, according to the user. skep cannot check that.
 pub fn recover(view: &View<'_>, lost: &BTreeSet<NodeName>) -> Plan {
-    let membership = Membership::read(view);
+    let membership = view.membership();
     if let Some(roster) = &membership.ours {
         let message = format!("the swarm {} works: there is nothing to recover", roster.cluster.id);
         return refused(vec![Finding::new(
@@ -133,17 +133,17 @@ pub fn recover(view: &View<'_>, lost: &BTreeSet<NodeName>) -> Plan {
             help,
         )]);
     };
-    let known = known_managers(&membership);
+    let known = known_managers(membership);
     let total = known.len().max(managers.len());
     // The only manager of a swarm may have an expired certificate, or swarm mode may fail on it for another reason.
     let voters = managers.iter().filter(|(_, own)| leaderless::can_vote(own.log, files.log)).count();
     if total > 1 && voters >= quorum(total) && !files.expired {
-        let help = leaderless::help(&membership, &known.iter().collect());
+        let help = leaderless::help(membership, &known.iter().collect());
         let message = format!("{voters} of {total} managers are at hand, which is enough for a quorum");
         return refused(vec![Finding::new(&[], message, &help)]);
     }
     let unsure: Vec<NodeName> =
-        unreached(view, &membership).into_iter().filter(|name| !lost.contains(name)).collect();
+        unreached(view, membership).into_iter().filter(|name| !lost.contains(name)).collect();
     if !unsure.is_empty() {
         let names: Vec<&str> = unsure.iter().map(|name| name.0.as_str()).collect();
         return refused(vec![Finding::new(
@@ -172,7 +172,7 @@ pub fn recover(view: &View<'_>, lost: &BTreeSet<NodeName>) -> Plan {
         from_backup: false,
         locked: files.locked,
     };
-    let mut plan = alone(view, &membership, best, revive);
+    let mut plan = alone(view, membership, best, revive);
     plan.warnings.push(Finding::new(
         std::slice::from_ref(best),
         format!(
@@ -188,12 +188,11 @@ pub fn recover(view: &View<'_>, lost: &BTreeSet<NodeName>) -> Plan {
 /// form a second swarm.
 fn alone(view: &View<'_>, membership: &Membership, node: &NodeName, revive: SwarmAction) -> Plan {
     let others = membership.on_disk.iter().filter(|(name, files)| files.manager && *name != node);
-    let aside = |(name, _): (&NodeName, &OnDisk)| Step {
-        node: name.clone(),
-        action: Action::Swarm(SwarmAction::SetAside { root: root(&view.hosts[name]) }),
+    let aside = |(name, _): (&NodeName, &OnDisk)| {
+        Step::swarm(name, SwarmAction::SetAside { root: root(&view.hosts[name]) })
     };
     let aside = Phase { name: PhaseName::Engine, steps: others.map(aside).collect() };
-    let revive = Step { node: node.clone(), action: Action::Swarm(revive) };
+    let revive = Step::swarm(node, revive);
     let revive = Phase { name: PhaseName::Swarm, steps: vec![revive] };
     Plan::new([aside, revive].into_iter().filter(|phase| !phase.steps.is_empty()).collect())
 }

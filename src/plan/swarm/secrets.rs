@@ -6,7 +6,7 @@ use crate::cluster::{Finding, View, join};
 use crate::facts::SwarmNode;
 use crate::inventory::model::NodeName;
 use crate::plan::swarm::SwarmAction;
-use crate::plan::{Action, Phase, PhaseName, Plan, Step};
+use crate::plan::{Phase, PhaseName, Plan, Step};
 
 /// Replaces both join tokens.
 pub fn new_tokens(view: &View<'_>) -> Plan {
@@ -77,15 +77,15 @@ pub(crate) fn through_manager(
     view: &View<'_>,
     action: impl FnOnce(&Membership, &OurSwarm) -> Result<Option<SwarmAction>, Finding>,
 ) -> Plan {
-    let membership = Membership::read(view);
+    let membership = view.membership();
     let Some(roster) = &membership.ours else {
         return Plan { refusals: Health::of(view).findings(view), ..Plan::new(Vec::new()) };
     };
-    match action(&membership, roster) {
+    match action(membership, roster) {
         Err(refusal) => Plan { refusals: vec![refusal], ..Plan::new(Vec::new()) },
         Ok(None) => Plan::new(Vec::new()),
         Ok(Some(action)) => {
-            let steps = vec![Step { node: roster.via.clone(), action: Action::Swarm(action) }];
+            let steps = vec![Step::swarm(&roster.via, action)];
             Plan::new(vec![Phase { name: PhaseName::Swarm, steps }])
         }
     }

@@ -9,13 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use ipnet::IpNet;
 
 use crate::cluster::advertise::{self, Address};
-use crate::cluster::membership::{Membership, NodeStanding, OurSwarm, is_manager};
+use crate::cluster::membership::{Membership, NodeStanding, OurSwarm};
 use crate::cluster::on_disk::OnDisk;
 use crate::cluster::quorum::{Managers, Shift, check_inventory, even};
 use crate::cluster::{Finding, View, disk, leaderless};
 use crate::inventory::model::{Inventory, Node, NodeName, Role};
+use crate::plan::Step;
 use crate::plan::swarm::{SwarmAction, labels, outsiders, refusal, rejoin, roles, unheard};
-use crate::plan::{Action, Step};
 
 /// The steps of the swarm, and the findings.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -34,7 +34,7 @@ pub struct SwarmPlan {
 
 impl SwarmPlan {
     pub(super) fn step(&mut self, node: &NodeName, action: SwarmAction) {
-        self.steps.push(Step { node: node.clone(), action: Action::Swarm(action) });
+        self.steps.push(Step::swarm(node, action));
     }
 }
 
@@ -57,7 +57,7 @@ impl PlannerInput<'_> {
 
 /// Plans how the swarm becomes what the inventory wants.
 pub fn steps(view: &View<'_>) -> SwarmPlan {
-    let membership = &Membership::read(view);
+    let membership = view.membership();
     let mut plan = SwarmPlan::default();
     match check_inventory(view.inventory) {
         Ok(warning) => plan.warnings.extend(warning),
@@ -111,7 +111,7 @@ fn addresses(
             Err(refusal) => plan.refusals.push(refusal),
         }
     }
-    for record in membership.ours.iter().flat_map(|roster| &roster.nodes) {
+    for record in membership.records() {
         let Some(name) = membership.name_of(record) else { continue };
         let (Some(node), Some(host)) = (view.inventory.node(name), view.hosts.get(name)) else { continue };
         let network = &host.facts.network;
@@ -188,10 +188,7 @@ fn converge(plan: &mut SwarmPlan, input: &PlannerInput<'_>, roster: &OurSwarm) {
     plan.problems.extend(refusal::unplaced(membership));
     plan.warnings.extend(outsiders::warning(view.inventory, membership, roster));
     options(plan, view.inventory, roster);
-    let before = Managers {
-        total: roster.nodes.iter().filter(|node| is_manager(node)).count(),
-        reachable: roster.nodes.iter().filter(|node| membership.answers(node)).count(),
-    };
+    let before = membership.managers();
     let mut managers = before;
     finish_joins(plan, input, roster);
     plan.warnings.extend(refusal::none_to_lose(before));

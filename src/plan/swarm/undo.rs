@@ -8,7 +8,7 @@ mod depart;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::cluster::membership::{Membership, OurSwarm, is_manager};
+use crate::cluster::membership::{Membership, OurSwarm};
 use crate::cluster::quorum::{Managers, even};
 use crate::cluster::{Finding, Holdings, SWARM_LABEL, View};
 use crate::facts::SwarmNode;
@@ -37,12 +37,8 @@ pub(crate) struct Undo {
 
 impl Undo {
     pub(crate) fn new(view: &View<'_>, holdings: Holdings) -> Self {
-        let membership = Membership::read(view);
-        let records = || membership.ours.iter().flat_map(|roster| &roster.nodes);
-        let managers = Managers {
-            total: records().filter(|record| is_manager(record)).count(),
-            reachable: records().filter(|record| membership.answers(record)).count(),
-        };
+        let membership = view.membership().clone();
+        let managers = membership.managers();
         let is_there = membership.ours.is_some();
         Self {
             membership,
@@ -177,7 +173,7 @@ impl Undo {
 
     /// Lets a node run tasks again, or drains it again, if that is still as the run left it.
     fn availability(&self, node_id: &str, name: &str, set: &str) -> Option<SwarmAction> {
-        let mut records = self.membership.ours.iter().flat_map(|roster| &roster.nodes);
+        let mut records = self.membership.records();
         records.find(|record| record.id == node_id && record.availability == set)?;
         let availability = if set == "drain" { "active" } else { "drain" };
         Some(SwarmAction::SetAvailability {
@@ -195,7 +191,7 @@ impl Undo {
         before: &BTreeMap<String, Option<String>>,
         after: &BTreeMap<String, Option<String>>,
     ) -> Vec<SwarmAction> {
-        let records = self.membership.ours.iter().flat_map(|roster| &roster.nodes);
+        let records = self.membership.records();
         let record = records.into_iter().find(|record| record.id == node_id);
         let Some(has) = record.filter(|_| !self.leaving.contains(node)).map(|record| record.labels.clone())
         else {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::cluster::membership::{Membership, NodeStanding};
+use crate::cluster::membership::NodeStanding;
 use crate::cluster::{Finding, View};
 use crate::inventory::model::NodeName;
 use crate::plan::distribution::ENGINES;
@@ -24,7 +24,7 @@ pub(super) struct Undo<'a> {
 
 impl<'a> Undo<'a> {
     pub(super) fn new(past_run: &'a PastRun, view: &'a View<'a>, leaving: &BTreeSet<NodeName>) -> Self {
-        let standings = Membership::read(view).standings;
+        let standings = view.membership().standings.clone();
         let stays = |(node, standing): &(NodeName, NodeStanding)| {
             *standing != NodeStanding::Outside && !leaving.contains(node)
         };

@@ -132,7 +132,7 @@ fn everything_goes_back_in_reverse() {
     // The engine of n1 has been removed by then. The engine of n2 runs, and must read its options again.
     let disrupts = |node: &str| {
         let steps = plan.steps().map(|(_, step)| step).filter(|step| step.node.0 == node);
-        steps.last().unwrap().action.describe().disrupts
+        steps.last().unwrap().action.describe().effect.warning()
     };
     assert_eq!((disrupts("n1").is_some(), disrupts("n2").is_some()), (false, true));
 }

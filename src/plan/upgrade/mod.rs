@@ -9,11 +9,12 @@ use known::{Known, Uses, judge, release};
 use offers::{Offers, Update};
 
 use super::distribution::{self, DOCKER_ENGINE, ENGINE, RUNTIME, VERSIONED};
-use super::{in_turn, make};
+use super::draft::{Draft, keep_to_limit};
+use super::in_turn;
 use crate::cluster::{Finding, Host, View};
 use crate::facts::Engine;
 use crate::inventory::model::{EngineSource, NodeName, RebootPolicy};
-use crate::plan::{Action, Phase, PhaseName, Plan, Step, engine};
+use crate::plan::{Action, PhaseName, Plan, Step, engine};
 use crate::resource::{Change, Observed, packages, reboot};
 
 /// Which packages to upgrade.
@@ -55,8 +56,8 @@ pub struct Found {
 
 /// Plans the upgrade.
 pub fn upgrade(view: &View<'_>, found: &Found, scope: Scope) -> Plan {
-    let mut plan = Plan::new(Vec::new());
-    let mut phases: BTreeMap<PhaseName, Vec<Step>> = BTreeMap::new();
+    let mut draft = Draft::new();
+    let Draft { phases, plan } = &mut draft;
     let mut waiting = BTreeSet::new();
     for (name, offers) in &found.offers {
         let Some(host) = view.hosts.get(name).filter(|_| view.choices.includes(name)) else { continue };
@@ -88,7 +89,7 @@ pub fn upgrade(view: &View<'_>, found: &Found, scope: Scope) -> Plan {
         let steps = steps.into_iter().map(|action| Step { node: name.clone(), action });
         phases.entry(phase).or_default().extend(steps);
     }
-    judge_engines(view, found, scope, &mut plan);
+    judge_engines(view, found, scope, plan);
     if !waiting.is_empty() {
         let nodes: Vec<NodeName> = waiting.into_iter().collect();
         plan.warnings.push(Finding {
@@ -100,14 +101,14 @@ pub fn upgrade(view: &View<'_>, found: &Found, scope: Scope) -> Plan {
             nodes,
         });
     }
-    if let Some(steps) = phases.remove(&PhaseName::Engine) {
-        let arranged = in_turn::in_turn(view, &BTreeSet::new(), steps, &mut plan);
-        phases.insert(PhaseName::Engine, arranged);
+    if phases.contains_key(&PhaseName::Engine) {
+        in_turn::arrange(view, &mut draft);
     }
-    make::keep_to_limit(view, &mut phases, &mut plan);
-    phases.retain(|_, steps| !steps.is_empty() && plan.refusals.is_empty());
-    plan.phases = phases.into_iter().map(|(name, steps)| Phase { name, steps }).collect();
-    plan
+    keep_to_limit(view, &mut draft);
+    if !draft.plan.refusals.is_empty() {
+        draft.phases.clear();
+    }
+    draft.finish()
 }
 
 /// The packages to upgrade on a host.

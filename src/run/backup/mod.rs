@@ -15,8 +15,9 @@ use crate::apply::{self, ARCHIVE, NODE_KEY};
 use crate::atomic;
 use crate::cluster::backup::{Manifest, VERSION};
 use crate::cluster::health::Health;
-use crate::cluster::membership::{self, Membership};
+use crate::cluster::membership::{self};
 use crate::cluster::quorum::quorum;
+use crate::event::Command;
 use crate::facts::Engine;
 use crate::host::Fault;
 use crate::inventory::model::{Inventory, NodeName};
@@ -45,7 +46,7 @@ pub(crate) async fn save(
     let inventory = load_without_files(common)?;
     let readers = if recipients.is_empty() { new_passphrase(ask)? } else { Readers::Keys(keys(recipients)?) };
     let path = output.unwrap_or_else(|| notes::default_name(&inventory.name));
-    let mut change = Change::begin(common, &inventory, "swarm backup", &[]).await?;
+    let mut change = Change::begin(common, &inventory, Command::SwarmBackup, &[]).await?;
     let Some(plan) = change.agree("Do this?", rescue::backup).await else { return Ok(change.end().await) };
     let fetched = match saver(&plan) {
         Some(node) => {
@@ -100,7 +101,7 @@ async fn fetch(change: &Change<'_>, node: &NodeName) -> Result<Backup, Fault> {
     let session = sessions.get(node).ok_or_else(|| Fault::new(node, "no connection"))?;
     let state = apply::fetch_state(session, MOST).await?;
     let view = change.run.view(&change.observation);
-    let membership = Membership::read(&view);
+    let membership = view.membership();
     let roster = membership.ours.as_ref().ok_or_else(|| Fault::new(node, "is no longer in the swarm"))?;
     let record = membership.record(node).ok_or_else(|| Fault::new(node, "is no longer in the swarm"))?;
     // The address that the manager advertises, not the one that others see.
@@ -140,7 +141,8 @@ pub(crate) async fn restore(
     let backup = open(path, identity)?;
     check_name(&inventory, &backup.manifest)?;
     let node = node.unwrap_or_else(|| backup.manifest.node.clone());
-    let mut change = Change::begin(common, &inventory, "swarm restore", std::slice::from_ref(&node)).await?;
+    let mut change =
+        Change::begin(common, &inventory, Command::SwarmRestore, std::slice::from_ref(&node)).await?;
     change.typed(restore_words(path, identity, &node));
     let runs =
         membership::ours(&change.run.view(&change.observation)).as_ref() == Some(&backup.manifest.swarm);
@@ -203,7 +205,7 @@ fn check_name(inventory: &Inventory, manifest: &Manifest) -> Result<(), Failure>
 /// Starts the swarm again with one manager, then lets the other nodes join it.
 pub(crate) async fn recover(common: &Common, lost: Vec<NodeName>) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let mut change = Change::begin(common, &inventory, "swarm recover", &lost).await?;
+    let mut change = Change::begin(common, &inventory, Command::SwarmRecover, &lost).await?;
     let names: Vec<&str> = lost.iter().map(|name| name.0.as_str()).collect();
     change.typed((!lost.is_empty()).then(|| format!("--lost {}", names.join(","))).into_iter().collect());
     let lost = lost.iter().cloned().collect();
@@ -230,7 +232,7 @@ async fn await_certainty(change: &mut Change<'_>) {
     while Instant::now() < deadline && !change.run.stop.is_asked() {
         let view = change.run.view(&change.observation);
         let health = Health::of(&view);
-        let Some(swarm) = Membership::read(&view).ours else { return };
+        let Some(swarm) = view.membership().ours.as_ref() else { return };
         let managers = swarm.nodes.iter().filter(|node| membership::is_manager(node)).count();
         let answer =
             membership::managers(&view).into_iter().filter(|name| view.hosts.contains_key(name)).count();

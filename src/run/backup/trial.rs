@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use crate::apply;
 use crate::cluster::backup::Manifest;
+use crate::event::Command;
 use crate::inventory::model::NodeName;
 use crate::lab::{self, Lab, Spec};
 use crate::run::backup::file::Backup;
@@ -59,7 +60,7 @@ async fn restore(common: &Common, inventory: PathBuf, backup: &Backup) -> Result
     let Manifest { name, holds, made, .. } = &backup.manifest;
     inventory.name.clone_from(name);
     let node = NodeName::from("n1");
-    let mut change = Change::begin(common, &inventory, "swarm restore", &[]).await?;
+    let mut change = Change::begin(common, &inventory, Command::SwarmRestore, &[]).await?;
     if let Some(plan) = agree(&mut change, backup, &node).await {
         start(&mut change, &plan, backup, &node).await?;
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::apply::stack::{self, Contents, Manager, Resolve};
+use crate::event::Command;
 use crate::event::Event;
 use crate::run::failure::Failure;
 use crate::run::inputs::load;
@@ -80,7 +81,7 @@ pub(crate) async fn diff(common: &Common, arguments: &Diff) -> Result<u8, Failur
     let inventory = load(common)?;
     let (project, stack) =
         project::read(common, Some(&inventory), Some(&arguments.files.stack), &arguments.files.sources)?;
-    let run = Run::about_services(common, &inventory, "stack diff", false)?;
+    let run = Run::about_services(common, &inventory, Command::StackDiff, false)?;
     let (session, manager, observed) = manager::connect(&run).await?;
     let prepared =
         Prepared::of(&run, (&manager, &observed), &project, &stack, &arguments.files, false).await?;
@@ -99,7 +100,7 @@ pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failu
     let inventory = load(common)?;
     let (project, stack) =
         project::read(common, Some(&inventory), Some(&arguments.files.stack), &arguments.files.sources)?;
-    let run = Run::about_services(common, &inventory, "stack deploy", true)?;
+    let run = Run::about_services(common, &inventory, Command::StackDeploy, true)?;
     let (session, manager, observed) = manager::connect(&run).await?;
     let detach = arguments.detach.unwrap_or_default();
     let prepared =

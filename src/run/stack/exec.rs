@@ -7,6 +7,7 @@ use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::engine::{Api, SOCKET, take_frame};
+use crate::event::Command;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::options::Common;
@@ -33,7 +34,7 @@ pub(crate) struct Exec {
 
 pub(crate) async fn run(common: &Common, arguments: &Exec) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let run = Run::quietly(common, &inventory, choices(common, &Default::default()), "stack exec")?;
+    let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::StackExec)?;
     let (mut session, _, observed) = manager::connect(&run).await?;
     let (task, node) = task(&observed, &arguments.service)?;
     if session.node().0 != node {

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep_until};
 
 use crate::apply::stack::{Line, LogRange, Logs as Log, Manager, logs};
+use crate::event::Command;
 use crate::report::{Printer, Tone, printable};
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
@@ -68,7 +69,7 @@ fn point_in_time(text: &str) -> Result<Timestamp, &'static str> {
 
 pub(crate) async fn run(common: &Common, arguments: &Logs) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let run = Run::quietly(common, &inventory, choices(common, &Default::default()), "stack logs")?;
+    let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::StackLogs)?;
     let (session, manager, observed) = manager::connect(&run).await?;
     let services = select::services(&observed, &arguments.stack, &arguments.services)?;
     let range = LogRange { tail: arguments.tail, since: arguments.since, follow: arguments.follow };

@@ -7,7 +7,6 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 
 use crate::apply::stack::Manager;
-use crate::cluster::membership::Membership;
 use crate::event::{Event, Sink};
 use crate::fleet::{self, HostSession};
 use crate::host::Fault;
@@ -60,7 +59,7 @@ pub(crate) async fn connect(run: &Run<'_>) -> Result<(HostSession, Manager, Obse
 
 /// The manager that answers for the swarm, of those that a run has reached.
 pub(crate) fn of(run: &Run<'_>, observation: &Observation) -> Option<Manager> {
-    observation.sessions.get(&Membership::read(&run.view(observation)).ours?.via).map(Manager::new)
+    observation.sessions.get(&run.view(observation).manager()?).map(Manager::new)
 }
 
 /// Connects to one node.

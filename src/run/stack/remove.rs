@@ -3,6 +3,7 @@
 use futures_util::future::try_join_all;
 
 use crate::apply::stack::remove;
+use crate::event::Command;
 use crate::event::Event;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
@@ -13,7 +14,7 @@ use crate::stack::plan::{ServiceAction, ServicePlan, StackPlan, of_stack};
 
 pub(crate) async fn run(common: &Common, stacks: &[String]) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let run = Run::about_services(common, &inventory, "stack rm", true)?;
+    let run = Run::about_services(common, &inventory, Command::StackRm, true)?;
     let (session, manager, observed) = manager::connect(&run).await?;
     let mut known = Vec::new();
     for stack in stacks {

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use crate::apply::stack;
+use crate::event::Command;
 use crate::event::Event;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
@@ -17,7 +18,7 @@ use crate::stack::tasks::name;
 
 pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let run = Run::about_services(common, &inventory, "stack rollback", true)?;
+    let run = Run::about_services(common, &inventory, Command::StackRollback, true)?;
     let (session, manager, observed) = manager::connect(&run).await?;
     let names = network_names(&observed);
     let back = |service: &Value| compare_services(&service["Spec"], &service["PreviousSpec"], &names);
@@ -39,7 +40,7 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
 
 pub(crate) async fn restart(common: &Common, arguments: &Services) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let run = Run::about_services(common, &inventory, "stack restart", true)?;
+    let run = Run::about_services(common, &inventory, Command::StackRestart, true)?;
     let (session, manager, observed) = manager::connect(&run).await?;
     let services = select::services(&observed, &arguments.stack, &arguments.services)?;
     show(&run, &services, |_| Difference { restarts: true, ..Difference::default() });

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::{START_LIMIT, waiting};
 use crate::apply::stack::{Manager, restart};
+use crate::event::Command;
 use crate::event::Event;
 use crate::fleet::HostSession;
 use crate::run::failure::Failure;
@@ -20,7 +21,7 @@ use crate::stack::tasks::{node_name, should_run};
 
 pub(crate) async fn run(common: &Common, stack: Option<&str>) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let run = Run::about_services(common, &inventory, "stack spread", true)?;
+    let run = Run::about_services(common, &inventory, Command::StackSpread, true)?;
     let (session, manager, observed) = manager::connect(&run).await?;
     if let Some(stack) = stack.filter(|stack| of_stack(&observed.services, stack).next().is_none()) {
         let failure = Failure::new(exit::USAGE, format!("the swarm has no stack `{stack}`"));

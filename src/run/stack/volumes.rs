@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use crate::apply::stack::Manager;
 use crate::cluster::NODE_LABEL;
-use crate::cluster::membership::Membership;
 use crate::engine::Error;
+use crate::event::Command;
 use crate::inventory::model::NodeName;
 use crate::plan::volumes::{OldVolume, recreate};
 use crate::run::change::Change;
@@ -26,9 +26,9 @@ type Wanted = BTreeMap<NodeName, BTreeSet<Volume>>;
 
 pub(crate) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let mut change = Change::begin(common, &inventory, "stack recreate-volumes", &[]).await?;
+    let mut change = Change::begin(common, &inventory, Command::StackRecreateVolumes, &[]).await?;
     change.typed(vec![stack.to_owned()]);
-    let old = match Membership::read(&change.run.view(&change.observation)).ours {
+    let old = match change.run.view(&change.observation).membership().ours.as_ref() {
         Some(roster) => {
             let manager = Manager::new(&change.observation.sessions[&roster.via]);
             let observed = manager.observe().await.map_err(|error| refused(&error))?;

@@ -16,11 +16,6 @@ pub(in super::super) const UNIT: &str = "docker.service";
 /// second.
 const TOLERANCE_MS: i64 = 2000;
 
-/// What a restart of the engine interrupts.
-pub fn restarts() -> String {
-    "restarts docker, and every container on the host with it".to_owned()
-}
-
 /// Whether `file` was written after the engine started, so that the engine has not read it. A file with a time in the
 /// future, from a clock that was wrong, does not count: it would be newer than any engine.
 pub(in super::super) fn is_stale(

@@ -4,6 +4,7 @@ use super::*;
 use crate::cluster::world::World;
 use crate::facts::engine::setup::{Setup, Snap};
 use crate::inventory::model::{EngineSource, Role};
+use crate::plan::Plan;
 use crate::plan::make;
 use crate::plan::tests::{on_bare_hosts, on_settled_hosts, titles};
 

@@ -24,7 +24,7 @@ impl Undo {
         if role == before || self.leaving.contains(node) {
             return Vec::new();
         }
-        let records = self.membership.ours.iter().flat_map(|roster| &roster.nodes);
+        let records = self.membership.records();
         let Some(record) = records.into_iter().find(|record| record.id == node_id).cloned() else {
             return Vec::new();
         };

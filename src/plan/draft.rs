@@ -1,0 +1,48 @@
+//! A plan while it is made.
+
+use std::collections::BTreeMap;
+
+use super::{Action, Phase, PhaseName, Plan, Step};
+use crate::cluster::{Finding, View};
+use crate::inventory::model::NodeName;
+
+/// A plan whose phases can still get or lose steps.
+pub(super) struct Draft {
+    pub(super) phases: BTreeMap<PhaseName, Vec<Step>>,
+    /// Everything but the phases.
+    pub(super) plan: Plan,
+}
+
+impl Draft {
+    pub(super) fn new() -> Self {
+        Self { phases: BTreeMap::new(), plan: Plan::new(Vec::new()) }
+    }
+
+    pub(super) fn phase(&mut self, name: PhaseName) -> &mut Vec<Step> {
+        self.phases.entry(name).or_default()
+    }
+
+    pub(super) fn add(&mut self, phase: PhaseName, node: &NodeName, action: Action) {
+        self.phase(phase).push(Step { node: node.clone(), action });
+    }
+
+    /// The plan, without empty phases.
+    pub(super) fn finish(self) -> Plan {
+        let phases = self.phases.into_iter().filter(|(_, steps)| !steps.is_empty());
+        Plan { phases: phases.map(|(name, steps)| Phase { name, steps }).collect(), ..self.plan }
+    }
+}
+
+/// Removes steps and findings that are only about nodes outside `--limit`.
+pub(super) fn keep_to_limit(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
+    for steps in phases.values_mut() {
+        steps.retain(|step| view.choices.includes(&step.node));
+    }
+    let concerns = |finding: &Finding| {
+        finding.nodes.is_empty() || finding.nodes.iter().any(|node| view.choices.includes(node))
+    };
+    plan.origins.retain(|origin| view.choices.includes(&origin.node));
+    plan.refusals.retain(concerns);
+    plan.problems.retain(concerns);
+    plan.warnings.retain(concerns);
+}
