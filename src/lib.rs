@@ -24,6 +24,7 @@ mod mask;
 pub mod plan;
 mod registry;
 pub mod report;
+pub mod rules;
 mod run;
 pub mod scan;
 pub mod ssh;

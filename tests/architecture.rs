@@ -17,9 +17,6 @@ const TOOLS: &[&str] = &["atomic", "encoding", "mask", "subnets", "words"];
 /// The programs, and what the fuzz targets call: these may use everything.
 const ENTRANCES: &[&str] = &["lib", "main", "bin", "fuzzing"];
 
-/// The uses of a higher room that docs/contributing.md explains.
-const UPWARDS: &[(&str, &str)] = &[("plan", "audit")];
-
 /// The rooms from the top floor down, each with its job.
 fn rooms() -> Vec<(&'static str, &'static str)> {
     let table = PAGE.split("| room | job |").nth(1).expect("the table of rooms");
@@ -103,10 +100,7 @@ fn each_room_uses_only_rooms_below_it() {
             }
         }
     }
-    let is_explained = |(from, to, _): &&(String, String, PathBuf)| UPWARDS.contains(&(from, to));
-    let unexplained: Vec<_> = upwards.iter().filter(|upward| !is_explained(upward)).collect();
-    assert!(unexplained.is_empty(), "rooms use higher ones: {unexplained:#?}");
-    assert!(UPWARDS.len() <= upwards.len(), "an exception is not needed: {upwards:#?}");
+    assert!(upwards.is_empty(), "rooms use higher ones: {upwards:#?}");
 }
 
 #[test]

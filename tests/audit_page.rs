@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use serde_json::Value;
-use skep::audit::{CHECKS, Changes, Report, Severity};
+use skep::audit::{CHECKS, Changes, Report};
+use skep::cluster::Severity;
 use skep::report::audit_page;
 
 const SAMPLE: &str = include_str!("fixtures/audit/v1.json");

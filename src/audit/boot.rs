@@ -1,8 +1,10 @@
 //! Checks of pending reboots, of the first start, and of what happens at each start.
 
-use super::{AuditedHost, Check, Family, Judgement};
+use super::{Check, Family};
+use crate::cluster::Finding;
 use crate::facts::inspection::boot::{Boot, FIRST_RUN, REBOOT, RESIZE};
 use crate::resource::wizard::{MARKER, preset_password};
+use crate::rules::InspectedHost;
 
 /// The service that makes `network-online.target` wait, for each service that manages the network.
 const WAITING: &[(&str, &str)] = &[
@@ -65,7 +67,7 @@ pub(super) const WAIT_ONLINE: Check = Check {
     examine: |case| case.each(wait_online),
 };
 
-fn reboot(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+fn reboot(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let boot = &subject.inspection.boot;
     let release = &subject.facts().kernel.release;
     let container = !subject.inspection.time.container.is_empty();
@@ -79,7 +81,7 @@ fn reboot(subject: &AuditedHost<'_>) -> Vec<Judgement> {
     if boot.modular && !container && !boot.kernels.contains(release) {
         let others = if boot.kernels.is_empty() { "no kernel".to_owned() } else { boot.kernels.join(", ") };
         found.push(
-            Judgement::warning(format!(
+            Finding::warning(format!(
                 "the modules of the running kernel {release} are gone: it can load no more modules"
             ))
             .seen("/lib/modules", format!("has {others}"))
@@ -90,24 +92,24 @@ fn reboot(subject: &AuditedHost<'_>) -> Vec<Judgement> {
         let packages = boot.reboot_for.join(", ");
         let of = if packages.is_empty() { String::new() } else { format!(" of {packages}") };
         found.push(
-            Judgement::note(format!("updates{of} take effect only after a reboot"))
+            Finding::note(format!("updates{of} take effect only after a reboot"))
                 .seen(REBOOT, packages)
                 .remedy(reboot_help),
         );
     }
     if found.is_empty() {
-        found.push(Judgement::ok("no reboot is due").seen(REBOOT, "is not there"));
+        found.push(Finding::ok("no reboot is due").seen(REBOOT, "is not there"));
     }
     found
 }
 
-fn first_boot(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+fn first_boot(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let boot = &subject.inspection.boot;
     let address = &subject.node.address;
     let mut found = Vec::new();
     if boot.first_login {
         found.push(
-            Judgement::warning(
+            Finding::warning(
                 "Armbian's first questions are not answered: the next login on a terminal will get them",
             )
             .seen(MARKER, "is there")
@@ -118,11 +120,11 @@ fn first_boot(subject: &AuditedHost<'_>) -> Vec<Judgement> {
     for user in &boot.preset_users {
         let problem = preset_password(user);
         let evidence = format!("the password of {user} is as at the first login");
-        found.push(Judgement::warning(problem.message).seen("/etc/shadow", evidence).remedy(problem.help));
+        found.push(Finding::warning(problem.message).seen("/etc/shadow", evidence).remedy(problem.help));
     }
     if boot.first_run {
         found.push(
-            Judgement::warning(
+            Finding::warning(
                 "Armbian's first start is not finished: host keys and addresses may still change",
             )
             .seen(FIRST_RUN, "is enabled")
@@ -133,40 +135,40 @@ fn first_boot(subject: &AuditedHost<'_>) -> Vec<Judgement> {
     }
     if boot.resize {
         found.push(
-            Judgement::warning("the file system grows to the whole card only after another reboot")
+            Finding::warning("the file system grows to the whole card only after another reboot")
                 .seen(RESIZE, "is there")
                 .remedy("run `systemctl reboot` on the host"),
         );
     }
     let armbian = subject.facts().system.armbian_board.is_some();
     if found.is_empty() && armbian {
-        found.push(Judgement::ok("the first start is finished").seen(MARKER, "is not there"));
+        found.push(Finding::ok("the first start is finished").seen(MARKER, "is not there"));
     }
     found
 }
 
-fn autologin(subject: &AuditedHost<'_>) -> Judgement {
+fn autologin(subject: &InspectedHost<'_>) -> Finding {
     let Boot { autologin: files, consoles, .. } = &subject.inspection.boot;
     if files.is_empty() && consoles.is_empty() {
-        return Judgement::ok("consoles ask for a login")
+        return Finding::ok("consoles ask for a login")
             .seen("/etc/systemd/system/*getty@*.d", "no --autologin");
     }
-    let judgement = match consoles.is_empty() {
-        true => Judgement::warning("consoles log a user in without a password"),
-        false => Judgement::warning(format!("anybody can type commands on {}", consoles.join(", "))),
+    let finding = match consoles.is_empty() {
+        true => Finding::warning("consoles log a user in without a password"),
+        false => Finding::warning(format!("anybody can type commands on {}", consoles.join(", "))),
     };
-    let judgement = files.iter().fold(judgement, |judgement, file| judgement.seen(file, "--autologin"));
-    let judgement = consoles
+    let finding = files.iter().fold(finding, |finding, file| finding.seen(file, "--autologin"));
+    let finding = consoles
         .iter()
-        .fold(judgement, |judgement, console| judgement.seen(console, "a login without a password is open"));
+        .fold(finding, |finding, console| finding.seen(console, "a login without a password is open"));
     let restart = "systemctl try-restart '*getty@*' 'kmsconvt@*'";
-    judgement.remedy(match files.is_empty() {
+    finding.remedy(match files.is_empty() {
         true => format!("run `{restart}` on the host"),
         false => format!("run `rm {} && systemctl daemon-reload && {restart}` on the host", files.join(" ")),
     })
 }
 
-fn wait_online(subject: &AuditedHost<'_>) -> Option<Judgement> {
+fn wait_online(subject: &InspectedHost<'_>) -> Option<Finding> {
     let share = subject.mounts().next()?;
     let boot = &subject.inspection.boot;
     let place = "network-online.target.wants";
@@ -176,20 +178,20 @@ fn wait_online(subject: &AuditedHost<'_>) -> Option<Judgement> {
         WAITING.iter().any(|(_, waiting)| *waiting == bare) || ALSO_WAITING.contains(&bare.as_str())
     };
     if let Some(unit) = boot.online.iter().find(waits) {
-        return Some(Judgement::ok("mounts wait for the network").seen(place, unit));
+        return Some(Finding::ok("mounts wait for the network").seen(place, unit));
     }
     let listed = if boot.online.is_empty() { "nothing".to_owned() } else { boot.online.join(", ") };
     let known = WAITING.iter().find(|(manager, _)| boot.networks.iter().any(|running| running == manager));
     let Some((_, waiting)) = known else {
         return Some(
-            Judgement::unknown("it is not known whether mounts wait for the network")
+            Finding::unknown("it is not known whether mounts wait for the network")
                 .seen(place, listed)
                 .seen("/sys/fs/cgroup/system.slice", "neither NetworkManager nor systemd-networkd"),
         );
     };
     let at = share.mount.as_ref().map(|mount| mount.at.display().to_string()).unwrap_or_default();
     Some(
-        Judgement::warning(format!("nothing waits for the network at boot, so {at} may not be mounted"))
+        Finding::warning(format!("nothing waits for the network at boot, so {at} may not be mounted"))
             .seen(place, listed)
             .remedy(format!("run `systemctl enable {waiting}` on the host")),
     )

@@ -1,7 +1,9 @@
 //! The hosts' clocks, and the services that set them.
 
-use super::{AuditedHost, Check, CheckInput, Family, Judgement, Verdict};
-use crate::plan::clocks::{self, CLOCKS_APART_MS};
+use super::{Check, CheckInput, Family};
+use crate::cluster::Finding;
+use crate::rules::InspectedHost;
+use crate::rules::clocks::{self, CLOCKS_APART_MS};
 
 /// A larger difference does no harm yet, but shows that nothing sets one of the clocks.
 const WARNED_APART_MS: i64 = 2_000;
@@ -46,7 +48,7 @@ pub(super) const RTC: Check = Check {
     examine: |case| case.each(rtc),
 };
 
-fn clocks(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn clocks(case: &CheckInput<'_>) -> Vec<Finding> {
     let leads = clocks::leads(case.view);
     let mut verdicts = case.each(|subject| {
         let name = &subject.node.name;
@@ -56,22 +58,22 @@ fn clocks(case: &CheckInput<'_>) -> Vec<Verdict> {
     let all = clocks::offset(case.view).unwrap_or_default();
     if all.abs() > CLOCKS_APART_MS {
         let direction = if all > 0 { "ahead of" } else { "behind" };
-        let judgement = Judgement::warning(format!(
+        let finding = Finding::warning(format!(
             "the nodes' clocks are {} s {direction} this computer's clock: one of the two is wrong",
             all.abs() / 1000
         ));
-        let judgement = judgement
+        let finding = finding
             .seen("clock_gettime on each node", format!("{all} ms from this computer's clock (median)"))
             .remedy(
                 "compare `timedatectl` here and on a node; `timedatectl set-ntp true` sets a clock from the \
                  network",
             );
-        verdicts.push(judgement.about([]));
+        verdicts.push(finding.about([]));
     }
     verdicts
 }
 
-fn clock(subject: &AuditedHost<'_>, lead: i64, has_others: bool) -> Judgement {
+fn clock(subject: &InspectedHost<'_>, lead: i64, has_others: bool) -> Finding {
     let finding = clocks::finding(subject.node.name.clone(), lead);
     let direction = if lead > 0 { "ahead of" } else { "behind" };
     let seconds = format!("{}.{} s", lead.abs() / 1000, lead.abs() % 1000 / 100);
@@ -80,46 +82,46 @@ fn clock(subject: &AuditedHost<'_>, lead: i64, has_others: bool) -> Judgement {
         true => "the clock agrees with the other nodes",
         false => "no other node has a clock to compare with",
     };
-    let judgement = match lead.abs() {
-        lead if lead > CLOCKS_APART_MS => Judgement::error(message).remedy(finding.help),
-        lead if lead > WARNED_APART_MS => Judgement::warning(message).remedy(finding.help),
-        _ => Judgement::ok(agrees),
+    let finding = match lead.abs() {
+        lead if lead > CLOCKS_APART_MS => Finding::error(message).remedy(finding.help()),
+        lead if lead > WARNED_APART_MS => Finding::warning(message).remedy(finding.help()),
+        _ => Finding::ok(agrees),
     };
     let here = subject.host.clock_offset_ms;
-    judgement.seen(
+    finding.seen(
         "clock_gettime",
         format!("{lead} ms from the median of all nodes, {here} ms from this computer"),
     )
 }
 
-fn source(subject: &AuditedHost<'_>) -> Judgement {
+fn source(subject: &InspectedHost<'_>) -> Finding {
     let time = &subject.inspection.time;
     let synchronised = subject.facts().clock.synchronised;
     let flag = if synchronised { "synchronised" } else { "not synchronised" };
-    let judgement = match &time.running[..] {
+    let finding = match &time.running[..] {
         _ if !time.container.is_empty() => {
-            Judgement::ok("a container uses the clock of the computer that it runs on")
+            Finding::ok("a container uses the clock of the computer that it runs on")
                 .seen("/run/systemd/container", &time.container)
         }
         [] if synchronised => {
-            Judgement::note("the clock is synchronised, but not by a service that skep knows")
+            Finding::note("the clock is synchronised, but not by a service that skep knows")
         }
-        [] => Judgement::warning("no service sets the clock").remedy(match time.installed.first() {
+        [] => Finding::warning("no service sets the clock").remedy(match time.installed.first() {
             Some(unit) => format!("run `systemctl enable --now {unit}` on the host"),
             None => "run `apt-get install -y systemd-timesyncd` on the host".to_owned(),
         }),
-        [unit] if synchronised => Judgement::ok(format!("{} sets the clock", name_of(unit))),
-        [unit] => Judgement::warning(format!("{} runs, but has not set the clock yet", name_of(unit)))
+        [unit] if synchronised => Finding::ok(format!("{} sets the clock", name_of(unit))),
+        [unit] => Finding::warning(format!("{} runs, but has not set the clock yet", name_of(unit)))
             .remedy(format!("run {} on the host to see why", status_command(unit))),
         units => {
             let names: Vec<_> = units.iter().map(|unit| name_of(unit)).collect();
-            Judgement::note(format!("{} set the clock at the same time", names.join(" and ")))
+            Finding::note(format!("{} set the clock at the same time", names.join(" and ")))
                 .remedy(format!("keep one: `systemctl disable --now {}`", units[units.len() - 1]))
         }
     };
-    let judgement = judgement.seen("/sys/fs/cgroup/system.slice", listed(&time.running));
+    let finding = finding.seen("/sys/fs/cgroup/system.slice", listed(&time.running));
     // The kernel's flag says nothing about a container, which cannot set the clock.
-    if time.container.is_empty() { judgement.seen("adjtimex", flag) } else { judgement }
+    if time.container.is_empty() { finding.seen("adjtimex", flag) } else { finding }
 }
 
 fn name_of(unit: &str) -> &str {
@@ -140,18 +142,18 @@ fn listed(units: &[String]) -> String {
     if units.is_empty() { "no service for the clock".to_owned() } else { units.join(", ") }
 }
 
-fn rtc(subject: &AuditedHost<'_>) -> Option<Judgement> {
+fn rtc(subject: &InspectedHost<'_>) -> Option<Finding> {
     let time = &subject.inspection.time;
     if !time.container.is_empty() {
         return None;
     }
     let place = "/sys/class/rtc/rtc0";
     if time.rtc {
-        return Some(Judgement::ok("a clock runs while the host is off").seen(place, "is there"));
+        return Some(Finding::ok("a clock runs while the host is off").seen(place, "is there"));
     }
     let saved = if time.saved { "of its last shutdown" } else { "of its image" };
     Some(
-        Judgement::note(format!(
+        Finding::note(format!(
             "no clock runs while the host is off: it starts with the time {saved}, until the network sets \
              the clock"
         ))

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::report::Report;
-use super::verdict::{Severity, Verdict};
+use crate::cluster::{Finding, Severity};
 use crate::inventory::model::NodeName;
 
 /// Version of the JSON format of [`Changes`]. Increase it if an old reader would misread new changes.
@@ -157,7 +157,7 @@ struct Statement<'a> {
 
 fn by_place(report: &Report) -> BTreeMap<Place<'_>, Vec<Statement<'_>>> {
     let mut places: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for Verdict { check, nodes, severity, message, .. } in &report.verdicts {
+    for Finding { check, nodes, severity, message, .. } in &report.verdicts {
         let statement = Statement { severity: *severity, message };
         let mut add = |node| places.entry((check.as_str(), node)).or_default().push(statement);
         match nodes.is_empty() {

@@ -3,12 +3,12 @@
 use jiff::Span;
 use jiff::civil::{Date, date as civil};
 
-use super::AuditedHost;
+use crate::rules::InspectedHost;
 
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
 /// Today, by this computer's clock, because the host's own clock may be wrong.
-pub(super) fn today(subject: &AuditedHost<'_>) -> i64 {
+pub(super) fn today(subject: &InspectedHost<'_>) -> i64 {
     (subject.facts().clock.unix_ms - subject.host.clock_offset_ms).div_euclid(DAY_MS)
 }
 

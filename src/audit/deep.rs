@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
+use super::CheckInput;
 use super::ask::{ask, why};
-use super::{AuditedHost, CheckInput};
 use crate::facts::inspection::nfs::is_nfs;
 use crate::fleet::HostSession;
 use crate::inventory::model::{NodeName, Share, ShareMount};
 use crate::resource::exports::options::{effective, is_on};
+use crate::rules::InspectedHost;
 use crate::wire::exercise::{Exercise, Exercised};
 use crate::wire::{Answer, Body};
 
@@ -46,7 +47,7 @@ pub(crate) async fn drive(
     join_all(used).await.into_iter().flatten().collect()
 }
 
-fn is_mounted(subject: &AuditedHost<'_>, mount: &ShareMount) -> bool {
+fn is_mounted(subject: &InspectedHost<'_>, mount: &ShareMount) -> bool {
     subject.nfs().mounts.iter().any(|row| row.at == mount.at && is_nfs(&row.info.fstype))
 }
 

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::{AuditedHost, Check, CheckInput, Family, Judgement, Verdict};
+use super::{Check, CheckInput, Family};
+use crate::cluster::Finding;
 use crate::cluster::Host;
 use crate::cluster::advertise::{self, Address};
 use crate::cluster::twins::Identity;
 use crate::inventory::model::NodeName;
+use crate::rules::InspectedHost;
 
 pub(super) const MACHINE_ID: Check = Check {
     id: "machine-id",
@@ -83,35 +85,35 @@ pub(super) const LOOKUP: Check = Check {
 };
 
 /// Nodes that share a value get one verdict together, each other node gets its own.
-fn unique(case: &CheckInput<'_>, identity: Identity) -> Vec<Verdict> {
+fn unique(case: &CheckInput<'_>, identity: Identity) -> Vec<Finding> {
     let name = identity.name();
     let twins = identity.twins(case.view);
     let mut verdicts: Vec<_> = twins
         .iter()
         .map(|twins| {
             let shown = shown(identity, case, &twins.nodes, &twins.value);
-            let judgement = Judgement::error(format!("several nodes have the same {name}, {shown}"));
-            let judgement = twins.nodes.iter().fold(judgement, |judgement, node| {
-                judgement.seen(format!("{} on {node}", place(identity)), &shown)
+            let finding = Finding::error(format!("several nodes have the same {name}, {shown}"));
+            let finding = twins.nodes.iter().fold(finding, |finding, node| {
+                finding.seen(format!("{} on {node}", place(identity)), &shown)
             });
-            judgement.remedy(&twins.help).about(twins.nodes.clone())
+            finding.remedy(&twins.help).about(twins.nodes.clone())
         })
         .collect();
     let alone = |node: &NodeName| !twins.iter().any(|twins| twins.nodes.contains(node));
     let others = case.subjects().filter(|subject| alone(&subject.node.name));
     verdicts.extend(others.filter_map(|subject| {
         let value = identity.of(subject.host)?;
-        let judgement = match (value.is_empty(), identity) {
-            (true, Identity::Machine) => Judgement::warning("the host has no machine-id")
+        let finding = match (value.is_empty(), identity) {
+            (true, Identity::Machine) => Finding::warning("the host has no machine-id")
                 .seen(place(identity), "has none")
                 .remedy("run `systemd-machine-id-setup` on the host and reboot"),
             (true, _) => {
-                Judgement::warning(format!("the host has no {name}")).seen(place(identity), "has none")
+                Finding::warning(format!("the host has no {name}")).seen(place(identity), "has none")
             }
-            (false, _) => Judgement::ok(format!("the {name} is unique"))
+            (false, _) => Finding::ok(format!("the {name} is unique"))
                 .seen(place(identity), shown_of(identity, subject.host, &value)),
         };
-        Some(judgement.about([subject.node.name.clone()]))
+        Some(finding.about([subject.node.name.clone()]))
     }));
     verdicts
 }
@@ -138,23 +140,21 @@ fn shown(identity: Identity, case: &CheckInput<'_>, nodes: &[NodeName], value: &
     host.map_or_else(|| value.to_owned(), |host| shown_of(identity, host, value))
 }
 
-fn hostnames(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn hostnames(case: &CheckInput<'_>) -> Vec<Finding> {
     let mut verdicts = unique(case, Identity::Hostname);
     verdicts.extend(case.each(|subject| {
         let (file, kernel) = (&subject.facts().system.hostname, &subject.inspection.boot.names.kernel);
         (!kernel.is_empty() && file != kernel).then(|| {
-            Judgement::note(format!(
-                "the host is called {kernel} until its next start, and {file} after that"
-            ))
-            .seen("/proc/sys/kernel/hostname", kernel)
-            .seen("/etc/hostname", file)
-            .remedy(format!("run `hostnamectl set-hostname {file}` on the host"))
+            Finding::note(format!("the host is called {kernel} until its next start, and {file} after that"))
+                .seen("/proc/sys/kernel/hostname", kernel)
+                .seen("/etc/hostname", file)
+                .remedy(format!("run `hostnamectl set-hostname {file}` on the host"))
         })
     }));
     verdicts
 }
 
-fn addresses(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn addresses(case: &CheckInput<'_>) -> Vec<Finding> {
     let subjects: Vec<_> = case.subjects().collect();
     // If no address can be chosen, another check reports that.
     let chosen: BTreeMap<NodeName, Address> = subjects
@@ -169,9 +169,9 @@ fn addresses(case: &CheckInput<'_>) -> Vec<Verdict> {
         .map(|finding| {
             let ip = finding.nodes.first().and_then(|node| chosen.get(node)).map(Address::addr);
             let ip = ip.map(|ip| ip.to_string()).unwrap_or_default();
-            Judgement::error(format!("several nodes have the same address, {ip}"))
+            Finding::error(format!("several nodes have the same address, {ip}"))
                 .seen("getifaddrs", ip)
-                .remedy(finding.help)
+                .remedy(finding.help())
                 .about(finding.nodes)
         })
         .collect();
@@ -179,7 +179,7 @@ fn addresses(case: &CheckInput<'_>) -> Vec<Verdict> {
     let reported: Vec<_> = verdicts.iter().flat_map(|verdict| verdict.nodes.clone()).collect();
     let alone = chosen.iter().filter(|(node, _)| !reported.contains(node));
     verdicts.extend(alone.map(|(node, address)| {
-        Judgement::ok(format!("the address {} is unique", address.addr()))
+        Finding::ok(format!("the address {} is unique", address.addr()))
             .seen("getifaddrs", address.to_string())
             .about([node.clone()])
     }));
@@ -187,7 +187,7 @@ fn addresses(case: &CheckInput<'_>) -> Vec<Verdict> {
 }
 
 /// Nodes that have the same hardware address on the same network.
-fn same_macs(subjects: &[AuditedHost<'_>], chosen: &BTreeMap<NodeName, Address>) -> Vec<Verdict> {
+fn same_macs(subjects: &[InspectedHost<'_>], chosen: &BTreeMap<NodeName, Address>) -> Vec<Finding> {
     let mut holders: BTreeMap<(String, String), Vec<(NodeName, String)>> = BTreeMap::new();
     for subject in subjects {
         let Some(address) = chosen.get(&subject.node.name) else { continue };
@@ -200,11 +200,11 @@ fn same_macs(subjects: &[AuditedHost<'_>], chosen: &BTreeMap<NodeName, Address>)
     let shared = holders.into_iter().filter(|(_, nodes)| nodes.len() > 1);
     shared
         .map(|((mac, network), nodes)| {
-            let judgement = Judgement::error(format!("several nodes have the same MAC, {mac}, in {network}"));
-            let judgement = nodes.iter().fold(judgement, |judgement, (node, interface)| {
-                judgement.seen(format!("getifaddrs on {node}"), format!("{interface} {mac}"))
+            let finding = Finding::error(format!("several nodes have the same MAC, {mac}, in {network}"));
+            let finding = nodes.iter().fold(finding, |finding, (node, interface)| {
+                finding.seen(format!("getifaddrs on {node}"), format!("{interface} {mac}"))
             });
-            judgement
+            finding
                 .remedy(format!(
                     "on all nodes but one, remove `{mac}` from the file that sets it, and reboot: `grep \
                      -rniE \"{mac}|ethaddr\" /etc/netplan /etc/systemd/network /etc/network \
@@ -215,23 +215,23 @@ fn same_macs(subjects: &[AuditedHost<'_>], chosen: &BTreeMap<NodeName, Address>)
         .collect()
 }
 
-fn lookup(subject: &AuditedHost<'_>) -> Judgement {
+fn lookup(subject: &InspectedHost<'_>) -> Finding {
     let (names, hostname) = (&subject.inspection.boot.names, &subject.facts().system.hostname);
     if !names.hosts.is_empty() {
-        return Judgement::ok("the host knows its own name").seen("/etc/hosts", &names.hosts);
+        return Finding::ok("the host knows its own name").seen("/etc/hosts", &names.hosts);
     }
     let knows_own_name = |service: &str| service == "myhostname" || service == "resolve";
     if names.lookup.split_whitespace().any(knows_own_name) {
-        return Judgement::ok("the host knows its own name").seen("/etc/nsswitch.conf", &names.lookup);
+        return Finding::ok("the host knows its own name").seen("/etc/nsswitch.conf", &names.lookup);
     }
     let through = &subject.inspection.access.by;
-    let judgement = if through == "sudo" {
-        Judgement::warning("the host does not know its own name, so every sudo asks the network for it")
+    let finding = if through == "sudo" {
+        Finding::warning("the host does not know its own name, so every sudo asks the network for it")
     } else {
-        Judgement::note("the host does not know its own name, and asks the network for it")
+        Finding::note("the host does not know its own name, and asks the network for it")
     };
     let lookup = if names.lookup.is_empty() { "no line `hosts:`" } else { &names.lookup };
-    judgement
+    finding
         .seen("/etc/hosts", format!("no line with {hostname}"))
         .seen("/etc/nsswitch.conf", lookup)
         .remedy(format!("run `echo '127.0.1.1 {hostname}' >> /etc/hosts` on the host"))

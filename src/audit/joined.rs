@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Check, CheckInput, Reach, Severity, Verdict, engine, network, swarm};
+use super::{Check, CheckInput, Reach, engine, network, swarm};
+use crate::cluster::Severity;
 use crate::cluster::{Finding, Host, View};
 use crate::facts::inspection::Network;
 use crate::facts::{Inspection, Surroundings};
@@ -25,10 +26,10 @@ pub(crate) fn findings(view: &View<'_>, reach: &Reach, joined: &BTreeSet<NodeNam
     let case = CheckInput { view: &view, unreachable, reach: Some(reach), deep: None, services: None };
     let examine =
         |checks: &[&Check]| checks.iter().flat_map(|check| (check.examine)(&case)).collect::<Vec<_>>();
-    let is_new = |verdict: &Verdict| verdict.nodes.iter().any(|node| joined.contains(node));
+    let is_new = |verdict: &Finding| verdict.nodes.iter().any(|node| joined.contains(node));
     let verdicts = examine(BETWEEN).into_iter().chain(examine(OF_EACH).into_iter().filter(is_new));
     let errors = verdicts.filter(|verdict| verdict.severity == Severity::Error);
-    let mut merged: Vec<Verdict> = Vec::new();
+    let mut merged: Vec<Finding> = Vec::new();
     for error in errors {
         match merged.iter_mut().find(|known| known.message == error.message) {
             Some(known) => {
@@ -39,16 +40,8 @@ pub(crate) fn findings(view: &View<'_>, reach: &Reach, joined: &BTreeSet<NodeNam
             None => merged.push(error),
         }
     }
-    merged.into_iter().map(finding).collect()
-}
-
-fn finding(verdict: Verdict) -> Finding {
-    Finding {
-        nodes: verdict.nodes,
-        message: verdict.message,
-        // No node joins in the next run, so that run does not try this again.
-        help: format!("{}\nthen run `skep audit` to try it again", verdict.remedy.join("\n")),
-    }
+    // No node joins in the next run, so that run does not try this again.
+    merged.into_iter().map(|error| error.remedy("then run `skep audit` to try it again")).collect()
 }
 
 /// The nodes that findings are about.
@@ -90,7 +83,7 @@ mod tests {
         let found = findings(&world, &reach(TryResult::Blocked("it does not arrive".to_owned())));
         assert_eq!(found[0].message, "7777/udp cannot be reached by n1: it does not arrive");
         let command = "on n2: `iptables -I INPUT -s 192.168.2.1 -p udp --dport 7777 -j ACCEPT`";
-        assert!(found[0].help.starts_with(command), "{}", found[0].help);
+        assert!(found[0].help().starts_with(command), "{}", found[0].help());
         assert_eq!(concerned(&found), ["n2".into()].into());
     }
 

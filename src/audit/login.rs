@@ -1,6 +1,8 @@
 //! Which user the agent runs as, and when the login expires.
 
-use super::{AuditedHost, Check, Family, Judgement, days};
+use super::{Check, Family, days};
+use crate::cluster::Finding;
+use crate::rules::InspectedHost;
 use crate::words::count;
 
 /// A password or an account that expires within this many days is a warning.
@@ -30,7 +32,7 @@ pub(super) const ACCOUNT: Check = Check {
     examine: |case| case.each(account),
 };
 
-fn login(subject: &AuditedHost<'_>) -> Judgement {
+fn login(subject: &InspectedHost<'_>) -> Finding {
     let access = &subject.inspection.access;
     let user = match access.account.user.as_str() {
         "" => "an unknown user",
@@ -38,37 +40,37 @@ fn login(subject: &AuditedHost<'_>) -> Judgement {
     };
     if !access.root {
         let file = subject.inventory.path.display();
-        return Judgement::error(format!(
+        return Finding::error(format!(
             "the agent runs as {user}, not as root, so it cannot change anything"
         ))
         .seen("geteuid", "not 0")
         .remedy(format!("remove `sudo: never` from {file}, or write `user: root` to {}", subject.node.name));
     }
     match access.by.as_str() {
-        "" => Judgement::ok(format!("{user} logs in")).seen("geteuid", "0"),
+        "" => Finding::ok(format!("{user} logs in")).seen("geteuid", "0"),
         "sudo" => through_sudo(subject, user),
-        by => Judgement::ok(format!("{user} becomes root through {by}")).seen("geteuid", "0"),
+        by => Finding::ok(format!("{user} becomes root through {by}")).seen("geteuid", "0"),
     }
 }
 
-fn through_sudo(subject: &AuditedHost<'_>, user: &str) -> Judgement {
+fn through_sudo(subject: &InspectedHost<'_>, user: &str) -> Finding {
     let place = format!("sudo -l -U {user}");
     let Some(rule) = rule(&subject.inspection.access.rules) else {
-        return Judgement::ok(format!("{user} becomes root through sudo")).seen("geteuid", "0");
+        return Finding::ok(format!("{user} becomes root through sudo")).seen("geteuid", "0");
     };
     if !rule.password {
-        return Judgement::ok(format!("{user} becomes root through sudo, without a password"))
+        return Finding::ok(format!("{user} becomes root through sudo, without a password"))
             .seen(place, rule.text);
     }
     let login = &subject.node.login;
     let given = login.sudo_password.is_some() || login.password.is_some();
     let message = format!("sudo asks {user} for a password");
     if given {
-        return Judgement::note(format!("{message}, which is in the inventory")).seen(place, rule.text);
+        return Finding::note(format!("{message}, which is in the inventory")).seen(place, rule.text);
     }
     // sudo ignores files whose names contain a dot or end in a tilde.
     let rule_file = user.replace(['.', '~'], "_");
-    Judgement::note(format!("{message}: runs without a person cannot answer")).seen(place, rule.text).remedy(
+    Finding::note(format!("{message}: runs without a person cannot answer")).seen(place, rule.text).remedy(
         format!(
             "write `sudo_password: {{env: SUDO_PASSWORD}}` to {} in {}, or on the host: \
              `echo '{user} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/010-{rule_file}`",
@@ -118,7 +120,7 @@ fn asks(commands: &str) -> Option<bool> {
     found
 }
 
-fn account(subject: &AuditedHost<'_>) -> Option<Judgement> {
+fn account(subject: &InspectedHost<'_>) -> Option<Finding> {
     let account = &subject.inspection.access.account;
     if !account.local {
         return None;
@@ -129,24 +131,19 @@ fn account(subject: &AuditedHost<'_>) -> Option<Judgement> {
     let Some((what, day, remedy)) = [password, closing].into_iter().flatten().min_by_key(|(_, day, _)| *day)
     else {
         return Some(
-            Judgement::ok(format!("the login of {user} does not expire"))
-                .seen("/etc/shadow", "no expiry date"),
+            Finding::ok(format!("the login of {user} does not expire")).seen("/etc/shadow", "no expiry date"),
         );
     };
     let left = day - days::today(subject);
-    let judgement = match left {
-        ..=0 => Judgement::error(format!("the {what} of {user} has expired: nobody can use it any more")),
+    let finding = match left {
+        ..=0 => Finding::error(format!("the {what} of {user} has expired: nobody can use it any more")),
         1..=WARNING_DAYS => {
-            Judgement::warning(format!("the {what} of {user} expires in {}", count(left, "day")))
+            Finding::warning(format!("the {what} of {user} expires in {}", count(left, "day")))
         }
-        _ => Judgement::ok(format!("the {what} of {user} expires in {}", count(left, "day"))),
+        _ => Finding::ok(format!("the {what} of {user} expires in {}", count(left, "day"))),
     };
-    let judgement = judgement.seen("/etc/shadow", format!("expires on {}", days::date(day)));
-    Some(if left > WARNING_DAYS {
-        judgement
-    } else {
-        judgement.remedy(format!("run `{remedy}` on the host"))
-    })
+    let finding = finding.seen("/etc/shadow", format!("expires on {}", days::date(day)));
+    Some(if left > WARNING_DAYS { finding } else { finding.remedy(format!("run `{remedy}` on the host")) })
 }
 
 #[cfg(test)]

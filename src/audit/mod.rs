@@ -28,18 +28,17 @@ mod space_and_memory;
 mod sshd;
 mod swarm;
 mod system;
-mod verdict;
 #[cfg(test)]
 pub(crate) mod world;
 
-pub use case::{AuditedHost, CheckInput};
+use crate::cluster::Finding;
+pub use case::CheckInput;
 pub use compare::{CHANGES_VERSION, Change, ChangeKind, Changes, NodeChange, NodeChanged};
 pub use deep::Deep;
-pub(crate) use nfs::{foreseen as foreseen_of_shares, stale as stale_mounts, wanted as shares_wanted};
+pub(crate) use nfs::wanted as shares_wanted;
 pub use report::{AUDIT_VERSION, AuditedNode, PathMtu, Protocol, Reach, ReadError, Report, Try, TryResult};
 pub use services::Services;
 pub(crate) use swarm::PLACES;
-pub use verdict::{Evidence, Judgement, Severity, Verdict};
 
 use crate::facts::inspection::Wanted;
 use crate::inventory::model::{Inventory, NodeName};
@@ -56,7 +55,7 @@ pub struct Check {
     /// Text for `--explain`: why the check matters, what it reads, how severe a finding is, and how to fix it.
     pub explanation: &'static str,
     /// Judges each node that the check applies to.
-    pub examine: fn(&CheckInput<'_>) -> Vec<Verdict>,
+    pub examine: fn(&CheckInput<'_>) -> Vec<Finding>,
 }
 
 /// A group of checks, in the order of the report.
@@ -211,9 +210,9 @@ pub fn check(id: &str) -> Option<&'static Check> {
 }
 
 /// Runs all checks. The worst verdicts come first, then the order is that of [`CHECKS`].
-pub fn examine(case: &CheckInput<'_>) -> Vec<Verdict> {
+pub fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     let judged = CHECKS.iter().flat_map(|check| {
-        (check.examine)(case).into_iter().map(|verdict| Verdict { check: check.id.to_owned(), ..verdict })
+        (check.examine)(case).into_iter().map(|verdict| Finding { check: check.id.to_owned(), ..verdict })
     });
     let mut verdicts: Vec<_> = judged.collect();
     verdicts.sort_by_key(|verdict| verdict.severity);

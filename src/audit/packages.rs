@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{AuditedHost, Check, Family, Judgement};
+use super::{Check, Family};
+use crate::cluster::Finding;
 use crate::inventory::model::EngineSource;
-use crate::plan::desire::needs_nfs;
-use crate::plan::distribution;
+use crate::inventory::sharing::needs_nfs;
 use crate::resource::packages::Observed as Packages;
 use crate::resource::packages::reach::Unreachable;
 use crate::resource::{Key, Observed};
+use crate::rules::InspectedHost;
+use crate::rules::distribution;
 use crate::words::list;
 
 pub(super) const STATE: Check = Check {
@@ -64,10 +66,9 @@ pub(super) const UNATTENDED: Check = Check {
 };
 
 /// The packages that dpkg lists. Fails if they are unknown.
-fn observed<'a>(subject: &AuditedHost<'a>) -> Result<&'a Packages, Judgement> {
-    let unknown = |cause: String| {
-        Judgement::unknown("dpkg's record cannot be read").seen("/var/lib/dpkg/status", cause)
-    };
+fn observed<'a>(subject: &InspectedHost<'a>) -> Result<&'a Packages, Finding> {
+    let unknown =
+        |cause: String| Finding::unknown("dpkg's record cannot be read").seen("/var/lib/dpkg/status", cause);
     match subject.host.observed.get(&Key::Packages(distribution::asked().into())) {
         Some(Ok(Observed::Packages(packages))) => Ok(packages),
         Some(Err(fault)) => Err(unknown(fault.to_string())),
@@ -75,7 +76,7 @@ fn observed<'a>(subject: &AuditedHost<'a>) -> Result<&'a Packages, Judgement> {
     }
 }
 
-fn state(subject: &AuditedHost<'_>) -> Judgement {
+fn state(subject: &InspectedHost<'_>) -> Finding {
     let packages = match observed(subject) {
         Ok(packages) => packages,
         Err(unknown) => return unknown,
@@ -83,14 +84,14 @@ fn state(subject: &AuditedHost<'_>) -> Judgement {
     let help = "`skep up` finishes the installation; by hand: `dpkg --configure -a && apt-get install -f` on the \
          host";
     match (&packages.unfinished[..], packages.interrupted) {
-        ([], false) => Judgement::ok("all packages are fully installed")
+        ([], false) => Finding::ok("all packages are fully installed")
             .seen("/var/lib/dpkg/status", "nothing half installed"),
-        ([], true) => Judgement::warning("dpkg was interrupted, or is running now")
+        ([], true) => Finding::warning("dpkg was interrupted, or is running now")
             .seen("/var/lib/dpkg/updates", "changes that are not recorded yet")
             .remedy(help),
         (unfinished, _) => {
             let names = first_names(unfinished);
-            Judgement::warning(format!("some packages are only half installed: {names}"))
+            Finding::warning(format!("some packages are only half installed: {names}"))
                 .seen("/var/lib/dpkg/status", names)
                 .remedy(help)
         }
@@ -104,12 +105,12 @@ fn first_names(names: &[String]) -> String {
     if names.len() > SHOWN { format!("{shown} and {} more", names.len() - SHOWN) } else { shown }
 }
 
-fn held(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+fn held(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let Ok(packages) = observed(subject) else { return Vec::new() };
     let held: BTreeSet<&str> = subject.inspection.packages.held.iter().map(String::as_str).collect();
     let place = "/var/lib/dpkg/status";
     let with_names =
-        |judgement: Judgement, names: &[&str]| judgement.seen(place, format!("hold {}", names.join(" ")));
+        |finding: Finding, names: &[&str]| finding.seen(place, format!("hold {}", names.join(" ")));
     let needed = needed(subject, packages);
     let missing: Vec<_> = held.iter().copied().filter(|name| needed.contains(name)).collect();
     let mut found = Vec::new();
@@ -117,7 +118,7 @@ fn held(subject: &AuditedHost<'_>) -> Vec<Judgement> {
         let names = missing.join(" ");
         let message = format!("apt will not install {names}: on hold");
         let remedy = format!("run `apt-mark unhold {names}` on the host");
-        found.push(with_names(Judgement::error(message), &missing).remedy(remedy));
+        found.push(with_names(Finding::error(message), &missing).remedy(remedy));
     }
     let engines = distribution::engines();
     let engine: Vec<_> = held
@@ -131,25 +132,25 @@ fn held(subject: &AuditedHost<'_>) -> Vec<Judgement> {
         _ if engine.is_empty() => {}
         Some(true) => {}
         Some(false) => found.push(
-            with_names(Judgement::note(format!("{on_hold}, but the inventory has `hold: false`")), &engine)
+            with_names(Finding::note(format!("{on_hold}, but the inventory has `hold: false`")), &engine)
                 .remedy("run `skep up`"),
         ),
         None => found.push(
-            with_names(Judgement::note(format!("{on_hold}, without security updates")), &engine)
+            with_names(Finding::note(format!("{on_hold}, without security updates")), &engine)
                 .remedy(format!("if this is not intended, run `apt-mark unhold {names}` on the host")),
         ),
     }
     if found.is_empty() {
         let others =
             if held.is_empty() { "nothing is on hold".to_owned() } else { format!("hold {}", held.len()) };
-        found.push(Judgement::ok("packages have no unwanted hold").seen(place, others));
+        found.push(Finding::ok("packages have no unwanted hold").seen(place, others));
     }
     found
 }
 
 /// Packages that the inventory needs on this node and that are not installed yet. The engine's packages are left out,
 /// because skep changes them even if they are on hold.
-fn needed<'a>(subject: &AuditedHost<'_>, packages: &Packages) -> Vec<&'a str> {
+fn needed<'a>(subject: &InspectedHost<'_>, packages: &Packages) -> Vec<&'a str> {
     let nfs = needs_nfs(subject.inventory);
     let serves = subject.serves().next().is_some();
     let apparmor = subject.facts().kernel.apparmor;
@@ -163,12 +164,12 @@ fn needed<'a>(subject: &AuditedHost<'_>, packages: &Packages) -> Vec<&'a str> {
     always.chain(depending).filter(|name| !packages.installed.contains_key(*name)).collect()
 }
 
-fn sources(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+fn sources(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let sources = &subject.inspection.packages.sources;
     let place = "/etc/apt/sources.list.d";
     if sources.is_empty() {
         return vec![
-            Judgement::warning("apt has no sources, so nothing can be installed")
+            Finding::warning("apt has no sources, so nothing can be installed")
                 .seen(place, "no entry here or in /etc/apt/sources.list")
                 .remedy("write the distribution's sources to /etc/apt/sources.list: see `man sources.list`"),
         ];
@@ -190,51 +191,49 @@ fn sources(subject: &AuditedHost<'_>) -> Vec<Judgement> {
         && conflicts.is_empty()
     {
         let message = format!("apt cannot fetch anything from {server}");
-        return vec![Judgement::warning(message).seen(server, cause).remedy(help)];
+        return vec![Finding::warning(message).seen(server, cause).remedy(help)];
     }
     if conflicts.is_empty() {
         return vec![
-            Judgement::ok("no two sources contradict each other")
+            Finding::ok("no two sources contradict each other")
                 .seen(place, format!("{} entries, including /etc/apt/sources.list", sources.len())),
         ];
     }
     conflicts
 }
 
-fn missing_keys(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+fn missing_keys(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let packages = &subject.inspection.packages;
     let one = |key: &String| {
         let source = packages.sources.iter().find(|source| source.entry.signed_by.contains(key))?;
         let message = format!("apt cannot use {}: its key {key} is missing or empty", source.entry.uri);
         let remedy =
             format!("get the key from the source's makers, or take the entry out of {}", source.file);
-        Some(Judgement::warning(message).seen(&source.file, key).remedy(remedy))
+        Some(Finding::warning(message).seen(&source.file, key).remedy(remedy))
     };
     packages.missing_keys.iter().collect::<BTreeSet<_>>().into_iter().filter_map(one).collect()
 }
 
-fn conflict(subject: &AuditedHost<'_>, uri: &str, suite: &str, keys: &BTreeMap<&str, &str>) -> Judgement {
+fn conflict(subject: &InspectedHost<'_>, uri: &str, suite: &str, keys: &BTreeMap<&str, &str>) -> Finding {
     let files: BTreeSet<&str> = keys.values().copied().collect();
     let message = format!("apt refuses its sources: {uri} {suite} is listed with several keys");
     let is_dockers =
         subject.inventory.engine.source == EngineSource::Docker && uri.starts_with(distribution::DOCKER_URL);
-    let judgement = if is_dockers { Judgement::warning(message) } else { Judgement::error(message) };
-    let judgement = keys.iter().fold(judgement, |judgement, (key, file)| {
+    let finding = if is_dockers { Finding::warning(message) } else { Finding::error(message) };
+    let finding = keys.iter().fold(finding, |finding, (key, file)| {
         let key = if key.is_empty() { "no Signed-By" } else { key };
-        judgement.seen(*file, key)
+        finding.seen(*file, key)
     });
     match files.iter().next_back() {
-        _ if is_dockers => judgement.remedy("run `skep up`, which keeps one entry"),
-        Some(file) if files.len() > 1 => judgement.remedy(format!(
+        _ if is_dockers => finding.remedy("run `skep up`, which keeps one entry"),
+        Some(file) if files.len() > 1 => finding.remedy(format!(
             "keep one of them: run `rm {file}` on the host if it contains nothing else, then `apt-get update`"
         )),
-        _ => {
-            judgement.remedy(format!("keep one of the entries in {}", files.into_iter().collect::<String>()))
-        }
+        _ => finding.remedy(format!("keep one of the entries in {}", files.into_iter().collect::<String>())),
     }
 }
 
-fn unattended(subject: &AuditedHost<'_>) -> Option<Judgement> {
+fn unattended(subject: &InspectedHost<'_>) -> Option<Finding> {
     let packages = observed(subject).ok()?;
     let inspected = &subject.inspection.packages;
     let engine = &subject.inventory.engine;
@@ -243,16 +242,16 @@ fn unattended(subject: &AuditedHost<'_>) -> Option<Judgement> {
         || (engine.source == EngineSource::Distro && !has(distribution::DOCKER_ENGINE));
     let Some(file) = inspected.unattended.as_ref().filter(|_| from_distribution) else {
         return Some(
-            Judgement::ok("the engine is not upgraded automatically")
+            Finding::ok("the engine is not upgraded automatically")
                 .seen("/etc/apt/apt.conf.d", "no automatic upgrades of this engine"),
         );
     };
     let held = engine.hold == Some(true) || inspected.held.iter().any(|name| name == distribution::ENGINE);
-    let seen = |judgement: Judgement| judgement.seen(file, "APT::Periodic::Unattended-Upgrade");
+    let seen = |finding: Finding| finding.seen(file, "APT::Periodic::Unattended-Upgrade");
     Some(seen(if held {
-        Judgement::ok("the engine is on hold, so it is not upgraded automatically")
+        Finding::ok("the engine is on hold, so it is not upgraded automatically")
     } else {
-        Judgement::note(
+        Finding::note(
             "unattended-upgrades may restart the engine at night, on all nodes at about the same time",
         )
         .remedy(format!("write `hold: true` under `engine` in {}", subject.inventory.path.display()))

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::verdict::{Severity, Verdict};
+use crate::cluster::{Finding, Severity};
 use crate::facts::engine::docker_data_path_port;
 use crate::facts::port_holders::PortHolders;
 use crate::host::Fault;
@@ -33,7 +33,7 @@ pub struct Report {
     /// The nodes that did not answer, and why.
     pub unreachable: BTreeMap<NodeName, Fault>,
     /// The results of all checks, the worst first.
-    pub verdicts: Vec<Verdict>,
+    pub verdicts: Vec<Finding>,
     /// Which ports and packet sizes work between the nodes. `None` if this was not tried.
     pub reach: Option<Reach>,
 }

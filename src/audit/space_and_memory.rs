@@ -2,10 +2,12 @@
 
 use std::path::Path;
 
-use super::{AuditedHost, Check, Family, Judgement};
+use super::{Check, Family};
+use crate::cluster::Finding;
 use crate::facts::Storage;
 use crate::facts::inspection::room::{Disk, RAM_LOG};
 use crate::plan::storage::{self, LEAST_FILES};
+use crate::rules::InspectedHost;
 
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
@@ -70,11 +72,11 @@ pub(super) const MEMORY: Check = Check {
     examine: |case| case.each(memory),
 };
 
-fn disks(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+fn disks(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let room = &subject.inspection.room;
     if room.disks.is_empty() {
         return vec![
-            Judgement::unknown("no file system could be checked")
+            Finding::unknown("no file system could be checked")
                 .seen("/proc/self/mountinfo", "no local file system"),
         ];
     }
@@ -84,25 +86,25 @@ fn disks(subject: &AuditedHost<'_>) -> Vec<Judgement> {
         return problems;
     }
     let least = room.disks.iter().min_by_key(|disk| disk.storage.free);
-    let judgement = Judgement::ok("all file systems have enough free space");
+    let finding = Finding::ok("all file systems have enough free space");
     vec![match least {
-        Some(disk) => judgement.seen(place(disk), left(disk)),
-        None => judgement,
+        Some(disk) => finding.seen(place(disk), left(disk)),
+        None => finding,
     }]
 }
 
 /// Armbian's log of its RAM disk, if it is about to fill the card.
-fn ram_log(bytes: u64) -> Option<Judgement> {
+fn ram_log(bytes: u64) -> Option<Finding> {
     let message = format!("the log {RAM_LOG} has {} and never stops growing", size(bytes));
-    let found = Judgement::warning(message).seen(RAM_LOG, format!("{bytes} bytes"));
+    let found = Finding::warning(message).seen(RAM_LOG, format!("{bytes} bytes"));
     (bytes > LARGEST_LOG).then(|| found.remedy(format!("`truncate -s 0 {RAM_LOG}`, now and then")))
 }
 
 /// The worst problem of a file system.
-fn disk(subject: &AuditedHost<'_>, disk: &Disk) -> Option<Judgement> {
-    let with_place = |judgement: Judgement| judgement.seen(place(disk), left(disk));
+fn disk(subject: &InspectedHost<'_>, disk: &Disk) -> Option<Finding> {
+    let with_place = |finding: Finding| finding.seen(place(disk), left(disk));
     if let Some((cause, help)) = unwritable(disk) {
-        return Some(with_place(Judgement::error(cause)).remedy(help));
+        return Some(with_place(Finding::error(cause)).remedy(help));
     }
     // If several directories need the same, `max_by_key` returns the last: in reverse, the first.
     let written = disk.holds.iter().rev().filter(|path| !is_only_read(subject, path));
@@ -110,7 +112,7 @@ fn disk(subject: &AuditedHost<'_>, disk: &Disk) -> Option<Judgement> {
     let (directory, wanted) = wants.max_by_key(|(_, wanted)| *wanted)?;
     let directory = directory.display();
     if disk.storage.read_only {
-        return Some(with_place(Judgement::warning(format!("{directory} is read-only"))).remedy(format!(
+        return Some(with_place(Finding::warning(format!("{directory} is read-only"))).remedy(format!(
             "find the cause with `dmesg | tail`, then run `mount -o remount,rw {}`",
             disk.storage.directory.display()
         )));
@@ -118,12 +120,12 @@ fn disk(subject: &AuditedHost<'_>, disk: &Disk) -> Option<Judgement> {
     if disk.storage.free < wanted {
         let message =
             format!("only {} are free in {directory}, which needs {}", size(disk.storage.free), size(wanted));
-        return Some(with_place(Judgement::warning(message)).remedy(make_room(disk)));
+        return Some(with_place(Finding::warning(message)).remedy(make_room(disk)));
     }
     let (all, free) = disk.files.zip(disk.storage.free_files)?;
     (free < (all / 100 * FILES_PERCENT).max(LEAST_FILES)).then(|| {
         let at = disk.storage.directory.display();
-        with_place(Judgement::warning(format!("only {free} inodes are free in {at}: each file needs one")))
+        with_place(Finding::warning(format!("only {free} inodes are free in {at}: each file needs one")))
             .remedy(format!(
                 "find the directory with the most files: `du --inodes -xS {at} | sort -n | tail`"
             ))
@@ -140,7 +142,7 @@ fn unwritable(disk: &Disk) -> Option<storage::Trouble> {
 }
 
 /// Whether the directory is checked only because it is shared, and the share is read-only.
-fn is_only_read(subject: &AuditedHost<'_>, directory: &Path) -> bool {
+fn is_only_read(subject: &InspectedHost<'_>, directory: &Path) -> bool {
     let is_system = WANTED.iter().any(|(path, _)| directory == Path::new(path));
     let mut shares = subject.serves().filter(|share| share.path == directory).peekable();
     !is_system
@@ -188,49 +190,49 @@ fn size(bytes: u64) -> String {
     }
 }
 
-fn memory(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+fn memory(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let room = &subject.inspection.room;
     let place = "/proc/meminfo";
     if room.memory == 0 {
-        return vec![Judgement::unknown("the size of the memory is unknown").seen(place, "no MemTotal")];
+        return vec![Finding::unknown("the size of the memory is unknown").seen(place, "no MemTotal")];
     }
     let (all, left) = (size(room.memory), size(room.available));
-    let with_place = |judgement: Judgement| judgement.seen(place, format!("{left} of {all} available"));
+    let with_place = |finding: Finding| finding.seen(place, format!("{left} of {all} available"));
     let relief = "run fewer containers there (`docker node update --availability drain`), or use a host with more \
          memory";
     let mut found = Vec::new();
     match room.memory {
         _ if room.available > 0 && room.available < 48 * MIB => found.push(
-            with_place(Judgement::warning(format!(
+            with_place(Finding::warning(format!(
                 "only {left} of memory are left: the kernel will kill processes"
             )))
             .remedy("see what uses it: `ps aux --sort=-rss | head`; `docker stats --no-stream`"),
         ),
         memory if memory < 384 * MIB => {
             found.push(
-                with_place(Judgement::warning(format!("{all} of memory are hardly enough for an engine")))
+                with_place(Finding::warning(format!("{all} of memory are hardly enough for an engine")))
                     .remedy(relief),
             );
         }
         memory if memory < 900 * MIB && subject.is_manager() => {
-            found.push(with_place(Judgement::note(format!("{all} of memory are not much for a manager"))));
+            found.push(with_place(Finding::note(format!("{all} of memory are not much for a manager"))));
         }
         _ => {}
     }
     found.extend(swap(subject));
     if found.is_empty() {
-        found.push(with_place(Judgement::ok(format!("{all} of memory"))));
+        found.push(with_place(Finding::ok(format!("{all} of memory"))));
     }
     found
 }
 
-fn swap(subject: &AuditedHost<'_>) -> Option<Judgement> {
+fn swap(subject: &InspectedHost<'_>) -> Option<Finding> {
     let room = &subject.inspection.room;
     let place = "/proc/swaps";
     if room.swaps.is_empty() {
-        let judgement = Judgement::note(format!("{} of memory, and no swap", size(room.memory)));
+        let finding = Finding::note(format!("{} of memory, and no swap", size(room.memory)));
         return (room.memory < 2 * GIB).then(|| {
-            judgement
+            finding
                 .seen(place, "empty")
                 .remedy("`apt-get install -y zram-tools` adds swap in compressed memory")
         });
@@ -240,7 +242,7 @@ fn swap(subject: &AuditedHost<'_>) -> Option<Judgement> {
     let wears = |path: &str| path.starts_with("/dev/mmcblk") || (on_card && !path.starts_with("/dev/"));
     let worn = room.swaps.iter().find(|swap| wears(&swap.path))?;
     Some(
-        Judgement::note("the host swaps to a memory card, which wears out the card")
+        Finding::note("the host swaps to a memory card, which wears out the card")
             .seen(place, format!("{} {}", worn.path, size(worn.size)))
             .remedy(format!(
                 "`apt-get install -y zram-tools`, then `swapoff {0}` and remove {0} from /etc/fstab",

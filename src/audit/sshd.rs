@@ -7,9 +7,11 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 
-use super::{AuditedHost, Check, CheckInput, Family, Judgement};
+use super::{Check, CheckInput, Family};
+use crate::cluster::Finding;
 use crate::facts::inspection::access::Sshd;
 use crate::inventory::model::{Jump, Node};
+use crate::rules::InspectedHost;
 use crate::ssh::known_hosts::glob_matches;
 use crate::words::count;
 
@@ -80,7 +82,7 @@ pub(super) const PASSWORDS: Check = Check {
 struct Options<'a>(&'a BTreeMap<String, Vec<String>>);
 
 impl<'a> Options<'a> {
-    fn of(subject: &AuditedHost<'a>) -> Option<Self> {
+    fn of(subject: &InspectedHost<'a>) -> Option<Self> {
         match &subject.inspection.access.sshd {
             Sshd::Options(options) => Some(Self(options)),
             _ => None,
@@ -122,17 +124,17 @@ fn write(line: &str, option: &str) -> String {
     )
 }
 
-fn login(subject: &AuditedHost<'_>) -> Judgement {
+fn login(subject: &InspectedHost<'_>) -> Finding {
     let user = &subject.inspection.access.account.user;
     let options = match &subject.inspection.access.sshd {
         Sshd::Options(options) => Options(options),
         Sshd::Absent => {
-            return Judgement::unknown("the host has no sshd: it uses another SSH server")
+            return Finding::unknown("the host has no sshd: it uses another SSH server")
                 .seen("/usr/sbin/sshd", "is not there");
         }
-        Sshd::Unread(why) => return Judgement::unknown("sshd's settings cannot be read").seen(PLACE, why),
+        Sshd::Unread(why) => return Finding::unknown("sshd's settings cannot be read").seen(PLACE, why),
         Sshd::Refused(words) => {
-            return Judgement::error(
+            return Finding::error(
                 "sshd rejects its own configuration: after its next start nobody can log in",
             )
             .seen(PLACE, words)
@@ -143,15 +145,15 @@ fn login(subject: &AuditedHost<'_>) -> Judgement {
     };
     let file = subject.inventory.path.display();
     match refusal(subject, options) {
-        None if needs_a_person(subject, options) => Judgement::note(format!(
+        None if needs_a_person(subject, options) => Finding::note(format!(
             "sshd asks {user} for more than a key, and the inventory has no password: runs without a person \
              cannot log in"
         ))
         .seen(PLACE, seen(options, "authenticationmethods"))
         .remedy(format!("write `password: {{env: SSH_PASSWORD}}` to {} in {file}", subject.node.name)),
-        None => Judgement::ok(format!("sshd lets {user} in")).seen(PLACE, seen(options, "permitrootlogin")),
+        None => Finding::ok(format!("sshd lets {user} in")).seen(PLACE, seen(options, "permitrootlogin")),
         Some(Refusal { option, cause, remedy }) => {
-            Judgement::error(format!("sshd will refuse {user} after its next start: {cause}"))
+            Finding::error(format!("sshd will refuse {user} after its next start: {cause}"))
                 .seen(PLACE, seen(options, option))
                 .remedy(format!(
                     "{remedy} (`grep -rni {option} /etc/ssh/sshd_config*` shows where), {RELOAD}"
@@ -173,11 +175,11 @@ struct Refusal {
 }
 
 /// Checks the options in the same order as sshd.
-fn refusal(subject: &AuditedHost<'_>, options: Options<'_>) -> Option<Refusal> {
+fn refusal(subject: &InspectedHost<'_>, options: Options<'_>) -> Option<Refusal> {
     by_user_or_group(subject, options).or_else(|| by_method(subject, options))
 }
 
-fn by_user_or_group(subject: &AuditedHost<'_>, options: Options<'_>) -> Option<Refusal> {
+fn by_user_or_group(subject: &InspectedHost<'_>, options: Options<'_>) -> Option<Refusal> {
     let access = &subject.inspection.access;
     let (account, client) = (&access.account, access.connection.client.as_str());
     let user = &account.user;
@@ -219,7 +221,7 @@ fn by_user_or_group(subject: &AuditedHost<'_>, options: Options<'_>) -> Option<R
     None
 }
 
-fn by_method(subject: &AuditedHost<'_>, options: Options<'_>) -> Option<Refusal> {
+fn by_method(subject: &InspectedHost<'_>, options: Options<'_>) -> Option<Refusal> {
     let user = subject.inspection.access.account.user.as_str();
     let refuse = |option, cause: String, remedy: String| Some(Refusal { option, cause, remedy });
     let root = options.one("permitrootlogin");
@@ -272,7 +274,7 @@ fn by_method(subject: &AuditedHost<'_>, options: Options<'_>) -> Option<Refusal>
 }
 
 /// Whether every allowed list of methods asks for a password that the inventory does not have.
-fn needs_a_person(subject: &AuditedHost<'_>, options: Options<'_>) -> bool {
+fn needs_a_person(subject: &InspectedHost<'_>, options: Options<'_>) -> bool {
     let asks =
         |method: &str| ["password", "keyboard-interactive"].iter().any(|kind| method.starts_with(kind));
     let mut lists = options.all("authenticationmethods").peekable();
@@ -299,54 +301,54 @@ fn matches_address(place: &str, client: &str) -> bool {
     network.is_some_and(|(network, client)| network.contains(&client)) || glob_matches(place, client)
 }
 
-fn limits(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+fn limits(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let Some(options) = Options::of(subject) else { return Vec::new() };
     let low = |name: &str, least: u64| options.number(name).filter(|value| *value < least);
-    let judge = |judgement: Judgement, option: &str, line: &str| {
-        judgement.seen(PLACE, seen(options, option)).remedy(write(line, option))
+    let judge = |finding: Finding, option: &str, line: &str| {
+        finding.seen(PLACE, seen(options, option)).remedy(write(line, option))
     };
     let mut found = Vec::new();
     if let Some(sessions) = low("maxsessions", SESSIONS) {
         let message =
             format!("MaxSessions {sessions} is too low: skep opens up to {SESSIONS} sessions at once");
-        let judgement = if sessions < 2 { Judgement::error(message) } else { Judgement::warning(message) };
-        found.push(judge(judgement, "maxsessions", "MaxSessions 10"));
+        let finding = if sessions < 2 { Finding::error(message) } else { Finding::warning(message) };
+        found.push(judge(finding, "maxsessions", "MaxSessions 10"));
     }
     let startups = options.one("maxstartups").split(':').next().and_then(|begin| begin.parse::<u64>().ok());
     if let Some(startups) = startups.filter(|begin| *begin < STARTUPS) {
         let message = format!("MaxStartups drops logins if {startups} others are in progress");
-        found.push(judge(Judgement::warning(message), "maxstartups", "MaxStartups 10:30:100"));
+        found.push(judge(Finding::warning(message), "maxstartups", "MaxStartups 10:30:100"));
     }
     if let Some(startups) = low("persourcemaxstartups", STARTUPS) {
         let message =
             format!("PerSourceMaxStartups allows one computer only {} at once", count(startups, "login"));
-        found.push(judge(Judgement::warning(message), "persourcemaxstartups", "PerSourceMaxStartups none"));
+        found.push(judge(Finding::warning(message), "persourcemaxstartups", "PerSourceMaxStartups none"));
     }
     // 0 means no limit.
     if let Some(grace) = low("logingracetime", GRACE).filter(|grace| *grace > 0) {
         let message =
             format!("LoginGraceTime gives a login only {grace} s, which may be too short on a slow host");
-        found.push(judge(Judgement::warning(message), "logingracetime", "LoginGraceTime 120"));
+        found.push(judge(Finding::warning(message), "logingracetime", "LoginGraceTime 120"));
     }
     if let Some(tries) = low("maxauthtries", TRIES) {
         let message =
             format!("MaxAuthTries {tries} ends a login after this many keys, even if the next one is right");
-        found.push(judge(Judgement::warning(message), "maxauthtries", "MaxAuthTries 6"));
+        found.push(judge(Finding::warning(message), "maxauthtries", "MaxAuthTries 6"));
     }
     let penalties = options.one("persourcepenalties");
     if subject.node.login.password.is_some() && !["", "no"].contains(&penalties) {
         let message =
             "after a few wrong passwords sshd refuses this computer for a while (PerSourcePenalties)";
-        found.push(Judgement::note(message).seen(PLACE, seen(options, "persourcepenalties")));
+        found.push(Finding::note(message).seen(PLACE, seen(options, "persourcepenalties")));
     }
     if found.is_empty() {
-        let judgement = Judgement::ok("sshd allows enough logins and sessions");
-        found.push(judgement.seen(PLACE, seen(options, "maxsessions")));
+        let finding = Finding::ok("sshd allows enough logins and sessions");
+        found.push(finding.seen(PLACE, seen(options, "maxsessions")));
     }
     found
 }
 
-fn jump(case: &CheckInput<'_>, subject: &AuditedHost<'_>) -> Option<Judgement> {
+fn jump(case: &CheckInput<'_>, subject: &InspectedHost<'_>) -> Option<Finding> {
     let options = Options::of(subject)?;
     let through: Vec<_> =
         case.inventory().nodes.iter().filter(|node| goes_through(node, subject.node)).collect();
@@ -364,17 +366,15 @@ fn jump(case: &CheckInput<'_>, subject: &AuditedHost<'_>) -> Option<Judgement> {
         () if !["", "any"].contains(&options.one("permitopen")) => ("permitopen", "PermitOpen any"),
         () => {
             return Some(
-                Judgement::ok(format!("{behind} can be reached through this host"))
+                Finding::ok(format!("{behind} can be reached through this host"))
                     .seen(PLACE, seen(options, "allowtcpforwarding")),
             );
         }
     };
     Some(
-        Judgement::error(format!(
-            "sshd does not allow forwarding, but {behind} is reached through this host"
-        ))
-        .seen(PLACE, seen(options, option))
-        .remedy(write(line, option)),
+        Finding::error(format!("sshd does not allow forwarding, but {behind} is reached through this host"))
+            .seen(PLACE, seen(options, option))
+            .remedy(write(line, option)),
     )
 }
 
@@ -386,17 +386,17 @@ fn goes_through(node: &Node, other: &Node) -> bool {
     }
 }
 
-fn passwords(subject: &AuditedHost<'_>) -> Option<Judgement> {
+fn passwords(subject: &InspectedHost<'_>) -> Option<Finding> {
     let options = Options::of(subject)?;
     let by_password =
         options.is("passwordauthentication", "yes") || options.is("kbdinteractiveauthentication", "yes");
     let place = seen(options, "permitrootlogin");
     if !by_password || !options.is("permitrootlogin", "yes") {
-        return Some(Judgement::ok("root cannot log in with a password").seen(PLACE, place));
+        return Some(Finding::ok("root cannot log in with a password").seen(PLACE, place));
     }
     let remedy = write("PermitRootLogin prohibit-password", "permitrootlogin");
     Some(
-        Judgement::note("root may log in with a password, which anybody can guess")
+        Finding::note("root may log in with a password, which anybody can guess")
             .seen(PLACE, place)
             .remedy(format!("once a key is installed, {remedy}")),
     )

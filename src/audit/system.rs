@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 
 use jiff::civil::{Date, date};
 
-use super::{AuditedHost, Check, CheckInput, Family, Judgement, Verdict, days};
+use super::{Check, CheckInput, Family, days};
+use crate::cluster::Finding;
 use crate::facts::System;
 use crate::inventory::model::NodeName;
-use crate::plan::architecture;
 use crate::plan::validate::unfit;
+use crate::rules::InspectedHost;
+use crate::rules::architecture;
 use crate::words::list;
 
 /// A release that ends within this many days is a note.
@@ -58,29 +60,29 @@ pub(super) const ARCHITECTURE: Check = Check {
     examine: architectures,
 };
 
-fn system(subject: &AuditedHost<'_>) -> Judgement {
+fn system(subject: &InspectedHost<'_>) -> Finding {
     let system = &subject.facts().system;
     let place = "/etc/os-release";
     let release_line = format!("ID={} VERSION_CODENAME={}", system.id, system.codename);
     if let Some((cause, help)) = unfit(subject.host).into_iter().next() {
-        return Judgement::error(format!("the host {cause}")).seen(place, release_line).remedy(help);
+        return Finding::error(format!("the host {cause}")).seen(place, release_line).remedy(help);
     }
     let name = &system.pretty_name;
     let Some((release, end)) = end(system) else {
-        return Judgement::note(format!("{name} has no end date for its security updates yet"))
+        return Finding::note(format!("{name} has no end date for its security updates yet"))
             .seen(place, release_line);
     };
     let left = days::day(end) - days::today(subject);
-    let judgement = match left {
-        ..0 => Judgement::warning(format!("{name} has had no security updates since {end}")).remedy(format!(
+    let finding = match left {
+        ..0 => Finding::warning(format!("{name} has had no security updates since {end}")).remedy(format!(
             "move to a newer release: run `skep node drain {0}`, upgrade its system as the release notes say, and \
              run `skep node activate {0}`",
             subject.node.name
         )),
-        0..NOTE_DAYS => Judgement::note(format!("{name} gets security updates only until {end}")),
-        _ => Judgement::ok(name.clone()),
+        0..NOTE_DAYS => Finding::note(format!("{name} gets security updates only until {end}")),
+        _ => Finding::ok(name.clone()),
     };
-    judgement.seen(place, release_line).seen("distro-info-data", format!("{release} ends on {end}"))
+    finding.seen(place, release_line).seen("distro-info-data", format!("{release} ends on {end}"))
 }
 
 /// The release that a system is or was made from, and the last day of its security updates.
@@ -90,7 +92,7 @@ fn end(system: &System) -> Option<(&str, Date)> {
     names.find_map(|name| ENDS.iter().find(|(release, _)| *release == name)).copied()
 }
 
-fn architectures(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn architectures(case: &CheckInput<'_>) -> Vec<Finding> {
     let mut verdicts = case.each(|subject| [architecture(subject)]);
     let mut kinds: BTreeMap<&str, Vec<NodeName>> = BTreeMap::new();
     for (name, host) in case.view.hosts {
@@ -98,7 +100,7 @@ fn architectures(case: &CheckInput<'_>) -> Vec<Verdict> {
     }
     if kinds.len() > 1 {
         let parts: Vec<_> = kinds.iter().map(|(kind, nodes)| format!("{kind} on {}", list(nodes))).collect();
-        let judgement = Judgement::note(format!(
+        let finding = Finding::note(format!(
             "the nodes have several architectures: {}; each image must be built for all of them",
             parts.join("; ")
         ));
@@ -107,27 +109,27 @@ fn architectures(case: &CheckInput<'_>) -> Vec<Verdict> {
             "or restrict a service to some nodes: `--constraint node.platform.arch=={example}`, with the \
              name that `uname -m` prints"
         );
-        verdicts.push(judgement.seen("uname -m", parts.join("; ")).remedy(remedy).about([]));
+        verdicts.push(finding.seen("uname -m", parts.join("; ")).remedy(remedy).about([]));
     }
     verdicts
 }
 
-fn architecture(subject: &AuditedHost<'_>) -> Judgement {
+fn architecture(subject: &InspectedHost<'_>) -> Finding {
     let facts = subject.facts();
     let (kernel, packages) = (&facts.kernel.machine, &facts.system.architecture);
     let pages = subject.inspection.kernel.page_size / 1024;
-    let judgement = match architecture::mixed(subject.host) {
-        Some(_) => Judgement::warning(format!(
+    let finding = match architecture::mixed(subject.host) {
+        Some(_) => Finding::warning(format!(
             "packages for {packages} on a kernel for {kernel}: the swarm chooses images that the engine \
              cannot run"
         ))
         .remedy(architecture::HELP),
-        None if pages > 4 => Judgement::warning(format!("the kernel has memory pages of {pages} KiB: images that expect 4 KiB crash at their start"))
+        None if pages > 4 => Finding::warning(format!("the kernel has memory pages of {pages} KiB: images that expect 4 KiB crash at their start"))
 .seen("getconf PAGESIZE", (pages * 1024).to_string())
 .remedy("boot a kernel with pages of 4 KiB; on a Raspberry Pi 5, add `kernel=kernel8.img` to /boot/firmware/config.txt"),
-None => Judgement::ok(format!("{packages} on {kernel}")),
+None => Finding::ok(format!("{packages} on {kernel}")),
     };
-    judgement.seen("uname -m", kernel).seen("/var/lib/dpkg/status", format!("dpkg is for {packages}"))
+    finding.seen("uname -m", kernel).seen("/var/lib/dpkg/status", format!("dpkg is for {packages}"))
 }
 
 #[cfg(test)]

@@ -5,9 +5,10 @@ use std::net::Ipv4Addr;
 
 use super::deep::Deep;
 use super::services::Services;
-use super::{Check, CheckInput, Reach, Severity, Verdict};
+use super::{Check, CheckInput, Reach};
 use crate::cluster::Host;
 use crate::cluster::world::World;
+use crate::cluster::{Finding, Severity};
 use crate::facts::inspection::access::{Account, Sshd};
 use crate::facts::inspection::boot::Names;
 use crate::facts::inspection::network::{Link, Network, Route};
@@ -16,9 +17,9 @@ use crate::facts::inspection::{Access, Boot, Packages, Room, Time};
 use crate::facts::{Facts, Inspection, Storage};
 use crate::host::Fault;
 use crate::inventory::model::{Inventory, NodeName};
-use crate::plan::distribution;
 use crate::resource::repository::sources::{Entry, Source};
 use crate::resource::{self, Key, Observed};
+use crate::rules::distribution;
 
 /// Audited hosts. They are healthy until a test changes them.
 ///
@@ -104,7 +105,7 @@ impl Audited {
     }
 
     /// Runs a check.
-    pub(crate) fn verdicts(&self, check: &Check) -> Vec<Verdict> {
+    pub(crate) fn verdicts(&self, check: &Check) -> Vec<Finding> {
         let view = self.world.view();
         let case = CheckInput {
             view: &view,
@@ -139,7 +140,7 @@ impl Audited {
 }
 
 /// A verdict in one line, without evidence and remedy.
-fn line(verdict: &Verdict) -> String {
+fn line(verdict: &Finding) -> String {
     let severity = format!("{:?}", verdict.severity).to_lowercase();
     let words = [severity].into_iter().chain(verdict.nodes.iter().map(ToString::to_string));
     format!("{}: {}", words.collect::<Vec<_>>().join(" "), verdict.message)

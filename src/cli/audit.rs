@@ -11,7 +11,8 @@ use clap_complete::engine::ArgValueCandidates;
 
 use super::complete;
 use crate::apply::Accounts;
-use crate::audit::{self, AUDIT_VERSION, AuditedNode, CheckInput, Report, Severity};
+use crate::audit::{self, AUDIT_VERSION, AuditedNode, CheckInput, Report};
+use crate::cluster::Severity;
 use crate::cluster::health::Health;
 use crate::cluster::{Host, View};
 use crate::facts::Engine;

@@ -80,7 +80,7 @@ fn check(common: &Common) -> Result<u8, Failure> {
     let (good, found, code) = match inputs::read_all(&common.inventory) {
         Ok(loaded) => match managers::refusal(&loaded.inventory) {
             Some((refusal, node)) => {
-                (None, loaded.error_at(node, refusal.message, refusal.help), exit::REFUSED)
+                (None, loaded.error_at(node, refusal.message.clone(), refusal.help()), exit::REFUSED)
             }
             None => (Some(loaded.inventory), loaded.warnings, exit::OK),
         },

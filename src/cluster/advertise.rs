@@ -33,13 +33,15 @@ pub type Address = IpNet;
 /// host's addresses and the line to write.
 pub fn choose(node: &Node, interfaces: &[Interface]) -> Result<Address, Finding> {
     if let Some(wanted) = node.advertise {
-        return on_host(wanted, interfaces).ok_or_else(|| Finding {
-            nodes: vec![node.name.clone()],
-            message: format!(
-                "{} should advertise {wanted}, but none of its interfaces has this address",
-                node.name
-            ),
-            help: format!("it has {}; correct `advertise:` of {}", list(interfaces), node.name),
+        return on_host(wanted, interfaces).ok_or_else(|| {
+            Finding::of(
+                &node.name,
+                format!(
+                    "{} should advertise {wanted}, but none of its interfaces has this address",
+                    node.name
+                ),
+                format!("it has {}; correct `advertise:` of {}", list(interfaces), node.name),
+            )
         });
     }
     if let Some(address) = node.address.parse().ok().and_then(|ip| on_host(ip, interfaces)) {
@@ -47,16 +49,16 @@ pub fn choose(node: &Node, interfaces: &[Interface]) -> Result<Address, Finding>
     }
     match candidates(interfaces).as_slice() {
         [only] => Ok(*only),
-        several => Err(Finding {
-            nodes: vec![node.name.clone()],
-            message: format!(
+        several => Err(Finding::of(
+            &node.name,
+            format!(
                 "it is not clear which address {} should advertise: SSH connects to {}, which is not an \
                  address of the host, and the host has {}",
                 node.name,
                 node.address,
                 if several.is_empty() { "no other" } else { "several" },
             ),
-            help: match several.first() {
+            match several.first() {
                 Some(first) => format!(
                     "add the address that the other nodes reach, such as `advertise: {}`, to {} in the \
                      inventory; the host has {}",
@@ -66,7 +68,7 @@ pub fn choose(node: &Node, interfaces: &[Interface]) -> Result<Address, Finding>
                 ),
                 None => format!("give {} an address on a network that the other nodes reach", node.name),
             },
-        }),
+        )),
     }
 }
 
@@ -92,11 +94,7 @@ pub fn duplicates(addresses: &BTreeMap<NodeName, Address>) -> Vec<Finding> {
     holders
         .into_iter()
         .filter(|(_, names)| names.len() > 1)
-        .map(|(ip, nodes)| Finding {
-            message: format!("{} would all advertise {ip}", join(&nodes)),
-            help: format!("if they are one host, remove all but one from the inventory; else give each its own `advertise:`, other than {ip}"),
-            nodes,
-        })
+        .map(|(ip, nodes)| Finding::new(&nodes, format!("{} would all advertise {ip}", join(&nodes)), format!("if they are one host, remove all but one from the inventory; else give each its own `advertise:`, other than {ip}")))
         .collect()
 }
 
@@ -123,14 +121,14 @@ pub fn apart(addresses: &BTreeMap<NodeName, Address>, data_path_port: u16) -> Op
     groups.sort();
     let networks: Vec<String> =
         groups.iter().map(|(names, nets)| format!("{} in {}", join(names), nets[0].trunc())).collect();
-    Some(Finding {
-        nodes: addresses.keys().cloned().collect(),
-        message: format!("the nodes share no network: {}", networks.join("; ")),
-        help: format!(
+    Some(Finding::new(
+        &addresses.keys().cloned().collect::<Vec<_>>(),
+        format!("the nodes share no network: {}", networks.join("; ")),
+        format!(
             "check that each reaches the others on {}, or set `advertise:`",
             data_path::all_ports(data_path_port)
         ),
-    })
+    ))
 }
 
 /// Returns a warning if a member does not advertise the address in the inventory, or if its host no longer has the
@@ -144,17 +142,14 @@ pub fn moved(node: &Node, interfaces: &[Interface], advertised: &str) -> Option<
         }
         _ => return None,
     };
-    Some(Finding {
-        nodes: vec![node.name.clone()],
-        message: format!(
-            "{} advertises {ip}, {cause}; an advertised address is fixed when a node joins",
-            node.name
-        ),
-        help: format!(
+    Some(Finding::of(
+        &node.name,
+        format!("{} advertises {ip}, {cause}; an advertised address is fixed when a node joins", node.name),
+        format!(
             "give the host {ip} back, or let it join again with its new address: `skep swarm leave {}`, then `skep up`",
             node.name
         ),
-    })
+    ))
 }
 
 /// The host's own addresses with their networks, without those of container interfaces.
@@ -328,7 +323,9 @@ mod tests {
             let interfaces: Vec<_> = interfaces.iter().map(|(name, nets)| interface(name, nets)).collect();
             match (choose(&node(ssh, *advertise), &interfaces), expected) {
                 (Ok(address), Ok(expected)) => assert_eq!(address.to_string(), *expected, "{case}"),
-                (Err(refusal), Err(help)) => assert!(refusal.help.contains(help), "{case}: {}", refusal.help),
+                (Err(refusal), Err(help)) => {
+                    assert!(refusal.help().contains(help), "{case}: {}", refusal.help())
+                }
                 (chosen, expected) => panic!("{case}: {chosen:?}, not {expected:?}"),
             }
         }

@@ -20,8 +20,8 @@ fn below(needed: u64, view: &View<'_>, name: &NodeName, result: &str) -> Option<
     let files = &view.hosts.get(name)?.facts.swarm_files;
     let free = files.free.filter(|free| *free < needed)?;
     let root = files.data_directory().display();
-    Some(Finding::new(
-        std::slice::from_ref(name),
+    Some(Finding::of(
+        name,
         format!("{name} {result}: only {} MiB of its disk are free, in {root}", free >> 20),
         format!(
             "free {} MiB there: `docker system df` shows what Docker uses, `docker image prune` removes unused images",

@@ -210,7 +210,7 @@ impl Health {
             }
             Some(_) => return None,
         };
-        Some(Finding::new(std::slice::from_ref(name), message, help))
+        Some(Finding::of(name, message, help))
     }
 }
 

@@ -26,7 +26,7 @@ pub(crate) mod world;
 
 use crate::inventory::model::NodeName;
 
-pub use finding::Finding;
+pub use finding::{Evidence, Finding, Severity};
 pub use holdings::Holdings;
 pub use services::Service;
 pub use view::{Choices, Host, LocalHistory, View};

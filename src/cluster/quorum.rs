@@ -83,7 +83,7 @@ pub fn check_desired(managers: usize) -> Option<Finding> {
         n if n % 2 == 0 => even(n),
         _ => return None,
     };
-    Some(Finding { nodes: Vec::new(), message, help: "use 1, 3, 5 or 7 managers".to_owned() })
+    Some(Finding::new(&[], message, "use 1, 3, 5 or 7 managers"))
 }
 
 /// Checks how many managers the inventory asks for. Returns a warning if it is only one.
@@ -94,12 +94,14 @@ pub fn check_inventory(inventory: &Inventory) -> Result<Option<Finding>, Finding
     let managers: Vec<&Node> = inventory.managers().collect();
     let nodes: Vec<NodeName> = managers.iter().map(|node| node.name.clone()).collect();
     if let Some(refusal) = check_desired(managers.len()) {
-        return Err(Finding { nodes, help: lines(inventory, &managers), ..refusal });
+        return Err(Finding::new(&nodes, refusal.message, lines(inventory, &managers)));
     }
-    Ok((managers.len() == 1).then(|| Finding {
-        nodes,
-        message: "the swarm has only 1 manager: while it is off, the swarm cannot be changed".to_owned(),
-        help: "if you have 3 nodes or more, give 3 of them `role: manager`".to_owned(),
+    Ok((managers.len() == 1).then(|| {
+        Finding::new(
+            &nodes,
+            "the swarm has only 1 manager: while it is off, the swarm cannot be changed",
+            "if you have 3 nodes or more, give 3 of them `role: manager`",
+        )
     }))
 }
 
@@ -280,7 +282,7 @@ mod tests {
         for (managers, workers, message, help) in table {
             let refusal = check_inventory(&asked(managers, workers)).unwrap_err();
             assert!(refusal.message.contains(message), "{}", refusal.message);
-            assert!(refusal.help.contains(help), "{}", refusal.help);
+            assert!(refusal.help().contains(help), "{}", refusal.help());
         }
     }
 }

@@ -134,10 +134,8 @@ impl Identity {
 
     /// A finding for each value that nodes will still share.
     pub(crate) fn findings(self, view: &View<'_>) -> impl Iterator<Item = Finding> {
-        self.lasting(view).into_iter().map(move |Duplicates { value, nodes, help }| Finding {
-            message: format!("{} have the same {}, {value}", list(&nodes), self.name()),
-            help,
-            nodes,
+        self.lasting(view).into_iter().map(move |Duplicates { value, nodes, help }| {
+            Finding::new(&nodes, format!("{} have the same {}, {value}", list(&nodes), self.name()), help)
         })
     }
 }

@@ -27,11 +27,13 @@ mod load;
 mod mask;
 pub mod model;
 mod nearest;
+pub(crate) mod nfs_options;
 mod outline;
 mod parse;
 pub(crate) mod placed;
 pub mod plugins;
 mod scalar;
+pub(crate) mod sharing;
 mod spot;
 mod typing;
 

@@ -3,10 +3,10 @@
 
 use std::path::Path;
 
-use super::desire;
 use crate::facts::Facts;
 use crate::facts::inspection::nfs::place::Found;
 use crate::inventory::model::{Inventory, NodeName, Share, ShareMount};
+use crate::inventory::sharing;
 use crate::resource::{Resource, mount};
 
 /// The shares that a server could bind to the path of the other nodes.
@@ -14,7 +14,7 @@ pub(crate) fn candidates<'a>(
     inventory: &'a Inventory,
     node: &'a NodeName,
 ) -> impl Iterator<Item = (&'a Share, &'a ShareMount)> {
-    let shares = desire::served(inventory, node).filter_map(|share| Some((share, share.mount.as_ref()?)));
+    let shares = sharing::served(inventory, node).filter_map(|share| Some((share, share.mount.as_ref()?)));
     shares.filter(|(share, mount)| {
         let apart = !mount.at.starts_with(&share.path) && !share.path.starts_with(&mount.at);
         apart && !mount.on.contains(node)

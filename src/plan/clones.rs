@@ -113,13 +113,15 @@ pub(super) fn awaits_reboot(host: &Host) -> bool {
 pub(super) fn cut_short(view: &View<'_>) -> Vec<Finding> {
     let nodes = view.inventory.nodes.iter().map(|node| &node.name);
     let begun = nodes.filter(|name| view.hosts.get(*name).is_some_and(|host| host.text(&begun()).is_some()));
-    let told = begun.map(|name| Finding {
-        nodes: vec![name.clone()],
-        message: format!(
-            "{name} was getting new SSH host keys when the run was interrupted: its old keys are still \
+    let told = begun.map(|name| {
+        Finding::of(
+            name,
+            format!(
+                "{name} was getting new SSH host keys when the run was interrupted: its old keys are still \
              trusted"
-        ),
-        help: "run `skep up --repair-clones`, which finishes this".to_owned(),
+            ),
+            "run `skep up --repair-clones`, which finishes this",
+        )
     });
     told.collect()
 }
@@ -140,13 +142,12 @@ pub fn repairs(view: &View<'_>) -> Plan {
 fn more_later(steps: &[(PhaseName, Step)]) -> Finding {
     let nodes: BTreeSet<_> = steps.iter().map(|(_, step)| step.node.clone()).collect();
     let nodes: Vec<NodeName> = nodes.into_iter().collect();
-    Finding {
-        message: format!("skep plans the other steps after the repair of {}", list(&nodes)),
-        help: "`skep up --repair-clones` then shows the other steps and asks again; addresses from DHCP may \
-               change at the next boot"
-            .to_owned(),
-        nodes,
-    }
+    Finding::new(
+        &nodes,
+        format!("skep plans the other steps after the repair of {}", list(&nodes)),
+        "`skep up --repair-clones` then shows the other steps and asks again; addresses from DHCP may \
+               change at the next boot",
+    )
 }
 
 /// Plans the repairs. Plans none if the user did not ask for them.
@@ -205,17 +206,16 @@ fn copies(
                 let others = twins.nodes.iter().filter(|name| *name != member);
                 copies.extend(others.map(|name| (name.clone(), copied.clone())));
             }
-            Err(cause) => repairs.refusals.push(Finding {
-                message: format!(
+            Err(cause) => repairs.refusals.push(Finding::new(
+                &twins.nodes,
+                format!(
                     "{} all claim to be the member {}, and skep cannot tell which of them it is: {cause}",
                     list(&twins.nodes),
                     twins.value
                 ),
-                help: "on the copy, stop the engine, remove /var/lib/docker/swarm and start the engine \
-                       again; then run the same command again"
-                    .to_owned(),
-                nodes: twins.nodes,
-            }),
+                "on the copy, stop the engine, remove /var/lib/docker/swarm and start the engine \
+                       again; then run the same command again",
+            )),
         }
     }
     copies
@@ -311,7 +311,7 @@ impl Repairs {
         let message = format!("{} are the same machine: they have the same boot ID", list(&nodes));
         if !self.refusals.iter().any(|refusal| refusal.message == message) {
             let help = "remove all but one of them from the inventory".to_owned();
-            self.refusals.push(Finding { message, help, nodes });
+            self.refusals.push(Finding::new(&nodes, message, help));
         }
         true
     }
@@ -368,7 +368,7 @@ impl Repairs {
     }
 
     fn refuse(&mut self, node: &Node, message: String, help: String) {
-        self.refusals.push(Finding { nodes: vec![node.name.clone()], message, help });
+        self.refusals.push(Finding::of(&node.name, message, help));
     }
 
     fn step(&mut self, view: &View<'_>, phase: PhaseName, node: &Node, action: Action) {
@@ -378,7 +378,7 @@ impl Repairs {
             if !self.refusals.iter().any(|refusal| refusal.message == message) {
                 // The finding names no nodes, because `--limit` would hide it otherwise.
                 let help = format!("add {} to `--limit`", node.name);
-                self.refusals.push(Finding { nodes: Vec::new(), message, help });
+                self.refusals.push(Finding::new(&[], message, help));
             }
             return;
         }

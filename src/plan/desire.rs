@@ -7,14 +7,17 @@ use serde_json::json;
 use super::bound::{self, PathState};
 use super::engine::{self, Part, UNIT};
 use super::templates::{TemplateError, Texts};
-use super::{PhaseName, clones, distribution, first_login, mounting, placed, reboot};
+use super::{PhaseName, clones, first_login, mounting, placed, reboot};
 use crate::cluster::{Choices, Host};
 use crate::facts::{Facts, Support};
-use crate::inventory::model::{Inventory, Node, NodeName, Share, ShareMount};
+use crate::inventory::model::{Inventory, Node, Share, ShareMount};
+use crate::inventory::sharing::{entries, mount_options, mounts, needs_nfs, required, served, source};
 use crate::resource::{
     Key, Problem, Resource, daemon, directory, dropin, exports, iptables, module, mount, packages, sysctl,
     unit,
 };
+use crate::rules::distribution;
+use crate::rules::kernel::missing_nfs;
 
 /// Modules that Docker and Swarm need, each with the kernel option that brings it.
 const MODULES: &[(&str, &str)] = &[
@@ -24,21 +27,8 @@ const MODULES: &[(&str, &str)] = &[
     ("ip_vs", "IP_VS"),
 ];
 
-/// Mount options that skep always sets. With them, a host boots even if the NFS server does not answer.
-const MOUNT_OPTIONS: &[&str] = &["_netdev", "nofail", "noatime"];
-
 /// The systemd unit of the NFS server.
 pub(super) const NFS_UNIT: &str = "nfs-server.service";
-
-/// The NFS version if the inventory names none. It is the newest version; nfs-utils and every kernel since 4.0 support
-/// it.
-pub(crate) const NFS_VERSION: &str = "4.2";
-
-/// Kernel options that a node needs to mount shares.
-pub(crate) const NFS_CLIENT: [&str; 2] = ["NFS_FS", "NFS_V4"];
-
-/// Kernel options that a node needs to serve shares.
-pub(crate) const NFS_SERVER: [&str; 2] = ["NFSD", "NFSD_V4"];
 
 /// The properties of a host that decide which resources it should have.
 pub(super) struct Traits {
@@ -139,20 +129,6 @@ pub(super) fn template_errors(inventory: &Inventory, node: &Node) -> Vec<Templat
     texts.errors()
 }
 
-/// The kernel options that the inventory's shares need on this node and its kernel lacks.
-pub(crate) fn missing_nfs(inventory: &Inventory, node: &Node, facts: &Facts) -> Vec<&'static str> {
-    let client = mounts(inventory, &node.name).any(|(share, _)| !share.is_smb());
-    let server = served(inventory, &node.name).next().is_some();
-    let needed = NFS_CLIENT
-        .map(|option| (option, client))
-        .into_iter()
-        .chain(NFS_SERVER.map(|option| (option, server)));
-    let lacks = |option: &str| {
-        matches!(facts.kernel.options.get(option), Some(Support::Missing | Support::ModuleMissing))
-    };
-    needed.filter(|(option, needed)| *needed && lacks(option)).map(|(option, _)| option).collect()
-}
-
 /// All resources of a node, in the order in which the node gets them.
 fn want(
     inventory: &Inventory,
@@ -246,25 +222,6 @@ fn running(name: &str) -> Resource {
     Resource::Unit(unit::Desired { name: name.to_owned(), enabled: Some(true), active: Some(true) })
 }
 
-/// Whether nodes need programs for NFS. All get them, so that they are ready for a stack's own volumes.
-pub(crate) fn needs_nfs(inventory: &Inventory) -> bool {
-    inventory.shares.iter().any(|share| !share.is_smb())
-}
-
-/// The shares that a node serves.
-pub(crate) fn served<'a>(inventory: &'a Inventory, node: &'a NodeName) -> impl Iterator<Item = &'a Share> {
-    inventory.shares.iter().filter(move |share| share.server == *node && share.elsewhere.is_none())
-}
-
-/// The shares that a node mounts.
-pub(crate) fn mounts<'a>(
-    inventory: &'a Inventory,
-    node: &'a NodeName,
-) -> impl Iterator<Item = (&'a Share, &'a ShareMount)> {
-    let mounted = inventory.shares.iter().filter_map(|share| Some((share, share.mount.as_ref()?)));
-    mounted.filter(move |(_, mount)| mount.on.contains(node))
-}
-
 fn exporting(inventory: &Inventory, node: &Node, texts: &Texts<'_>) -> Vec<Resource> {
     let shares: Vec<_> = served(inventory, &node.name).collect();
     let directories = shares.iter().map(|share| {
@@ -295,15 +252,6 @@ fn exports(shares: &[&Share], texts: &Texts<'_>) -> exports::Desired {
     let text = if lines.is_empty() { String::new() } else { texts.render("exports.j2", context) };
     let entries = shares.iter().flat_map(|share| entries(share)).collect();
     exports::Desired { path: exports::FILE.into(), text, entries }
-}
-
-/// The exports of a share, one for each client.
-pub(crate) fn entries(share: &Share) -> impl Iterator<Item = exports::Entry> {
-    share.clients.iter().map(|client| exports::Entry {
-        path: share.path.clone(),
-        client: client.clone(),
-        options: share.options.clone(),
-    })
 }
 
 fn mounted_shares(inventory: &Inventory, node: &Node, traits: &Traits, texts: &Texts<'_>) -> Vec<Resource> {
@@ -350,63 +298,6 @@ fn mounted(inventory: &Inventory, share: &Share, mount: &ShareMount, texts: &Tex
         source,
         required: if share.is_smb() { Vec::new() } else { required(mount) },
     })
-}
-
-/// The mount options of a share, in the form that mount(8) takes.
-pub(super) fn mount_options(inventory: &Inventory, share: &Share, mount: &ShareMount) -> String {
-    if share.is_smb() {
-        let login = inventory.files.iter().find(|placed| placed.credentials && placed.name == share.name);
-        let login = login.map_or("guest".to_owned(), |login| format!("credentials={}", login.to.display()));
-        let options = MOUNT_OPTIONS.iter().copied().chain([login.as_str()]);
-        return options.chain(mount.options.iter().map(String::as_str)).collect::<Vec<_>>().join(",");
-    }
-    let version = nfs_version(&mount.options);
-    let vers = format!("vers={}", wanted_version(mount));
-    let options = MOUNT_OPTIONS.iter().copied().chain(version.is_none().then_some(vers.as_str()));
-    options.chain(mount.options.iter().map(String::as_str)).collect::<Vec<_>>().join(",")
-}
-
-/// The source of a mount, such as `192.168.2.1:/var/shared/folder`.
-pub(crate) fn source(inventory: &Inventory, share: &Share, mount: &ShareMount) -> String {
-    let (server, path) = (server_address(inventory, share), mount.remote.display());
-    if share.is_smb() { format!("//{server}{path}") } else { format!("{server}:{path}") }
-}
-
-/// The address of a share's server, with brackets if it is one of IPv6.
-pub(crate) fn server_address(inventory: &Inventory, share: &Share) -> String {
-    match &share.elsewhere {
-        Some(server) if server.address.contains(':') && !server.smb => format!("[{}]", server.address),
-        Some(server) => server.address.clone(),
-        None => inventory.node(&share.server).map(reached_at).unwrap_or_default(),
-    }
-}
-
-/// Options that the finished mount must show.
-pub(crate) fn required(mount: &ShareMount) -> Vec<String> {
-    // For `vers=4`, the kernel shows the minor version that client and server agreed on.
-    Some(wanted_version(mount))
-        .filter(|version| *version != "4")
-        .map(|version| format!("vers={version}"))
-        .into_iter()
-        .collect()
-}
-
-/// The NFS version that a mount asks for, such as `4.2`.
-pub(crate) fn wanted_version(mount: &ShareMount) -> &str {
-    nfs_version(&mount.options).unwrap_or(NFS_VERSION)
-}
-
-/// The NFS version in mount options. If there are several, the last one counts, as in nfs(5).
-fn nfs_version(options: &[String]) -> Option<&str> {
-    options.iter().rev().find_map(|option| option.strip_prefix("vers=").or(option.strip_prefix("nfsvers=")))
-}
-
-/// The address at which the other nodes reach a server. It comes from the inventory alone, so that a mount does not
-/// change if another address is reachable in a run.
-pub(crate) fn reached_at(node: &Node) -> String {
-    let named = || node.host_name.as_ref().unwrap_or(&node.address).clone();
-    let address = node.advertise.map_or_else(named, |address| address.to_string());
-    if address.contains(':') { format!("[{address}]") } else { address }
 }
 
 /// Escapes text as a value in a unit file, where `%` begins a specifier.

@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
-use super::distribution::{self, DOCKER, DOCKER_ENGINE, VERSIONED};
 use super::templates::Texts;
 use crate::cluster::{Choices, Host};
 use crate::facts::Engine;
@@ -14,6 +13,7 @@ use crate::inventory::model::{EngineSource, Inventory, Node, Proxy, Repository, 
 use crate::resource::packages::version::is_older;
 use crate::resource::repository::{self, KeySource};
 use crate::resource::{Key, Observed, Problem, Resource, dropin, file, hold, member, packages};
+use crate::rules::distribution::{self, DOCKER, DOCKER_ENGINE, VERSIONED};
 
 /// The systemd unit of the engine.
 pub(super) const UNIT: &str = "docker.service";

@@ -99,10 +99,12 @@ pub(super) fn steps(view: &View<'_>) -> Vec<Step> {
 
 /// Warns of image passwords that this run could not replace. The run continues nevertheless.
 pub fn passwords_owed(view: &View<'_>) -> Vec<Finding> {
-    let finding = |(node, fault): (&NodeName, &Fault)| Finding {
-        nodes: vec![node.clone()],
-        message: format!("the image's password of {node} may still be valid: {}", fault.cause),
-        help: fault.help.clone().unwrap_or_else(|| "fix this, then run `skep up` again".to_owned()),
+    let finding = |(node, fault): (&NodeName, &Fault)| {
+        Finding::of(
+            node,
+            format!("the image's password of {node} may still be valid: {}", fault.cause),
+            fault.help.clone().unwrap_or_else(|| "fix this, then run `skep up` again".to_owned()),
+        )
     };
     view.owed.iter().map(finding).collect()
 }
@@ -135,7 +137,7 @@ pub(super) fn preset_passwords(view: &View<'_>) -> Vec<Finding> {
     let users = wizards.flat_map(|(node, wizard)| wizard.preset_users.iter().map(move |user| (node, user)));
     let finding = |(node, user): (&NodeName, &String)| {
         let problem = wizard::preset_password(user);
-        Finding::new(std::slice::from_ref(node), format!("{node}: {}", problem.message), problem.help)
+        Finding::of(node, format!("{node}: {}", problem.message), problem.help)
     };
     users.map(finding).collect()
 }
@@ -151,11 +153,11 @@ pub fn first_logins(view: &View<'_>) -> Plan {
 
 pub(super) fn more_later(steps: &[Step]) -> Finding {
     let nodes: Vec<NodeName> = steps.iter().map(|step| step.node.clone()).collect();
-    Finding {
-        message: format!("skep plans the other steps after the first login to {}", list(&nodes)),
-        help: "`skep up` then shows the other steps and asks again".to_owned(),
-        nodes,
-    }
+    Finding::new(
+        &nodes,
+        format!("skep plans the other steps after the first login to {}", list(&nodes)),
+        "`skep up` then shows the other steps and asks again",
+    )
 }
 
 #[cfg(test)]

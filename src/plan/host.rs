@@ -1,13 +1,15 @@
 //! Compares what each host has with what it should have.
 
+use super::Plan;
 use super::draft::Draft;
 use super::templates::{TemplateError, Texts};
-use super::{clocks, desire, placed, shares, storage, unmounted};
-use crate::audit::foreseen_of_shares;
+use super::{desire, placed, shares, storage, unmounted};
 use crate::cluster::{Finding, Host, View};
 use crate::inventory::model::Node;
 use crate::plan::{Action, Origin, PhaseName};
 use crate::resource::{Change, Observed, Problem, Resource, directory};
+use crate::rules::clocks;
+use crate::rules::nfs;
 
 /// Adds the steps of all hosts, and what stands against these steps.
 pub(super) fn compare_all(view: &View<'_>, draft: &mut Draft) {
@@ -23,18 +25,14 @@ pub(super) fn compare_all(view: &View<'_>, draft: &mut Draft) {
             |phase: PhaseName| phases.get(&phase).into_iter().flatten().any(|step| step.node == node.name);
         plan.refusals.extend(storage::refusal(node, host, has_steps));
         plan.refusals.extend(unmounted::refusals(view.inventory, node, host, has_steps));
-        let foreseen = foreseen_of_shares(view.inventory, node, host, has_steps(PhaseName::Exports));
-        plan.refusals.extend(foreseen.refusals);
-        plan.warnings.extend(foreseen.warnings);
+        judge_shares(view, node, host, has_steps(PhaseName::Exports), plan);
     }
 }
 
 /// Plans one host: compares what it has with what it should have.
 fn compare(node: &Node, host: &Host, view: &View<'_>, draft: &mut Draft) {
-    let about = |(message, help): (String, String)| Finding {
-        nodes: vec![node.name.clone()],
-        message: format!("{}: {message}", node.name),
-        help,
+    let about = |(message, help): (String, String)| {
+        Finding::of(&node.name, format!("{}: {message}", node.name), help)
     };
     let texts = Texts::new(&view.inventory.templates, node);
     let (resources, problem) = desire::resources(view.inventory, node, host, &view.choices, &texts);
@@ -98,7 +96,7 @@ fn refuse_template(node: &Node, error: &TemplateError, refusals: &mut Vec<Findin
     match refusals.iter_mut().find(|refusal| refusal.message == message) {
         Some(refusal) if refusal.nodes.contains(&node.name) => {}
         Some(refusal) => refusal.nodes.push(node.name.clone()),
-        None => refusals.push(Finding { nodes: vec![node.name.clone()], message, help }),
+        None => refusals.push(Finding::of(&node.name, message, help)),
     }
 }
 
@@ -114,4 +112,14 @@ fn change(resource: &Resource, host: &Host) -> Result<Option<Action>, (String, S
     };
     let change = resource.diff(observed).map_err(|problem| (problem.message, problem.help))?;
     Ok(change.map(Action::Change))
+}
+fn judge_shares(view: &View<'_>, node: &Node, host: &Host, exports_change: bool, plan: &mut Plan) {
+    let refused = shares::judge(view.inventory, node, host, nfs::not_exportable);
+    let refused = if exports_change { refused } else { Vec::new() };
+    let dangers = shares::judge(view.inventory, node, host, |subject| nfs::dangers(subject, exports_change));
+    let named = |finding: &Finding| {
+        Finding::of(&node.name, format!("{}: {}", node.name, finding.message), finding.help())
+    };
+    plan.warnings.extend(dangers.iter().filter(|danger| !refused.contains(danger)).map(named));
+    plan.refusals.extend(refused.iter().map(named));
 }

@@ -164,14 +164,12 @@ pub(super) fn warn_of_lock(node: &NodeName, membership: &Membership, plan: &mut 
     match plan.warnings.iter_mut().find(|warning| warning.message == MESSAGE) {
         Some(warning) if warning.nodes.contains(node) => {}
         Some(warning) => warning.nodes.push(node.clone()),
-        None => plan.warnings.push(Finding {
-            nodes: vec![node.clone()],
-            message: MESSAGE.to_owned(),
-            help:
-                "have the key at hand in case skep is interrupted: `skep swarm lock` shows it, `skep swarm \
-                   unlock` asks for it"
-                    .to_owned(),
-        }),
+        None => plan.warnings.push(Finding::of(
+            node,
+            MESSAGE,
+            "have the key at hand in case skep is interrupted: `skep swarm lock` shows it, `skep swarm \
+                   unlock` asks for it",
+        )),
     }
 }
 
@@ -206,7 +204,7 @@ pub(super) fn in_the_way(
     words: &stays_away::Words,
 ) -> Result<Option<Finding>, Finding> {
     let stays_away::Words { not, meanwhile } = words;
-    let finding = |message: String, help: String| Finding { nodes: vec![node.clone()], message, help };
+    let finding = |message: String, help: String| Finding::of(node, message, help);
     let role = match membership.standing(node) {
         NodeStanding::Outside | NodeStanding::Unknown(Unknown::Absent | Unknown::Stopped) => return Ok(None),
         NodeStanding::Member { role, ready: true, .. } => *role,
@@ -232,12 +230,14 @@ pub(super) fn in_the_way(
 fn costs_quorum(node: &NodeName, membership: &Membership, not: &str) -> Option<Finding> {
     let Managers { total, reachable } = membership.managers();
     let counts = record(node, membership).is_some_and(|record| membership.answers(record));
-    (counts && total > 1 && !can_lose(reachable, total)).then(|| Finding {
-        nodes: vec![node.clone()],
-        message: format!(
-            "{node}{not}: {reachable} of {total} managers answer, and {} are needed without it",
-            quorum(total)
-        ),
-        help: "bring the other managers back, then run `skep up` again".to_owned(),
+    (counts && total > 1 && !can_lose(reachable, total)).then(|| {
+        Finding::of(
+            node,
+            format!(
+                "{node}{not}: {reachable} of {total} managers answer, and {} are needed without it",
+                quorum(total)
+            ),
+            "bring the other managers back, then run `skep up` again",
+        )
     })
 }

@@ -3,26 +3,20 @@
 //!
 //! `skep plan` prints a [`Plan`], `skep up` executes it and the journal records it.
 
-pub(crate) mod architecture;
 pub(crate) mod bound;
-pub(crate) mod clocks;
 mod clones;
 pub mod desire;
-pub(crate) mod distribution;
 mod draft;
 mod engine;
-pub(crate) mod engine_options;
 mod first_login;
 mod hooks;
 mod host;
 mod in_turn;
 mod make;
 mod mounting;
-mod moved;
 pub mod placed;
-pub(crate) mod pools;
 mod reboot;
-mod shares;
+pub(crate) mod shares;
 pub mod shutdown;
 pub(crate) mod storage;
 pub mod swarm;
@@ -55,10 +49,8 @@ pub(crate) use engine::{obstacles, package_problem};
 pub use first_login::{FirstLogin, first_logins, passwords_owed};
 pub(crate) use first_login::{password_note, password_that_stays};
 pub use hooks::CONTROLLER;
-pub(crate) use make::WITHOUT_IP_VS;
 pub use make::make;
 pub use reboot::due as reboots_due;
-pub(crate) use shares::is_on_old_mount;
 pub(crate) use validate::nothing_to_keep;
 
 /// Version of the plan's JSON form. Raise it when an old reader would misread a new plan.

@@ -1,7 +1,7 @@
 //! Scripts for the drop-in of docker.service. They deal with shares that are not mounted when Docker starts.
 
-use super::desire::{mount_options, server_address, source};
 use crate::inventory::model::{Inventory, Share, ShareMount};
+use crate::inventory::sharing::{mount_options, server_address, source};
 use crate::resource::mount::unit_name;
 use crate::words::shell_word;
 

@@ -40,13 +40,6 @@ pub(super) fn possible(facts: &Facts) -> Vec<&'static str> {
     SWITCHED.into_iter().filter(|name| built_without(&facts.kernel.options, name).is_none()).collect()
 }
 
-/// The options that a host's kernel was built without, for each controller that it lacks. No boot setting can enable
-/// these controllers.
-pub(super) fn options_lacking(host: &Host) -> Vec<&'static str> {
-    let Some(observed) = observed(host) else { return Vec::new() };
-    observed.missing.iter().filter_map(|name| built_without(&host.facts.kernel.options, name)).collect()
-}
-
 /// The nodes that need a reboot, now or after a change of their boot files, each with the reason.
 pub fn due(view: &View<'_>) -> BTreeMap<NodeName, Due> {
     let nodes = view.inventory.nodes.iter().filter(|node| view.choices.includes(&node.name));
@@ -154,10 +147,12 @@ fn put_off(view: &View<'_>, due: &BTreeMap<NodeName, Due>) -> Vec<Finding> {
         let nodes: Vec<NodeName> =
             due.iter().filter(|(_, due)| whose(due)).map(|(name, _)| name.clone()).collect();
         let verb = if nodes.len() == 1 { "has" } else { "have" };
-        (!nodes.is_empty()).then(|| Finding {
-            message: format!("{} {verb} to be rebooted before {}", list(&nodes), what(nodes.len() == 1)),
-            help: help.to_owned(),
-            nodes,
+        (!nodes.is_empty()).then(|| {
+            Finding::new(
+                &nodes,
+                format!("{} {verb} to be rebooted before {}", list(&nodes), what(nodes.len() == 1)),
+                help,
+            )
         })
     };
     let controllers: BTreeSet<&String> = due.values().flat_map(|due| &due.controllers).collect();
@@ -179,10 +174,8 @@ fn hopeless(view: &View<'_>) -> Vec<Finding> {
             found.entry((problem.message, problem.help)).or_default().push(name.clone());
         }
     }
-    let finding = |((message, help), nodes): (_, Vec<NodeName>)| Finding {
-        message: format!("{}: {message}", list(&nodes)),
-        help,
-        nodes,
+    let finding = |((message, help), nodes): (_, Vec<NodeName>)| {
+        Finding::new(&nodes, format!("{}: {message}", list(&nodes)), help)
     };
     found.into_iter().map(finding).collect()
 }

@@ -6,10 +6,13 @@ use std::path::{Path, PathBuf};
 use super::bound::{self, PathState};
 use super::desire;
 use crate::cluster::{Finding, Host, View};
+use crate::facts::Inspection;
 use crate::inventory::model::{Inventory, Node, Share, ShareMount};
+use crate::inventory::sharing;
 use crate::plan::{Action, PhaseName, Step};
 use crate::resource::exports::options::{effective, is_nfs4_root};
 use crate::resource::{Change, Key, Observed, TextChange, dropin, exports, mount};
+use crate::rules::InspectedHost;
 use crate::words::{shell_word, typed_word};
 
 /// Removes what skep wrote for mounts that are no longer in the inventory. A server does this before it exports
@@ -17,7 +20,7 @@ use crate::words::{shell_word, typed_word};
 pub(super) fn remove_old_mounts(inventory: &Inventory, node: &Node, host: &Host) -> Vec<(PhaseName, Step)> {
     let own = &host.facts.own_mounts;
     let wanted: Vec<_> = points(inventory, node).collect();
-    let serves = desire::served(inventory, &node.name).next().is_some();
+    let serves = sharing::served(inventory, &node.name).next().is_some();
     let phase = if serves { PhaseName::Exports } else { PhaseName::Mounts };
     let gone = |path: PathBuf, text: &str| TextChange { path, before: Some(text.to_owned()), after: None };
     let mut changes = Vec::new();
@@ -47,14 +50,14 @@ pub(super) fn remove_old_mounts(inventory: &Inventory, node: &Node, host: &Host)
 
 /// The paths at which a node has shares, including the shares that it serves.
 fn points<'a>(inventory: &'a Inventory, node: &'a Node) -> impl Iterator<Item = &'a PathBuf> {
-    let mounts = desire::mounts(inventory, &node.name).chain(bound::candidates(inventory, &node.name));
+    let mounts = sharing::mounts(inventory, &node.name).chain(bound::candidates(inventory, &node.name));
     mounts.map(|(_, mount)| &mount.at)
 }
 
 /// Whether the server of the share at `at` cannot serve it, because its NFS unit is masked. The mount would then wait
 /// for the server until it fails. The plan reports this problem for the server itself.
 pub(super) fn is_not_served(view: &View<'_>, node: &Node, at: &Path) -> bool {
-    let share = desire::mounts(view.inventory, &node.name).find(|(_, mount)| mount.at == *at);
+    let share = sharing::mounts(view.inventory, &node.name).find(|(_, mount)| mount.at == *at);
     let server = share.and_then(|(share, _)| view.hosts.get(&share.server));
     let unit = server.and_then(|server| server.observed.get(&Key::Unit(desire::NFS_UNIT.to_owned())));
     matches!(unit, Some(Ok(Observed::Unit(unit))) if unit.is_masked())
@@ -71,7 +74,7 @@ pub(super) fn cannot_be_mounted(view: &View<'_>, node: &Node, action: &Action) -
     else {
         return None;
     };
-    let (share, _) = desire::mounts(view.inventory, &node.name).find(|(_, mount)| mount.at == *at)?;
+    let (share, _) = sharing::mounts(view.inventory, &node.name).find(|(_, mount)| mount.at == *at)?;
     let server = view.hosts.get(&share.server).filter(|_| share.elsewhere.is_none())?;
     let hides = |other: &&exports::Located| {
         other.entry.path != Path::new("/") && is_nfs4_root(&effective(&other.entry.options))
@@ -106,6 +109,21 @@ pub(crate) fn is_on_old_mount(inventory: &Inventory, node: &Node, host: &Host, p
     left.into_iter().any(|own| path.starts_with(&own.at))
 }
 
+/// Applies a rule to the shares of a node. Finds nothing if they were not inspected.
+pub(crate) fn judge(
+    inventory: &Inventory,
+    node: &Node,
+    host: &Host,
+    rule: impl FnOnce(&InspectedHost<'_>) -> Vec<Finding>,
+) -> Vec<Finding> {
+    let Some(nfs) = host.facts.shares.as_deref() else { return Vec::new() };
+    let mut inspection = Inspection { nfs: nfs.clone(), ..Inspection::default() };
+    // The plan removes old mounts first, so what was seen through them says nothing about a share at the same path.
+    inspection.nfs.places.retain(|place| !is_on_old_mount(inventory, node, host, &place.path));
+    let found = rule(&InspectedHost { inventory, node, host, inspection: &inspection });
+    found.into_iter().map(|finding| finding.about([node.name.clone()])).collect()
+}
+
 /// Warns of files that the user has to move, because skep does not move files.
 pub(super) fn warnings(view: &View<'_>) -> Vec<Finding> {
     let seen = view.inventory.nodes.iter().filter_map(|node| Some((node, view.hosts.get(&node.name)?)));
@@ -125,14 +143,14 @@ fn taken(inventory: &Inventory, node: &Node, host: &Host) -> Vec<Finding> {
         shares.filter(|(share, mount)| bound::there(&host.facts, &share.path, &mount.at) == PathState::Taken);
     let finding = |(share, mount): (&Share, &ShareMount)| {
         let (name, at, share) = (&node.name, mount.at.display(), &share.name);
-        Finding {
-            nodes: vec![name.clone()],
-            message: format!(
+        Finding::of(
+            name,
+            format!(
                 "{name} serves the share {share} and has other files at {at}: containers there use these \
                  files, not the share"
             ),
-            help: format!("move {at} on {name} away; `skep up` then puts the share there"),
-        }
+            format!("move {at} on {name} away; `skep up` then puts the share there"),
+        )
     };
     taken.map(finding).collect()
 }
@@ -189,7 +207,7 @@ fn left_behind(inventory: &Inventory, node: &Node, name: &str, path: &PathBuf) -
             (message, "remove them yourself if nobody needs them".to_owned(), vec![from.clone()])
         }
     };
-    Some(Finding { nodes, message, help })
+    Some(Finding::new(&nodes, message, help))
 }
 
 #[cfg(test)]

@@ -31,10 +31,12 @@ pub fn shutdown(view: &View<'_>) -> Plan {
         steps: vec![Step::swarm(&roster.via, SwarmAction::PauseTasks)],
     });
     let missed: Vec<NodeName> = off.iter().map(|node| node.name.clone()).collect();
-    let warnings = (!missed.is_empty()).then(|| Finding {
-        message: format!("{} did not answer, so skep cannot switch it off", join(&missed)),
-        help: "switch it off by hand if it is still on".to_owned(),
-        nodes: missed,
+    let warnings = (!missed.is_empty()).then(|| {
+        Finding::new(
+            &missed,
+            format!("{} did not answer, so skep cannot switch it off", join(&missed)),
+            "switch it off by hand if it is still on",
+        )
     });
     let phases = services.into_iter().chain((0..=2).filter_map(phase)).collect();
     Plan { warnings: warnings.into_iter().collect(), ..Plan::new(phases) }

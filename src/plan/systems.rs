@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-use super::distribution;
 use crate::facts::System;
 use crate::host::Host;
 use crate::resource::{self, Key, Observed};
+use crate::rules::distribution;
 
 /// What skep should read from a system's files.
 #[derive(Debug, PartialEq, Deserialize)]

@@ -2,7 +2,6 @@
 
 use std::net::IpAddr;
 
-use super::distribution;
 use crate::cluster::{Finding, Host, View, advertise};
 use crate::facts::Engine;
 use crate::inventory::model::{EngineSource, Inventory, Node};
@@ -10,6 +9,7 @@ use crate::plan::swarm::SwarmAction;
 use crate::plan::{Action, Step};
 use crate::resource::packages::version::is_older;
 use crate::resource::{Key, Observed};
+use crate::rules::distribution;
 
 /// The first release whose overlay networks work between IPv6 addresses. Its release notes say "Add support for overlay
 /// networks over IPv6 transport" (moby's commit 33564a0c03, in no earlier tag). Older engines make VXLAN links that
@@ -56,14 +56,14 @@ pub(crate) fn finding(inventory: &Inventory, node: &Node, host: &Host, address: 
         ),
         None => newer.to_owned(),
     };
-    Some(Finding {
-        nodes: vec![node.name.clone()],
-        message: format!(
+    Some(Finding::of(
+        &node.name,
+        format!(
             "the advertised address is an IPv6 address, but {engine} has overlay networks over IPv4 only: \
              containers cannot reach containers on other nodes"
         ),
         help,
-    })
+    ))
 }
 
 fn is_member(host: &Host) -> bool {
@@ -139,7 +139,7 @@ mod tests {
             for (finding, expected) in found.iter().zip(expected) {
                 assert_eq!(finding.nodes, ["n1".into()]);
                 assert!(finding.message.contains(expected), "{}", finding.message);
-                assert!(finding.help.contains("`advertise: 192.168.2.1` to n1"), "{}", finding.help);
+                assert!(finding.help().contains("`advertise: 192.168.2.1` to n1"), "{}", finding.help());
             }
         }
     }
@@ -147,6 +147,6 @@ mod tests {
     #[test]
     fn a_host_without_ipv4_is_told_to_get_a_newer_engine() {
         let found = told(&["fd00::1/64"], Some("20.10.24"), "bookworm");
-        assert!(found[0].help.starts_with("write `engine: {source: docker}`"), "{}", found[0].help);
+        assert!(found[0].help().starts_with("write `engine: {source: docker}`"), "{}", found[0].help());
     }
 }

@@ -8,7 +8,8 @@ use crate::facts::unmounted::above;
 use crate::facts::{Engine, SwarmState, Unmounted};
 use crate::host::engine_data::DEFAULT_DATA_ROOT;
 use crate::inventory::model::{Inventory, Node};
-use crate::plan::{PhaseName, desire};
+use crate::inventory::sharing;
+use crate::plan::PhaseName;
 
 /// Refuses to write the engine's data or a shared directory to a path whose disk is missing.
 pub(super) fn refusals(
@@ -22,7 +23,7 @@ pub(super) fn refusals(
         matches!(&facts.engine, Engine::Running(running) if running.swarm.state != SwarmState::Inactive);
     let writes_data = !in_swarm && (has_steps(PhaseName::Packages) || has_steps(PhaseName::Engine));
     let data = writes_data.then(|| ("its engine's data", data(inventory, host)));
-    let shares = desire::served(inventory, &node.name).filter(|_| has_steps(PhaseName::Exports));
+    let shares = sharing::served(inventory, &node.name).filter(|_| has_steps(PhaseName::Exports));
     let shares = shares.map(|share| ("a shared directory", share.path.clone()));
     let missing = data.into_iter().chain(shares);
     let missing = missing.filter_map(|(what, path)| Some((what, above(&facts.unmounted, &path)?)));
@@ -36,13 +37,13 @@ fn data(inventory: &Inventory, host: &Host) -> PathBuf {
 
 fn refusal(node: &Node, what: &str, Unmounted { at, source, by }: &Unmounted) -> Finding {
     let (name, at) = (&node.name, at.display());
-    Finding {
-        nodes: vec![name.clone()],
-        message: format!("{name}: the disk for {what} is missing: {source} is not mounted at {at} ({by})"),
-        help: format!(
+    Finding::of(
+        name,
+        format!("{name}: the disk for {what} is missing: {source} is not mounted at {at} ({by})"),
+        format!(
             "connect it and run `mount {at}` on {name}; if it is gone for good, remove its line from {by}"
         ),
-    }
+    )
 }
 
 #[cfg(test)]

@@ -3,8 +3,9 @@
 use crate::cluster::twins::Identity;
 use crate::cluster::{Finding, Host, View};
 use crate::inventory::model::{EngineSource, Inventory, NodeName};
-use crate::plan::{clocks, clones, distribution, obstacles};
+use crate::plan::{clones, obstacles};
 use crate::resource::Problem;
+use crate::rules::{clocks, distribution};
 
 /// Why nothing may be changed; empty if everything may be changed.
 pub(super) fn refusals(view: &View<'_>) -> Vec<Finding> {
@@ -25,7 +26,7 @@ pub(super) fn refusals(view: &View<'_>) -> Vec<Finding> {
 fn unsupported(view: &View<'_>, node: &NodeName, host: &Host) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut refuse = |message: String, help: &str| {
-        findings.push(Finding { nodes: vec![node.clone()], message, help: help.to_owned() });
+        findings.push(Finding::of(node, message, help));
     };
     for (cause, help) in unfit(host) {
         refuse(format!("{node} {cause}"), help);

@@ -119,14 +119,10 @@ pub fn recreate(view: &View<'_>, old: &BTreeMap<NodeName, BTreeMap<String, OldVo
             names.map(|(name, _)| name.clone()).collect::<Vec<_>>()
         };
         for name in of(&OldVolume::Directory) {
-            plan.problems.push(Finding {
-                nodes: vec![node.clone()],
-                message: format!("the volume {name} on {node} is a local directory, and may have files"),
-                help: format!(
+            plan.problems.push(Finding::of(node, format!("the volume {name} on {node} is a local directory, and may have files"), format!(
                     "copy what you need from `docker volume inspect -f '{{{{.Mountpoint}}}}' {name}`, then run \
                      `docker volume rm {name}` on {node}"
-                ),
-            });
+                )));
         }
         let (used, unused) = (of(&OldVolume::Used), of(&OldVolume::Unused));
         let both = [used.clone(), unused].concat();

@@ -16,10 +16,11 @@ pub use page::page;
 use super::errors::commands;
 use super::surface::{Surface, Tone};
 use super::text::{clean, clean_lines, fit, names, pad, wrap};
-use crate::audit::{Changes, Evidence, Report, Severity};
+use crate::audit::{Changes, Report};
+use crate::cluster::{Evidence, Severity};
 use crate::inventory::model::NodeName;
 use crate::words::count;
-use findings::{Detail, Finding, merged};
+use findings::{Detail, Grouped, merged};
 use ports::Grid;
 
 /// Maximum width of the names of nodes beside their findings.
@@ -53,7 +54,7 @@ pub(super) fn errors(report: &Report, surface: &Surface) -> String {
         .unwrap_or_default()
 }
 
-fn groups(report: &Report) -> BTreeMap<Severity, Vec<Finding<'_>>> {
+fn groups(report: &Report) -> BTreeMap<Severity, Vec<Grouped<'_>>> {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for finding in merged(&report.verdicts) {
         groups.entry(finding.severity).or_default().push(finding);
@@ -145,7 +146,7 @@ fn tone(severity: Severity) -> Tone {
 }
 
 /// The findings of one severity. None if they are not shown.
-fn group(severity: Severity, found: &[Finding<'_>], surface: &Surface) -> Option<String> {
+fn group(severity: Severity, found: &[Grouped<'_>], surface: &Surface) -> Option<String> {
     if severity == Severity::Ok && !surface.verbose {
         return None;
     }
@@ -160,7 +161,7 @@ fn names_width(names: impl Iterator<Item = String>) -> usize {
     names.map(|names| console::measure_text_width(&names)).max().unwrap_or_default().min(NAMES)
 }
 
-fn about(finding: &Finding<'_>, surface: &Surface) -> String {
+fn about(finding: &Grouped<'_>, surface: &Surface) -> String {
     whom(&finding.nodes, surface)
 }
 
@@ -170,7 +171,7 @@ fn whom(nodes: &[NodeName], surface: &Surface) -> String {
 }
 
 /// The lines of a finding: its nodes and message, then the evidence and the fixes.
-fn block(finding: &Finding<'_>, width: usize, surface: &Surface) -> Vec<String> {
+fn block(finding: &Grouped<'_>, width: usize, surface: &Surface) -> Vec<String> {
     let row = Row {
         about: about(finding, surface),
         lead: (Tone::Dim, String::new()),
@@ -234,7 +235,7 @@ impl Row<'_> {
 }
 
 /// The evidence, then the fixes.
-fn details(finding: &Finding<'_>, room: Option<usize>, surface: &Surface) -> Vec<String> {
+fn details(finding: &Grouped<'_>, room: Option<usize>, surface: &Surface) -> Vec<String> {
     let room = room.map(|room| room - 2);
     let dim = |line: &str| surface.paint(Tone::Dim, line);
     let seen: Vec<_> = finding.evidence.iter().flat_map(|said| evidence(said, surface)).collect();

@@ -31,8 +31,8 @@ pub(super) fn fault_as(level: Level, nodes: &[NodeName], fault: &Fault, surface:
 
 /// A finding of a plan or of a check.
 pub fn finding(level: Level, finding: &Finding, surface: &Surface) -> String {
-    let help = Some(finding.help.as_str()).filter(|help| !help.is_empty());
-    render(level, &names(&finding.nodes, surface), &finding.message, help, surface)
+    let help = Some(finding.help()).filter(|help| !help.is_empty());
+    render(level, &names(&finding.nodes, surface), &finding.message, help.as_deref(), surface)
 }
 
 /// Several findings, in the given order.
@@ -126,11 +126,7 @@ mod tests {
 
     #[test]
     fn a_finding_about_all_names_no_node() {
-        let even = Finding {
-            nodes: vec![],
-            message: "4 managers survive no more losses than 3".into(),
-            help: "make it 3 or 5".into(),
-        };
+        let even = Finding::new(&[], "4 managers survive no more losses than 3", "make it 3 or 5");
         insta::assert_snapshot!(finding(Level::Warning, &even, &Surface::PLAIN), @r"
         warning: 4 managers survive no more losses than 3
           help: make it 3 or 5
@@ -143,14 +139,14 @@ mod tests {
             error("inventory/cluster.yml: no such file", None, &Surface::PLAIN),
             "error: inventory/cluster.yml: no such file"
         );
-        let silent = Finding { nodes: vec![], message: "m".into(), help: String::new() };
+        let silent = Finding::new(&[], "m", String::new());
         assert_eq!(finding(Level::Error, &silent, &Surface::PLAIN), "error: m");
     }
 
     #[test]
     fn a_node_that_the_message_names_is_not_named_twice() {
         let text = |message: &str| {
-            let about = Finding { nodes: nodes(&["n2"]), message: message.into(), help: String::new() };
+            let about = Finding::new(&nodes(&["n2"]), message, String::new());
             finding(Level::Error, &about, &Surface::PLAIN)
         };
         assert_eq!(text("n2 is down, not ready"), "error: n2 is down, not ready");

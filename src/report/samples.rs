@@ -22,7 +22,7 @@ pub(super) fn nodes(number: usize) -> Vec<NodeName> {
 }
 
 pub(super) fn finding(nodes: &[&str], message: &str, help: &str) -> Finding {
-    Finding { nodes: node_names(nodes), message: message.to_owned(), help: help.to_owned() }
+    Finding::new(&node_names(nodes), message, help)
 }
 
 /// A plan that makes a swarm of three nodes.

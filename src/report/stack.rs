@@ -258,11 +258,7 @@ mod tests {
                 service("web_old", ServiceAction::Left, false, &[]),
                 service("web_new", ServiceAction::Created, false, &[]),
             ],
-            warnings: vec![Finding {
-                nodes: vec![],
-                message: "web_new runs `x`".into(),
-                help: "name a version".into(),
-            }],
+            warnings: vec![Finding::new(&[], "web_new runs `x`", "name a version")],
             problems: vec![],
         };
         insta::assert_snapshot!(super::plan(&plan, &Surface::PLAIN));

@@ -85,7 +85,7 @@ impl End<'_> {
     /// Why a node is not as planned. None if no finding names it.
     fn fault(&self, node: &NodeName) -> Option<Fault> {
         let finding = self.findings.iter().find(|finding| finding.nodes.contains(node))?;
-        Some(Fault::new(node, &finding.message).help(&finding.help))
+        Some(Fault::new(node, &finding.message).help(finding.help()))
     }
 }
 
@@ -170,7 +170,7 @@ mod tests {
 
     #[test]
     fn a_finding_about_no_node_fails_the_run_too() {
-        let finding = Finding { nodes: Vec::new(), message: "no leader".to_owned(), help: String::new() };
+        let finding = Finding::new(&[], "no leader", String::new());
         let end = End {
             unreachable: &BTreeMap::new(),
             accounts: &Accounts::new(),

@@ -41,7 +41,7 @@ impl<'a> InventoryChange<'a> {
         let text = edit(path, &before).map_err(|error| Failure::new(exit::USAGE, error))?;
         let usage = |diagnostics| Failure::new(exit::USAGE, diagnostics);
         let changed = inventory::read(path, &text, &Surroundings::of(path)).map_err(usage)?;
-        let refusal = |finding: Finding| Failure::new(exit::REFUSED, finding.message).help(finding.help);
+        let refusal = |finding: Finding| Failure::new(exit::REFUSED, &finding.message).help(finding.help());
         quorum::check_inventory(&changed.inventory).map_err(refusal)?;
         Ok(Self {
             path,

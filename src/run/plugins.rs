@@ -43,8 +43,8 @@ pub(crate) async fn plan(run: &Run<'_>, observation: &Observation) -> Option<Pla
     for (name, seen) in join_all(looks).await {
         match seen {
             Ok(seen) => compare(run, &name, &seen, &mut changes, &mut plan),
-            Err(cause) => plan.problems.push(Finding::new(
-                std::slice::from_ref(&name),
+            Err(cause) => plan.problems.push(Finding::of(
+                &name,
                 format!("the volume plugins of {name} are not known: {cause}"),
                 "look at `journalctl -u docker` there",
             )),
@@ -104,7 +104,7 @@ fn compare(
                     Some(known) => known.nodes.push(node.clone()),
                     None => {
                         let help = "add it to `program` in the inventory";
-                        plan.problems.push(Finding::new(std::slice::from_ref(node), message, help));
+                        plan.problems.push(Finding::of(node, message, help));
                     }
                 }
             }

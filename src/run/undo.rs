@@ -164,10 +164,12 @@ fn left(plan: &Plan, accounts: &Accounts) -> Differences {
                 .iter()
                 .all(|node| accounts.get(node).is_some_and(|account| account.fault.is_some()))
     };
-    let undone = plan.steps().map(|(phase, step)| Finding {
-        nodes: vec![step.node.clone()],
-        message: format!("{} is not yet as before, in {phase}: {}", step.node, step.action.describe().title),
-        help: "run the undo again to continue".to_owned(),
+    let undone = plan.steps().map(|(phase, step)| {
+        Finding::of(
+            &step.node,
+            format!("{} is not yet as before, in {phase}: {}", step.node, step.action.describe().title),
+            "run the undo again to continue",
+        )
     });
     let lasting = plan.problems.iter().chain(&plan.refusals).cloned();
     Differences { lasting: lasting.collect(), passing: undone.filter(|finding| !failed(finding)).collect() }

@@ -4,7 +4,6 @@ use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
 use crate::apply::{self, Accounts, ExecuteOptions};
-use crate::audit;
 use crate::cluster::health::Health;
 use crate::cluster::membership::{self};
 use crate::cluster::{Choices, Finding};
@@ -13,6 +12,7 @@ use crate::event::Event;
 use crate::inventory::model::{NodeName, RebootPolicy};
 use crate::plan::swarm::interruption;
 use crate::plan::{self, Phase, Plan};
+use crate::rules::nfs;
 use crate::run::end::End;
 use crate::run::failure::Failure;
 use crate::run::inputs::WholeInventory;
@@ -291,7 +291,7 @@ pub(crate) async fn verify(
 fn stale_mounts(run: &Run<'_>, observation: &Observation) -> Vec<Finding> {
     let seen = run.inventory.nodes.iter().filter(|node| run.choices.includes(&node.name));
     let seen = seen.filter_map(|node| Some((node, observation.hosts.get(&node.name)?)));
-    seen.flat_map(|(node, host)| audit::stale_mounts(run.inventory, node, host)).collect()
+    seen.flat_map(|(node, host)| plan::shares::judge(run.inventory, node, host, nfs::stale_mounts)).collect()
 }
 
 /// What is not as planned.
@@ -307,10 +307,12 @@ fn differences(run: &Run<'_>, accounts: &Accounts, observation: &Observation) ->
     let view = run.view(observation);
     let left = plan::make(&view);
     // A plan contains hooks whenever it contains other steps. A node does not lack them.
-    let undone = left.steps().filter(|(_, step)| !step.action.is_hook()).map(|(phase, step)| Finding {
-        nodes: vec![step.node.clone()],
-        message: format!("{} is not finished, in {phase}: {}", step.node, step.action.describe().title),
-        help: "run `skep plan` to see all that is left".to_owned(),
+    let undone = left.steps().filter(|(_, step)| !step.action.is_hook()).map(|(phase, step)| {
+        Finding::of(
+            &step.node,
+            format!("{} is not finished, in {phase}: {}", step.node, step.action.describe().title),
+            "run `skep plan` to see all that is left",
+        )
     });
     let is_left_out = |node: &NodeName| {
         observation.unreachable.contains_key(node)

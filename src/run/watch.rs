@@ -106,11 +106,7 @@ mod tests {
     fn a_problem_keeps_its_time_until_it_is_gone() {
         let world = World::new("home").manager("n1");
         let status = |problems: &[&str]| {
-            let finding = |message: &&str| Finding {
-                nodes: Vec::new(),
-                message: (*message).to_owned(),
-                help: String::new(),
-            };
+            let finding = |message: &&str| Finding::new(&[], (*message).to_owned(), String::new());
             Status::new(Health::of(&world.view()), BTreeMap::new(), problems.iter().map(finding).collect())
         };
         let mut since = Since::default();

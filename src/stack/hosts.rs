@@ -15,8 +15,9 @@ use super::tasks::{hint, inventory_name, is_down, is_global};
 use super::trial::{Fault, Volume, volumes};
 use crate::cluster::Finding;
 use crate::inventory::model::NodeName;
-use crate::plan::WITHOUT_IP_VS;
-use crate::stack::nfs_options::address;
+use crate::inventory::nfs_options::address;
+use crate::rules::kernel::NO_IP_VS;
+use crate::rules::kernel::WITHOUT_IP_VS;
 use crate::words::list;
 
 /// What was found on a node.
@@ -111,10 +112,7 @@ pub fn findings(
         }
         let without: Vec<_> = all.iter().filter(|name| seen[*name].lacks_ip_vs).collect();
         if publishes_on_all_nodes(&work.spec) && !without.is_empty() {
-            let message = format!(
-                "{service}: the kernel of {} lacks IP_VS, so the published ports do not work there",
-                list(&without)
-            );
+            let message = format!("{service}: the kernel of {} lacks IP_VS: {NO_IP_VS}", list(&without));
             warnings.push(advice(message, WITHOUT_IP_VS));
         }
     }

@@ -17,7 +17,6 @@ pub mod listeners;
 pub mod load;
 pub mod local_files;
 pub mod login;
-pub(crate) mod nfs_options;
 pub mod placed;
 pub mod placement;
 pub mod plan;

@@ -203,7 +203,7 @@ impl StackPlan {
         let services = &self.services;
         let split = |finding: Finding| match finding.message.split_once(": ") {
             Some((name, rest)) if services.iter().any(|service| service.name == name) => {
-                (vec![name.to_owned()], advice(rest, &finding.help))
+                (vec![name.to_owned()], advice(rest, finding.help()))
             }
             _ => (Vec::new(), finding),
         };
@@ -212,7 +212,7 @@ impl StackPlan {
             if names.is_empty() {
                 finding
             } else {
-                advice(format!("{}: {}", crate::words::list(&names), finding.message), finding.help)
+                advice(format!("{}: {}", crate::words::list(&names), finding.message), finding.help())
             }
         };
         for findings in [&mut self.warnings, &mut self.problems] {

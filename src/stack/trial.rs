@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 
+use crate::inventory::nfs_options::{address, is_ip};
 use crate::stack::local_files::mounts;
-use crate::stack::nfs_options::{address, is_ip};
 use crate::words::shell_word;
 
 /// Where the volumes are mounted, for a moment and for no other process.

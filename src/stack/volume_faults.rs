@@ -1,9 +1,9 @@
 //! Finds options of network volumes that the kernel would refuse when a task starts.
 
-use super::nfs_options::{address, is_for_mount, is_ip, options, version};
 use super::scalar;
 use super::source::Problem;
 use super::tree::{Node, Place};
+use crate::inventory::nfs_options::{address, is_for_mount, is_ip, options, version};
 
 /// Checks the options of a volume that the engine mounts itself.
 pub(super) fn faults(volume: &Node) -> Vec<Problem> {

@@ -3,7 +3,6 @@
 use std::path::{Component, Path, PathBuf};
 
 use super::load::Project;
-use super::nfs_options::{address, is_for_mount, version};
 use super::plan::Folder;
 use super::scalar;
 use super::source::Problem;
@@ -11,8 +10,10 @@ use super::tree::{Entry, Node, Value};
 use super::trial::Volume;
 use super::volume_faults::faults;
 use crate::inventory::model::{Inventory, Share};
-use crate::inventory::{nfs4_path, suggestion};
-use crate::plan::desire::{NFS_VERSION, server_address};
+use crate::inventory::nfs_options::{is_for_mount, version};
+use crate::inventory::sharing::{NFS_VERSION, server_address};
+use crate::inventory::sharing::{asked_path, of_volume};
+use crate::inventory::suggestion;
 use crate::resource::file::sha256;
 
 /// Replaces `share: NAME` by the options of a volume, and adds what is wrong with volumes to the project's problems.
@@ -84,13 +85,6 @@ fn named_path<'i>(named: &Node, inventory: &'i Inventory) -> Result<(&'i Share, 
     Ok((share, path))
 }
 
-fn asked_path(share: &Share, inventory: &Inventory) -> Option<PathBuf> {
-    match &share.mount {
-        Some(mount) => Some(mount.remote.clone()),
-        None => nfs4_path(share, &inventory.shares),
-    }
-}
-
 /// The server's address, and the mount options of the share that the kernel understands.
 fn volume_options(share: &Share, inventory: &Inventory) -> String {
     let server = server_address(inventory, share);
@@ -106,26 +100,8 @@ fn volume_options(share: &Share, inventory: &Inventory) -> String {
 
 /// The directory of a volume, if it is a folder of a share of the inventory.
 pub fn folder(volume: &Volume, inventory: &Inventory) -> Option<Folder> {
-    let (share, below) = share(&volume.device, &volume.options, inventory)?;
+    let (share, below) = of_volume(&volume.device, &volume.options, inventory)?;
     (below != Path::new("")).then(|| Folder { node: share.server.clone(), path: share.path.join(below) })
-}
-
-/// The share of the inventory that an NFS volume is on, and the volume's path below it. None for shares of other
-/// servers.
-pub fn share<'i, 'd>(
-    device: &'d str,
-    options: &str,
-    inventory: &'i Inventory,
-) -> Option<(&'i Share, &'d Path)> {
-    let device = Path::new(device.strip_prefix(':')?);
-    let on_server = |share: &'i Share| {
-        let server = share.elsewhere.is_none().then(|| server_address(inventory, share))?;
-        let below = device.strip_prefix(asked_path(share, inventory)?).ok()?;
-        let is_folder = below.components().all(|part| matches!(part, Component::Normal(_)));
-        let is_there = address(options) == Some(server.trim_matches(['[', ']']));
-        (is_there && is_folder).then_some((share, below))
-    };
-    inventory.shares.iter().find_map(on_server)
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use skep::audit::Severity;
+use skep::cluster::Severity;
 
 use crate::script::Section;
 

@@ -19,8 +19,8 @@ use std::io::Read;
 use std::sync::Mutex;
 
 use flate2::read::GzDecoder;
-use skep::audit::Severity;
 use skep::audit::kernel::{judge_file, options};
+use skep::cluster::Severity;
 use skep::facts::kernel_options::MODULES;
 use skep::inventory::model::NodeName;
 
@@ -224,7 +224,7 @@ fn debians_kernels_are_fit_for_everything() {
     for kernel in fetched::kernels() {
         let (_, verdicts) = judge_file(&kernel.config, None, "config", &NodeName::from("n")).unwrap();
         let amiss: Vec<_> = verdicts.iter().filter(|verdict| verdict.severity < Severity::Note).collect();
-        assert_eq!(amiss, Vec::<&skep::audit::Verdict>::new(), "{}", kernel.release);
+        assert_eq!(amiss, Vec::<&skep::crate::cluster::Finding>::new(), "{}", kernel.release);
     }
 }
 

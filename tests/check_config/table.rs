@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
-use skep::audit::Severity;
+use skep::cluster::Severity;
 
 use crate::script::{Answer, Section};
 use crate::support::left_out;

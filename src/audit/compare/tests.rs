@@ -1,5 +1,6 @@
 use super::*;
-use crate::audit::{AUDIT_VERSION, AuditedNode, Judgement};
+use crate::audit::{AUDIT_VERSION, AuditedNode};
+use crate::cluster::Finding;
 use crate::host::Fault;
 use crate::inventory::model::Role;
 
@@ -18,9 +19,9 @@ fn report(verdicts: &[(&str, &[&str], Severity, &str)], down: &[&str]) -> Report
         leader: false,
         labels: BTreeMap::new(),
     };
-    let verdict = |(check, nodes, severity, message): &(&str, &[&str], Severity, &str)| Verdict {
+    let verdict = |(check, nodes, severity, message): &(&str, &[&str], Severity, &str)| Finding {
         check: (*check).to_owned(),
-        ..Judgement::new(*severity, *message).about(nodes.iter().map(|node| NodeName::from(*node)))
+        ..Finding::rated(*severity, *message).about(nodes.iter().map(|node| NodeName::from(*node)))
     };
     Report {
         version: AUDIT_VERSION,

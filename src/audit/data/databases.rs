@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::audit::{Check, CheckInput, Family, Judgement, Verdict};
+use crate::audit::{Check, CheckInput, Family};
+use crate::cluster::Finding;
 use crate::facts::inspection::nfs::databases::Database;
 use crate::inventory::model::NodeName;
 use crate::words::list;
@@ -21,7 +22,7 @@ pub(in crate::audit) const DATABASES: Check = Check {
     examine,
 };
 
-fn examine(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     let mut databases: BTreeMap<&str, Vec<(&NodeName, &Database)>> = BTreeMap::new();
     for subject in case.subjects() {
         for database in &subject.inspection.nfs.databases {
@@ -32,23 +33,23 @@ fn examine(case: &CheckInput<'_>) -> Vec<Verdict> {
 }
 
 /// Judges one database by the programs that have it open.
-fn judge(users: &[(&NodeName, &Database)]) -> Verdict {
+fn judge(users: &[(&NodeName, &Database)]) -> Finding {
     let mut nodes: Vec<NodeName> = users.iter().map(|(node, _)| (*node).clone()).collect();
     nodes.dedup();
     let mut names: Vec<_> = users.iter().map(|(_, database)| format!("`{}`", database.name)).collect();
     names.sort_unstable();
     names.dedup();
     let (names, path) = (list(&names), users[0].1.path.display());
-    let judgement = match nodes.len() {
-        1 => Judgement::warning(format!(
+    let finding = match nodes.len() {
+        1 => Finding::warning(format!(
             "the database {path} of {names} is on a network share, where locks are unreliable"
         )),
-        _ => Judgement::error(format!(
+        _ => Finding::error(format!(
             "the database {path} of {names} is open on several nodes, which may damage it"
         )),
     };
-    let seen = users.iter().fold(judgement, |judgement, (node, database)| {
-        judgement.seen(format!("/proc/{}/fd on {node}", database.pid), &database.source)
+    let seen = users.iter().fold(finding, |finding, (node, database)| {
+        finding.seen(format!("/proc/{}/fd on {node}", database.pid), &database.source)
     });
     let remedy = format!(
         "use a local volume for it, and name its node: `placement: {{constraints: [node.labels.skep.node == {}]}}`",

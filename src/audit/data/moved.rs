@@ -6,7 +6,8 @@ use serde_json::Value;
 
 use super::is_of_the_host;
 use crate::audit::services::Services;
-use crate::audit::{Check, CheckInput, Family, Judgement, Verdict};
+use crate::audit::{Check, CheckInput, Family};
+use crate::cluster::Finding;
 use crate::cluster::NODE_LABEL;
 use crate::inventory::model::NodeName;
 use crate::stack::convert::NAMESPACE;
@@ -30,11 +31,11 @@ pub(in crate::audit) const MOVED: Check = Check {
 /// The source of this check, for evidence.
 const SERVICES: &str = "GET /services";
 
-fn examine(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     let services = match case.services {
         None => return Vec::new(),
         Some(Err(cause)) => {
-            let unknown = Judgement::unknown("the services could not be read").seen(SERVICES, cause);
+            let unknown = Finding::unknown("the services could not be read").seen(SERVICES, cause);
             return vec![unknown.about([])];
         }
         Some(Ok(services)) => services,
@@ -42,12 +43,12 @@ fn examine(case: &CheckInput<'_>) -> Vec<Verdict> {
     let mut verdicts: Vec<_> =
         services.services.iter().filter_map(|service| judge(case, services, service)).collect();
     if verdicts.is_empty() && !services.services.is_empty() {
-        verdicts.push(Judgement::ok("no service leaves files behind when it moves").about([]));
+        verdicts.push(Finding::ok("no service leaves files behind when it moves").about([]));
     }
     verdicts
 }
 
-fn judge(case: &CheckInput<'_>, services: &Services, service: &Value) -> Option<Verdict> {
+fn judge(case: &CheckInput<'_>, services: &Services, service: &Value) -> Option<Finding> {
     let spec = &service["Spec"];
     let between: Vec<NodeName> = moves_between(spec, &services.nodes).into_iter().map(name).collect();
     if between.is_empty() {
@@ -66,7 +67,7 @@ fn judge(case: &CheckInput<'_>, services: &Services, service: &Value) -> Option<
         if on.is_empty() { "it has no task now".to_owned() } else { format!("it runs on {}", list(&on)) };
     // With more tasks or none, only the user knows which node has the right files.
     let node = if let [one] = &on[..] { one.0.as_str() } else { "NODE" };
-    let mut warning = Judgement::warning(message)
+    let mut warning = Finding::warning(message)
         .seen(SERVICES, format!("{runs}, and may run on {}", list(&between)))
         .remedy(advice(node));
     if spec["Labels"][NAMESPACE].is_null() {

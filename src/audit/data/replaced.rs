@@ -1,9 +1,10 @@
 //! Whether containers see the current version of the files that they bind.
 
 use super::is_of_the_host;
-use crate::audit::nfs::restart;
-use crate::audit::{Check, Family, Judgement};
+use crate::audit::{Check, Family};
+use crate::cluster::Finding;
 use crate::facts::inspection::nfs::kept::Kept;
+use crate::rules::nfs::containers::restart;
 
 pub(in crate::audit) const REPLACED: Check = Check {
     id: "container-files",
@@ -19,23 +20,23 @@ pub(in crate::audit) const REPLACED: Check = Check {
     examine: |case| case.each(|subject| subject.nfs().replaced.iter().map(judge).collect::<Vec<_>>()),
 };
 
-fn judge(replaced: &Kept) -> Judgement {
+fn judge(replaced: &Kept) -> Finding {
     let Kept { id, name, source, from, gone, .. } = replaced;
     let path = from.display();
-    let judgement = match gone {
-        true => Judgement::warning(format!("`{name}` cannot start again, because {path} was deleted"))
+    let finding = match gone {
+        true => Finding::warning(format!("`{name}` cannot start again, because {path} was deleted"))
             .remedy(format!("create {path} again")),
         false => {
             let message = format!("`{name}` still sees the old {path}, which was replaced after it started");
             match is_of_the_host(from) {
-                true => Judgement::note(message),
-                false => Judgement::warning(message),
+                true => Finding::note(message),
+                false => Finding::warning(message),
             }
         }
     };
-    let judgement = judgement.seen(format!("the mounts of container {id}"), source).remedy(restart(replaced));
+    let finding = finding.seen(format!("the mounts of container {id}"), source).remedy(restart(replaced));
     match gone {
-        true => judgement,
-        false => judgement.remedy("to avoid this, bind the folder that it is in"),
+        true => finding,
+        false => finding.remedy("to avoid this, bind the folder that it is in"),
     }
 }

@@ -1,9 +1,11 @@
 //! Known faults of single releases of the engine and of containerd.
 
 use super::{INFO, options, running};
-use crate::audit::{AuditedHost, Check, Family, Judgement};
+use crate::audit::{Check, Family};
+use crate::cluster::Finding;
 use crate::plan::upgrade::known::{faults, release};
 use crate::resource::Observed;
+use crate::rules::InspectedHost;
 
 pub(in crate::audit) const FAULTS: Check = Check {
     id: "engine-faults",
@@ -17,25 +19,25 @@ pub(in crate::audit) const FAULTS: Check = Check {
     examine: |case| case.each(judge),
 };
 
-fn judge(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let Some(version) = running(subject).map(|running| &running.version) else { return Vec::new() };
-    let warning = |(fault, help)| Judgement::warning(format!("Docker {version} {fault}")).remedy(help);
+    let warning = |(fault, help)| Finding::warning(format!("Docker {version} {fault}")).remedy(help);
     let mut found: Vec<_> =
         release(version).into_iter().flat_map(faults).map(warning).chain(few_files(subject)).collect();
     if found.is_empty() {
-        found.push(Judgement::ok(format!("skep knows no fault of Docker {version}")));
+        found.push(Finding::ok(format!("skep knows no fault of Docker {version}")));
     }
     found.into_iter().map(|one| one.seen(INFO, format!("ServerVersion {version}"))).collect()
 }
 
-fn few_files(subject: &AuditedHost<'_>) -> Option<Judgement> {
+fn few_files(subject: &InspectedHost<'_>) -> Option<Finding> {
     let version = subject.host.observed.values().find_map(|observed| match observed {
         Ok(Observed::Packages(packages)) => packages.installed.get("containerd.io"),
         _ => None,
     })?;
     let is_set = options(subject).get("default-ulimits").is_some_and(|limits| limits.get("nofile").is_some());
     (release(version)? >= (2, 1, 5) && !is_set).then(|| {
-        Judgement::note("containers may open only 1,024 files: too few for some databases and proxies")
+        Finding::note("containers may open only 1,024 files: too few for some databases and proxies")
             .seen("/var/lib/dpkg/status", format!("containerd.io {version}"))
             .remedy("write `ulimits: {nofile: 65536}` in such a service")
     })

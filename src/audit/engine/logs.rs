@@ -3,7 +3,9 @@
 use serde_json::Value;
 
 use super::{INFO, WHERE, flag, options, running, source_of};
-use crate::audit::{AuditedHost, Check, Family, Judgement};
+use crate::audit::{Check, Family};
+use crate::cluster::Finding;
+use crate::rules::InspectedHost;
 
 /// With less free space than this, unlimited logs fill the disk within weeks.
 const SMALL: u64 = 16 << 30;
@@ -21,7 +23,7 @@ pub(in crate::audit) const LOGS: Check = Check {
     examine: |case| case.each(|subject| [logs(subject)]),
 };
 
-fn logs(subject: &AuditedHost<'_>) -> Judgement {
+fn logs(subject: &InspectedHost<'_>) -> Finding {
     let options = options(subject);
     let named = options.get("log-driver").and_then(Value::as_str);
     let running = running(subject)
@@ -34,20 +36,20 @@ fn logs(subject: &AuditedHost<'_>) -> Judgement {
         (None, None) => ("json-file", "Docker's default".into()),
     };
     let limit = options.get("log-opts").and_then(|options| options.get("max-size")).and_then(Value::as_str);
-    let seen = |judgement: Judgement| {
-        judgement.seen(place.as_ref(), format!("log-driver: {driver}, max-size: {}", limit.unwrap_or("none")))
+    let seen = |finding: Finding| {
+        finding.seen(place.as_ref(), format!("log-driver: {driver}, max-size: {}", limit.unwrap_or("none")))
     };
     if driver != "json-file" || limit.is_some() {
-        return seen(Judgement::ok(format!("logs go to {driver} and do not grow forever")));
+        return seen(Finding::ok(format!("logs go to {driver} and do not grow forever")));
     }
     let free = subject.facts().swarm_files.free.unwrap_or(subject.facts().system.free_disk);
     let message = "logs of containers grow forever: json-file has no max-size";
-    let judgement = match free < SMALL {
-        true => Judgement::warning(format!("{message}, and {} GiB are free", free >> 30)),
-        false => Judgement::note(message),
+    let finding = match free < SMALL {
+        true => Finding::warning(format!("{message}, and {} GiB are free", free >> 30)),
+        false => Finding::note(message),
     };
     // The engine does not start if both a flag and the file set a driver.
-    seen(judgement).remedy(match flag(subject, "log-driver") {
+    seen(finding).remedy(match flag(subject, "log-driver") {
         Some(flag) => format!(
             "on {}: replace `{flag}` with `--log-driver=local` in the unit or drop-in of \
              docker ({WHERE}), then `systemctl daemon-reload` and `systemctl restart docker`; only new \

@@ -13,13 +13,14 @@ mod told;
 
 use std::borrow::Cow;
 
-use super::{AuditedHost, Judgement};
+use crate::cluster::Finding;
 use crate::facts;
 use crate::facts::engine::Running;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
-use crate::plan::engine_options::{self, Options};
 use crate::resource::{Key, Observed, daemon};
+use crate::rules::InspectedHost;
+use crate::rules::engine_options::{self, Options};
 
 pub(super) use faults::FAULTS;
 pub(super) use logs::LOGS;
@@ -45,7 +46,7 @@ const UNIT: &str = "docker.service";
 const WHERE: &str = "`systemctl cat docker` shows the file";
 
 /// What the engine reports. `None` if it does not answer.
-fn running<'a>(subject: &AuditedHost<'a>) -> Option<&'a Running> {
+fn running<'a>(subject: &InspectedHost<'a>) -> Option<&'a Running> {
     match &subject.facts().engine {
         facts::Engine::Running(running) => Some(running),
         _ => None,
@@ -53,12 +54,12 @@ fn running<'a>(subject: &AuditedHost<'a>) -> Option<&'a Running> {
 }
 
 /// Whether the host has an engine, running or not.
-fn is_installed(subject: &AuditedHost<'_>) -> bool {
+fn is_installed(subject: &InspectedHost<'_>) -> bool {
     subject.facts().engine.is_installed()
 }
 
 /// The file of options, as plans see it. `None` if it was not read.
-fn file<'a>(subject: &AuditedHost<'a>) -> Option<Result<&'a daemon::Observed, &'a Fault>> {
+fn file<'a>(subject: &InspectedHost<'a>) -> Option<Result<&'a daemon::Observed, &'a Fault>> {
     match subject.host.observed.get(&Key::Daemon(()))? {
         Ok(Observed::Daemon(observed)) => Some(Ok(observed)),
         Ok(_) => None,
@@ -67,17 +68,17 @@ fn file<'a>(subject: &AuditedHost<'a>) -> Option<Result<&'a daemon::Observed, &'
 }
 
 /// The options that the engine has after `skep up`: by its command line, the inventory or the file.
-fn options(subject: &AuditedHost<'_>) -> Options {
+fn options(subject: &InspectedHost<'_>) -> Options {
     engine_options::all(subject.inventory, subject.host)
 }
 
 /// The flag that sets an option: `--iptables=false`.
-fn flag<'a>(subject: &AuditedHost<'a>, option: &str) -> Option<&'a str> {
+fn flag<'a>(subject: &InspectedHost<'a>, option: &str) -> Option<&'a str> {
     engine_options::flag(subject.host, option)
 }
 
 /// Where an option is set: by the engine's unit, in the inventory, or else in the file.
-fn source_of<'a>(subject: &AuditedHost<'a>, option: &str) -> Cow<'a, str> {
+fn source_of<'a>(subject: &InspectedHost<'a>, option: &str) -> Cow<'a, str> {
     match flag(subject, option) {
         Some(_) => UNIT.into(),
         None => configured_in(subject, option),
@@ -85,7 +86,7 @@ fn source_of<'a>(subject: &AuditedHost<'a>, option: &str) -> Cow<'a, str> {
 }
 
 /// Where an option is set, apart from the engine's unit.
-fn configured_in<'a>(subject: &AuditedHost<'a>, option: &str) -> Cow<'a, str> {
+fn configured_in<'a>(subject: &InspectedHost<'a>, option: &str) -> Cow<'a, str> {
     match subject.inventory.engine.options.contains_key(option) {
         true => format!("{}: engine.options", subject.inventory.path.display()).into(),
         false => FILE.into(),
@@ -93,7 +94,7 @@ fn configured_in<'a>(subject: &AuditedHost<'a>, option: &str) -> Cow<'a, str> {
 }
 
 /// How to remove an option from the place that sets it.
-fn removal(subject: &AuditedHost<'_>, option: &str) -> String {
+fn removal(subject: &InspectedHost<'_>, option: &str) -> String {
     match flag(subject, option) {
         Some(flag) => format!("remove `{flag}` from the engine's unit ({WHERE})"),
         None => format!("remove `{option}` from {}", configured_in(subject, option)),
@@ -107,17 +108,16 @@ pub(super) fn without_name<'a>(message: &'a str, name: &NodeName) -> &'a str {
 }
 
 /// The command that makes the engine read its options again.
-fn restart(subject: &AuditedHost<'_>) -> String {
+fn restart(subject: &InspectedHost<'_>) -> String {
     format!("on {}: `systemctl restart docker` (restarts its containers)", subject.node.name)
 }
 
-/// The judgement about something that could not be read.
-fn unread(fault: &Fault) -> Judgement {
-    let judgement =
-        Judgement::unknown(format!("{} cannot be read", fault.what)).seen(&fault.what, &fault.cause);
+/// The finding about something that could not be read.
+fn unread(fault: &Fault) -> Finding {
+    let finding = Finding::unknown(format!("{} cannot be read", fault.what)).seen(&fault.what, &fault.cause);
     match &fault.help {
-        Some(help) => judgement.remedy(help),
-        None => judgement,
+        Some(help) => finding.remedy(help),
+        None => finding,
     }
 }
 

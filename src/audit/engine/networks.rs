@@ -6,11 +6,13 @@ use ipnet::IpNet;
 use serde_json::Value;
 
 use super::{flag, options, removal, source_of};
-use crate::audit::{AuditedHost, Check, CheckInput, Family, Judgement};
+use crate::audit::{Check, CheckInput, Family};
+use crate::cluster::Finding;
 use crate::cluster::advertise;
 use crate::inventory::model::NodeName;
-use crate::plan::engine_options::Options;
-use crate::plan::pools;
+use crate::rules::InspectedHost;
+use crate::rules::engine_options::Options;
+use crate::rules::pools;
 
 pub(in crate::audit) const NETWORKS: Check = Check {
     id: "engine-networks",
@@ -41,10 +43,10 @@ fn named(options: &Options) -> impl Iterator<Item = (&'static str, IpNet, bool)>
 }
 
 fn networks(
-    subject: &AuditedHost<'_>,
+    subject: &InspectedHost<'_>,
     nodes: &[(NodeName, IpAddr)],
     remedy: impl Fn() -> String,
-) -> Option<Judgement> {
+) -> Option<Finding> {
     let options = options(subject);
     let networks: Vec<_> = named(&options).collect();
     let first = networks.first()?;
@@ -52,7 +54,7 @@ fn networks(
     let Some((option, net, at_once)) = networks.iter().filter(hit).max_by_key(|(.., at_once)| *at_once)
     else {
         return Some(
-            Judgement::ok("the engine's networks contain no node's address")
+            Finding::ok("the engine's networks contain no node's address")
                 .seen(source_of(subject, first.0), format!("{}: {}", first.0, first.1)),
         );
     };
@@ -61,10 +63,10 @@ fn networks(
         "`{option}` is {net}, which contains {name}'s address {ip}: this host cannot reach that \
                  node"
     );
-    let judgement = if *at_once { Judgement::error(message) } else { Judgement::warning(message) };
+    let finding = if *at_once { Finding::error(message) } else { Finding::warning(message) };
     // An option that is both a flag and in the file stops the engine.
     let remedy = if flag(subject, option).is_some() { removal(subject, option) } else { remedy() };
-    Some(judgement.seen(source_of(subject, option), format!("{option}: {net}")).remedy(remedy))
+    Some(finding.seen(source_of(subject, option), format!("{option}: {net}")).remedy(remedy))
 }
 
 /// The addresses of all nodes, from the inventory and from the hosts.
@@ -102,12 +104,12 @@ pub(in crate::audit) const FIREWALL: Check = Check {
     examine: |case| case.each(|subject| [firewall(subject)]),
 };
 
-fn firewall(subject: &AuditedHost<'_>) -> Judgement {
+fn firewall(subject: &InspectedHost<'_>) -> Finding {
     let options = options(subject);
     let off = |name: &str| options.get(name) == Some(&Value::Bool(false));
-    let seen = |judgement: Judgement, name: &str| {
+    let seen = |finding: Finding, name: &str| {
         let text = flag(subject, name).map_or_else(|| format!("{name}: false"), str::to_owned);
-        judgement.seen(source_of(subject, name), text)
+        finding.seen(source_of(subject, name), text)
     };
     for (name, lost) in [
         (
@@ -119,24 +121,24 @@ fn firewall(subject: &AuditedHost<'_>) -> Judgement {
     ] {
         if off(name) {
             let remedy = format!("{}, unless you have your own rules for this", removal(subject, name));
-            return seen(Judgement::warning(lost), name).remedy(remedy);
+            return seen(Finding::warning(lost), name).remedy(remedy);
         }
     }
     let uses_iptables = options.get("firewall-backend").is_none_or(|backend| backend == "iptables");
     if subject.inspection.engine.rules_missing && uses_iptables && super::running(subject).is_some() {
-        return Judgement::error("the engine's rules are gone from the packet filter: containers have no network")
+        return Finding::error("the engine's rules are gone from the packet filter: containers have no network")
 .seen("iptables -t nat -S", "no chain DOCKER")
 .remedy(super::restart(subject))
 .remedy("take `flush ruleset` out of /etc/nftables.conf, and use `systemctl reload nftables`, not `restart`");
     }
     match off("userland-proxy") {
         true => seen(
-            Judgement::note(
+            Finding::note(
                 "without the userland proxy the host needs hairpin NAT to reach its own published ports",
             ),
             "userland-proxy",
         ),
-        false => Judgement::ok("the engine sets up its packet filter itself")
+        false => Finding::ok("the engine sets up its packet filter itself")
             .seen(super::FILE, "switches neither iptables nor forwarding off"),
     }
 }

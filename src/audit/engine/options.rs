@@ -7,11 +7,13 @@ use serde_json::{Map, Value};
 use super::{
     FILE, INFO, UNIT, WHERE, configured_in, file, flag, is_installed, removal, restart, running, unread,
 };
-use crate::audit::{AuditedHost, Check, Family, Judgement};
+use crate::audit::{Check, Family};
+use crate::cluster::Finding;
 use crate::mask::masked;
-use crate::plan::engine_options;
 use crate::resource::Kind;
 use crate::resource::daemon::{Daemon, Desired, Observed, swarm};
+use crate::rules::InspectedHost;
+use crate::rules::engine_options;
 
 pub(in crate::audit) const OPTIONS: Check = Check {
     id: "engine-options",
@@ -31,21 +33,21 @@ pub(in crate::audit) const OPTIONS: Check = Check {
     examine: |case| case.each(options),
 };
 
-fn options(subject: &AuditedHost<'_>) -> Option<Judgement> {
+fn options(subject: &InspectedHost<'_>) -> Option<Finding> {
     let observed = match file(subject)? {
         Ok(observed) => observed,
         Err(fault) => return Some(unread(fault)),
     };
     let wanted = &subject.inventory.engine.options;
     if let Err(problem) = Daemon::diff(&Desired { options: wanted.clone(), ..Desired::default() }, observed) {
-        return Some(Judgement::error(problem.message).seen(FILE, excerpt(observed)).remedy(problem.help));
+        return Some(Finding::error(problem.message).seen(FILE, excerpt(observed)).remedy(problem.help));
     }
-    let judgement = refused_by_swarm(subject)
+    let finding = refused_by_swarm(subject)
         .or_else(|| set_twice(subject))
         .or_else(|| unknown(observed))
         .or_else(|| moved_data(subject, observed))
         .or_else(|| lacking(subject, observed, wanted));
-    Some(judgement.or_else(|| stale(subject, observed)).unwrap_or_else(|| well(observed)))
+    Some(finding.or_else(|| stale(subject, observed)).unwrap_or_else(|| well(observed)))
 }
 
 /// The number of characters of a line that are shown.
@@ -66,14 +68,14 @@ fn excerpt(observed: &Observed) -> String {
 }
 
 /// A `data-root` with which the engine will not find its data at its next start.
-fn moved_data(subject: &AuditedHost<'_>, observed: &Observed) -> Option<Judgement> {
+fn moved_data(subject: &InspectedHost<'_>, observed: &Observed) -> Option<Finding> {
     let options = observed.options().ok()?;
     let next = Path::new(options.get("data-root")?.as_str()?);
     let now = Path::new(&running(subject)?.settings.root);
     let differs = now.is_absolute() && next != now;
     differs.then(|| {
         let (next, now) = (next.display(), now.display());
-        Judgement::warning(format!(
+        Finding::warning(format!(
             "after its next start the engine looks for its data in {next}, but they are in {now}"
         ))
         .seen(FILE, format!("data-root: {next}"))
@@ -87,25 +89,25 @@ fn moved_data(subject: &AuditedHost<'_>, observed: &Observed) -> Option<Judgemen
 }
 
 /// An option that a swarm refuses and that the running engine has: by a flag, or because the file was changed later.
-fn refused_by_swarm(subject: &AuditedHost<'_>) -> Option<Judgement> {
+fn refused_by_swarm(subject: &InspectedHost<'_>) -> Option<Finding> {
     if running(subject).is_some_and(|running| running.live_restore) {
-        let judgement = Judgement::error("the engine runs with live-restore, which a swarm refuses")
+        let finding = Finding::error("the engine runs with live-restore, which a swarm refuses")
             .seen(INFO, "LiveRestoreEnabled true");
         return Some(match flag(subject, "live-restore") {
-            Some(_) => judgement.remedy(removal(subject, "live-restore")),
-            None => judgement.remedy(restart(subject)),
+            Some(_) => finding.remedy(removal(subject, "live-restore")),
+            None => finding.remedy(restart(subject)),
         });
     }
     let nftables = flag(subject, "firewall-backend")?;
     swarm::refuses_nftables(&super::options(subject)).then(|| {
-        Judgement::error("the engine is started with the nftables firewall backend, which a swarm refuses")
+        Finding::error("the engine is started with the nftables firewall backend, which a swarm refuses")
             .seen(UNIT, nftables)
             .remedy(removal(subject, "firewall-backend"))
     })
 }
 
 /// An option that is both in the file and a flag, or will be after `skep up`. `hosts` is a check of its own.
-fn set_twice(subject: &AuditedHost<'_>) -> Option<Judgement> {
+fn set_twice(subject: &InspectedHost<'_>) -> Option<Finding> {
     let configured = engine_options::configured(subject.inventory, subject.host);
     let flags = engine_options::on_command_line(subject.host);
     let name = flags.keys().find(|name| *name != "hosts" && configured.contains_key(*name))?;
@@ -113,7 +115,7 @@ fn set_twice(subject: &AuditedHost<'_>) -> Option<Judgement> {
     let word = given.split('=').next().unwrap_or(given);
     let place = configured_in(subject, name);
     Some(
-        Judgement::error(format!(
+        Finding::error(format!(
             "`{name}` stops the engine from starting: {place} sets it, but the engine's unit already has \
              `{word}`"
         ))
@@ -124,13 +126,13 @@ fn set_twice(subject: &AuditedHost<'_>) -> Option<Judgement> {
 }
 
 /// An option that dockerd does not know and refuses to start with.
-fn unknown(observed: &Observed) -> Option<Judgement> {
+fn unknown(observed: &Observed) -> Option<Finding> {
     let options = observed.options().ok()?;
     let name = options.keys().find(|name| !KNOWN.contains(&name.as_str()))?;
     let help =
         format!("correct or remove `{name}` in {FILE}; `dockerd --validate` (from 23.0 on) checks the file");
     Some(
-        Judgement::warning(format!(
+        Finding::warning(format!(
             "skep does not know the option `{name}`, and dockerd does not start with an unknown option"
         ))
         .seen(FILE, name)
@@ -138,7 +140,7 @@ fn unknown(observed: &Observed) -> Option<Judgement> {
     )
 }
 
-fn lacking(subject: &AuditedHost<'_>, observed: &Observed, wanted: &Map<String, Value>) -> Option<Judgement> {
+fn lacking(subject: &InspectedHost<'_>, observed: &Observed, wanted: &Map<String, Value>) -> Option<Finding> {
     let there = observed.options().ok()?;
     let lacks: Vec<&str> = wanted
         .iter()
@@ -149,9 +151,8 @@ fn lacking(subject: &AuditedHost<'_>, observed: &Observed, wanted: &Map<String, 
         return None;
     }
     let message = format!("{FILE} lacks options that the inventory wants: {}", lacks.join(", "));
-    let judgement =
-        if is_installed(subject) { Judgement::warning(message) } else { Judgement::note(message) };
-    Some(judgement.seen(FILE, names(&there)).remedy("`skep up` adds them"))
+    let finding = if is_installed(subject) { Finding::warning(message) } else { Finding::note(message) };
+    Some(finding.seen(FILE, names(&there)).remedy("`skep up` adds them"))
 }
 
 /// Whether an option has the wanted value. Objects are compared key by key, because they are merged.
@@ -164,9 +165,9 @@ fn includes(there: Option<&Value>, wanted: &Value) -> bool {
     }
 }
 
-fn stale(subject: &AuditedHost<'_>, observed: &Observed) -> Option<Judgement> {
+fn stale(subject: &InspectedHost<'_>, observed: &Observed) -> Option<Finding> {
     observed.stale.then(|| {
-        Judgement::warning(format!(
+        Finding::warning(format!(
             "the engine does not use all options in {FILE} yet: the file changed after the engine started"
         ))
         .seen(FILE, "was written after the engine started")
@@ -174,12 +175,12 @@ fn stale(subject: &AuditedHost<'_>, observed: &Observed) -> Option<Judgement> {
     })
 }
 
-fn well(observed: &Observed) -> Judgement {
+fn well(observed: &Observed) -> Finding {
     match observed.options() {
         Ok(options) if !options.is_empty() => {
-            Judgement::ok("the engine's options are good").seen(FILE, names(&options))
+            Finding::ok("the engine's options are good").seen(FILE, names(&options))
         }
-        _ => Judgement::ok("the engine has no options of its own").seen(FILE, "has no options"),
+        _ => Finding::ok("the engine has no options of its own").seen(FILE, "has no options"),
     }
 }
 

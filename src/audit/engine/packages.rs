@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{INFO, running};
-use crate::audit::{AuditedHost, Check, CheckInput, Family, Judgement, Verdict};
+use crate::audit::{Check, CheckInput, Family};
+use crate::cluster::Finding;
 use crate::inventory::model::{EngineSource, NodeName};
 use crate::plan::package_problem;
 use crate::resource::Observed;
 use crate::resource::packages::version::{fits, is_older};
+use crate::rules::InspectedHost;
 
 pub(in crate::audit) const PACKAGES: Check = Check {
     id: "engine-packages",
@@ -22,8 +24,8 @@ pub(in crate::audit) const PACKAGES: Check = Check {
         let choices = &case.view.choices;
         case.each(|subject| {
             [match package_problem(subject.inventory, subject.node, subject.host, choices) {
-                None => Judgement::ok("the engine's packages are installed as wanted, or available"),
-                Some(problem) => Judgement::error(problem.message).remedy(problem.help),
+                None => Finding::ok("the engine's packages are installed as wanted, or available"),
+                Some(problem) => Finding::error(problem.message).remedy(problem.help),
             }
             .seen("/var/lib/dpkg/status", installed(subject))]
         })
@@ -31,7 +33,7 @@ pub(in crate::audit) const PACKAGES: Check = Check {
 };
 
 /// The engine's packages that dpkg lists.
-fn installed(subject: &AuditedHost<'_>) -> String {
+fn installed(subject: &InspectedHost<'_>) -> String {
     let observed = subject.host.observed.values().filter_map(|observed| match observed {
         Ok(Observed::Packages(packages)) => Some(packages.installed.iter()),
         _ => None,
@@ -56,9 +58,9 @@ pub(in crate::audit) const VERSION: Check = Check {
     examine: |case| case.each(version),
 };
 
-fn version(subject: &AuditedHost<'_>) -> Option<Judgement> {
+fn version(subject: &InspectedHost<'_>) -> Option<Finding> {
     let version = &running(subject)?.version;
-    let seen = |judgement: Judgement| judgement.seen(INFO, format!("ServerVersion {version}"));
+    let seen = |finding: Finding| finding.seen(INFO, format!("ServerVersion {version}"));
     let engine = &subject.inventory.engine;
     let wanted = engine.version.as_ref().filter(|_| engine.source != EngineSource::Keep);
     if let Some(wanted) = wanted.filter(|wanted| !fits(wanted, version)) {
@@ -69,22 +71,22 @@ fn version(subject: &AuditedHost<'_>) -> Option<Judgement> {
             "`skep up` changes it"
         };
         let message = format!("Docker is {version}, but the inventory wants {wanted}");
-        return Some(seen(Judgement::warning(message)).remedy(help));
+        return Some(seen(Finding::warning(message)).remedy(help));
     }
     Some(seen(match numbers(version) {
-        None => Judgement::unknown(format!("Docker's version is {version}, which has no numbers")),
-        Some(older) if older < (20, 10) => Judgement::warning(format!(
-            "Docker {version} is too old for skep"
-        ))
-        .remedy("write `engine: {source: docker}` for a newer one; `skep up --replace-engine` installs it"),
-        Some(older) if older < (23, 0) => Judgement::note(format!(
+        None => Finding::unknown(format!("Docker's version is {version}, which has no numbers")),
+        Some(older) if older < (20, 10) => Finding::warning(format!("Docker {version} is too old for skep"))
+            .remedy(
+                "write `engine: {source: docker}` for a newer one; `skep up --replace-engine` installs it",
+            ),
+        Some(older) if older < (23, 0) => Finding::note(format!(
             "Docker {version} is old: its `docker` lacks `--format json` and `docker stack config`"
         )),
-        Some((29, 0..=2)) => Judgement::note(format!(
+        Some((29, 0..=2)) => Finding::note(format!(
             "Docker {version} refuses clients below API version 1.44, such as older dashboards and proxies"
         ))
         .remedy("29.3 accepts them again: write `engine: {version: \"29.3.*\"}`"),
-        Some(_) => Judgement::ok(format!("Docker {version}")),
+        Some(_) => Finding::ok(format!("Docker {version}")),
     }))
 }
 
@@ -105,7 +107,7 @@ pub(in crate::audit) const VERSIONS: Check = Check {
     examine: versions,
 };
 
-fn versions(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn versions(case: &CheckInput<'_>) -> Vec<Finding> {
     let mut groups: BTreeMap<&str, Vec<NodeName>> = BTreeMap::new();
     for subject in case.subjects() {
         if let Some(running) = running(&subject) {
@@ -121,15 +123,15 @@ fn versions(case: &CheckInput<'_>) -> Vec<Verdict> {
     let listed: Vec<String> =
         groups.iter().map(|(version, nodes)| format!("{version} on {}", names(nodes))).collect();
     let listed = listed.join("; ");
-    let judgement = match (minors.len(), groups.len()) {
-        (_, 1) => Judgement::ok("all nodes have the same engine"),
-        (1, _) => Judgement::note(format!("the engines have slightly different versions: {listed}")),
-        _ => Judgement::warning(format!("the engines have different versions: {listed}")).remedy(
+    let finding = match (minors.len(), groups.len()) {
+        (_, 1) => Finding::ok("all nodes have the same engine"),
+        (1, _) => Finding::note(format!("the engines have slightly different versions: {listed}")),
+        _ => Finding::warning(format!("the engines have different versions: {listed}")).remedy(
             "write the version that all nodes should have, such as `engine: {version: \"28.*\"}`; `skep \
                  up` changes one node after another",
         ),
     };
-    vec![judgement.seen(INFO, listed).about(nodes)]
+    vec![finding.seen(INFO, listed).about(nodes)]
 }
 
 fn names(nodes: &[NodeName]) -> String {

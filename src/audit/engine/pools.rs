@@ -1,7 +1,8 @@
 //! Whether the engine finds free networks for its bridges.
 
-use crate::audit::{Check, Family, Judgement, Severity};
-use crate::plan::pools::{Trouble, of_engine};
+use crate::audit::{Check, Family};
+use crate::cluster::{Finding, Severity};
+use crate::rules::pools::{Trouble, of_engine};
 
 pub(in crate::audit) const POOLS: Check = Check {
     id: "engine-pools",
@@ -18,7 +19,7 @@ pub(in crate::audit) const POOLS: Check = Check {
     examine: |case| {
         case.each(|subject| {
             Some(match of_engine(case.view, &subject.node.name, subject.host) {
-                None => Judgement::ok("there are free networks for containers"),
+                None => Finding::ok("there are free networks for containers"),
                 Some((trouble, finding)) => {
                     let severity = match trouble {
                         Trouble::NoNetwork => Severity::Error,
@@ -27,8 +28,8 @@ pub(in crate::audit) const POOLS: Check = Check {
                     let routes = subject.facts().routes().iter().filter(|route| !route.is_default());
                     let routes =
                         routes.map(|route| format!("{}/{} at {}", route.to.0, route.to.1, route.link));
-                    let judgement = Judgement::new(severity, finding.message).remedy(finding.help);
-                    judgement.seen("/proc/net/route", routes.collect::<Vec<_>>().join(", "))
+                    let finding = finding.counted_as(severity);
+                    finding.seen("/proc/net/route", routes.collect::<Vec<_>>().join(", "))
                 }
             })
         })

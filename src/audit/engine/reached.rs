@@ -6,8 +6,10 @@ use std::net::IpAddr;
 use serde_json::Value;
 
 use super::{FILE, UNIT, is_installed, restart};
-use crate::audit::{AuditedHost, Check, Family, Judgement};
-use crate::plan::engine_options::{self, Options};
+use crate::audit::{Check, Family};
+use crate::cluster::Finding;
+use crate::rules::InspectedHost;
+use crate::rules::engine_options::{self, Options};
 
 pub(in crate::audit) const HOSTS: Check = Check {
     id: "engine-hosts",
@@ -22,13 +24,13 @@ pub(in crate::audit) const HOSTS: Check = Check {
     examine: |case| case.each(|subject| is_installed(subject).then(|| hosts(subject))),
 };
 
-fn hosts(subject: &AuditedHost<'_>) -> Judgement {
+fn hosts(subject: &InspectedHost<'_>) -> Finding {
     let flags = engine_options::on_command_line(subject.host);
     let file = engine_options::in_file(subject.host);
     let verified = [&flags, &file].iter().any(|options| options.get("tlsverify") == Some(&Value::Bool(true)));
     let (by_flag, by_file) = (listed(&flags, UNIT), listed(&file, FILE));
     if let (Some((flag, _)), Some((host, _))) = (by_flag.first(), by_file.first()) {
-        return Judgement::error("`hosts` stops the engine from starting: its unit already has `-H`")
+        return Finding::error("`hosts` stops the engine from starting: its unit already has `-H`")
             .seen(FILE, format!("hosts: {host}"))
             .seen(UNIT, format!("-H {flag}"))
             .remedy(format!("remove `hosts` from {FILE}"));
@@ -38,16 +40,16 @@ fn hosts(subject: &AuditedHost<'_>) -> Judgement {
         by_flag.into_iter().chain(by_file).filter(|(host, _)| host.starts_with("tcp://")).collect();
     let Some((worst, place)) = tcp.iter().find(|(host, _)| !is_local(host)).or(tcp.first()).copied() else {
         let given = if given.is_empty() { "no -H".to_owned() } else { given.join(" ") };
-        return Judgement::ok("only users on this host can reach the engine").seen(UNIT, given);
+        return Finding::ok("only users on this host can reach the engine").seen(UNIT, given);
     };
-    let judgement = match (verified, is_local(worst)) {
+    let finding = match (verified, is_local(worst)) {
         (true, _) => {
-            return Judgement::ok(format!("the engine asks for a certificate at {worst}")).seen(place, worst);
+            return Finding::ok(format!("the engine asks for a certificate at {worst}")).seen(place, worst);
         }
-        (false, true) => Judgement::note(format!(
+        (false, true) => Finding::note(format!(
             "every user of the host can reach the engine at {worst}, and become root that way"
         )),
-        (false, false) => Judgement::error(format!(
+        (false, false) => Finding::error(format!(
             "anybody who can reach {worst} is root on this host: the engine asks for no certificate"
         )),
     };
@@ -55,7 +57,7 @@ fn hosts(subject: &AuditedHost<'_>) -> Judgement {
         FILE => format!("remove `{worst}` from `hosts` in {FILE}"),
         _ => format!("remove `-H {worst}` from the engine's unit: `systemctl cat docker` shows the file"),
     };
-    judgement.seen(place, worst).remedy(remove).remedy(restart(subject))
+    finding.seen(place, worst).remedy(remove).remedy(restart(subject))
 }
 
 /// The addresses of these options, each with the place that sets it.
@@ -85,20 +87,20 @@ pub(in crate::audit) const GROUP: Check = Check {
     },
 };
 
-fn users(subject: &AuditedHost<'_>, group: &[String]) -> Judgement {
+fn users(subject: &InspectedHost<'_>, group: &[String]) -> Finding {
     let wanted = &subject.inventory.engine.group;
     let others: Vec<&str> = group.iter().filter(|user| !wanted.contains(user)).map(String::as_str).collect();
-    let seen = |judgement: Judgement| {
-        judgement.seen(
+    let seen = |finding: Finding| {
+        finding.seen(
             "/etc/group",
             format!("docker: {}", if group.is_empty() { "nobody".to_owned() } else { group.join(", ") }),
         )
     };
     if others.is_empty() {
-        return seen(Judgement::ok("the inventory lists all users in the group docker"));
+        return seen(Finding::ok("the inventory lists all users in the group docker"));
     }
     let are = if others.len() == 1 { "is" } else { "are" };
-    seen(Judgement::note(format!(
+    seen(Finding::note(format!(
         "{} {are} in the group docker, and can do whatever root can",
         others.join(", ")
     )))

@@ -4,12 +4,14 @@
 use std::path::Path;
 
 use super::{INFO, is_installed, unread};
-use crate::audit::{AuditedHost, Check, Family, Judgement};
+use crate::audit::{Check, Family};
+use crate::cluster::Finding;
 use crate::facts::Engine;
 use crate::facts::engine::setup::SNAP_UNIT;
 use crate::facts::inspection::engine::Line;
 use crate::plan::{nothing_to_keep, obstacles};
 use crate::resource::{Key, Kind, Observed, mount, unit};
+use crate::rules::InspectedHost;
 
 const UNIT: &str = "docker.service";
 
@@ -28,7 +30,7 @@ pub(in crate::audit) const ENGINE: Check = Check {
     examine: |case| case.each(|subject| [engine(subject)]),
 };
 
-fn engine(subject: &AuditedHost<'_>) -> Judgement {
+fn engine(subject: &InspectedHost<'_>) -> Finding {
     let name = &subject.node.name;
     let journal = format!("on {name}: `journalctl -u docker -n 50 --no-pager` shows why");
     let containerd = match subject.inspection.engine.containerd {
@@ -36,42 +38,42 @@ fn engine(subject: &AuditedHost<'_>) -> Judgement {
         false => "no containerd runs",
     };
     if let Some(problem) = obstacles::snap(subject.host) {
-        return Judgement::error(format!("the host {}", problem.message))
+        return Finding::error(format!("the host {}", problem.message))
             .seen(SNAP_UNIT, "is there")
             .remedy(problem.help);
     }
     match &subject.facts().engine {
-        Engine::Running(running) => Judgement::ok(format!("Docker {} answers", running.version))
+        Engine::Running(running) => Finding::ok(format!("Docker {} answers", running.version))
             .seen(INFO, format!("ServerVersion {}", running.version)),
         Engine::Absent { .. } => match nothing_to_keep(subject.inventory, subject.host) {
-            Some(problem) => Judgement::error(problem.message)
-                .seen("/usr/bin/dockerd", "is not there")
-                .remedy(problem.help),
-            None => Judgement::note("there is no engine yet: `skep up` installs it")
+            Some(problem) => {
+                Finding::error(problem.message).seen("/usr/bin/dockerd", "is not there").remedy(problem.help)
+            }
+            None => Finding::note("there is no engine yet: `skep up` installs it")
                 .seen("/usr/bin/dockerd", "is not there"),
         },
-        Engine::Silent { cause } => Judgement::unknown("the engine runs, but does not answer")
+        Engine::Silent { cause } => Finding::unknown("the engine runs, but does not answer")
             .seen("/run/docker.sock", cause)
             .seen("/proc", containerd)
             .remedy(journal),
         Engine::Stopped { swarm } => {
             let failed = unit_state(subject).and_then(Result::ok).is_some_and(|unit| unit.active == "failed");
             let start = format!("on {name}: `systemctl start docker`, or `skep up`");
-            let judgement = match (failed, swarm) {
-                (true, _) => Judgement::error("the engine failed to start"),
+            let finding = match (failed, swarm) {
+                (true, _) => Finding::error("the engine failed to start"),
                 (false, true) => {
-                    Judgement::error("the engine is stopped, and its data contain the state of a swarm")
+                    Finding::error("the engine is stopped, and its data contain the state of a swarm")
                 }
-                (false, false) => Judgement::note("the engine is stopped: `skep up` starts it"),
+                (false, false) => Finding::note("the engine is stopped: `skep up` starts it"),
             };
-            let judgement = judgement.seen("/proc", format!("no dockerd runs, {containerd}"));
-            if failed || *swarm { judgement.remedy(start).remedy(journal) } else { judgement }
+            let finding = finding.seen("/proc", format!("no dockerd runs, {containerd}"));
+            if failed || *swarm { finding.remedy(start).remedy(journal) } else { finding }
         }
     }
 }
 
 /// The engine's unit, as plans see it. `None` if it was not read.
-fn unit_state<'a>(subject: &AuditedHost<'a>) -> Option<Result<&'a unit::Observed, &'a crate::host::Fault>> {
+fn unit_state<'a>(subject: &InspectedHost<'a>) -> Option<Result<&'a unit::Observed, &'a crate::host::Fault>> {
     match subject.host.observed.get(&Key::Unit(UNIT.to_owned()))? {
         Ok(Observed::Unit(unit)) => Some(Ok(unit)),
         Ok(_) => None,
@@ -90,19 +92,19 @@ pub(in crate::audit) const BOOT: Check = Check {
     examine: |case| case.each(|subject| is_installed(subject).then(|| boot(subject)).flatten()),
 };
 
-fn boot(subject: &AuditedHost<'_>) -> Option<Judgement> {
+fn boot(subject: &InspectedHost<'_>) -> Option<Finding> {
     let unit = match unit_state(subject)? {
         Ok(unit) => unit,
         Err(fault) => return Some(unread(fault)),
     };
-    let seen = |judgement: Judgement| judgement.seen(format!("systemctl is-enabled {UNIT}"), &unit.enabled);
+    let seen = |finding: Finding| finding.seen(format!("systemctl is-enabled {UNIT}"), &unit.enabled);
     let desired = unit::Desired { name: UNIT.to_owned(), enabled: Some(true), active: None };
     Some(match unit::Unit::diff(&desired, unit) {
-        Ok(None) => seen(Judgement::ok("the engine starts at boot")),
+        Ok(None) => seen(Finding::ok("the engine starts at boot")),
         Ok(Some(_)) => {
-            seen(Judgement::warning("the engine does not start at boot")).remedy("`skep up` enables it")
+            seen(Finding::warning("the engine does not start at boot")).remedy("`skep up` enables it")
         }
-        Err(problem) => seen(Judgement::error(problem.message)).remedy(problem.help),
+        Err(problem) => seen(Finding::error(problem.message)).remedy(problem.help),
     })
 }
 
@@ -119,7 +121,7 @@ pub(in crate::audit) const MOUNTS: Check = Check {
     examine: |case| case.each(mounts),
 };
 
-fn mounts(subject: &AuditedHost<'_>) -> Option<Judgement> {
+fn mounts(subject: &InspectedHost<'_>) -> Option<Finding> {
     let points: Vec<&Path> =
         subject.mounts().filter_map(|share| Some(share.mount.as_ref()?.at.as_path())).collect();
     let order = &subject.inspection.engine.order;
@@ -128,14 +130,14 @@ fn mounts(subject: &AuditedHost<'_>) -> Option<Judgement> {
     Some(match missed {
         None => {
             let line = order.iter().find(|line| waits(line, first))?;
-            Judgement::ok("the engine waits for the shares that it mounts")
+            Finding::ok("the engine waits for the shares that it mounts")
                 .seen(line.file.display().to_string(), format!("{}={}", line.key, line.value))
         }
         Some(point) => {
             let message = format!("after a boot, containers may start before {} is mounted", point.display());
             let bare = !is_installed(subject);
-            let judgement = if bare { Judgement::note(message) } else { Judgement::warning(message) };
-            judgement
+            let finding = if bare { Finding::note(message) } else { Finding::warning(message) };
+            finding
                 .seen(
                     format!("/etc/systemd/system/{UNIT}.d"),
                     format!("nothing there waits for {}", mount::unit_name(point)),

@@ -1,8 +1,10 @@
 //! How the engine stores images and containers, and which file system its data are on.
 
 use super::{INFO, is_installed, running};
-use crate::audit::{AuditedHost, Check, Family, Judgement};
+use crate::audit::{Check, Family};
+use crate::cluster::Finding;
 use crate::facts::inspection::engine::{Place, is_remote};
+use crate::rules::InspectedHost;
 
 pub(in crate::audit) const DRIVER: Check = Check {
     id: "storage-driver",
@@ -18,7 +20,7 @@ pub(in crate::audit) const DRIVER: Check = Check {
     examine: |case| case.each(driver),
 };
 
-fn driver(subject: &AuditedHost<'_>) -> Option<Judgement> {
+fn driver(subject: &InspectedHost<'_>) -> Option<Finding> {
     let running = running(subject)?;
     let (driver, details) = (running.storage_driver.as_str(), &running.settings.storage);
     let backing = details.get("Backing Filesystem").map_or("", String::as_str);
@@ -30,31 +32,31 @@ fn driver(subject: &AuditedHost<'_>) -> Option<Judgement> {
              {consequence}"
         )
     };
-    let judgement = match driver {
-        "" => Judgement::unknown("the engine does not report its storage driver"),
+    let finding = match driver {
+        "" => Finding::unknown("the engine does not report its storage driver"),
         "overlay2" | "overlayfs" if !d_type => {
             let message = format!("{driver} is on {backing} without d_type: removed files come back");
-            Judgement::error(message).remedy(
+            Finding::error(message).remedy(
                 "back up the volumes, create the file system again (`mkfs.xfs -n ftype=1`, or ext4), and \
                  start the engine on it",
             )
         }
-        "overlay2" | "overlayfs" | "btrfs" | "zfs" => Judgement::ok(format!("{driver} stores images")),
+        "overlay2" | "overlayfs" | "btrfs" | "zfs" => Finding::ok(format!("{driver} stores images")),
         "vfs" => {
             let message = "vfs copies each layer as a whole: it is slow and fills the disk";
-            Judgement::warning(message).remedy(other())
+            Finding::warning(message).remedy(other())
         }
         "fuse-overlayfs" => {
-            Judgement::warning("fuse-overlayfs is slow: each access goes through a process").remedy(other())
+            Finding::warning("fuse-overlayfs is slow: each access goes through a process").remedy(other())
         }
-        "devicemapper" | "aufs" | "overlay" => Judgement::warning(format!(
+        "devicemapper" | "aufs" | "overlay" => Finding::warning(format!(
             "{driver} is missing in newer engines: after an upgrade they do not find the images"
         ))
         .remedy(other()),
-        _ => Judgement::note(format!("{driver} stores images, but skep does not know this driver")),
+        _ => Finding::note(format!("{driver} stores images, but skep does not know this driver")),
     };
     let backing = if backing.is_empty() { String::new() } else { format!(", Backing Filesystem {backing}") };
-    Some(judgement.seen(INFO, format!("Driver {driver}{backing}")))
+    Some(finding.seen(INFO, format!("Driver {driver}{backing}")))
 }
 
 pub(in crate::audit) const PLACE: Check = Check {
@@ -71,14 +73,14 @@ pub(in crate::audit) const PLACE: Check = Check {
     examine: |case| case.each(places),
 };
 
-fn places(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+fn places(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let places = &subject.inspection.engine.places;
     // containerd's directory matters only if the engine keeps its images there.
     let snapshots = running(subject).is_some_and(|running| {
         running.settings.storage.get("driver-type").is_some_and(|kind| kind.starts_with("io.containerd."))
     });
     let counts = |place: &&Place| snapshots || place.directory != std::path::Path::new("/var/lib/containerd");
-    let judged: Vec<(bool, Judgement)> = places
+    let judged: Vec<(bool, Finding)> = places
         .iter()
         .filter(counts)
         .map(|place| place_of(subject, place))
@@ -86,13 +88,13 @@ fn places(subject: &AuditedHost<'_>) -> Vec<Judgement> {
         .collect();
     // If all directories are fine, one line is enough.
     match judged.iter().any(|(well, _)| !well) {
-        true => judged.into_iter().filter(|(well, _)| !well).map(|(_, judgement)| judgement).collect(),
-        false => judged.into_iter().take(1).map(|(_, judgement)| judgement).collect(),
+        true => judged.into_iter().filter(|(well, _)| !well).map(|(_, finding)| finding).collect(),
+        false => judged.into_iter().take(1).map(|(_, finding)| finding).collect(),
     }
 }
 
 /// Warns if the engine's data were moved to another disk, and containerd's were not.
-fn images_left(places: &[Place]) -> Option<Judgement> {
+fn images_left(places: &[Place]) -> Option<Finding> {
     let [data, .., images] = places else { return None };
     let is_left = images.directory.ends_with("containerd")
         && images.point.parent().is_none()
@@ -100,19 +102,19 @@ fn images_left(places: &[Place]) -> Option<Judgement> {
         && images.source != data.source;
     is_left.then(|| {
 let (data, images) = (data.directory.display(), images.directory.display());
-Judgement::warning(format!("the engine's data are in {data}, but its images still fill the system's disk, in {images}"))
+Finding::warning(format!("the engine's data are in {data}, but its images still fill the system's disk, in {images}"))
 .seen(INFO, "containerd stores the images, and `data-root` does not move them")
 .remedy(format!("drain the node, stop docker and containerd, move {images}, and set `root` in /etc/containerd/config.toml"))
 })
 }
 
-/// Whether the directory is on a good file system, and the judgement about it.
-fn place_of(subject: &AuditedHost<'_>, place: &Place) -> (bool, Judgement) {
+/// Whether the directory is on a good file system, and the finding about it.
+fn place_of(subject: &InspectedHost<'_>, place: &Place) -> (bool, Finding) {
     let Place { directory, point, fstype, source } = place;
     let name = directory.display();
     let trouble = match fstype.as_str() {
         "" => {
-            let unknown = Judgement::unknown(format!("cannot tell which file system {name} is on"));
+            let unknown = Finding::unknown(format!("cannot tell which file system {name} is on"));
             return (false, unknown.seen("/proc/self/mountinfo", "does not list it"));
         }
         _ if is_remote(fstype) => Some("images and the swarm's state need a local disk"),
@@ -128,16 +130,14 @@ fn place_of(subject: &AuditedHost<'_>, place: &Place) -> (bool, Judgement) {
         }
         _ => None,
     };
-    let seen = |judgement: Judgement| {
-        judgement.seen("/proc/self/mountinfo", format!("{source} on {} ({fstype})", point.display()))
+    let seen = |finding: Finding| {
+        finding.seen("/proc/self/mountinfo", format!("{source} on {} ({fstype})", point.display()))
     };
     let Some(why) = trouble else {
         let known = ["ext4", "ext3", "xfs", "btrfs", "zfs", "f2fs"].contains(&fstype.as_str());
         return match known {
-            true => (true, seen(Judgement::ok(format!("{name} is on {fstype}")))),
-            false => {
-                (false, seen(Judgement::note(format!("{name} is on {fstype}, which skep does not know"))))
-            }
+            true => (true, seen(Finding::ok(format!("{name} is on {fstype}")))),
+            false => (false, seen(Finding::note(format!("{name} is on {fstype}, which skep does not know")))),
         };
     };
     let node = &subject.node.name;
@@ -151,7 +151,7 @@ fn place_of(subject: &AuditedHost<'_>, place: &Place) -> (bool, Judgement) {
              …}}}}`, before `skep up`"
         ),
     };
-    (false, seen(Judgement::error(format!("{name} is on {}: {why}", kind(place)))).remedy(remedy))
+    (false, seen(Finding::error(format!("{name} is on {}: {why}", kind(place)))).remedy(remedy))
 }
 
 /// The type of the file system, and whether it is in compressed RAM.

@@ -8,8 +8,9 @@ mod told;
 use serde_json::{Value, json};
 
 use super::*;
+use crate::audit::Check;
 use crate::audit::world::{Audited, cluster, single};
-use crate::audit::{Check, Severity};
+use crate::cluster::Severity;
 use crate::cluster::world::{outside, running};
 use crate::facts::engine::Settings;
 use crate::facts::inspection::engine::{Line, Place};

@@ -1,7 +1,9 @@
 //! What the engine reports about itself: limits, confinement, registries, warnings.
 
 use super::{INFO, running};
-use crate::audit::{AuditedHost, Check, Family, Judgement};
+use crate::audit::{Check, Family};
+use crate::cluster::Finding;
+use crate::rules::InspectedHost;
 
 pub(in crate::audit) const CGROUPS: Check = Check {
     id: "engine-cgroups",
@@ -15,20 +17,20 @@ pub(in crate::audit) const CGROUPS: Check = Check {
     examine: |case| case.each(cgroups),
 };
 
-fn cgroups(subject: &AuditedHost<'_>) -> Option<Judgement> {
+fn cgroups(subject: &InspectedHost<'_>) -> Option<Finding> {
     let settings = &running(subject)?.settings;
     let (driver, version) = (settings.cgroup_driver.as_str(), subject.facts().kernel.cgroup);
     let own = "remove `native.cgroupdriver` from `exec-opts` in /etc/docker/daemon.json, then restart docker";
-    let judgement = match (driver, version) {
+    let finding = match (driver, version) {
         ("", _) => return None,
-        ("none", _) => Judgement::error("the engine cannot limit containers at all")
+        ("none", _) => Finding::error("the engine cannot limit containers at all")
             .remedy("look at `docker info` and at the check `cgroup`"),
         ("cgroupfs", 2) if subject.facts().system.systemd => {
-            Judgement::warning("the engine writes to cgroups that systemd manages").remedy(own)
+            Finding::warning("the engine writes to cgroups that systemd manages").remedy(own)
         }
-        _ => Judgement::ok(format!("limits are set through {driver}")),
+        _ => Finding::ok(format!("limits are set through {driver}")),
     };
-    Some(judgement.seen(INFO, format!("CgroupDriver {driver}, cgroup version {version}")))
+    Some(finding.seen(INFO, format!("CgroupDriver {driver}, cgroup version {version}")))
 }
 
 pub(in crate::audit) const SECURITY: Check = Check {
@@ -42,24 +44,24 @@ pub(in crate::audit) const SECURITY: Check = Check {
     examine: |case| case.each(security),
 };
 
-fn security(subject: &AuditedHost<'_>) -> Option<Judgement> {
+fn security(subject: &InspectedHost<'_>) -> Option<Finding> {
     let security = &running(subject)?.settings.security;
     let has = |name: &str| {
         security.iter().find(|option| option.split(',').any(|part| part == format!("name={name}")))
     };
-    let judgement = match (has("rootless"), has("seccomp")) {
+    let finding = match (has("rootless"), has("seccomp")) {
         _ if security.is_empty() => return None,
-        (Some(_), _) => Judgement::error("the engine runs without root: overlay networks do not work")
+        (Some(_), _) => Finding::error("the engine runs without root: overlay networks do not work")
             .remedy("install the engine for the whole host: `skep up`"),
-        (None, None) => Judgement::warning("seccomp does not restrict containers")
+        (None, None) => Finding::warning("seccomp does not restrict containers")
             .remedy("boot a kernel with CONFIG_SECCOMP_FILTER; Debian's and Armbian's have it"),
         (None, Some(seccomp)) if seccomp.contains("unconfined") => {
-            Judgement::warning("seccomp does not restrict containers: its profile is unconfined")
+            Finding::warning("seccomp does not restrict containers: its profile is unconfined")
                 .remedy("remove `seccomp-profile` from /etc/docker/daemon.json, then restart docker")
         }
-        (None, Some(_)) => Judgement::ok("seccomp restricts containers"),
+        (None, Some(_)) => Finding::ok("seccomp restricts containers"),
     };
-    Some(judgement.seen(INFO, format!("SecurityOptions {}", security.join(" "))))
+    Some(finding.seen(INFO, format!("SecurityOptions {}", security.join(" "))))
 }
 
 pub(in crate::audit) const REGISTRIES: Check = Check {
@@ -73,26 +75,26 @@ pub(in crate::audit) const REGISTRIES: Check = Check {
     examine: |case| case.each(registries),
 };
 
-fn registries(subject: &AuditedHost<'_>) -> Option<Judgement> {
+fn registries(subject: &InspectedHost<'_>) -> Option<Finding> {
     let list = &running(subject)?.settings.insecure_registries;
-    let judgement = match list.iter().find(|entry| entry.ends_with("/0")) {
+    let finding = match list.iter().find(|entry| entry.ends_with("/0")) {
         _ if list.is_empty() => {
-            let judgement = Judgement::ok("images come over verified TLS only");
-            return Some(judgement.seen(INFO, "no insecure registries"));
+            let finding = Finding::ok("images come over verified TLS only");
+            return Some(finding.seen(INFO, "no insecure registries"));
         }
-        Some(all) => Judgement::warning(format!(
+        Some(all) => Finding::warning(format!(
             "images from anywhere ({all}) may be forged: the engine does not verify TLS"
         ))
         .remedy(
             "name the registries one by one in `insecure-registries` of /etc/docker/daemon.json, or give \
              them a certificate",
         ),
-        None => Judgement::note(format!(
+        None => Finding::note(format!(
             "images from {} may be forged: the engine does not verify TLS",
             list.join(", ")
         )),
     };
-    Some(judgement.seen(INFO, format!("insecure registries: {}", list.join(", "))))
+    Some(finding.seen(INFO, format!("insecure registries: {}", list.join(", "))))
 }
 
 pub(in crate::audit) const WARNINGS: Check = Check {
@@ -106,19 +108,19 @@ pub(in crate::audit) const WARNINGS: Check = Check {
     examine: |case| case.each(warnings),
 };
 
-fn warnings(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+fn warnings(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let Some(running) = running(subject) else { return Vec::new() };
     let all = running.settings.warnings.iter().map(|warning| warning.trim());
     let plain = all.map(|warning| warning.strip_prefix("WARNING:").unwrap_or(warning).trim());
     let plain = plain.filter(|warning| !warning.is_empty() && !warning.contains("API is accessible"));
     let (networks, limits): (Vec<_>, Vec<_>) = plain.partition(|warning| is_about_networks(warning));
-    let mut judged: Vec<Judgement> = networks.into_iter().map(network).collect();
+    let mut judged: Vec<Finding> = networks.into_iter().map(network).collect();
     if !limits.is_empty() {
-        let note = Judgement::note(format!("the engine reports: {}", brief(&limits)));
+        let note = Finding::note(format!("the engine reports: {}", brief(&limits)));
         judged.push(limits.iter().fold(note, |note, warning| note.seen(INFO, *warning)));
     }
     if judged.is_empty() {
-        judged.push(Judgement::ok("the engine reports no problems").seen(INFO, "no Warnings"));
+        judged.push(Finding::ok("the engine reports no problems").seen(INFO, "no Warnings"));
     }
     judged
 }
@@ -127,16 +129,15 @@ fn is_about_networks(warning: &str) -> bool {
     ["bridge-nf-call", "forwarding", "ip_forward", "iptables"].iter().any(|word| warning.contains(word))
 }
 
-fn network(warning: &str) -> Judgement {
-    let judgement =
-        Judgement::warning(format!("the engine reports: {}", brief(&[warning]))).seen(INFO, warning);
+fn network(warning: &str) -> Finding {
+    let finding = Finding::warning(format!("the engine reports: {}", brief(&[warning]))).seen(INFO, warning);
     match warning {
-        _ if warning.contains("bridge-nf-call") => judgement
+        _ if warning.contains("bridge-nf-call") => finding
             .remedy("`skep up` loads br_netfilter; `systemctl restart docker` makes the engine check again"),
         _ if warning.contains("forwarding") || warning.contains("ip_forward") => {
-            judgement.remedy("`skep up` sets net.ipv4.ip_forward")
+            finding.remedy("`skep up` sets net.ipv4.ip_forward")
         }
-        _ => judgement.remedy("look at `iptables -S` and `journalctl -u docker`"),
+        _ => finding.remedy("look at `iptables -S` and `journalctl -u docker`"),
     }
 }
 

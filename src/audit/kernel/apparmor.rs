@@ -1,7 +1,8 @@
 //! AppArmor: whether the kernel has it enabled, and whether the engine can load its profile.
 
 use super::target::Target;
-use crate::audit::{Check, Family, Judgement};
+use crate::audit::{Check, Family};
+use crate::cluster::Finding;
 
 pub(in crate::audit) const APPARMOR: Check = Check {
     id: "apparmor",
@@ -16,7 +17,7 @@ the package. A kernel with AppArmor switched off is a note. The check reads \
     examine: |case| case.each(|subject| examine(&Target::of(subject))),
 };
 
-fn examine(target: &Target<'_>) -> Option<Judgement> {
+fn examine(target: &Target<'_>) -> Option<Finding> {
     const ENABLED: &str = "/sys/module/apparmor/parameters/enabled";
     const PARSER: &str = "/sbin/apparmor_parser";
     let running = target.running?;
@@ -24,18 +25,16 @@ fn examine(target: &Target<'_>) -> Option<Judgement> {
     if !running.apparmor {
         // If the kernel has no AppArmor at all, kernel-optional reports that.
         let there = target.has("SECURITY_APPARMOR");
-        let judgement = || Judgement::note("AppArmor is switched off, so it does not confine containers");
-        return there.then(|| judgement().seen(ENABLED, "is not `Y`"));
+        let finding = || Finding::note("AppArmor is switched off, so it does not confine containers");
+        return there.then(|| finding().seen(ENABLED, "is not `Y`"));
     }
     Some(match (running.kernel.apparmor_parser, installed) {
-        (true, _) => {
-            Judgement::ok("AppArmor confines containers").seen(ENABLED, "Y").seen(PARSER, "is there")
-        }
-        (false, true) => Judgement::warning("apparmor_parser is missing, so containers run unconfined")
+        (true, _) => Finding::ok("AppArmor confines containers").seen(ENABLED, "Y").seen(PARSER, "is there"),
+        (false, true) => Finding::warning("apparmor_parser is missing, so containers run unconfined")
             .seen(ENABLED, "Y")
             .seen(PARSER, "is not there")
             .remedy("`skep up`, or on the host: `apt-get install apparmor && systemctl restart docker`"),
-        (false, false) => Judgement::note("apparmor_parser is missing; `skep up` installs it")
+        (false, false) => Finding::note("apparmor_parser is missing; `skep up` installs it")
             .seen(ENABLED, "Y")
             .seen(PARSER, "is not there"),
     })

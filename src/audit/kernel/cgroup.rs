@@ -3,7 +3,8 @@
 use super::boot;
 use super::remedy::on_host;
 use super::target::{Running, Target};
-use crate::audit::{Check, Family, Judgement};
+use crate::audit::{Check, Family};
+use crate::cluster::Finding;
 
 pub(in crate::audit) const CGROUP: Check = Check {
     id: "cgroup",
@@ -30,17 +31,17 @@ const LIMITS: [(&str, &str); 4] = [
     ("pids", "no process limits"),
 ];
 
-fn examine(target: &Target<'_>) -> Option<Judgement> {
+fn examine(target: &Target<'_>) -> Option<Finding> {
     let running = target.running?;
     let has = |name: &str| running.controllers.iter().any(|controller| controller == name);
     let missing: Vec<_> = LIMITS.iter().filter(|(name, _)| !has(name)).collect();
-    let judgement = match () {
-        () if running.cgroup == 1 && running.controllers.is_empty() => Judgement::error(
+    let finding = match () {
+        () if running.cgroup == 1 && running.controllers.is_empty() => Finding::error(
             "the host has no cgroup controllers, so the engine does not start",
         )
         .remedy("boot with systemd as process 1 and without `cgroup_disable=` on the kernel's command line"),
         () if running.cgroup == 1 && !has("devices") => {
-            Judgement::error("cgroup version 1 has no `devices` controller, so the engine does not start")
+            Finding::error("cgroup version 1 has no `devices` controller, so the engine does not start")
                 .remedy(on_host("mount -t cgroup -o devices devices /sys/fs/cgroup/devices"))
         }
         () if !missing.is_empty() => {
@@ -48,14 +49,14 @@ fn examine(target: &Target<'_>) -> Option<Judgement> {
             let message = format!("cgroups have no {}: {}", names.join(", "), lost.join(", "));
             boot::remedy(target, &running, &names)
                 .into_iter()
-                .fold(Judgement::warning(message), Judgement::remedy)
+                .fold(Finding::warning(message), Finding::remedy)
         }
         () if running.cgroup == 1 => {
-            Judgement::note("the host uses cgroup version 1, which Docker has deprecated")
+            Finding::note("the host uses cgroup version 1, which Docker has deprecated")
         }
-        () => Judgement::ok("the host uses cgroup version 2, with all controllers"),
+        () => Finding::ok("the host uses cgroup version 2, with all controllers"),
     };
-    let seen = judgement.seen("/sys/fs/cgroup", hierarchy(&running));
+    let seen = finding.seen("/sys/fs/cgroup", hierarchy(&running));
     Some(match running.kernel.command_line.as_slice() {
         [] => seen,
         words => seen.seen("/proc/cmdline", words.join(" ")),

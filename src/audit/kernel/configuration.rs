@@ -2,7 +2,8 @@
 
 use super::remedy;
 use super::target::Target;
-use crate::audit::{Check, Family, Judgement};
+use crate::audit::{Check, Family};
+use crate::cluster::Finding;
 
 pub(in crate::audit) const CONFIGURATION: Check = Check {
     id: "kernel-config",
@@ -18,26 +19,26 @@ FILE`.",
     examine: |case| case.each(|subject| examine(&Target::of(subject))),
 };
 
-fn examine(target: &Target<'_>) -> Vec<Judgement> {
+fn examine(target: &Target<'_>) -> Vec<Finding> {
     let Some(running) = &target.running else { return Vec::new() };
     let release = target.release;
     if running.kernel.parameters.get("kernel.modules_disabled").map(String::as_str) == Some("1") {
-        let judgement = Judgement::warning("no module can be loaded until the next boot");
+        let finding = Finding::warning("no module can be loaded until the next boot");
         return vec![
-            judgement.seen("/proc/sys/kernel/modules_disabled", "1").remedy(
+            finding.seen("/proc/sys/kernel/modules_disabled", "1").remedy(
                 "remove `kernel.modules_disabled` from /etc/sysctl.conf and /etc/sysctl.d, and reboot",
             ),
         ];
     }
     vec![match target.place {
         Some(place) => {
-            Judgement::ok(format!("the configuration of {release} is in {place}")).seen(place, "is there")
+            Finding::ok(format!("the configuration of {release} is in {place}")).seen(place, "is there")
         }
         None => remedy::of_no_configuration(target).into_iter().fold(
-            Judgement::unknown("the kernel's configuration cannot be found")
+            Finding::unknown("the kernel's configuration cannot be found")
                 .seen("/proc/config.gz", "is not there")
                 .seen(format!("/boot/config-{release}"), "is not there"),
-            Judgement::remedy,
+            Finding::remedy,
         ),
     }]
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::item::Version;
 use super::target::Target;
 use super::{OF_A_FILE, options};
-use crate::audit::Verdict;
+use crate::cluster::Finding;
 use crate::facts::Support;
 use crate::facts::kernel::setting;
 use crate::inventory::model::NodeName;
@@ -46,7 +46,7 @@ pub fn judge_file(
     version: Option<&str>,
     place: &str,
     node: &NodeName,
-) -> Result<(String, Vec<Verdict>), ConfigError> {
+) -> Result<(String, Vec<Finding>), ConfigError> {
     check_lines(text)?;
     if !is_whole(text) {
         return Err(ConfigError::Reduced);
@@ -68,7 +68,7 @@ pub fn judge_file(
     let judged = OF_A_FILE.iter().flat_map(|(check, examine)| {
         examine(&target)
             .into_iter()
-            .map(|judgement| Verdict { check: check.id.to_owned(), ..judgement.about([node.clone()]) })
+            .map(|finding| Finding { check: check.id.to_owned(), ..finding.about([node.clone()]) })
     });
     let mut verdicts: Vec<_> = judged.collect();
     verdicts.sort_by_key(|verdict| verdict.severity);
@@ -135,7 +135,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::audit::Severity;
+    use crate::cluster::Severity;
 
     const HEADING: &str =
         "#\n# Automatically generated file; DO NOT EDIT.\n# Linux/arm64 6.1.176 Kernel Configuration\n#\n";
@@ -149,7 +149,7 @@ mod tests {
         set.map(|option| format!("CONFIG_{option}=y\n")).chain([WHOLE.to_owned()]).collect()
     }
 
-    fn judged(text: &str, version: &str) -> Vec<Verdict> {
+    fn judged(text: &str, version: &str) -> Vec<Finding> {
         judge_file(text, Some(version), "config", &NodeName::from("config")).unwrap().1
     }
 

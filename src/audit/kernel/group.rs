@@ -3,7 +3,7 @@
 use super::item::{Item, Need};
 use super::remedy;
 use super::target::Target;
-use crate::audit::{Judgement, Severity};
+use crate::cluster::{Finding, Severity};
 use crate::facts::Support;
 use crate::facts::kernel_options::module_of;
 
@@ -27,22 +27,22 @@ const NAMED: usize = 3;
 
 impl Group {
     /// Judges a kernel by these options.
-    pub(super) fn judge(&self, target: &Target<'_>) -> Vec<Judgement> {
+    pub(super) fn judge(&self, target: &Target<'_>) -> Vec<Finding> {
         judge(target, self.items, self.otherwise)
     }
 }
 
-/// Judges a kernel by some options. Returns one judgement for each severity that occurs, the worst first.
-pub(super) fn judge(target: &Target<'_>, items: &[Item], otherwise: Option<&str>) -> Vec<Judgement> {
+/// Judges a kernel by some options. Returns one finding for each severity that occurs, the worst first.
+pub(super) fn judge(target: &Target<'_>, items: &[Item], otherwise: Option<&str>) -> Vec<Finding> {
     let ratings: Vec<_> =
         items.iter().filter(|item| target.knows(item)).map(|item| rating(target, item)).collect();
     let of = |severity| ratings.iter().copied().filter(move |rating| rating.severity == severity);
-    let mut judgements = Vec::new();
+    let mut findings = Vec::new();
     for severity in [Severity::Error, Severity::Warning, Severity::Unknown, Severity::Note] {
         let affected: Vec<_> = of(severity).collect();
         if !affected.is_empty() {
-            let judgement = Judgement::new(severity, message(target, severity, &affected));
-            let judgement = judgement.seen(target.looked_at(), lines(target, &affected));
+            let finding = Finding::rated(severity, message(target, severity, &affected));
+            let finding = finding.seen(target.looked_at(), lines(target, &affected));
             let items: Vec<_> = affected.iter().map(|rating| rating.item).collect();
             let helps = match severity {
                 Severity::Error | Severity::Warning => remedy::of_options(target, &items),
@@ -51,11 +51,11 @@ pub(super) fn judge(target: &Target<'_>, items: &[Item], otherwise: Option<&str>
             };
             let otherwise = otherwise.filter(|_| severity == Severity::Error);
             let helps = helps.into_iter().chain(otherwise.map(str::to_owned));
-            judgements.push(helps.fold(judgement, Judgement::remedy));
+            findings.push(helps.fold(finding, Finding::remedy));
         }
     }
     let well: Vec<_> = of(Severity::Ok).collect();
-    match judgements.first_mut() {
+    match findings.first_mut() {
         Some(worst) if !well.is_empty() => {
             *worst = worst.clone().seen(target.looked_at(), lines(target, &well))
         }
@@ -70,10 +70,10 @@ pub(super) fn judge(target: &Target<'_>, items: &[Item], otherwise: Option<&str>
                 [first, ..] => format!("the kernel has {}", named(first)),
                 [] => unreachable!("there is at least one"),
             };
-            judgements.push(Judgement::ok(message).seen(target.looked_at(), lines(target, &well)));
+            findings.push(Finding::ok(message).seen(target.looked_at(), lines(target, &well)));
         }
     }
-    judgements
+    findings
 }
 
 fn rating<'i>(target: &Target<'_>, item: &'i Item) -> Rating<'i> {

@@ -4,12 +4,13 @@ use super::group::{self, Group};
 use super::item::{Item, Need};
 use super::table;
 use super::target::Target;
-use crate::audit::{Check, Family, Judgement};
+use crate::audit::{Check, Family};
+use crate::cluster::Finding;
 
 pub(super) const NECESSARY_OPTIONS: Group = Group { items: table::NECESSARY, otherwise: None };
 pub(super) const OPTIONAL_OPTIONS: Group = Group { items: table::OPTIONAL, otherwise: None };
 pub(super) const SWARM_OPTIONS: Group =
-    Group { items: table::SWARM, otherwise: Some(crate::plan::WITHOUT_IP_VS) };
+    Group { items: table::SWARM, otherwise: Some(crate::rules::kernel::WITHOUT_IP_VS) };
 pub(super) const OVERLAY_OPTIONS: Group = Group { items: table::OVERLAY, otherwise: None };
 pub(super) const ENCRYPTED_OPTIONS: Group = Group { items: table::ENCRYPTED, otherwise: None };
 pub(super) const IPVLAN_OPTIONS: Group = Group { items: table::IPVLAN, otherwise: None };
@@ -131,40 +132,40 @@ part of Linux.",
     examine: |case| case.each(|subject| storage(&Target::of(subject))),
 };
 
-pub(super) fn necessary(target: &Target<'_>) -> Vec<Judgement> {
+pub(super) fn necessary(target: &Target<'_>) -> Vec<Finding> {
     NECESSARY_OPTIONS.judge(target)
 }
 
-pub(super) fn optional(target: &Target<'_>) -> Vec<Judgement> {
+pub(super) fn optional(target: &Target<'_>) -> Vec<Finding> {
     OPTIONAL_OPTIONS.judge(target)
 }
 
-pub(super) fn swarm(target: &Target<'_>) -> Vec<Judgement> {
+pub(super) fn swarm(target: &Target<'_>) -> Vec<Finding> {
     SWARM_OPTIONS.judge(target)
 }
 
-pub(super) fn overlay(target: &Target<'_>) -> Vec<Judgement> {
+pub(super) fn overlay(target: &Target<'_>) -> Vec<Finding> {
     OVERLAY_OPTIONS.judge(target)
 }
 
-pub(super) fn encrypted(target: &Target<'_>) -> Vec<Judgement> {
+pub(super) fn encrypted(target: &Target<'_>) -> Vec<Finding> {
     ENCRYPTED_OPTIONS.judge(target)
 }
 
-pub(super) fn ipvlan(target: &Target<'_>) -> Vec<Judgement> {
+pub(super) fn ipvlan(target: &Target<'_>) -> Vec<Finding> {
     IPVLAN_OPTIONS.judge(target)
 }
 
-pub(super) fn macvlan(target: &Target<'_>) -> Vec<Judgement> {
+pub(super) fn macvlan(target: &Target<'_>) -> Vec<Finding> {
     MACVLAN_OPTIONS.judge(target)
 }
 
-pub(super) fn helpers(target: &Target<'_>) -> Vec<Judgement> {
+pub(super) fn helpers(target: &Target<'_>) -> Vec<Finding> {
     HELPER_OPTIONS.judge(target)
 }
 
 /// One storage driver is enough. Which one the engine uses is another check.
-pub(super) fn storage(target: &Target<'_>) -> Vec<Judgement> {
+pub(super) fn storage(target: &Target<'_>) -> Vec<Finding> {
     let another = target.has("BTRFS_FS") || target.running.is_some_and(|running| running.kernel.zfs);
     let need = |item: &Item| match item.need {
         Need::Must if another => Need::Should,

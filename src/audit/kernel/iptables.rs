@@ -4,7 +4,8 @@ use super::group::support_line;
 use super::item::Item;
 use super::remedy;
 use super::target::Target;
-use crate::audit::{Check, Family, Judgement};
+use crate::audit::{Check, Family};
+use crate::cluster::Finding;
 use crate::resource::iptables::Backend;
 
 pub(in crate::audit) const IPTABLES: Check = Check {
@@ -39,7 +40,7 @@ fn switch(backend: Backend) -> String {
     ))
 }
 
-fn examine(target: &Target<'_>) -> Option<Judgement> {
+fn examine(target: &Target<'_>) -> Option<Finding> {
     let running = target.running?;
     let program = running.kernel.iptables.as_deref();
     let backend = match program {
@@ -47,31 +48,31 @@ fn examine(target: &Target<'_>) -> Option<Judgement> {
         _ => Backend::Nft,
     };
     let name = backend.name();
-    let judgement = match program {
+    let finding = match program {
         _ if fails(backend, target) => {
-            let judgement = Judgement::error(format!("the kernel does not support {name}"));
+            let finding = Finding::error(format!("the kernel does not support {name}"));
             let other = backend.other();
             if works(other, target) {
-                judgement
+                finding
                     .remedy(format!("`skep up` switches iptables to {}", other.name()))
                     .remedy(switch(other))
             } else {
                 let items = backend.options().map(|option| Item::must(option, ""));
                 let lacking: Vec<_> = items.iter().filter(|item| target.lacks(item.option)).collect();
-                remedy::of_options(target, &lacking).into_iter().fold(judgement, Judgement::remedy)
+                remedy::of_options(target, &lacking).into_iter().fold(finding, Finding::remedy)
             }
         }
         _ if !works(backend, target) => {
-            let unknown = Judgement::unknown(format!("cannot tell whether the kernel supports {name}"));
-            remedy::of_no_configuration(target).into_iter().fold(unknown, Judgement::remedy)
+            let unknown = Finding::unknown(format!("cannot tell whether the kernel supports {name}"));
+            remedy::of_no_configuration(target).into_iter().fold(unknown, Finding::remedy)
         }
-        Some(_) => Judgement::ok(format!("the kernel supports {name}")),
-        None => Judgement::note("iptables is not installed; `skep up` installs it"),
+        Some(_) => Finding::ok(format!("the kernel supports {name}")),
+        None => Finding::note("iptables is not installed; `skep up` installs it"),
     };
     let lines = backend.options().into_iter().chain(["NETFILTER_XTABLES_LEGACY"]);
     let lines: Vec<_> = lines.map(|option| support_line(target, option)).collect();
     Some(
-        judgement
+        finding
             .seen(
                 "/usr/sbin/iptables",
                 program.map_or_else(|| "is not there".to_owned(), |program| format!("-> {program}")),

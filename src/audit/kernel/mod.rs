@@ -25,7 +25,8 @@ pub(super) mod world;
 
 use std::collections::BTreeSet;
 
-use super::{Check, Judgement};
+use super::Check;
+use crate::cluster::Finding;
 
 pub(super) use apparmor::APPARMOR;
 pub(super) use cgroup::CGROUP;
@@ -53,7 +54,7 @@ const GROUPS: [&Group; 9] = [
 ];
 
 /// Judges a kernel, running or not.
-type Examine = fn(&Target<'_>) -> Vec<Judgement>;
+type Examine = fn(&Target<'_>) -> Vec<Finding>;
 
 /// The checks that need nothing but a configuration.
 const OF_A_FILE: [(&Check, Examine); 11] = [

@@ -3,8 +3,9 @@
 use super::group::judge;
 use super::item::Item;
 use super::target::Target;
-use crate::audit::{Check, Family, Judgement};
-use crate::plan::desire::{NFS_CLIENT, NFS_SERVER};
+use crate::audit::{Check, Family};
+use crate::cluster::Finding;
+use crate::rules::kernel::{NFS_CLIENT, NFS_SERVER};
 
 pub(in crate::audit) const SERVER: Check = Check {
     id: "kernel-nfs-server",
@@ -31,7 +32,7 @@ checked. The check reads the same files as kernel-necessary.",
 };
 
 /// Judges a node that serves shares. Returns nothing for other nodes.
-pub(super) fn server(target: &Target<'_>) -> Vec<Judgement> {
+pub(super) fn server(target: &Target<'_>) -> Vec<Finding> {
     if !target.serves {
         return Vec::new();
     }
@@ -41,7 +42,7 @@ pub(super) fn server(target: &Target<'_>) -> Vec<Judgement> {
 }
 
 /// Judges a node that mounts shares. Returns nothing for other nodes.
-pub(super) fn client(target: &Target<'_>) -> Vec<Judgement> {
+pub(super) fn client(target: &Target<'_>) -> Vec<Finding> {
     const LOST: &str = "shares cannot be mounted";
     let Some(versions) = &target.mounted else { return Vec::new() };
     let needed = NFS_CLIENT.into_iter().chain(["SUNRPC"]).map(|option| Item::must(option, LOST));

@@ -2,7 +2,8 @@
 
 use super::remedy::on_host;
 use super::target::{Running, Target};
-use crate::audit::{Check, Family, Judgement};
+use crate::audit::{Check, Family};
+use crate::cluster::Finding;
 use crate::facts::Engine;
 
 pub(in crate::audit) const FORWARDING: Check = Check {
@@ -35,34 +36,34 @@ const IP_FORWARD: &str = "net.ipv4.ip_forward";
 const CALL_IPTABLES: &str = "net.bridge.bridge-nf-call-iptables";
 const MAXKEYS: &str = "kernel.keys.root_maxkeys";
 
-fn forwarding(target: &Target<'_>) -> Vec<Judgement> {
+fn forwarding(target: &Target<'_>) -> Vec<Finding> {
     let Some(running) = &target.running else { return Vec::new() };
     let value = |name: &str| running.kernel.parameters.get(name).map(String::as_str);
     let works = matches!(running.engine, Engine::Running(_));
-    let (judgement, remedy) = match (value(IP_FORWARD), value(CALL_IPTABLES)) {
-        (None, _) => (Judgement::unknown("cannot tell whether packets are forwarded"), None),
+    let (finding, remedy) = match (value(IP_FORWARD), value(CALL_IPTABLES)) {
+        (None, _) => (Finding::unknown("cannot tell whether packets are forwarded"), None),
         (Some("0"), _) if works => (
-            Judgement::warning("packets are not forwarded, so containers are cut off"),
+            Finding::warning("packets are not forwarded, so containers are cut off"),
             Some("`skep up`, or on the host, until its next boot: `sysctl -w net.ipv4.ip_forward=1`"),
         ),
         (Some("0"), _) => {
-            (Judgement::note("packets are not forwarded yet; `skep up` switches forwarding on"), None)
+            (Finding::note("packets are not forwarded yet; `skep up` switches forwarding on"), None)
         }
         (_, Some("0")) => (
-            Judgement::warning("packets between containers on the same bridge bypass iptables"),
+            Finding::warning("packets between containers on the same bridge bypass iptables"),
             Some(
                 "on the host, until its next boot: `sysctl -w net.bridge.bridge-nf-call-iptables=1`; \
                   `grep -rs bridge-nf /etc/sysctl*` shows what switches it off",
             ),
         ),
         (_, None) if works && target.has("BRIDGE_NETFILTER") => (
-            Judgement::warning("br_netfilter is not loaded, but the networks of a swarm need it"),
+            Finding::warning("br_netfilter is not loaded, but the networks of a swarm need it"),
             Some("`skep up`, or on the host, until its next boot: `modprobe br_netfilter`"),
         ),
         (_, None) if target.has("BRIDGE_NETFILTER") => {
-            (Judgement::note("br_netfilter is not loaded yet; `skep up` loads it"), None)
+            (Finding::note("br_netfilter is not loaded yet; `skep up` loads it"), None)
         }
-        _ => (Judgement::ok("packets are forwarded"), None),
+        _ => (Finding::ok("packets are forwarded"), None),
     };
     let lines: Vec<_> = running
         .kernel
@@ -71,28 +72,28 @@ fn forwarding(target: &Target<'_>) -> Vec<Judgement> {
         .filter(|(name, _)| name.starts_with("net."))
         .map(|(name, value)| format!("{name} = {value}"))
         .collect();
-    let judgement = judgement.seen("/proc/sys/net", lines.join("\n"));
-    vec![remedy.into_iter().fold(judgement, Judgement::remedy)]
+    let finding = finding.seen("/proc/sys/net", lines.join("\n"));
+    vec![remedy.into_iter().fold(finding, Finding::remedy)]
 }
 
-fn limits(target: &Target<'_>) -> Vec<Judgement> {
+fn limits(target: &Target<'_>) -> Vec<Finding> {
     let Some(running) = &target.running else { return Vec::new() };
     vec![maxkeys(running)]
 }
 
-fn maxkeys(running: &Running<'_>) -> Judgement {
+fn maxkeys(running: &Running<'_>) -> Finding {
     const ENOUGH: u64 = 10_000;
     let Some(text) = running.kernel.parameters.get(MAXKEYS) else {
-        return Judgement::unknown("cannot tell how many keys root may have")
+        return Finding::unknown("cannot tell how many keys root may have")
             .seen("/proc/sys/kernel/keys/root_maxkeys", "is not there")
             .remedy("boot a kernel with CONFIG_KEYS=y, see kernel-necessary");
     };
-    let judgement = match text.parse::<u64>() {
-        Ok(number) if number > ENOUGH => Judgement::ok(format!("root may have {number} keys")),
-        _ => Judgement::warning(format!("root may have only {text} keys, and each container needs some"))
+    let finding = match text.parse::<u64>() {
+        Ok(number) if number > ENOUGH => Finding::ok(format!("root may have {number} keys")),
+        _ => Finding::warning(format!("root may have only {text} keys, and each container needs some"))
             .remedy(on_host(
                 "echo 'kernel.keys.root_maxkeys = 1000000' > /etc/sysctl.d/60-root-maxkeys.conf && sysctl --system",
             )),
     };
-    judgement.seen("/proc/sys/kernel/keys/root_maxkeys", text)
+    finding.seen("/proc/sys/kernel/keys/root_maxkeys", text)
 }

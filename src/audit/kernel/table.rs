@@ -2,6 +2,7 @@
 //! what a swarm and NFS need. `docs/audit.md` lists the differences from the script, with reasons.
 
 use super::item::Item;
+use crate::rules::kernel::{NO_IP_VS, NO_VXLAN};
 
 const CONTAINERS: &str = "containers cannot be isolated";
 const BRIDGE: &str = "containers have no network";
@@ -102,16 +103,14 @@ pub(super) const OPTIONAL: &[Item] = &[
     Item::may("EXT4_FS_SECURITY", "no labels on ext4"),
 ];
 
-const IPVS: &str = "virtual IPs of services and the routing mesh do not work";
-
 /// Options without which the services of a swarm cannot be reached.
 pub(super) const SWARM: &[Item] = &[
-    Item::must("IP_VS", IPVS),
-    Item::must("IP_VS_NFCT", IPVS),
-    Item::must("IP_VS_PROTO_TCP", IPVS),
-    Item::must("IP_VS_PROTO_UDP", IPVS),
-    Item::must("IP_VS_RR", IPVS),
-    Item::must("NETFILTER_XT_MATCH_IPVS", IPVS),
+    Item::must("IP_VS", NO_IP_VS),
+    Item::must("IP_VS_NFCT", NO_IP_VS),
+    Item::must("IP_VS_PROTO_TCP", NO_IP_VS),
+    Item::must("IP_VS_PROTO_UDP", NO_IP_VS),
+    Item::must("IP_VS_RR", NO_IP_VS),
+    Item::must("NETFILTER_XT_MATCH_IPVS", NO_IP_VS),
     Item::must("IP_NF_TARGET_REDIRECT", "published ports do not reach services").or(&[
         "NF_TABLES",
         "NFT_COMPAT",
@@ -120,10 +119,8 @@ pub(super) const SWARM: &[Item] = &[
 ];
 
 /// Options for overlay networks.
-pub(super) const OVERLAY: &[Item] = &[
-    Item::must("VXLAN", "no overlay networks"),
-    Item::may("BRIDGE_VLAN_FILTERING", "nothing that current engines use"),
-];
+pub(super) const OVERLAY: &[Item] =
+    &[Item::must("VXLAN", NO_VXLAN), Item::may("BRIDGE_VLAN_FILTERING", "nothing that current engines use")];
 
 const ESP: &str = "no encrypted overlay networks";
 

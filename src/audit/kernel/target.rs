@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::item::{Item, Version};
-use crate::audit::AuditedHost;
 use crate::facts::{Engine, Support, System, inspection};
-use crate::plan::desire::wanted_version;
+use crate::inventory::sharing::wanted_version;
+use crate::rules::InspectedHost;
 
 /// A kernel, on a running host or as a file.
 #[derive(Debug)]
@@ -40,7 +40,7 @@ pub(super) struct Running<'a> {
 
 impl<'a> Target<'a> {
     /// The kernel of a node that answered.
-    pub(super) fn of(subject: &AuditedHost<'a>) -> Self {
+    pub(super) fn of(subject: &InspectedHost<'a>) -> Self {
         let facts = subject.facts();
         let inspected = &subject.inspection.kernel;
         // Copies of the references, because `subject` itself does not live long enough for `'a`.

@@ -1,11 +1,13 @@
 //! The address at which the other nodes reach a node.
 
+use crate::cluster::Severity;
 use std::collections::BTreeMap;
 
-use crate::audit::{AuditedHost, Check, CheckInput, Family, Judgement, Verdict};
+use crate::audit::{Check, CheckInput, Family};
 use crate::cluster::advertise::{self, Address};
 use crate::cluster::{Finding, data_path};
 use crate::inventory::model::NodeName;
+use crate::rules::InspectedHost;
 
 pub(in crate::audit) const ADDRESSES: Check = Check {
     id: "addresses",
@@ -21,32 +23,30 @@ pub(in crate::audit) const ADDRESSES: Check = Check {
     examine,
 };
 
-fn examine(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     let mut chosen: BTreeMap<NodeName, Address> = BTreeMap::new();
     let mut verdicts = case.each(|subject| [judge(subject)]);
     for subject in case.subjects() {
         chosen.extend(super::address(&subject).map(|address| (subject.node.name.clone(), address)));
     }
-    verdicts.extend(advertise::apart(&chosen, data_path::port(case.view)).map(
-        |Finding { nodes, message, help }| {
-            let seen = |judgement: Judgement, (node, address): (&NodeName, &Address)| {
-                judgement.seen(format!("interfaces of {node}"), address.to_string())
-            };
-            chosen.iter().fold(Judgement::warning(message).remedy(help), seen).about(nodes)
-        },
-    ));
+    verdicts.extend(advertise::apart(&chosen, data_path::port(case.view)).map(|apart| {
+        let seen = |finding: Finding, (node, address): (&NodeName, &Address)| {
+            finding.seen(format!("interfaces of {node}"), address.to_string())
+        };
+        chosen.iter().fold(apart.counted_as(Severity::Warning), seen)
+    }));
     verdicts
 }
 
-fn judge(subject: &AuditedHost<'_>) -> Judgement {
+fn judge(subject: &InspectedHost<'_>) -> Finding {
     let facts = subject.facts();
-    let judgement = match advertise::current(subject.node, facts) {
-        Ok(address) => Judgement::ok(format!("the other nodes reach it at {}", address.addr())),
-        Err(Finding { message, help, .. }) => Judgement::error(message).remedy(help),
+    let finding = match advertise::current(subject.node, facts) {
+        Ok(address) => Finding::ok(format!("the other nodes reach it at {}", address.addr())),
+        Err(finding) => finding,
     };
     let links = facts.network.iter().map(|interface| {
         let addresses = interface.addresses.iter().map(|(ip, prefix)| format!("{ip}/{prefix}"));
         (interface.name.clone(), addresses.collect::<Vec<_>>().join(", "))
     });
-    links.fold(judgement, |judgement, (name, addresses)| judgement.seen(name, addresses))
+    links.fold(finding, |finding, (name, addresses)| finding.seen(name, addresses))
 }

@@ -4,10 +4,12 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 
-use crate::audit::{AuditedHost, Check, CheckInput, Family, Judgement, Verdict};
+use crate::audit::{Check, CheckInput, Family};
+use crate::cluster::Finding;
 use crate::cluster::advertise::is_containers;
 use crate::facts::inspection::network::{Network, Route};
-use crate::plan::pools;
+use crate::rules::InspectedHost;
+use crate::rules::pools;
 
 pub(in crate::audit) const DEFAULT_ROUTE: Check = Check {
     id: "default-route",
@@ -20,17 +22,17 @@ pub(in crate::audit) const DEFAULT_ROUTE: Check = Check {
     examine: |case| case.each(|subject| [way_out(subject)]),
 };
 
-fn way_out(subject: &AuditedHost<'_>) -> Judgement {
+fn way_out(subject: &InspectedHost<'_>) -> Finding {
     let mut defaults = subject.inspection.network.routes.iter().filter(|route| route.is_default());
     match defaults.next() {
         Some(Route { link, router, .. }) => {
             let via = router.map_or_else(String::new, |router| format!(", router {router}"));
-            Judgement::ok("there is a default route")
+            Finding::ok("there is a default route")
                 .seen("/proc/net/route", format!("default through {link}{via}"))
         }
         None => {
             let link = super::link(subject).unwrap_or("eth0");
-            Judgement::warning(
+            Finding::warning(
                 "there is no default route: packages and images cannot be fetched from outside",
             )
             .seen("/proc/net/route", "no route to 0.0.0.0/0")
@@ -57,7 +59,7 @@ pub(in crate::audit) const BRIDGE_NETWORKS: Check = Check {
     examine: bridges,
 };
 
-fn bridges(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn bridges(case: &CheckInput<'_>) -> Vec<Finding> {
     let others: Vec<(String, IpAddr)> = case
         .subjects()
         .filter_map(|subject| Some((subject.node.name.to_string(), super::address(&subject)?.addr())))
@@ -80,7 +82,7 @@ fn bridges(case: &CheckInput<'_>) -> Vec<Verdict> {
         match (bridges.is_empty(), overlaps.is_empty()) {
             // A host without bridges: judge the one that an engine will create.
             (true, _) => future_bridge(subject, &others, options).into_iter().collect(),
-            (false, true) => vec![Judgement::ok("no bridge of containers overlaps another network")],
+            (false, true) => vec![Finding::ok("no bridge of containers overlaps another network")],
             (false, false) => overlaps,
         }
     })
@@ -89,10 +91,10 @@ fn bridges(case: &CheckInput<'_>) -> Vec<Verdict> {
 /// Judges the network that a new engine will give to its first bridge. The engine takes another one if the host itself
 /// has an address, a route or a name server in it (moby, libnetwork/netutils).
 fn future_bridge(
-    subject: &AuditedHost<'_>,
+    subject: &InspectedHost<'_>,
     others: &[(String, IpAddr)],
     options: impl Fn() -> String,
-) -> Option<Judgement> {
+) -> Option<Finding> {
     let wanted = &subject.inventory.engine.options;
     let is_configured =
         ["bip", "bridge", "default-address-pools"].iter().any(|name| wanted.contains_key(*name));
@@ -107,7 +109,7 @@ fn future_bridge(
     }
     let (name, ip) = others.iter().find(|(_, ip)| net.contains(ip))?;
     Some(
-        Judgement::warning(format!(
+        Finding::warning(format!(
             "{name}, {ip}, lies in {net}, which a new engine will give to its bridge docker0"
         ))
         .seen("/proc/net/route", format!("no route to {net}"))
@@ -124,7 +126,7 @@ fn servers(network: &Network) -> impl Iterator<Item = IpAddr> {
 /// Finds the host's router, a name server or a routed network in a network of containers. Also returns whether it is
 /// the router. `is_own` is true for links of containers, whose routes do not count.
 pub(in crate::audit) fn neighbour(
-    subject: &AuditedHost<'_>,
+    subject: &InspectedHost<'_>,
     net: &IpNet,
     is_own: impl Fn(&str) -> bool,
 ) -> Option<(String, bool)> {
@@ -145,18 +147,18 @@ pub(in crate::audit) fn neighbour(
 
 /// Judges a bridge whose network also contains something else: a node, the router, a name server or a routed network.
 fn overlap(
-    subject: &AuditedHost<'_>,
+    subject: &InspectedHost<'_>,
     (bridge, net): &(&str, IpNet),
     others: &[(String, IpAddr)],
     options: impl Fn() -> String,
-) -> Option<Judgement> {
+) -> Option<Finding> {
     let own = super::address(subject).map(|own| own.addr());
     let node = others.iter().find(|(_, ip)| net.contains(ip) && Some(*ip) != own);
     let node = node.map(|(name, ip)| (format!("{name}, {ip},"), true));
     let (who, is_error) = node.or_else(|| neighbour(subject, net, |link| link == *bridge))?;
-    let judgement = if is_error { Judgement::error } else { Judgement::warning };
+    let finding = if is_error { Finding::error } else { Finding::warning };
     Some(
-        judgement(format!("{who} lies in the network of the bridge {bridge}, {net}"))
+        finding(format!("{who} lies in the network of the bridge {bridge}, {net}"))
             .seen(*bridge, net.to_string())
             .remedy(remedy(bridge, subject, &options())),
     )
@@ -173,7 +175,7 @@ fn meets(net: &IpNet, route: &Route) -> bool {
     net.contains(&to) || to.contains(net)
 }
 
-fn remedy(bridge: &str, subject: &AuditedHost<'_>, options: &str) -> String {
+fn remedy(bridge: &str, subject: &InspectedHost<'_>, options: &str) -> String {
     let node = &subject.node.name;
     match bridge {
         "docker0" => options.to_owned(),

@@ -3,8 +3,10 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use super::{address, opening};
-use crate::audit::{AuditedHost, Check, Family, Judgement};
+use crate::audit::{Check, Family};
+use crate::cluster::Finding;
 use crate::cluster::data_path;
+use crate::rules::InspectedHost;
 
 pub(in crate::audit) const FIREWALL: Check = Check {
     id: "firewall",
@@ -22,7 +24,7 @@ pub(in crate::audit) const FIREWALL: Check = Check {
     },
 };
 
-fn judge(subject: &AuditedHost<'_>, port: u16) -> Judgement {
+fn judge(subject: &InspectedHost<'_>, port: u16) -> Finding {
     let interfaces = subject.facts().network.iter();
     let public = interfaces
         .flat_map(|interface| interface.addresses.iter().map(move |(ip, _)| (&interface.name, *ip)));
@@ -33,18 +35,18 @@ fn judge(subject: &AuditedHost<'_>, port: u16) -> Judgement {
     let public: Vec<_> = public.collect();
     let filters = opening::filters(subject);
     let Some((link, ip)) = public.first() else {
-        let judgement = Judgement::ok("has no public address");
-        return filters.into_iter().fold(judgement, |judgement, (place, text)| judgement.seen(place, text));
+        let finding = Finding::ok("has no public address");
+        return filters.into_iter().fold(finding, |finding, (place, text)| finding.seen(place, text));
     };
     if let Some(filter) = subject.inspection.network.filters.first() {
         let filter = opening::name(&filter.kind);
-        let judgement = Judgement::note(format!(
+        let finding = Finding::note(format!(
             "its address {ip} is public, and {filter} is on: check that only the nodes can reach {port}/udp"
         ));
-        return filters.into_iter().fold(judgement, |judgement, (place, text)| judgement.seen(place, text));
+        return filters.into_iter().fold(finding, |finding, (place, text)| finding.seen(place, text));
     }
     let among = address(subject).map(|own| own.trunc().to_string());
-    let judgement = Judgement::warning(format!(
+    let finding = Finding::warning(format!(
         "its address {ip} is public, and no packet filter is on: anybody can send into overlay networks \
          through {port}/udp"
     ))
@@ -61,7 +63,7 @@ fn judge(subject: &AuditedHost<'_>, port: u16) -> Judgement {
               `ufw allow from` for each node"
             .to_owned(),
     };
-    judgement.remedy(format!("on {}: {command}", subject.node.name))
+    finding.remedy(format!("on {}: {command}", subject.node.name))
 }
 
 /// Whether the internet has routes to an address (IANA's registry of special-purpose addresses).

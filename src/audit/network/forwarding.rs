@@ -1,6 +1,8 @@
 //! Forwarding of packets, which containers need.
 
-use crate::audit::{AuditedHost, Check, Family, Judgement};
+use crate::audit::{Check, Family};
+use crate::cluster::Finding;
+use crate::rules::InspectedHost;
 
 pub(in crate::audit) const IP_FORWARDING: Check = Check {
     id: "ip-forwarding",
@@ -15,20 +17,20 @@ pub(in crate::audit) const IP_FORWARDING: Check = Check {
     examine: |case| case.each(|subject| [judge(subject)]),
 };
 
-fn judge(subject: &AuditedHost<'_>) -> Judgement {
+fn judge(subject: &InspectedHost<'_>) -> Finding {
     let settings = &subject.inspection.network.forwarding;
     let by_systemd = settings.iter().rfind(|setting| setting.file != "/etc/sysctl.conf");
     let mut lasts = settings.last().into_iter().chain(by_systemd);
     match lasts.find(|last| last.value == "0") {
-        Some(last) => Judgement::warning(
+        Some(last) => Finding::warning(
             "a file switches forwarding off when settings are reloaded, but containers need it",
         )
         .seen(format!("{}:{}", last.file, last.line), "net.ipv4.ip_forward = 0")
         .remedy(format!("on {}: `sed -i '{} s/^/#/' {}`", subject.node.name, last.line, last.file)),
         None => {
-            let judgement = Judgement::ok("no file switches forwarding off");
-            settings.iter().fold(judgement, |judgement, setting| {
-                judgement.seen(format!("{}:{}", setting.file, setting.line), &setting.value)
+            let finding = Finding::ok("no file switches forwarding off");
+            settings.iter().fold(finding, |finding, setting| {
+                finding.seen(format!("{}:{}", setting.file, setting.line), &setting.value)
             })
         }
     }
@@ -47,7 +49,7 @@ pub(in crate::audit) const IPV6_ADVERTISEMENTS: Check = Check {
     examine: |case| case.each(advertisements),
 };
 
-fn advertisements(subject: &AuditedHost<'_>) -> Option<Judgement> {
+fn advertisements(subject: &InspectedHost<'_>) -> Option<Finding> {
     let network = &subject.inspection.network;
     let has_ipv6 = |name: &str| {
         let mut interfaces = subject.facts().network.iter().filter(|interface| interface.name == name);
@@ -59,16 +61,13 @@ fn advertisements(subject: &AuditedHost<'_>) -> Option<Judgement> {
         (Some(true), Some(link)) => {
             let message = "forwards IPv6, so it ignores the advertisements of IPv6 routers";
             let is_advertised = super::address(subject).is_some_and(|own| own.addr().is_ipv6());
-            let judgement =
-                if is_advertised { Judgement::warning(message) } else { Judgement::note(message) };
+            let finding = if is_advertised { Finding::warning(message) } else { Finding::note(message) };
             let key = format!("net.ipv6.conf.{}.accept_ra", link.name);
-            Some(judgement.seen("net.ipv6.conf.all.forwarding", "1").seen(&key, "1").remedy(format!(
+            Some(finding.seen("net.ipv6.conf.all.forwarding", "1").seen(&key, "1").remedy(format!(
                 "on {}: `echo '{key} = 2' > /etc/sysctl.d/61-accept-ra.conf && sysctl --system`",
                 subject.node.name
             )))
         }
-        _ => {
-            ipv6_links.next().map(|_| Judgement::ok("advertisements of IPv6 routers are used, or not needed"))
-        }
+        _ => ipv6_links.next().map(|_| Finding::ok("advertisements of IPv6 routers are used, or not needed")),
     }
 }

@@ -1,10 +1,12 @@
 //! Judges whether another program has a port of the swarm.
 
 use crate::audit::reach::{Hold, hold};
-use crate::audit::{AuditedHost, Check, CheckInput, Family, Judgement, Protocol, Verdict};
+use crate::audit::{Check, CheckInput, Family, Protocol};
+use crate::cluster::Finding;
 use crate::cluster::data_path::GOSSIP;
 use crate::cluster::membership::NodeStanding;
 use crate::facts::port_holders::{PortHolders, Program};
+use crate::rules::InspectedHost;
 
 pub(in crate::audit) const HOLDERS: Check = Check {
     id: "port-holders",
@@ -19,7 +21,7 @@ pub(in crate::audit) const HOLDERS: Check = Check {
     examine,
 };
 
-fn examine(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     let Some(reach) = case.reach else { return Vec::new() };
     let membership = case.view.membership();
     case.each(|subject| {
@@ -31,11 +33,11 @@ fn examine(case: &CheckInput<'_>) -> Vec<Verdict> {
             return taken;
         }
         let ports: Vec<_> = holders.iter().map(|holders| holders.port).collect();
-        vec![Judgement::ok(format!("no other program has {}", crate::words::list(&ports)))]
+        vec![Finding::ok(format!("no other program has {}", crate::words::list(&ports)))]
     })
 }
 
-fn judge(subject: &AuditedHost<'_>, holders: &PortHolders, is_member: bool) -> Option<Judgement> {
+fn judge(subject: &InspectedHost<'_>, holders: &PortHolders, is_member: bool) -> Option<Finding> {
     let (node, port) = (&subject.node.name, holders.port);
     match hold(holders) {
         Hold::Other(protocol, program) => {
@@ -45,19 +47,19 @@ fn judge(subject: &AuditedHost<'_>, holders: &PortHolders, is_member: bool) -> O
                 (false, _) => "overlay networks need it for packets between the nodes",
             };
             let named = name(program);
-            let judgement = Judgement::error(format!("{named} has {port}/{protocol}: {effect}"));
+            let finding = Finding::error(format!("{named} has {port}/{protocol}: {effect}"));
             let evidence = format!("{port} is open in process {}, {named}", program.pid);
             let restart = match subject.facts().engine.is_installed() {
                 true => "; then `systemctl restart docker`",
                 false => "",
             };
-            Some(judgement.seen(table(protocol), evidence).remedy(format!(
+            Some(finding.seen(table(protocol), evidence).remedy(format!(
                 "on {node}: {}{restart}",
                 free(program, port)
             )))
         }
         Hold::Free if is_member && port == GOSSIP => Some(
-            Judgement::error(format!(
+            Finding::error(format!(
                 "nothing listens on {port}: the engine's gossip does not run, and containers do not reach those of other nodes"
             ))
             .seen("/proc/net/tcp and /proc/net/udp", format!("no socket at {port}"))
@@ -164,7 +166,7 @@ mod tests {
             let verdicts = swarm(gossip, overlay).verdicts(&HOLDERS);
             let amiss: Vec<_> = verdicts.iter().filter(|verdict| !verdict.remedy.is_empty()).collect();
             match expected {
-                None => assert_eq!(amiss, [] as [&Verdict; 0]),
+                None => assert_eq!(amiss, [] as [&Finding; 0]),
                 Some((message, remedy)) => {
                     assert_eq!((amiss.len(), &amiss[0].nodes[..]), (1, &["n2".into()][..]), "{amiss:#?}");
                     assert!(amiss[0].message.contains(message), "{}", amiss[0].message);

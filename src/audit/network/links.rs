@@ -5,9 +5,11 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 
 use super::{address, link};
-use crate::audit::{AuditedHost, Check, Family, Judgement};
+use crate::audit::{Check, Family};
+use crate::cluster::Finding;
 use crate::facts::Interface;
 use crate::facts::inspection::network::Link;
+use crate::rules::InspectedHost;
 use crate::words::list;
 
 pub(in crate::audit) const LINKS: Check = Check {
@@ -22,7 +24,7 @@ pub(in crate::audit) const LINKS: Check = Check {
     examine: |case| case.each(|subject| [judge(subject)]),
 };
 
-fn judge(subject: &AuditedHost<'_>) -> Judgement {
+fn judge(subject: &InspectedHost<'_>) -> Finding {
     let is = |link: &Interface, what: fn(&Link) -> bool| {
         subject.inspection.network.links.iter().any(|other| other.name == link.name && what(other))
     };
@@ -39,20 +41,20 @@ fn judge(subject: &AuditedHost<'_>) -> Judgement {
         (Some(own), Some(second), Some(network)) => {
             let (kept, surplus) =
                 if is_wireless(own) && !is_wireless(second) { (second, own) } else { (own, second) };
-            Judgement::warning(format!("{} and {} are both in {network}", own.name, second.name))
+            Finding::warning(format!("{} and {} are both in {network}", own.name, second.name))
                 .seen(&own.name, super::list(addresses(own)))
                 .seen(&second.name, super::list(addresses(second)))
                 .remedy(remedy(subject, surplus, within(kept, &network)))
         }
-        (Some(own), ..) if is_wireless(own) => Judgement::note("the other nodes reach it over Wi-Fi")
+        (Some(own), ..) if is_wireless(own) => Finding::note("the other nodes reach it over Wi-Fi")
             .seen("/sys/class/net", format!("{} is wireless", own.name)),
-        _ => Judgement::ok("one interface leads to the other nodes"),
+        _ => Finding::ok("one interface leads to the other nodes"),
     }
 }
 
 /// How to stop using the surplus interface. If SSH or the other nodes use its address, they must switch to the other
 /// interface first, or the host would be cut off.
-fn remedy(subject: &AuditedHost<'_>, surplus: &Interface, kept: Option<IpAddr>) -> String {
+fn remedy(subject: &InspectedHost<'_>, surplus: &Interface, kept: Option<IpAddr>) -> String {
     let (node, name) = (subject.node, &subject.node.name);
     let down = format!(
         "on {name}: `ip link set dev {} down`, and remove it from the network's configuration",

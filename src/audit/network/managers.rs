@@ -1,6 +1,8 @@
 //! Services that configure interfaces, and may disturb those of containers.
 
-use crate::audit::{AuditedHost, Check, Family, Judgement};
+use crate::audit::{Check, Family};
+use crate::cluster::Finding;
+use crate::rules::InspectedHost;
 
 pub(in crate::audit) const NETWORK_MANAGER: Check = Check {
     id: "network-manager",
@@ -16,29 +18,29 @@ pub(in crate::audit) const NETWORK_MANAGER: Check = Check {
     examine: |case| case.each(judge),
 };
 
-fn judge(subject: &AuditedHost<'_>) -> Option<Judgement> {
+fn judge(subject: &InspectedHost<'_>) -> Option<Finding> {
     let managers = &subject.inspection.network.managers;
     let node = &subject.node.name;
     let Some(manager) = managers.iter().find(|manager| !manager.leaves_docker) else {
         let names = super::list(managers.iter().map(|manager| &manager.name));
         let leave = if managers.len() == 1 { "leaves" } else { "leave" };
         return (!managers.is_empty())
-            .then(|| Judgement::ok(format!("{names} {leave} Docker's interfaces alone")));
+            .then(|| Finding::ok(format!("{names} {leave} Docker's interfaces alone")));
     };
     let message = format!("{} is not configured to leave Docker's interfaces alone", manager.name);
     let evidence = format!("{}.service runs", manager.name);
     if let Some(file) = &manager.taken_by {
         let taken = format!("{} takes over the interfaces of containers, and cuts them off", manager.name);
-        let found = Judgement::warning(taken).seen(evidence, format!("{} fits them", file.display()));
+        let found = Finding::warning(taken).seen(evidence, format!("{} fits them", file.display()));
         return Some(found.remedy("`skep up` keeps it away from them, and restarts docker"));
     }
     Some(match manager.name.as_str() {
-        "connman" => Judgement::warning(message)
+        "connman" => Finding::warning(message)
             .seen(evidence, "/etc/connman/main.conf names neither docker nor veth")
             .remedy(format!(
                 "on {node}, in /etc/connman/main.conf below [General]: `NetworkInterfaceBlacklist=docker,veth,br-,vmnet,vboxnet,virbr,ifb`, then `systemctl restart connman`"
             )),
-        _ => Judgement::note(message)
+        _ => Finding::note(message)
             .seen(evidence, "`unmanaged-devices` names neither docker nor veth")
             .remedy(format!(
                 "on {node}: `printf '[keyfile]\\nunmanaged-devices=interface-name:docker*;interface-name:veth*;interface-name:br-*\\n' > /etc/NetworkManager/conf.d/docker.conf && nmcli general reload`"

@@ -26,17 +26,17 @@ pub(super) use ports::PORTS;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
-use super::AuditedHost;
 use crate::cluster::advertise::{self, Address};
 use crate::inventory::model::NodeName;
+use crate::rules::InspectedHost;
 
 /// The address at which the other nodes reach this one. Returns `None` if it is unknown.
-fn address(subject: &AuditedHost<'_>) -> Option<Address> {
+fn address(subject: &InspectedHost<'_>) -> Option<Address> {
     advertise::current(subject.node, subject.facts()).ok()
 }
 
 /// The interface with that address.
-fn link<'a>(subject: &AuditedHost<'a>) -> Option<&'a str> {
+fn link<'a>(subject: &InspectedHost<'a>) -> Option<&'a str> {
     let own = address(subject)?.addr();
     subject
         .facts()

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use super::{culprit, link, list};
 use crate::audit::report::ETHERNET;
-use crate::audit::{
-    AuditedHost, Check, CheckInput, Family, Judgement, PathMtu, Protocol, Reach, Severity, TryResult, Verdict,
-};
+use crate::audit::{Check, CheckInput, Family, PathMtu, Protocol, Reach, TryResult};
+use crate::cluster::{Finding, Severity};
 use crate::facts::inspection::network::Link;
 use crate::inventory::model::NodeName;
+use crate::rules::InspectedHost;
 
 pub(in crate::audit) const MTU: Check = Check {
     id: "mtu",
@@ -35,7 +35,7 @@ struct Lossy<'r> {
     severity: Severity,
 }
 
-fn examine(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     let Some(reach) = case.reach else { return Vec::new() };
     let measured: Vec<&PathMtu> = reach.mtus.iter().filter(|path| is_open(reach, path)).collect();
     let lossy: Vec<Lossy<'_>> = measured.iter().filter_map(|path| lossy(path)).collect();
@@ -46,9 +46,9 @@ fn examine(case: &CheckInput<'_>) -> Vec<Verdict> {
         verdicts.extend(lost(case, severity, &same, &all));
     }
     let reported: BTreeSet<NodeName> =
-        verdicts.iter().flat_map(|verdict: &Verdict| verdict.nodes.clone()).collect();
+        verdicts.iter().flat_map(|verdict: &Finding| verdict.nodes.clone()).collect();
     let rest = case.subjects().filter(|subject| !reported.contains(&subject.node.name));
-    let rest: Vec<Verdict> = rest
+    let rest: Vec<Finding> = rest
         .filter_map(|subject| Some(alone(&subject, reach, &measured)?.about([subject.node.name.clone()])))
         .collect();
     verdicts.extend(rest);
@@ -74,7 +74,7 @@ fn lost(
     severity: Severity,
     lossy: &[&Lossy<'_>],
     all: &BTreeSet<&NodeName>,
-) -> Vec<Verdict> {
+) -> Vec<Finding> {
     let ends: Vec<_> = lossy.iter().map(|lossy| (&lossy.path.from, &lossy.path.to)).collect();
     if let Some(node) = culprit(&ends, all).filter(|_| !lossy.is_empty()) {
         let others = ends.iter().map(|(from, to)| if *from == node { *to } else { *from });
@@ -102,20 +102,20 @@ fn verdict(
     lossy: &[&Lossy<'_>],
     what: &str,
     nodes: Vec<NodeName>,
-) -> Verdict {
+) -> Finding {
     let least = lossy.iter().map(|lossy| lossy.path.bytes.unwrap_or_default()).min().unwrap_or_default();
     let message = match (least, severity) {
         (0, _) => format!("not even packets of 576 bytes arrive {what}"),
         (_, Severity::Error) => format!("packets of more than {least} bytes get lost {what}"),
         _ => format!("jumbo frames of more than {least} bytes get lost {what}"),
     };
-    let mut judgement = Judgement::new(severity, message);
+    let mut finding = Finding::rated(severity, message);
     for Lossy { path, .. } in lossy {
         let arrives =
             path.bytes.map_or("nothing arrives".to_owned(), |bytes| format!("{bytes} bytes arrive"));
-        judgement = judgement.seen(path.way(), format!("{arrives}; the interface takes {}", path.interface));
+        finding = finding.seen(path.way(), format!("{arrives}; the interface takes {}", path.interface));
     }
-    remedies(case, lossy, least).fold(judgement, Judgement::remedy).about(nodes)
+    remedies(case, lossy, least).fold(finding, Finding::remedy).about(nodes)
 }
 
 /// Ways to fix it: raise the MTU of a receiver that takes less than the others send, lower the MTU of each sender, fix
@@ -156,7 +156,7 @@ fn receiver<'r>(case: &CheckInput<'r>, lossy: &[&Lossy<'r>]) -> Option<(&'r Node
 
 /// The command that sets an MTU until the next boot. If one known service manages the host's networks, also the setting
 /// that keeps it.
-fn set(subject: &AuditedHost<'_>, link: &str, mtu: u32) -> String {
+fn set(subject: &InspectedHost<'_>, link: &str, mtu: u32) -> String {
     let is_wireless = |other: &Link| other.name == link && other.wireless;
     let permanent = match &subject.inspection.boot.networks[..] {
         [only] if only == "NetworkManager.service" => {
@@ -185,31 +185,31 @@ fn overlay(mtu: u32) -> String {
 }
 
 /// Judges a node on whose paths no packets get lost.
-fn alone(subject: &AuditedHost<'_>, reach: &Reach, measured: &[&PathMtu]) -> Option<Judgement> {
+fn alone(subject: &InspectedHost<'_>, reach: &Reach, measured: &[&PathMtu]) -> Option<Finding> {
     let name = &subject.node.name;
     let own: Vec<&&PathMtu> = measured.iter().filter(|path| path.from == *name).collect();
     let Some(mtu) = own.iter().map(|path| path.interface).min() else {
         let is_tried = reach.tries.iter().any(|tried| tried.from == *name);
         return is_tried.then(|| {
-            Judgement::unknown(
+            Finding::unknown(
                 "nothing that it sends to the port of overlay networks arrives, so the packet size is \
                  unknown",
             )
         });
     };
-    let seen = |judgement: Judgement| {
-        own.iter().fold(judgement, |judgement, path| {
-            judgement.seen(path.way(), format!("{} bytes arrive", path.interface))
+    let seen = |finding: Finding| {
+        own.iter().fold(finding, |finding, path| {
+            finding.seen(path.way(), format!("{} bytes arrive", path.interface))
         })
     };
     Some(match link(subject) {
         Some(link) if mtu < ETHERNET => seen(
-            Judgement::warning(format!(
+            Finding::warning(format!(
                 "{link} takes packets of up to {mtu} bytes, but overlay networks send 1500"
             ))
             .remedy(overlay(mtu))
             .remedy(format!("on {name}, if the network can carry more: {}", set(subject, link, ETHERNET))),
         ),
-        _ => seen(Judgement::ok(format!("packets of {mtu} bytes arrive in one piece"))),
+        _ => seen(Finding::ok(format!("packets of {mtu} bytes arrive in one piece"))),
     })
 }

@@ -2,8 +2,10 @@
 
 use std::net::IpAddr;
 
-use crate::audit::{AuditedHost, Check, Family, Judgement};
+use crate::audit::{Check, Family};
+use crate::cluster::Finding;
 use crate::resource::packages::reach::Unreachable;
+use crate::rules::InspectedHost;
 
 pub(in crate::audit) const DNS: Check = Check {
     id: "dns",
@@ -19,7 +21,7 @@ pub(in crate::audit) const DNS: Check = Check {
     examine: |case| case.each(|subject| [servers(subject)]),
 };
 
-fn servers(subject: &AuditedHost<'_>) -> Judgement {
+fn servers(subject: &InspectedHost<'_>) -> Finding {
     const FILE: &str = "/etc/resolv.conf";
     let network = &subject.inspection.network;
     let servers = network.resolvers.as_deref().unwrap_or_default();
@@ -29,8 +31,8 @@ fn servers(subject: &AuditedHost<'_>) -> Judgement {
         Some(servers) => servers.join(", "),
     };
     let is_here = |server: &String| server.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
-    let judgement = match () {
-        () if servers.is_empty() => Judgement::warning(
+    let finding = match () {
+        () if servers.is_empty() => Finding::warning(
             "no name server is set: packages and images cannot be fetched by name",
         )
         .remedy(match super::link(subject) {
@@ -41,25 +43,25 @@ fn servers(subject: &AuditedHost<'_>) -> Judgement {
             None => format!("write `nameserver SERVER` to {FILE}"),
         }),
         () if servers.iter().all(is_here) && network.upstream_resolvers.iter().all(is_here) => {
-            Judgement::note("its only name server is on the host itself, where containers cannot reach it")
+            Finding::note("its only name server is on the host itself, where containers cannot reach it")
                 .remedy(
                     "if containers need the names of your network, write \
                      `engine: {options: {dns: [SERVER]}}` to the inventory",
                 )
         }
-        () => Judgement::ok("there are name servers, for containers too"),
+        () => Finding::ok("there are name servers, for containers too"),
     };
-    let judgement = match &subject.inspection.packages.unreachable {
+    let finding = match &subject.inspection.packages.unreachable {
         Some(Unreachable { server, unnamed: true, cause, help }) if !servers.is_empty() => {
-            Judgement::warning(format!("{server} is not found, so packages cannot be fetched"))
+            Finding::warning(format!("{server} is not found, so packages cannot be fetched"))
                 .seen(format!("getent ahosts {server}"), cause)
                 .remedy(help)
         }
-        _ => judgement,
+        _ => finding,
     };
-    let judgement = judgement.seen(FILE, shown);
+    let finding = finding.seen(FILE, shown);
     match network.upstream_resolvers.is_empty() {
-        true => judgement,
-        false => judgement.seen("the resolver on this host asks", network.upstream_resolvers.join(", ")),
+        true => finding,
+        false => finding.seen("the resolver on this host asks", network.upstream_resolvers.join(", ")),
     }
 }

@@ -2,11 +2,12 @@
 
 use std::net::IpAddr;
 
-use crate::audit::{AuditedHost, Protocol};
+use crate::audit::Protocol;
 use crate::facts::inspection::network::{Filter, FilterKind};
+use crate::rules::InspectedHost;
 
 /// The command, to run on the host, that lets packets of `from` reach a port of it.
-pub(super) fn open(subject: &AuditedHost<'_>, from: IpAddr, port: u16, protocol: Protocol) -> String {
+pub(super) fn open(subject: &InspectedHost<'_>, from: IpAddr, port: u16, protocol: Protocol) -> String {
     let node = &subject.node.name;
     let (iptables, family, any) = match from {
         IpAddr::V4(_) => ("iptables", "ip", "ipv4"),
@@ -32,7 +33,7 @@ pub(super) fn open(subject: &AuditedHost<'_>, from: IpAddr, port: u16, protocol:
 }
 
 /// Where else to look for the cause. Returns `None` if the host has a known packet filter.
-pub(super) fn elsewhere(subject: &AuditedHost<'_>) -> Option<String> {
+pub(super) fn elsewhere(subject: &InspectedHost<'_>) -> Option<String> {
     let node = &subject.node.name;
     kind(subject).is_none().then(|| {
         format!(
@@ -43,7 +44,7 @@ pub(super) fn elsewhere(subject: &AuditedHost<'_>) -> Option<String> {
 }
 
 /// The packet filters that are on, as evidence.
-pub(super) fn filters(subject: &AuditedHost<'_>) -> Vec<(String, String)> {
+pub(super) fn filters(subject: &InspectedHost<'_>) -> Vec<(String, String)> {
     let filters = subject.inspection.network.filters.iter();
     filters.map(|Filter { kind, place }| (place.clone(), format!("{} is on", name(kind)))).collect()
 }
@@ -57,6 +58,6 @@ pub(super) fn name(kind: &FilterKind) -> &'static str {
     }
 }
 
-fn kind<'a>(subject: &AuditedHost<'a>) -> Option<&'a FilterKind> {
+fn kind<'a>(subject: &InspectedHost<'a>) -> Option<&'a FilterKind> {
     subject.inspection.network.filters.first().map(|filter| &filter.kind)
 }

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{list, opening};
-use crate::audit::{
-    AuditedHost, Check, CheckInput, Family, Judgement, Protocol, Reach, Try, TryResult, Verdict,
-};
+use crate::audit::{Check, CheckInput, Family, Protocol, Reach, Try, TryResult};
+use crate::cluster::Finding;
 use crate::inventory::model::NodeName;
+use crate::rules::InspectedHost;
 
 pub(in crate::audit) const PORTS: Check = Check {
     id: "ports",
@@ -29,12 +29,12 @@ pub(in crate::audit) const PORTS: Check = Check {
 
 type Port = (u16, Protocol);
 
-fn examine(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     let Some(reach) = case.reach else { return Vec::new() };
-    let subjects: BTreeMap<&NodeName, AuditedHost<'_>> =
+    let subjects: BTreeMap<&NodeName, InspectedHost<'_>> =
         case.subjects().map(|subject| (&subject.node.name, subject)).collect();
     let unsent = unsent(reach);
-    let mut verdicts: Vec<Verdict> = unsent.iter().map(|(from, tries)| outgoing(from, tries)).collect();
+    let mut verdicts: Vec<Finding> = unsent.iter().map(|(from, tries)| outgoing(from, tries)).collect();
     for subject in subjects.values() {
         let name = &subject.node.name;
         let tries: Vec<&Try> = reach.tries.iter().filter(|tried| tried.to == *name).collect();
@@ -54,12 +54,12 @@ fn examine(case: &CheckInput<'_>) -> Vec<Verdict> {
             true => blocked_at(subject, *port, tries, &subjects),
             false => untried(*port, tries),
         });
-        let mut judged: Vec<Judgement> = judged.collect();
+        let mut judged: Vec<Finding> = judged.collect();
         if judged.is_empty() && !tries.is_empty() {
             let ports = crate::words::list(&open.iter().map(shown).collect::<Vec<_>>());
-            judged.push(Judgement::ok(format!("{ports} can be reached by the other nodes")));
+            judged.push(Finding::ok(format!("{ports} can be reached by the other nodes")));
         }
-        verdicts.extend(judged.into_iter().map(|judgement| judgement.about([name.clone()])));
+        verdicts.extend(judged.into_iter().map(|finding| finding.about([name.clone()])));
     }
     verdicts
 }
@@ -84,12 +84,11 @@ fn unsent(reach: &Reach) -> BTreeMap<&NodeName, Vec<&Try>> {
     unsent_by
 }
 
-fn outgoing(from: &NodeName, tries: &[&Try]) -> Verdict {
+fn outgoing(from: &NodeName, tries: &[&Try]) -> Finding {
     let ports = list(tries.iter().map(|tried| shown(&(tried.port, tried.protocol))));
-    let judgement =
-        Judgement::error(format!("cannot reach {ports} on any other node, although other nodes can"));
-    let judgement = tries.iter().fold(judgement, |judgement, tried| evidence(judgement, tried));
-    judgement
+    let finding = Finding::error(format!("cannot reach {ports} on any other node, although other nodes can"));
+    let finding = tries.iter().fold(finding, |finding, tried| evidence(finding, tried));
+    finding
         .remedy(format!(
             "on {from}: `iptables -S OUTPUT; nft list ruleset` shows the rule that stops the packets; if it \
              is ufw's: `ufw default allow outgoing`"
@@ -98,36 +97,34 @@ fn outgoing(from: &NodeName, tries: &[&Try]) -> Verdict {
 }
 
 fn blocked_at(
-    subject: &AuditedHost<'_>,
+    subject: &InspectedHost<'_>,
     port: Port,
     tries: &[&Try],
-    subjects: &BTreeMap<&NodeName, AuditedHost<'_>>,
-) -> Judgement {
+    subjects: &BTreeMap<&NodeName, InspectedHost<'_>>,
+) -> Finding {
     let froms = list(tries.iter().map(|tried| &tried.from));
-    let judgement =
-        Judgement::error(format!("{} cannot be reached by {froms}: {}", shown(&port), words(tries)));
-    let judgement = tries.iter().fold(judgement, |judgement, tried| evidence(judgement, tried));
+    let finding = Finding::error(format!("{} cannot be reached by {froms}: {}", shown(&port), words(tries)));
+    let finding = tries.iter().fold(finding, |finding, tried| evidence(finding, tried));
     let filters = opening::filters(subject);
-    let judgement =
-        filters.into_iter().fold(judgement, |judgement, (place, text)| judgement.seen(place, text));
+    let finding = filters.into_iter().fold(finding, |finding, (place, text)| finding.seen(place, text));
     let addresses = tries.iter().filter_map(|tried| super::address(subjects.get(&tried.from)?));
     let commands = addresses.map(|from| opening::open(subject, from.addr(), port.0, port.1));
-    let judgement = commands.fold(judgement, Judgement::remedy);
-    opening::elsewhere(subject).into_iter().fold(judgement, Judgement::remedy)
+    let finding = commands.fold(finding, Finding::remedy);
+    opening::elsewhere(subject).into_iter().fold(finding, Finding::remedy)
 }
 
-fn untried(port: Port, tries: &[&Try]) -> Judgement {
+fn untried(port: Port, tries: &[&Try]) -> Finding {
     let froms = list(tries.iter().map(|tried| &tried.from));
-    let judgement = Judgement::unknown(format!("{} could not be tried from {froms}", shown(&port)));
-    tries.iter().fold(judgement, |judgement, tried| evidence(judgement, tried))
+    let finding = Finding::unknown(format!("{} could not be tried from {froms}", shown(&port)));
+    tries.iter().fold(finding, |finding, tried| evidence(finding, tried))
 }
 
-fn evidence(judgement: Judgement, tried: &Try) -> Judgement {
+fn evidence(finding: Finding, tried: &Try) -> Finding {
     let words = match &tried.result {
         TryResult::Open => "it arrives",
         TryResult::Blocked(words) | TryResult::Untried(words) => words,
     };
-    judgement.seen(tried.way(), words)
+    finding.seen(tried.way(), words)
 }
 
 /// The causes of the failed tries, each once.

@@ -1,9 +1,9 @@
 //! Every check in each outcome, on hosts with one fault at most.
 
 use super::*;
-use crate::audit::Severity::{self, Error, Note, Warning};
 use crate::audit::world::{Audited, cluster, single};
 use crate::audit::{Check, PathMtu, Protocol, Reach, Try, TryResult};
+use crate::cluster::Severity::{self, Error, Note, Warning};
 use crate::cluster::world::{interface, ip};
 use crate::facts::inspection::network::{
     Filter, FilterKind, Link, Manager, Network as Inspected, Route, Setting,

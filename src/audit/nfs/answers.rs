@@ -1,12 +1,14 @@
 //! Whether the file servers answer the nodes that mount from them.
 
-use super::super::{AuditedHost, Check, CheckInput, Family, Judgement, Verdict};
+use super::super::{Check, CheckInput, Family};
 use super::{SKEP_UP, server_of};
+use crate::cluster::Finding;
 use crate::facts::inspection::nfs::is_nfs;
 use crate::facts::inspection::nfs::rpc::{Answer, PORT, Server};
 use crate::inventory::model::{NodeName, Share, ShareMount};
-use crate::plan::desire;
+use crate::inventory::sharing;
 use crate::resource::{Key, Observed, exports};
+use crate::rules::InspectedHost;
 use crate::words::list;
 
 pub(in crate::audit) const ANSWERS: Check = Check {
@@ -25,30 +27,30 @@ pub(in crate::audit) const ANSWERS: Check = Check {
     examine,
 };
 
-fn examine(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     case.each(|subject| judge(case, subject))
 }
 
-fn judge(case: &CheckInput<'_>, subject: &AuditedHost<'_>) -> Vec<Judgement> {
+fn judge(case: &CheckInput<'_>, subject: &InspectedHost<'_>) -> Vec<Finding> {
     let answers = &subject.nfs().answers;
     let shares = subject.mounting().filter_map(|(share, mount)| {
         let server = server_of(subject.inventory, share, mount)?;
         Some((share, mount, answers.get(&server)?, server))
     });
     let shares: Vec<_> = shares.collect();
-    let mut judgements: Vec<Judgement> = Vec::new();
+    let mut findings: Vec<Finding> = Vec::new();
     let mut reported: Vec<&Server> = Vec::new();
     for (share, mount, answer, server) in &shares {
         // One report for each server is enough, unless a share needs a version that the server lacks.
-        let judgement = of_share(case, subject, share, mount, server, answer);
-        if !reported.contains(&server) || judgement.1 {
-            judgements.push(judgement.0);
+        let finding = of_share(case, subject, share, mount, server, answer);
+        if !reported.contains(&server) || finding.1 {
+            findings.push(finding.0);
         }
         reported.push(server);
     }
     let others = answers.iter().filter(|(server, _)| !reported.contains(server));
-    judgements.extend(others.map(|(server, answer)| of_mount(subject, server, answer)));
-    judgements
+    findings.extend(others.map(|(server, answer)| of_mount(subject, server, answer)));
+    findings
 }
 
 /// The cause, and the fix on the server. Returns `None` if the server serves NFS.
@@ -98,24 +100,24 @@ fn heard(answer: &Answer) -> String {
     }
 }
 
-/// Judges the server of a share. Also returns whether the judgement is about this share alone.
+/// Judges the server of a share. Also returns whether the finding is about this share alone.
 fn of_share(
     case: &CheckInput<'_>,
-    subject: &AuditedHost<'_>,
+    subject: &InspectedHost<'_>,
     share: &Share,
     mount: &ShareMount,
     server: &Server,
     answer: &Answer,
-) -> (Judgement, bool) {
-    let version = desire::wanted_version(mount);
+) -> (Finding, bool) {
+    let version = sharing::wanted_version(mount);
     let Some((cause, help)) = trouble(server, answer) else {
         return serves(share, version, server, answer);
     };
     let is_mounted = subject.nfs().mounts.iter().any(|row| row.at == mount.at && is_nfs(&row.info.fstype));
     // A host that is on refuses the connection if nothing listens yet. Silence means a firewall, or another host.
     if *answer == Answer::Refused && !is_mounted && is_bare(case, &share.server) {
-        let judgement = Judgement::note(format!("{} does not serve NFS yet", share.server)).remedy(SKEP_UP);
-        return (judgement.seen(server.to_string(), heard(answer)), false);
+        let finding = Finding::note(format!("{} does not serve NFS yet", share.server)).remedy(SKEP_UP);
+        return (finding.seen(server.to_string(), heard(answer)), false);
     }
     let (off, at) = (case.unreachable.contains_key(&share.server), mount.at.display());
     let cause = if off { format!("{cause}; {} does not answer skep either", share.server) } else { cause };
@@ -124,23 +126,23 @@ fn of_share(
         Answer::Unreachable(_) => format!("{}: {help}", share.server),
         _ => format!("on {}: `{help}`", share.server),
     };
-    let judgement = Judgement::error(cause).seen(server.to_string(), heard(answer)).remedy(on);
-    let judgement = match is_mounted {
-        true => judgement
+    let finding = Finding::error(cause).seen(server.to_string(), heard(answer)).remedy(on);
+    let finding = match is_mounted {
+        true => finding
             .remedy(format!("on {}, to release waiting programs: `umount -f -l {at}`", subject.node.name)),
-        false => judgement,
+        false => finding,
     };
-    (judgement, false)
+    (finding, false)
 }
 
 /// Judges whether a server has the version that the share is mounted with.
-fn serves(share: &Share, version: &str, server: &Server, answer: &Answer) -> (Judgement, bool) {
+fn serves(share: &Share, version: &str, server: &Server, answer: &Answer) -> (Finding, bool) {
     let Answer::Serves(served) = answer else { unreachable!("`trouble` handles all other answers") };
     let versions = list(served);
     let major = version.split('.').next().and_then(|major| major.parse().ok());
     if major.is_none_or(|major: u32| served.contains(&major)) {
         return (
-            Judgement::ok(format!("{server} serves NFS {versions}")).seen(server.to_string(), heard(answer)),
+            Finding::ok(format!("{server} serves NFS {versions}")).seen(server.to_string(), heard(answer)),
             false,
         );
     }
@@ -152,7 +154,7 @@ fn serves(share: &Share, version: &str, server: &Server, answer: &Answer) -> (Ju
         "on {}, in /etc/nfs.conf below [nfsd]: `vers{version}=y`; then `systemctl restart nfs-server`",
         share.server
     );
-    (Judgement::error(message).seen(server.to_string(), heard(answer)).remedy(remedy), true)
+    (Finding::error(message).seen(server.to_string(), heard(answer)).remedy(remedy), true)
 }
 
 /// Whether skep has not written the exports of a server yet.
@@ -163,17 +165,17 @@ fn is_bare(case: &CheckInput<'_>, server: &NodeName) -> bool {
 }
 
 /// Judges the server of mounts that are not in the inventory.
-fn of_mount(subject: &AuditedHost<'_>, server: &Server, answer: &Answer) -> Judgement {
+fn of_mount(subject: &InspectedHost<'_>, server: &Server, answer: &Answer) -> Finding {
     let rows = subject.nfs().mounts.iter().filter(|row| is_nfs(&row.info.fstype));
     let rows = rows.filter(|row| Server::of(&row.info).as_ref() == Some(server));
     let points: Vec<_> = rows.map(|row| row.at.display().to_string()).collect();
     let at = if points.is_empty() { format!("port {PORT}") } else { points.join(", ") };
     match trouble(server, answer) {
-        None => Judgement::ok(format!("{server} answers for {at}")),
+        None => Finding::ok(format!("{server} answers for {at}")),
         Some((cause, _)) => points
             .iter()
-            .fold(Judgement::warning(format!("{cause}; programs that use {at} wait")), |judgement, point| {
-                judgement.remedy(format!("umount -f -l {point}"))
+            .fold(Finding::warning(format!("{cause}; programs that use {at} wait")), |finding, point| {
+                finding.remedy(format!("umount -f -l {point}"))
             }),
     }
     .seen(server.to_string(), heard(answer))

@@ -1,10 +1,12 @@
 //! Whether the shares are exported as the inventory wants them.
 
-use super::super::{AuditedHost, Check, CheckInput, Family, Judgement, Verdict};
+use super::super::{Check, CheckInput, Family};
 use super::SKEP_UP;
-use crate::plan::desire;
+use crate::cluster::Finding;
+use crate::inventory::sharing;
 use crate::resource::exports::options::effective;
 use crate::resource::exports::{self, Entry, FILE, Observed, served};
+use crate::rules::InspectedHost;
 use crate::words::count;
 
 pub(in crate::audit) const EXPORTS: Check = Check {
@@ -23,12 +25,12 @@ pub(in crate::audit) const EXPORTS: Check = Check {
     examine,
 };
 
-fn examine(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     case.each(judge)
 }
 
-fn judge(subject: &AuditedHost<'_>) -> Vec<Judgement> {
-    let entries: Vec<Entry> = subject.serves().flat_map(desire::entries).collect();
+fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
+    let entries: Vec<Entry> = subject.serves().flat_map(sharing::entries).collect();
     if entries.is_empty() {
         return Vec::new();
     }
@@ -37,13 +39,13 @@ fn judge(subject: &AuditedHost<'_>) -> Vec<Judgement> {
         Err(unknown) => return vec![unknown],
     };
     if let Err(problem) = exports::check_others(&entries, &observed.other) {
-        return vec![others(Judgement::error(problem.message), observed).remedy(problem.help)];
+        return vec![others(Finding::error(problem.message), observed).remedy(problem.help)];
     }
     if subject.kernel_cannot_serve() {
         return Vec::new();
     }
     if observed.text.is_none() {
-        return vec![Judgement::note("the shares are not exported yet").remedy(SKEP_UP)];
+        return vec![Finding::note("the shares are not exported yet").remedy(SKEP_UP)];
     }
     let mut found: Vec<_> = served::missing(&entries, &observed.served)
         .into_iter()
@@ -54,16 +56,16 @@ fn judge(subject: &AuditedHost<'_>) -> Vec<Judgement> {
     found.extend(extra(subject, &entries, observed));
     super::or_ok(found, || {
         let (number, verb) = (entries.len(), if entries.len() == 1 { "is" } else { "are" });
-        let ok = Judgement::ok(format!("{} {verb} served as the inventory wants", count(number, "export")));
+        let ok = Finding::ok(format!("{} {verb} served as the inventory wants", count(number, "export")));
         entries.iter().fold(ok, |ok, entry| ok.seen("exportfs -s", in_force(observed, entry)))
     })
 }
 
 /// Adds the lines of other exports files as evidence.
-fn others(judgement: Judgement, observed: &Observed) -> Judgement {
+fn others(finding: Finding, observed: &Observed) -> Finding {
     let others = observed.other.iter();
-    others.fold(judgement, |judgement, other| {
-        judgement.seen(format!("{}:{}", other.file.display(), other.line), other.entry.to_string())
+    others.fold(finding, |finding, other| {
+        finding.seen(format!("{}:{}", other.file.display(), other.line), other.entry.to_string())
     })
 }
 
@@ -75,17 +77,17 @@ fn in_force(observed: &Observed, entry: &Entry) -> String {
 }
 
 /// Judges an entry that is not exported as wanted.
-fn not_as_wanted(entry: &Entry, observed: &Observed) -> Judgement {
+fn not_as_wanted(entry: &Entry, observed: &Observed) -> Finding {
     let (path, client) = (entry.path.display(), &entry.client);
     let same = observed.served.iter().filter(|other| other.path == entry.path);
     if let Some(other) = same.clone().find(|other| served::same_client(&other.client, client)) {
-        return Judgement::warning(format!(
+        return Finding::warning(format!(
             "{path} is exported to {client} with other options: {}",
             differences(entry, other)
         ));
     }
     let clients: Vec<_> = same.map(|other| other.client.as_str()).collect();
-    Judgement::warning(match clients[..] {
+    Finding::warning(match clients[..] {
         [] => format!("{path} is not exported to {client}"),
         _ => format!("{path} is exported to {}, not to {client}", clients.join(", ")),
     })
@@ -107,7 +109,7 @@ fn differences(wanted: &Entry, served: &Entry) -> String {
 }
 
 /// Judges exports of the shares' directories that are not in the inventory.
-fn extra(subject: &AuditedHost<'_>, entries: &[Entry], observed: &Observed) -> Vec<Judgement> {
+fn extra(subject: &InspectedHost<'_>, entries: &[Entry], observed: &Observed) -> Vec<Finding> {
     let shared = |other: &&Entry| entries.iter().any(|entry| entry.path == other.path);
     let is_wanted = |other: &Entry| {
         entries
@@ -124,16 +126,16 @@ fn extra(subject: &AuditedHost<'_>, entries: &[Entry], observed: &Observed) -> V
                 .iter()
                 .find(|by| by.entry.path == other.path && served::same_client(&by.entry.client, client));
             match by {
-                Some(by) => Judgement::note(format!(
+                Some(by) => Finding::note(format!(
                     "{path} is also exported to {client}, by {}:{}",
                     by.file.display(),
                     by.line
                 )),
                 None if observed.text.as_deref().is_some_and(|text| text.contains(client.as_str())) => {
-                    Judgement::warning(format!("{path} is also exported to {client}, as {FILE} still says"))
+                    Finding::warning(format!("{path} is also exported to {client}, as {FILE} still says"))
                         .remedy(SKEP_UP)
                 }
-                None => Judgement::warning(format!(
+                None => Finding::warning(format!(
                     "{path} is also exported to {client}, but neither the inventory nor any file says so"
                 ))
                 .remedy(format!("on {host}: `exportfs -u {client}:{path}`")),

@@ -1,13 +1,15 @@
 //! Whether the shares are mounted as the inventory wants them.
 
-use super::super::{AuditedHost, Check, CheckInput, Family, Judgement, Verdict};
+use super::super::{Check, CheckInput, Family};
 use super::SKEP_UP;
+use crate::cluster::Finding;
 use crate::facts::inspection::nfs::is_nfs;
 use crate::facts::inspection::nfs::place::Found;
 use crate::host::mounts::Row;
 use crate::inventory::model::{Share, ShareMount};
-use crate::plan::desire;
+use crate::inventory::sharing;
 use crate::resource::mount::{is_source, unit_name};
+use crate::rules::InspectedHost;
 
 pub(in crate::audit) const MOUNTS: Check = Check {
     id: "nfs-mounts",
@@ -26,16 +28,16 @@ pub(in crate::audit) const MOUNTS: Check = Check {
     examine,
 };
 
-fn examine(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     case.each(judge)
 }
 
-fn judge(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let mounts = subject.mounting().flat_map(|(share, mount)| mounted(subject, share, mount));
     mounts.chain(version_3(subject)).collect()
 }
 
-fn mounted(subject: &AuditedHost<'_>, share: &Share, mount: &ShareMount) -> Vec<Judgement> {
+fn mounted(subject: &InspectedHost<'_>, share: &Share, mount: &ShareMount) -> Vec<Finding> {
     let at = mount.at.display();
     let rows: Vec<&Row> = subject.nfs().mounts.iter().filter(|row| row.at == mount.at).collect();
     let mut found: Vec<_> = conflicts(subject, share, mount, &rows);
@@ -47,30 +49,30 @@ fn mounted(subject: &AuditedHost<'_>, share: &Share, mount: &ShareMount) -> Vec<
         return found;
     }
     super::or_ok(found, || {
-        let source = desire::source(subject.inventory, share, mount);
-        seen(Judgement::ok(format!("{source} is mounted at {at}")), &rows)
+        let source = sharing::source(subject.inventory, share, mount);
+        seen(Finding::ok(format!("{source} is mounted at {at}")), &rows)
     })
 }
 
 /// Adds the lines of the mount table as evidence.
-fn seen(judgement: Judgement, rows: &[&Row]) -> Judgement {
+fn seen(finding: Finding, rows: &[&Row]) -> Finding {
     if rows.is_empty() {
-        return judgement.seen("/proc/self/mountinfo", "nothing is mounted there");
+        return finding.seen("/proc/self/mountinfo", "nothing is mounted there");
     }
-    rows.iter().fold(judgement, |judgement, row| {
+    rows.iter().fold(finding, |finding, row| {
         let info = &row.info;
         let line = format!("{} {} {} {}", info.source, row.at.display(), info.fstype, info.options.join(","));
-        judgement.seen("/proc/self/mountinfo", line)
+        finding.seen("/proc/self/mountinfo", line)
     })
 }
 
 /// Judges a share that is not mounted.
-fn missing(subject: &AuditedHost<'_>, share: &Share, mount: &ShareMount, rows: &[&Row]) -> Option<Judgement> {
+fn missing(subject: &InspectedHost<'_>, share: &Share, mount: &ShareMount, rows: &[&Row]) -> Option<Finding> {
     let (nfs, at) = (subject.nfs(), mount.at.display());
     let place = nfs.place(&mount.at);
     match place.map(|place| &place.found) {
         Some(Found::Directory { filled: true, .. }) => {
-            let judgement = Judgement::error(format!(
+            let finding = Finding::error(format!(
                 "{at} contains files that the mount would hide, so `{SKEP_UP}` does not mount the share"
             ));
             let remedy = format!(
@@ -78,18 +80,18 @@ fn missing(subject: &AuditedHost<'_>, share: &Share, mount: &ShareMount, rows: &
                 subject.node.name
             );
             return Some(
-                judgement.seen(at.to_string(), "not empty").remedy(format!("ls -A {at}")).remedy(remedy),
+                finding.seen(at.to_string(), "not empty").remedy(format!("ls -A {at}")).remedy(remedy),
             );
         }
         Some(Found::Other) => {
             return Some(
-                Judgement::error(format!("{at} should be a mount point, but is not a directory"))
+                Finding::error(format!("{at} should be a mount point, but is not a directory"))
                     .seen(at.to_string(), "is not a directory")
                     .remedy(format!("ls -l {at}")),
             );
         }
         Some(Found::Failed(cause)) => {
-            return Some(Judgement::unknown(format!("{at} cannot be inspected: {cause}")));
+            return Some(Finding::unknown(format!("{at} cannot be inspected: {cause}")));
         }
         _ => {}
     }
@@ -98,15 +100,15 @@ fn missing(subject: &AuditedHost<'_>, share: &Share, mount: &ShareMount, rows: &
     }
     if !nfs.client {
         return Some(
-            Judgement::note("the programs that mount NFS (nfs-common) are not installed yet").remedy(SKEP_UP),
+            Finding::note("the programs that mount NFS (nfs-common) are not installed yet").remedy(SKEP_UP),
         );
     }
-    let source = desire::source(subject.inventory, share, mount);
+    let source = sharing::source(subject.inventory, share, mount);
     let set_up = subject.mount(mount).is_some_and(|observed| observed.text.is_some());
     Some(match set_up {
-        false => Judgement::note(format!("{source} is not mounted at {at} yet")).remedy(SKEP_UP),
+        false => Finding::note(format!("{source} is not mounted at {at} yet")).remedy(SKEP_UP),
         true => seen(
-            Judgement::warning(format!(
+            Finding::warning(format!(
                 "{source} is not mounted at {at}: files that are written there stay on this node"
             )),
             rows,
@@ -118,14 +120,14 @@ fn missing(subject: &AuditedHost<'_>, share: &Share, mount: &ShareMount, rows: &
 
 /// Judges what is mounted at the mount point.
 fn as_mounted(
-    subject: &AuditedHost<'_>,
+    subject: &InspectedHost<'_>,
     share: &Share,
     mount: &ShareMount,
     top: &Row,
     rows: &[&Row],
-) -> Vec<Judgement> {
+) -> Vec<Finding> {
     let (at, info) = (mount.at.display(), &top.info);
-    let source = desire::source(subject.inventory, share, mount);
+    let source = sharing::source(subject.inventory, share, mount);
     let observed = subject.mount(mount);
     let set_up = observed.is_some_and(|observed| observed.text.is_some());
     if !is_nfs(&info.fstype) || !is_source(&info.source, &source) {
@@ -134,51 +136,51 @@ fn as_mounted(
         let message = format!("{} ({}) is mounted at {at} {how} {source}", info.source, info.fstype);
         // If skep has written the mount unit, `skep up` mounts the share again.
         return vec![match set_up {
-            true => seen(Judgement::warning(message), rows).remedy(SKEP_UP),
-            false => seen(Judgement::error(message), rows).remedy(format!("umount {at}; then `{SKEP_UP}`")),
+            true => seen(Finding::warning(message), rows).remedy(SKEP_UP),
+            false => seen(Finding::error(message), rows).remedy(format!("umount {at}; then `{SKEP_UP}`")),
         }];
     }
     let has = |option: &str| info.options.iter().any(|other| other == option);
     let mut found = Vec::new();
     if observed.is_some_and(|observed| observed.stale) {
         found.push(
-            Judgement::warning(format!(
+            Finding::warning(format!(
                 "{source} at {at} is stale: the server no longer has the directory that was mounted"
             ))
             .remedy(SKEP_UP),
         );
     }
-    for option in desire::required(mount).iter().filter(|option| !has(option)) {
+    for option in sharing::required(mount).iter().filter(|option| !has(option)) {
         let is = info
             .options
             .iter()
             .find(|other| other.starts_with("vers="))
             .map_or("another version", String::as_str);
-        found.push(Judgement::warning(format!("{at} is mounted with {is}, not {option}")).remedy(SKEP_UP));
+        found.push(Finding::warning(format!("{at} is mounted with {is}, not {option}")).remedy(SKEP_UP));
     }
     let twice = rows.iter().filter(|row| is_nfs(&row.info.fstype)).count();
     if twice > 1 {
         found.push(
-            Judgement::warning(format!("{at} has {twice} NFS mounts on top of each other"))
+            Finding::warning(format!("{at} has {twice} NFS mounts on top of each other"))
                 .remedy(format!("umount {at}")),
         );
     }
     found.extend(options(subject, share, mount, &has));
     if observed.is_some_and(|observed| observed.text.is_some() && !observed.enabled) {
         found.push(
-            Judgement::warning(format!("{at} is mounted, but will not be at the next boot")).remedy(SKEP_UP),
+            Finding::warning(format!("{at} is mounted, but will not be at the next boot")).remedy(SKEP_UP),
         );
     }
-    found.into_iter().map(|judgement| seen(judgement, rows)).collect()
+    found.into_iter().map(|finding| seen(finding, rows)).collect()
 }
 
 /// Judges options that can lose data.
 fn options(
-    subject: &AuditedHost<'_>,
+    subject: &InspectedHost<'_>,
     share: &Share,
     mount: &ShareMount,
     has: &dyn Fn(&str) -> bool,
-) -> Vec<Judgement> {
+) -> Vec<Finding> {
     let (at, place) = (mount.at.display(), subject.at(share));
     let asked = |option: &str| mount.options.iter().any(|other| other == option);
     let helps = |option: &str| match asked(option) {
@@ -191,11 +193,11 @@ fn options(
         let message = format!(
             "{at} is a `soft` mount: writes fail while the server is away, and programs may lose data"
         );
-        found.push(Judgement::warning(message).remedy(helps("soft")));
+        found.push(Finding::warning(message).remedy(helps("soft")));
     }
     if has("ro") && writes && !asked("ro") {
         found.push(
-            Judgement::warning(format!("{at} is mounted read-only"))
+            Finding::warning(format!("{at} is mounted read-only"))
                 .remedy(format!("mount -o remount,rw {at}")),
         );
     }
@@ -204,13 +206,13 @@ fn options(
             "{at} is mounted with `nolock`: locks work only on this node, so programs on two nodes can \
              overwrite each other's data"
         );
-        found.push(Judgement::warning(message).remedy(helps("nolock")));
+        found.push(Finding::warning(message).remedy(helps("nolock")));
     }
     found
 }
 
 /// Judges other definitions for the same mount point: automounts and lines of /etc/fstab.
-fn conflicts(subject: &AuditedHost<'_>, share: &Share, mount: &ShareMount, rows: &[&Row]) -> Vec<Judgement> {
+fn conflicts(subject: &InspectedHost<'_>, share: &Share, mount: &ShareMount, rows: &[&Row]) -> Vec<Finding> {
     let at = mount.at.display();
     let mut found = Vec::new();
     let declared: Vec<_> = subject.nfs().declared.iter().filter(|declared| declared.at == mount.at).collect();
@@ -222,12 +224,12 @@ fn conflicts(subject: &AuditedHost<'_>, share: &Share, mount: &ShareMount, rows:
             "{at} is an automount, on which containers fail with \"Too many levels of symbolic links\""
         );
         let unit = unit_name(&mount.at).replace(".mount", ".automount");
-        let judgement = match automount {
-            Some(by) => Judgement::warning(message)
+        let finding = match automount {
+            Some(by) => Finding::warning(message)
                 .seen(by.by.as_str(), format!("{} {}", by.fstype, by.options.join(","))),
-            None => seen(Judgement::warning(message), rows),
+            None => seen(Finding::warning(message), rows),
         };
-        found.push(judgement.remedy(format!("systemctl disable --now {unit}; then `{SKEP_UP}`")));
+        found.push(finding.remedy(format!("systemctl disable --now {unit}; then `{SKEP_UP}`")));
     }
     for line in declared.iter().filter(|declared| declared.by.starts_with("/etc/fstab:")) {
         let number = line.by.trim_start_matches("/etc/fstab:");
@@ -236,7 +238,7 @@ fn conflicts(subject: &AuditedHost<'_>, share: &Share, mount: &ShareMount, rows:
             line.by, line.source, share.name
         );
         found.push(
-            Judgement::warning(message)
+            Finding::warning(message)
                 .seen(
                     line.by.as_str(),
                     format!("{} {at} {} {}", line.source, line.fstype, line.options.join(",")),
@@ -248,19 +250,19 @@ fn conflicts(subject: &AuditedHost<'_>, share: &Share, mount: &ShareMount, rows:
 }
 
 /// Notes mounts with NFS version 3 that are not in the inventory. Usually that version was not chosen on purpose.
-fn version_3(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+fn version_3(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let is_share = |row: &Row| subject.mounting().any(|(_, mount)| mount.at == row.at);
     let older = subject.nfs().mounts.iter().filter(|row| {
         is_nfs(&row.info.fstype) && row.info.options.iter().any(|option| option == "vers=3") && !is_share(row)
     });
     older
         .map(|row| {
-            let judgement = Judgement::note(format!(
+            let finding = Finding::note(format!(
                 "{} is mounted at {} with NFS version 3",
                 row.info.source,
                 row.at.display()
             ));
-            seen(judgement, &[row])
+            seen(finding, &[row])
                 .remedy("for a Docker volume: add `vers=4.2` to its `o=`, and create it again on each node")
         })
         .collect()

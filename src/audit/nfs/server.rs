@@ -1,10 +1,12 @@
 //! Whether the NFS server runs, starts at boot, and serves the versions that the shares are mounted with.
 
-use super::super::{AuditedHost, Check, CheckInput, Family, Judgement, Verdict};
+use super::super::{Check, CheckInput, Family};
 use super::SKEP_UP;
+use crate::cluster::Finding;
 use crate::facts::inspection::nfs::{THREADS, VERSIONS};
-use crate::plan::desire;
+use crate::inventory::sharing;
 use crate::resource::{Key, Observed, unit};
+use crate::rules::InspectedHost;
 use crate::words::count;
 
 const UNIT: &str = "nfs-server.service";
@@ -24,67 +26,63 @@ pub(in crate::audit) const SERVER: Check = Check {
     examine,
 };
 
-fn examine(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     case.each(judge)
 }
 
-fn judge(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
     if subject.serves().next().is_none() || subject.kernel_cannot_serve() {
         return Vec::new();
     }
     match subject.exports() {
         Err(unknown) => return vec![unknown],
         Ok(exports) if !exports.tools => {
-            return vec![Judgement::note("the NFS server is not installed yet").remedy(SKEP_UP)];
+            return vec![Finding::note("the NFS server is not installed yet").remedy(SKEP_UP)];
         }
         Ok(_) => {}
     }
     let unit = match subject.host.observed.get(&Key::Unit(UNIT.to_owned())) {
         Some(Ok(Observed::Unit(unit))) => unit,
         Some(Err(fault)) => return vec![super::unseen(fault)],
-        _ => return vec![Judgement::unknown(format!("the state of {UNIT} is unknown"))],
+        _ => return vec![Finding::unknown(format!("the state of {UNIT} is unknown"))],
     };
     if unit.load == "masked" && !unit.masked_by_package {
-        let masked = Judgement::error(format!("{UNIT} is masked, so nothing can start it"));
+        let masked = Finding::error(format!("{UNIT} is masked, so nothing can start it"));
         return vec![seen(masked, unit).remedy(format!("systemctl unmask {UNIT}"))];
     }
     let mut found = Vec::new();
     let threads = subject.nfs().threads.unwrap_or_default();
     if unit.active != "active" {
-        let stopped = Judgement::warning(format!("the NFS server does not run: {UNIT} is {}", unit.active));
+        let stopped = Finding::warning(format!("the NFS server does not run: {UNIT} is {}", unit.active));
         found.push(seen(stopped, unit).remedy(SKEP_UP).remedy(format!("journalctl -b -u {UNIT}")));
     } else if threads == 0 {
-        let idle = Judgement::warning(format!("{UNIT} is active, but no kernel thread serves NFS"));
+        let idle = Finding::warning(format!("{UNIT} is active, but no kernel thread serves NFS"));
         found.push(idle.seen(THREADS, threads.to_string()).remedy(format!("systemctl restart {UNIT}")));
     } else {
         found.extend(versions(subject));
     }
     if unit.enabled != "enabled" {
         let at_boot =
-            Judgement::warning(format!("the NFS server does not start at boot: {UNIT} is {}", unit.enabled));
+            Finding::warning(format!("the NFS server does not start at boot: {UNIT} is {}", unit.enabled));
         found.push(seen(at_boot, unit).remedy(SKEP_UP));
     }
     super::or_ok(found, || {
         let versions = subject.nfs().versions.as_deref().unwrap_or_default();
         let served: Vec<_> = versions.split(' ').filter_map(|version| version.strip_prefix('+')).collect();
-        Judgement::ok(format!(
-            "it serves NFS {} with {}",
-            served.join(", "),
-            count(threads as usize, "thread")
-        ))
-        .seen(VERSIONS, versions)
+        Finding::ok(format!("it serves NFS {} with {}", served.join(", "), count(threads as usize, "thread")))
+            .seen(VERSIONS, versions)
     })
 }
 
-fn seen(judgement: Judgement, unit: &unit::Observed) -> Judgement {
+fn seen(finding: Finding, unit: &unit::Observed) -> Finding {
     let said = format!("LoadState={} UnitFileState={} ActiveState={}", unit.load, unit.enabled, unit.active);
-    judgement.seen(format!("systemctl show {UNIT}"), said)
+    finding.seen(format!("systemctl show {UNIT}"), said)
 }
 
 /// Judges shares that are mounted with a version that the server does not serve.
-fn versions(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+fn versions(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let Some(served) = subject.nfs().versions.as_deref() else {
-        return vec![Judgement::unknown(format!("{VERSIONS} cannot be read"))];
+        return vec![Finding::unknown(format!("{VERSIONS} cannot be read"))];
     };
     let serves = |version: &str| {
         let major = version.split('.').next().unwrap_or(version);
@@ -93,12 +91,12 @@ fn versions(subject: &AuditedHost<'_>) -> Vec<Judgement> {
             .all(|version| served.split(' ').any(|word| word.strip_prefix('+') == Some(*version)))
     };
     let mounted =
-        subject.serves().filter_map(|share| Some((share, desire::wanted_version(share.mount.as_ref()?))));
+        subject.serves().filter_map(|share| Some((share, sharing::wanted_version(share.mount.as_ref()?))));
     let missing = mounted.filter(|(_, version)| !serves(version));
     missing
         .map(|(share, version)| {
             let name = &share.name;
-            Judgement::error(format!(
+            Finding::error(format!(
                 "the share `{name}` is mounted with NFS {version}, which the server does not serve"
             ))
             .seen(VERSIONS, served)

@@ -9,9 +9,10 @@ mod volumes;
 
 use std::path::PathBuf;
 
+use super::super::Check;
 use super::super::world::{Audited, cluster};
-use super::super::{Check, Verdict};
 use super::*;
+use crate::cluster::Finding;
 use crate::cluster::world::{outside, running};
 use crate::facts::inspection::nfs::File;
 use crate::facts::inspection::nfs::bound::Bound;
@@ -217,7 +218,7 @@ fn said(audited: &Audited, check: &Check, node: &str) -> Vec<String> {
 }
 
 fn remedies(audited: &Audited, check: &Check) -> Vec<String> {
-    audited.verdicts(check).into_iter().flat_map(|verdict: Verdict| verdict.remedy).collect()
+    audited.verdicts(check).into_iter().flat_map(|verdict: Finding| verdict.remedy).collect()
 }
 
 #[test]

@@ -1,10 +1,12 @@
 //! Whether the shares work for the users that write to them.
 
 use super::super::deep::users;
-use super::super::{AuditedHost, Check, CheckInput, Family, Judgement, Verdict};
+use super::super::{Check, CheckInput, Family};
 use super::SKEP_UP;
+use crate::cluster::Finding;
 use crate::inventory::model::{Share, ShareMount};
 use crate::resource::exports::options::{Effective, effective, is_on};
+use crate::rules::InspectedHost;
 use crate::wire::exercise::{Exercised, Step};
 use crate::words::list;
 
@@ -22,14 +24,14 @@ pub(in crate::audit) const USED: Check = Check {
     examine,
 };
 
-fn examine(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     let Some(deep) = case.deep else { return Vec::new() };
     case.each(|subject| {
         let mounts = subject.mounting().filter_map(|(share, mount)| {
             let used = deep.get(&(subject.node.name.clone(), mount.at.clone()))?;
             Some(match used {
                 Ok(used) => judge(subject, share, mount, used),
-                Err(why) => Judgement::error(format!("{} could not be used: {why}", mount.at.display()))
+                Err(why) => Finding::error(format!("{} could not be used: {why}", mount.at.display()))
                     .seen(mount.at.display().to_string(), why)
                     .remedy(format!("systemctl status nfs-server   # on {}", share.server)),
             })
@@ -39,17 +41,16 @@ fn examine(case: &CheckInput<'_>) -> Vec<Verdict> {
 }
 
 /// The first problem, or that the share works.
-fn judge(subject: &AuditedHost<'_>, share: &Share, mount: &ShareMount, used: &[Exercised]) -> Judgement {
+fn judge(subject: &InspectedHost<'_>, share: &Share, mount: &ShareMount, used: &[Exercised]) -> Finding {
     let (at, export) = (mount.at.display(), effective(&share.options));
     let found = used.iter().find_map(|one| {
         failed(subject, share, mount, one, &export).or_else(|| misplaced(subject, share, mount, one, &export))
     });
-    let judgement = found.unwrap_or_else(|| match users(share, mount).is_empty() {
-        true => Judgement::ok(format!("{at} can be read")),
-        false => Judgement::ok(format!("files in {at} can be written, locked, renamed and removed")),
+    let finding = found.unwrap_or_else(|| match users(share, mount).is_empty() {
+        true => Finding::ok(format!("{at} can be read")),
+        false => Finding::ok(format!("files in {at} can be written, locked, renamed and removed")),
     });
-    used.iter()
-        .fold(judgement, |judgement, one| judgement.seen(format!("{at} as user {}", one.user), summary(one)))
+    used.iter().fold(finding, |finding, one| finding.seen(format!("{at} as user {}", one.user), summary(one)))
 }
 
 fn summary(one: &Exercised) -> String {
@@ -66,19 +67,19 @@ fn summary(one: &Exercised) -> String {
 
 /// Judges the step that failed. Returns `None` if none did.
 fn failed(
-    subject: &AuditedHost<'_>,
+    subject: &InspectedHost<'_>,
     share: &Share,
     mount: &ShareMount,
     one: &Exercised,
     export: &Effective,
-) -> Option<Judgement> {
+) -> Option<Finding> {
     let at = mount.at.display();
     let Step { name, trouble } = one.steps.iter().find(|step| step.trouble.is_some())?;
     let trouble = trouble.as_deref().unwrap_or_default();
     let squashed = one.user == 0 && is_on(export, "root_squash") && !is_on(export, "all_squash");
     if name == "write" && squashed && trouble.contains("ermission denied") {
         let message = format!("root cannot write in {at}: the server maps root to another user");
-        return Some(Judgement::note(message).remedy(format!(
+        return Some(Finding::note(message).remedy(format!(
             "in {}: `options: [rw, all_squash, anonuid=…, anongid=…]` lets all write as one user; then `{SKEP_UP}`",
             subject.at(share)
         )));
@@ -94,17 +95,17 @@ fn failed(
         _ if trouble.contains("No space") => format!("df -h {path}; df -i {path}   # on {}", share.server),
         _ => format!("ls -ld {path}   # on {}: does that user have the right?", share.server),
     };
-    Some(Judgement::error(format!("user {} cannot {name} in {at}: {trouble}", one.user)).remedy(remedy))
+    Some(Finding::error(format!("user {} cannot {name} in {at}: {trouble}", one.user)).remedy(remedy))
 }
 
 /// Judges a file whose owner is not the one in the inventory.
 fn misplaced(
-    subject: &AuditedHost<'_>,
+    subject: &InspectedHost<'_>,
     share: &Share,
     mount: &ShareMount,
     one: &Exercised,
     export: &Effective,
-) -> Option<Judgement> {
+) -> Option<Finding> {
     let id = |option: &str| export.get(option).and_then(|id| id.parse::<u32>().ok());
     let squashed = is_on(export, "all_squash") || one.user == 0 && is_on(export, "root_squash");
     let wanted = match squashed {
@@ -126,5 +127,5 @@ fn misplaced(
         share.server,
         subject.at(share)
     );
-    Some(Judgement::error(message).remedy(remedy))
+    Some(Finding::error(message).remedy(remedy))
 }

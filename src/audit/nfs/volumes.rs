@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::super::{AuditedHost, Check, CheckInput, Family, Judgement, Verdict};
+use super::super::{Check, CheckInput, Family};
+use crate::cluster::Finding;
 use crate::facts::inspection::nfs::docker::Volume;
 use crate::facts::inspection::nfs::is_nfs;
 use crate::inventory::model::NodeName;
-use crate::stack::nfs_options::{address, is_3, is_ip, options, version, version_of};
+use crate::inventory::nfs_options::{address, is_3, is_ip, options, version, version_of};
+use crate::rules::InspectedHost;
 use crate::words::{count, list, shell_word};
 
 pub(in crate::audit) const VOLUMES: Check = Check {
@@ -30,41 +32,41 @@ pub(in crate::audit) const VOLUMES: Check = Check {
     examine,
 };
 
-fn examine(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     let mut verdicts = case.each(judge);
     verdicts.extend(differing(case));
     verdicts
 }
 
-fn judge(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let volumes: Vec<_> = subject.nfs().volumes.iter().filter(|volume| is_nfs(&volume.fstype)).collect();
     if volumes.is_empty() {
         return Vec::new();
     }
     super::or_ok(volumes.iter().filter_map(|volume| faulty(volume)).collect(), || {
-        let ok = Judgement::ok(format!("no option is missing in {}", count(volumes.len(), "NFS volume")));
+        let ok = Finding::ok(format!("no option is missing in {}", count(volumes.len(), "NFS volume")));
         volumes.iter().fold(ok, |ok, volume| ok.seen(volume.file.display().to_string(), definition(volume)))
     })
 }
 
 /// Judges a volume's options. Returns `None` if nothing is wrong.
-fn faulty(volume: &Volume) -> Option<Judgement> {
+fn faulty(volume: &Volume) -> Option<Finding> {
     let (name, fstype) = (&volume.name, volume.fstype.as_str());
-    let judgement = match (fstype, address(&volume.options)) {
-        (_, None) => Judgement::error(format!(
+    let finding = match (fstype, address(&volume.options)) {
+        (_, None) => Finding::error(format!(
             "the volume `{name}` has no `addr=`, so containers with it do not start (\"invalid argument\")"
         )),
-        ("nfs4", Some(address)) if !is_ip(address) => Judgement::error(format!(
+        ("nfs4", Some(address)) if !is_ip(address) => Finding::error(format!(
             "the volume `{name}` of `type=nfs4` has the name `{address}` as `addr=`, so containers with it \
              do not start (\"invalid argument\"): only `type=nfs` can use names"
         )),
-        ("nfs", Some(_)) if version(&volume.options).is_none() => Judgement::warning(format!(
+        ("nfs", Some(_)) if version(&volume.options).is_none() => Finding::warning(format!(
             "the volume `{name}` has no `vers=`, so it is mounted with NFS version 3"
         )),
-        ("nfs4", Some(_)) if version(&volume.options).is_some_and(is_3) => Judgement::warning(format!(
+        ("nfs4", Some(_)) if version(&volume.options).is_some_and(is_3) => Finding::warning(format!(
             "the volume `{name}` of `type=nfs4` has version 3 in its options, and is mounted with that"
         )),
-        ("nfs4", Some(_)) if version(&volume.options).is_none() => Judgement::note(format!(
+        ("nfs4", Some(_)) if version(&volume.options).is_none() => Finding::note(format!(
             "the volume `{name}` has no `vers=`, so it is mounted with NFS version 4.0"
         )),
         _ => return None,
@@ -72,7 +74,7 @@ fn faulty(volume: &Volume) -> Option<Judgement> {
     let (o, device) = (corrected_options(volume), &volume.device);
     let again = [format!("o={o}"), format!("device={device}")].map(|word| shell_word(&word)).join(" --opt ");
     Some(
-        judgement
+        finding
             .seen(volume.file.display().to_string(), definition(volume))
             .remedy(format!(
                 "docker volume rm {name} && docker volume create --opt type=nfs --opt {again} {name}"
@@ -104,7 +106,7 @@ fn definition(volume: &Volume) -> String {
 }
 
 /// Judges volumes that use NFS on one node and have another definition on another.
-fn differing(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn differing(case: &CheckInput<'_>) -> Vec<Finding> {
     let mut known: BTreeMap<&str, Vec<(NodeName, &Volume)>> = BTreeMap::new();
     for subject in case.subjects() {
         for volume in &subject.inspection.nfs.volumes {
@@ -126,25 +128,25 @@ fn defined(volume: &Volume) -> (&str, Vec<&str>, &str) {
     (&volume.fstype, options, &volume.device)
 }
 
-fn differently(name: &str, volumes: &[(NodeName, &Volume)]) -> Verdict {
+fn differently(name: &str, volumes: &[(NodeName, &Volume)]) -> Finding {
     let own: Vec<_> = volumes.iter().filter(|(_, volume)| volume.fstype.is_empty()).collect();
     let owners: Vec<_> = own.iter().map(|(node, _)| node.clone()).collect();
-    let judgement = Judgement::warning(match owners[..] {
+    let finding = Finding::warning(match owners[..] {
         [] => format!(
             "the volume `{name}` has other options on another node: Docker never changes an existing volume"
         ),
         _ => format!("the volume `{name}` uses NFS, but is a local directory on {}", list(&owners)),
     });
-    let judgement = volumes.iter().fold(judgement, |judgement, (node, volume)| {
-        judgement.seen(format!("{} on {node}", volume.file.display()), definition(volume))
+    let finding = volumes.iter().fold(finding, |finding, (node, volume)| {
+        finding.seen(format!("{} on {node}", volume.file.display()), definition(volume))
     });
-    let judgement = own.iter().fold(judgement, |judgement, (node, volume)| {
+    let finding = own.iter().fold(finding, |finding, (node, volume)| {
         let data = volume.file.with_file_name("_data");
-        judgement
+        finding
             .remedy(format!("ls -A {}   # on {node}: these files are lost with the volume", data.display()))
     });
     let nodes = volumes.iter().map(|(node, _)| node.clone());
-    judgement
+    finding
         .remedy(format!(
             "docker volume rm {name}   # on nodes with old options, after removing its containers; the next \
              container creates it again"

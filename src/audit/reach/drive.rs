@@ -14,7 +14,7 @@ use crate::cluster::membership::NodeStanding;
 use crate::cluster::{View, advertise, data_path};
 use crate::fleet::HostSession;
 use crate::inventory::model::{Node, NodeName};
-use crate::plan::desire;
+use crate::inventory::sharing;
 use crate::wire::{Answer, Body};
 
 /// An agent that takes longer has lost its connection.
@@ -90,7 +90,7 @@ fn party(node: &Node, view: &View<'_>) -> Option<Party> {
 
 /// The address that shares of a node are mounted from. Returns `None` if it is a name.
 fn serves_at(node: &Node) -> Option<IpAddr> {
-    desire::reached_at(node).trim_matches(['[', ']']).parse().ok()
+    sharing::reached_at(node).trim_matches(['[', ']']).parse().ok()
 }
 
 /// A number that marks the packets of this audit, because others may run at the same time.

@@ -9,7 +9,7 @@ use crate::audit::{PathMtu, Protocol, Reach, Try, TryResult};
 use crate::cluster::data_path::GOSSIP;
 use crate::facts::port_holders::PortHolders;
 use crate::inventory::model::{Inventory, NodeName, Role};
-use crate::plan::desire;
+use crate::inventory::sharing;
 use crate::wire::Body;
 use crate::wire::reach::{Connection, Heard, Knock, Leads, Packets, Peer, Probe, Sent};
 
@@ -235,7 +235,7 @@ fn pairs(
     to: (usize, &Party),
 ) -> Vec<Pair> {
     // NFS from version 4 on needs one port only (RFC 7530): 2049, or the one of the mount's options.
-    let served = desire::mounts(inventory, &from.1.node).filter(|(share, _)| share.server == to.1.node);
+    let served = sharing::mounts(inventory, &from.1.node).filter(|(share, _)| share.server == to.1.node);
     let nfs: BTreeSet<u16> =
         served.filter_map(|(share, mount)| Some(server_of(inventory, share, mount)?.port)).collect();
     let mut pairs = vec![swarm_pair(inventory, data_path_port, from, to)];

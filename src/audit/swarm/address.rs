@@ -3,9 +3,11 @@
 use std::net::IpAddr;
 
 use super::super::engine::without_name;
-use crate::audit::{AuditedHost, Check, Family, Judgement, Severity};
+use crate::audit::{Check, Family};
 use crate::cluster::membership::{Membership, NodeStanding};
+use crate::cluster::{Finding, Severity};
 use crate::cluster::{advertise, data_path};
+use crate::rules::InspectedHost;
 
 pub(in crate::audit) const ADDRESS: Check = Check {
     id: "swarm-address",
@@ -25,7 +27,7 @@ pub(in crate::audit) const ADDRESS: Check = Check {
     },
 };
 
-fn address(subject: &AuditedHost<'_>, membership: &Membership) -> Option<Judgement> {
+fn address(subject: &InspectedHost<'_>, membership: &Membership) -> Option<Finding> {
     let network = &subject.facts().network;
     let member = match membership.standing(&subject.node.name) {
         NodeStanding::Outside => false,
@@ -41,11 +43,11 @@ fn address(subject: &AuditedHost<'_>, membership: &Membership) -> Option<Judgeme
     if member && let Some(finding) = advertise::moved(subject.node, network, &ip.to_string()) {
         let message = without_name(&finding.message, &subject.node.name).to_owned();
         return Some(
-            Judgement::new(Severity::Warning, message).seen(place, ip.to_string()).remedy(finding.help),
+            Finding::rated(Severity::Warning, message).seen(place, ip.to_string()).remedy(finding.help()),
         );
     }
-    let judgement = if is_public(ip) {
-        Judgement::note(format!(
+    let finding = if is_public(ip) {
+        Finding::note(format!(
             "advertises the public address {ip}: gossip and VXLAN must not face the internet"
         ))
         .remedy(format!(
@@ -53,17 +55,17 @@ fn address(subject: &AuditedHost<'_>, membership: &Membership) -> Option<Judgeme
             data_path::all_ports(membership.data_path_port())
         ))
     } else if subject.inspection.engine.leased.contains(&ip) {
-        Judgement::note(format!("advertises {ip}, which it has from a DHCP server and may lose"))
+        Finding::note(format!("advertises {ip}, which it has from a DHCP server and may lose"))
             .seen("the DHCP client's lease", ip.to_string())
             .remedy(format!("reserve {ip} for {} in the router{}", subject.node.name, hardware(subject, ip)))
     } else {
-        Judgement::ok(format!("{} {ip}", if member { "advertises" } else { "will advertise" }))
+        Finding::ok(format!("{} {ip}", if member { "advertises" } else { "will advertise" }))
     };
-    Some(judgement.seen(place, ip.to_string()))
+    Some(finding.seen(place, ip.to_string()))
 }
 
 /// The hardware address, by which a router recognises the host.
-fn hardware(subject: &AuditedHost<'_>, ip: IpAddr) -> String {
+fn hardware(subject: &InspectedHost<'_>, ip: IpAddr) -> String {
     let own = subject.facts().network.iter().find(|interface| interface.has(ip));
     let interface = own.filter(|interface| !interface.mac.is_empty());
     interface.map(|interface| format!(", by its hardware address {}", interface.mac)).unwrap_or_default()

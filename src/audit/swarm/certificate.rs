@@ -1,13 +1,15 @@
 //! Whether the certificates of the swarm and its members are valid.
 
 use super::super::engine::INFO;
-use crate::audit::{AuditedHost, Check, CheckInput, Family, Judgement, Verdict};
+use crate::audit::{Check, CheckInput, Family};
+use crate::cluster::Finding;
 use crate::cluster::certificate::Certificate;
 use crate::cluster::membership::{CutOff, Membership, NodeStanding};
 use crate::cluster::remedy::remedy;
 use crate::facts::engine::{Running, SwarmState, Trust};
 use crate::facts::inspection::engine::Pem;
 use crate::facts::{Engine, SwarmNode};
+use crate::rules::InspectedHost;
 
 const DAY_MS: i64 = 24 * 3600 * 1000;
 
@@ -30,12 +32,12 @@ pub(in crate::audit) const CERTIFICATE: Check = Check {
     },
 };
 
-fn certificate(subject: &AuditedHost<'_>, membership: &Membership) -> Option<Judgement> {
+fn certificate(subject: &InspectedHost<'_>, membership: &Membership) -> Option<Finding> {
     let member = member(subject);
     let Some(pem) = &subject.inspection.engine.certificate else {
         let place = "swarm/certificates/swarm-node.crt";
         return member.map(|_| {
-            Judgement::unknown("the member's certificate was not found")
+            Finding::unknown("the member's certificate was not found")
                 .seen(place, "is not in the engine's data directory")
         });
     };
@@ -43,16 +45,16 @@ fn certificate(subject: &AuditedHost<'_>, membership: &Membership) -> Option<Jud
         Ok(parsed) => parsed,
         Err(unknown) => return Some(unknown),
     };
-    let seen = |judgement: Judgement| judgement.seen(pem.path.display().to_string(), describe(&parsed));
-    if let Some(judgement) = age(subject, &parsed, membership) {
-        return Some(seen(judgement));
+    let seen = |finding: Finding| finding.seen(pem.path.display().to_string(), describe(&parsed));
+    if let Some(finding) = age(subject, &parsed, membership) {
+        return Some(seen(finding));
     }
     let running = member?;
     let record = record(membership, &running.swarm.node_id);
     let problem =
         other_node(running, &parsed).or_else(|| other_role(record?, &parsed)).or_else(|| other_root(record?));
     let ok = || {
-        Judgement::ok(format!(
+        Finding::ok(format!(
             "the certificate is valid for {} more days",
             (parsed.until_ms - now_ms(subject)) / DAY_MS
         ))
@@ -61,33 +63,33 @@ fn certificate(subject: &AuditedHost<'_>, membership: &Membership) -> Option<Jud
 }
 
 /// The engine of a host that is in a swarm.
-fn member<'a>(subject: &AuditedHost<'a>) -> Option<&'a Running> {
+fn member<'a>(subject: &InspectedHost<'a>) -> Option<&'a Running> {
     match &subject.facts().engine {
         Engine::Running(running) if running.swarm.state != SwarmState::Inactive => Some(running),
         _ => None,
     }
 }
 
-fn parse(pem: &Pem) -> Result<Certificate, Judgement> {
+fn parse(pem: &Pem) -> Result<Certificate, Finding> {
     let unknown = |why: &str| {
-        Judgement::unknown("the certificate cannot be read").seen(pem.path.display().to_string(), why)
+        Finding::unknown("the certificate cannot be read").seen(pem.path.display().to_string(), why)
     };
     let text = pem.text.as_ref().map_err(|why| unknown(why))?;
     Certificate::parse(text).map_err(|why| unknown(&why))
 }
 
 /// The time by this computer's clock, because the host's may be wrong.
-fn now_ms(subject: &AuditedHost<'_>) -> i64 {
+fn now_ms(subject: &InspectedHost<'_>) -> i64 {
     subject.facts().clock.unix_ms - subject.host.clock_offset_ms
 }
 
-fn age(subject: &AuditedHost<'_>, certificate: &Certificate, membership: &Membership) -> Option<Judgement> {
+fn age(subject: &InspectedHost<'_>, certificate: &Certificate, membership: &Membership) -> Option<Finding> {
     let name = &subject.node.name;
     let left = certificate.until_ms - now_ms(subject);
     let life = certificate.until_ms - certificate.from_ms;
     if subject.facts().clock.unix_ms < certificate.from_ms {
         return Some(
-            Judgement::error(
+            Finding::error(
                 "by the host's clock, its certificate begins in the future: TLS fails until the clock is \
                  right",
             )
@@ -97,7 +99,7 @@ fn age(subject: &AuditedHost<'_>, certificate: &Certificate, membership: &Member
         );
     }
     if left <= 0 {
-        let judgement = Judgement::error(format!(
+        let finding = Finding::error(format!(
             "the certificate expired {}: the managers no longer accept the node",
             match -left / DAY_MS {
                 0 => "today".to_owned(),
@@ -109,10 +111,10 @@ fn age(subject: &AuditedHost<'_>, certificate: &Certificate, membership: &Member
             Some(_) => NodeStanding::CutOff { node_id: String::new(), why: CutOff::Expired },
             None => NodeStanding::Error { cause: String::new() },
         };
-        return Some(judgement.remedy(remedy(&name.0, &expired, membership)));
+        return Some(finding.remedy(remedy(&name.0, &expired, membership)));
     }
     (left < life / 5).then(|| {
-        Judgement::warning(format!(
+        Finding::warning(format!(
             "the certificate expires in {} days: the engine should have renewed it after 50 to 80 % of its \
              lifetime",
             left / DAY_MS
@@ -127,10 +129,10 @@ fn record<'a>(membership: &'a Membership, node_id: &str) -> Option<&'a SwarmNode
     membership.records().find(|record| record.id == node_id)
 }
 
-fn other_node(running: &Running, certificate: &Certificate) -> Option<Judgement> {
+fn other_node(running: &Running, certificate: &Certificate) -> Option<Finding> {
     let (own, engine_id) = (&certificate.common_name, &running.swarm.node_id);
     (!engine_id.is_empty() && own != engine_id).then(|| {
-        Judgement::warning(format!(
+        Finding::warning(format!(
             "the certificate is for the node ID {own}, but the engine has the node ID {engine_id}"
         ))
         .seen(INFO, format!("NodeID {engine_id}"))
@@ -138,10 +140,10 @@ fn other_node(running: &Running, certificate: &Certificate) -> Option<Judgement>
     })
 }
 
-fn other_role(record: &SwarmNode, certificate: &Certificate) -> Option<Judgement> {
+fn other_role(record: &SwarmNode, certificate: &Certificate) -> Option<Finding> {
     let wanted = format!("swarm-{}", record.role);
     (certificate.unit != wanted).then(|| {
-        Judgement::warning(format!(
+        Finding::warning(format!(
             "the certificate is for a {}, but the node is a {}",
             certificate.unit, record.role
         ))
@@ -153,9 +155,9 @@ fn other_role(record: &SwarmNode, certificate: &Certificate) -> Option<Judgement
     })
 }
 
-fn other_root(record: &SwarmNode) -> Option<Judgement> {
+fn other_root(record: &SwarmNode) -> Option<Finding> {
     (record.certificate == Trust::Outdated).then(|| {
-        Judgement::warning(
+        Finding::warning(
             "another root than the swarm's has signed the certificate: the node waits for a new one",
         )
         .seen(super::NODES, "TLSInfo differs from the swarm's")
@@ -187,14 +189,14 @@ pub(in crate::audit) const ROOT: Check = Check {
     examine: root,
 };
 
-fn root(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn root(case: &CheckInput<'_>) -> Vec<Finding> {
     let membership = case.view.membership();
     let Some(roster) = &membership.ours else { return Vec::new() };
     let Some(subject) = case.subjects().find(|subject| subject.node.name == roster.via) else {
         return Vec::new();
     };
-    let judgement = match subject.inspection.engine.root.as_ref().map(|pem| (pem, parse(pem))) {
-        None => Judgement::unknown("the swarm's root certificate was not found")
+    let finding = match subject.inspection.engine.root.as_ref().map(|pem| (pem, parse(pem))) {
+        None => Finding::unknown("the swarm's root certificate was not found")
             .seen("swarm/certificates/swarm-root-ca.crt", "is not in the engine's data directory"),
         Some((_, Err(unknown))) => unknown,
         Some((pem, Ok(parsed))) => {
@@ -203,24 +205,24 @@ fn root(case: &CheckInput<'_>) -> Vec<Verdict> {
                 "`docker swarm ca --rotate` on {} creates a new one, and all members get new certificates",
                 roster.via
             );
-            let judgement = match left {
+            let finding = match left {
                 left if left <= 0 => {
-                    Judgement::error("the swarm's root certificate has expired").remedy(rotate)
+                    Finding::error("the swarm's root certificate has expired").remedy(rotate)
                 }
                 left if left < 365 => {
-                    Judgement::warning(format!("the swarm's root certificate expires in {left} days"))
+                    Finding::warning(format!("the swarm's root certificate expires in {left} days"))
                         .remedy(rotate)
                 }
-                _ if roster.cluster.rotating => Judgement::note(
+                _ if roster.cluster.rotating => Finding::note(
                     "the swarm's root certificate is being replaced: leave no node off for long",
                 ),
-                _ => Judgement::ok(format!(
+                _ => Finding::ok(format!(
                     "the swarm's root certificate is valid for {} more years",
                     left / 365
                 )),
             };
-            judgement.seen(pem.path.display().to_string(), describe(&parsed))
+            finding.seen(pem.path.display().to_string(), describe(&parsed))
         }
     };
-    vec![judgement.about([])]
+    vec![finding.about([])]
 }

@@ -1,6 +1,7 @@
 //! Whether the swarm has the network for published ports.
 
-use crate::audit::{Check, CheckInput, Family, Judgement, Verdict};
+use crate::audit::{Check, CheckInput, Family};
+use crate::cluster::Finding;
 
 pub(in crate::audit) const INGRESS: Check = Check {
     id: "swarm-ingress",
@@ -12,14 +13,14 @@ pub(in crate::audit) const INGRESS: Check = Check {
     examine: ingress,
 };
 
-fn ingress(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn ingress(case: &CheckInput<'_>) -> Vec<Finding> {
     let Some(Ok(swarm)) = case.services else { return Vec::new() };
-    let judgement = match swarm.networks.iter().any(|network| network["Ingress"] == true) {
-        true => Judgement::ok("the swarm has an ingress network"),
-        false => Judgement::warning(
+    let finding = match swarm.networks.iter().any(|network| network["Ingress"] == true) {
+        true => Finding::ok("the swarm has an ingress network"),
+        false => Finding::warning(
             "the swarm has no ingress network, so services cannot publish ports on all nodes",
         )
         .remedy("on a manager: `docker network create --driver overlay --ingress ingress`"),
     };
-    vec![judgement.seen("GET /networks", crate::words::count(swarm.networks.len(), "network")).about([])]
+    vec![finding.seen("GET /networks", crate::words::count(swarm.networks.len(), "network")).about([])]
 }

@@ -1,11 +1,12 @@
 //! Each node's membership in the swarm, and members that the inventory does not have.
 
 use super::super::engine::{INFO, without_name};
-use super::{NODES, told};
-use crate::audit::{Check, CheckInput, Family, Judgement, Severity, Verdict};
+use super::NODES;
+use crate::audit::{Check, CheckInput, Family};
 use crate::cluster::health::Health;
 use crate::cluster::membership::{Membership, NodeStanding};
 use crate::cluster::remedy::remedy;
+use crate::cluster::{Finding, Severity};
 use crate::inventory::model::Node;
 use crate::plan::swarm::{outsiders, refusal};
 
@@ -23,7 +24,7 @@ pub(in crate::audit) const NODE: Check = Check {
     examine: nodes,
 };
 
-fn nodes(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn nodes(case: &CheckInput<'_>) -> Vec<Finding> {
     let (health, membership) = (Health::of(case.view), case.view.membership());
     let is_member = |node: &&Node| health.nodes.iter().any(|member| member.name.as_ref() == Some(&node.name));
     let nodes = case.inventory().nodes.iter();
@@ -32,18 +33,18 @@ fn nodes(case: &CheckInput<'_>) -> Vec<Verdict> {
     judged.map(|node| place(node, &health, membership).about([node.name.clone()])).collect()
 }
 
-fn place(node: &Node, health: &Health, membership: &Membership) -> Judgement {
+fn place(node: &Node, health: &Health, membership: &Membership) -> Finding {
     let (name, standing) = (&node.name, membership.standing(&node.name));
     let Some(member) = health.nodes.iter().find(|member| member.name.as_ref() == Some(name)) else {
         let missing = health.missing.iter().find(|missing| missing.name == *name);
         let why = missing.map_or("not in the swarm", |missing| &missing.why);
         let why = if *standing == NodeStanding::Outside { format!("{why} yet") } else { why.to_owned() };
-        let judgement = Judgement::new(severity(standing), why).seen(INFO, state(standing));
-        return judgement.remedy(remedy(&name.0, standing, membership));
+        let finding = Finding::rated(severity(standing), why).seen(INFO, state(standing));
+        return finding.remedy(remedy(&name.0, standing, membership));
     };
-    let seen = |judgement: Judgement| {
+    let seen = |finding: Finding| {
         let reachable = member.reachability.as_ref().map(|word| format!(", {word}")).unwrap_or_default();
-        judgement.seen(
+        finding.seen(
             NODES,
             format!(
                 "{}: {}, {}, {}{reachable}",
@@ -55,13 +56,13 @@ fn place(node: &Node, health: &Health, membership: &Membership) -> Judgement {
         let role = member.state == "ready" && member.role != node.role;
         let severity = if role { Severity::Warning } else { Severity::Error };
         let message = without_name(&finding.message, name).to_owned();
-        return seen(Judgement::new(severity, message)).remedy(finding.help);
+        return seen(Finding::rated(severity, message)).remedy(finding.help());
     }
     match member.availability.as_str() {
-        "active" => seen(Judgement::ok(format!("a {} of the swarm, ready", member.role))),
+        "active" => seen(Finding::ok(format!("a {} of the swarm, ready", member.role))),
         other => {
             let message = format!("a {} of the swarm, but on {other}: it gets no tasks", member.role);
-            seen(Judgement::note(message)).remedy(format!(
+            seen(Finding::note(message)).remedy(format!(
                 "to end that, run `docker node update --availability active {}` on a manager",
                 member.node_id
             ))
@@ -113,13 +114,15 @@ pub(in crate::audit) const MEMBERS: Check = Check {
     examine: members,
 };
 
-fn members(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn members(case: &CheckInput<'_>) -> Vec<Finding> {
     let membership = case.view.membership();
-    let mut verdicts: Vec<Verdict> = refusal::clones(case.view)
+    let mut verdicts: Vec<Finding> = refusal::clones(case.view)
         .iter()
         .chain(&refusal::rivals(membership))
         .map(|finding| {
-            told(Severity::Error, finding)
+            finding
+                .clone()
+                .counted_as(Severity::Error)
                 .seen(NODES, "node IDs and the label skep.node")
                 .about(finding.nodes.clone())
         })
@@ -127,7 +130,8 @@ fn members(case: &CheckInput<'_>) -> Vec<Verdict> {
     let Some(roster) = &membership.ours else { return verdicts };
     if let Some(finding) = outsiders::warning(case.inventory(), membership, roster) {
         verdicts.push(
-            told(Severity::Warning, &finding)
+            finding
+                .counted_as(Severity::Warning)
                 .seen(NODES, format!("{} members", roster.nodes.len()))
                 .about([]),
         );
@@ -138,12 +142,12 @@ fn members(case: &CheckInput<'_>) -> Vec<Verdict> {
                 "the swarm still has a dead record from an earlier setup of this node: {} ({}, {})",
                 record.id, record.role, record.state
             );
-            let warning = Judgement::warning(message).seen(NODES, &record.id).remedy("`skep up` removes it");
+            let warning = Finding::warning(message).seen(NODES, &record.id).remedy("`skep up` removes it");
             verdicts.push(warning.about([node.name.clone()]));
         }
     }
     if verdicts.is_empty() {
-        let ok = Judgement::ok("all members are in the inventory")
+        let ok = Finding::ok("all members are in the inventory")
             .seen(NODES, format!("{} members", roster.nodes.len()));
         verdicts.push(ok.about([]));
     }

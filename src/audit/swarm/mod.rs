@@ -10,9 +10,6 @@ mod quorum;
 mod spread;
 mod underlay;
 
-use super::{Judgement, Severity};
-use crate::cluster::Finding;
-
 pub(super) use address::ADDRESS;
 pub(super) use certificate::{CERTIFICATE, ROOT};
 pub(super) use ingress::INGRESS;
@@ -25,11 +22,6 @@ pub(super) use underlay::UNDERLAY;
 
 /// The source of members, roles and managers, for evidence.
 const NODES: &str = "GET /nodes";
-
-/// Turns a finding of a plan into a judgement of an audit.
-fn told(severity: Severity, finding: &Finding) -> Judgement {
-    Judgement::new(severity, &finding.message).remedy(&finding.help)
-}
 
 #[cfg(test)]
 mod tests;

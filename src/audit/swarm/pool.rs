@@ -4,10 +4,11 @@ use ipnet::IpNet;
 
 use super::super::engine::addresses;
 use super::super::network::neighbour;
-use crate::audit::{Check, CheckInput, Family, Judgement, Verdict};
+use crate::audit::{Check, CheckInput, Family};
+use crate::cluster::Finding;
 use crate::cluster::advertise;
 use crate::inventory::model::Swarm;
-use crate::plan::pools;
+use crate::rules::pools;
 use crate::subnets::Purpose;
 
 /// Room for fewer overlay networks than this is used up soon: `ingress` is one, and each stack creates its own.
@@ -29,7 +30,7 @@ pub(in crate::audit) const POOL: Check = Check {
     examine: pool,
 };
 
-fn pool(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn pool(case: &CheckInput<'_>) -> Vec<Finding> {
     let ours = case.view.membership().ours.as_ref();
     let wanted = &case.inventory().swarm;
     let (pools, size, place): (Vec<IpNet>, u8, String) = match &ours {
@@ -49,8 +50,7 @@ fn pool(case: &CheckInput<'_>) -> Vec<Verdict> {
     }
     let list: Vec<String> = pools.iter().map(ToString::to_string).collect();
     let list = list.join(", ");
-    let seen =
-        |judgement: Judgement| judgement.seen(&place, format!("address pool {list}, subnets of /{size}"));
+    let seen = |finding: Finding| finding.seen(&place, format!("address pool {list}, subnets of /{size}"));
     let help = || help(case, ours.is_some());
     let mut inside = addresses(case);
     inside.retain(|(_, ip)| pools.iter().any(|pool| pool.contains(ip)));
@@ -61,16 +61,16 @@ fn pool(case: &CheckInput<'_>) -> Vec<Verdict> {
         let at_once = own_networks(case).any(|net| {
             first.is_some_and(|first| first.contains(&net.addr()) || net.trunc().contains(&first.addr()))
         });
-        let judgement = match at_once {
-            true => Judgement::error(format!(
+        let finding = match at_once {
+            true => Finding::error(format!(
                 "the first overlay network from {list} overlaps the nodes' own network: it contains {ip}"
             )),
-            false => Judgement::warning(format!(
+            false => Finding::warning(format!(
                 "overlay networks come from {list}, which contains the nodes' own {ip}: a later one will \
                  hide the nodes"
             )),
         };
-        return vec![seen(judgement).remedy(help()).about(names)];
+        return vec![seen(finding).remedy(help()).about(names)];
     }
     let hidden = case.subjects().find_map(|subject| {
         let soon = pools.iter().filter_map(|pool| first_subnets(pool, size));
@@ -83,17 +83,17 @@ fn pool(case: &CheckInput<'_>) -> Vec<Verdict> {
             "{who} lies at the beginning of {list}, which overlay networks come from: one of them will hide \
              it"
         );
-        return vec![seen(Judgement::warning(message)).remedy(help()).about([name])];
+        return vec![seen(Finding::warning(message)).remedy(help()).about([name])];
     }
     let room: u64 = pools.iter().map(|pool| subnets(pool, size)).fold(0, u64::saturating_add);
-    let judgement = match room {
+    let finding = match room {
         room if room < FEW => {
-            Judgement::warning(format!("there is room for only {room} overlay networks, including `ingress`"))
+            Finding::warning(format!("there is room for only {room} overlay networks, including `ingress`"))
                 .remedy(help())
         }
-        _ => Judgement::ok(format!("overlay networks come from {list}, which contains no node")),
+        _ => Finding::ok(format!("overlay networks come from {list}, which contains no node")),
     };
-    vec![seen(judgement).about([])]
+    vec![seen(finding).about([])]
 }
 
 /// How to avoid the conflict. The pool of an existing swarm is fixed, but each overlay network can have another subnet.

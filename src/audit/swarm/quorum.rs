@@ -1,12 +1,13 @@
 //! How many managers there are, how many may be lost, and whether one of them leads.
 
+use super::NODES;
 use super::members::state;
-use super::{NODES, told};
 use crate::audit::engine::INFO;
-use crate::audit::{Check, CheckInput, Family, Judgement, Severity, Verdict};
+use crate::audit::{Check, CheckInput, Family};
 use crate::cluster::health::Health;
 use crate::cluster::membership::NodeStanding;
 use crate::cluster::quorum::{check_inventory, even, quorum, tolerance};
+use crate::cluster::{Finding, Severity};
 use crate::inventory::model::{NodeName, Role};
 
 pub(in crate::audit) const MANAGERS: Check = Check {
@@ -22,25 +23,25 @@ pub(in crate::audit) const MANAGERS: Check = Check {
     examine: managers,
 };
 
-fn managers(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn managers(case: &CheckInput<'_>) -> Vec<Finding> {
     let inventory = case.inventory();
     let named: Vec<NodeName> = inventory.managers().map(|node| node.name.clone()).collect();
     let place = inventory.path.display().to_string();
     let wanted = named.len();
-    let judgement = match check_inventory(inventory) {
-        Err(refusal) => told(Severity::Error, &refusal),
-        Ok(Some(single)) if inventory.nodes.len() >= 3 => told(Severity::Warning, &single),
-        Ok(Some(single)) => Judgement::note(single.message),
-        Ok(None) => Judgement::ok(format!("{wanted} managers survive the loss of {}", tolerance(wanted))),
+    let finding = match check_inventory(inventory) {
+        Err(refusal) => refusal.counted_as(Severity::Error),
+        Ok(Some(single)) if inventory.nodes.len() >= 3 => single.counted_as(Severity::Warning),
+        Ok(Some(single)) => Finding::note(single.message),
+        Ok(None) => Finding::ok(format!("{wanted} managers survive the loss of {}", tolerance(wanted))),
     };
-    let mut verdicts = vec![judgement.seen(place, format!("{wanted} × `role: manager`")).about(named)];
+    let mut verdicts = vec![finding.seen(place, format!("{wanted} × `role: manager`")).about(named)];
     let health = Health::of(case.view);
     let total = health.managers.total;
     if total > 0 && total.is_multiple_of(2) && total != wanted {
         let managers = health.nodes.iter().filter(|node| node.role == Role::Manager);
         let list: Vec<&str> =
             managers.map(|node| node.name.as_ref().map_or(&node.hostname, |name| &name.0).as_str()).collect();
-        let warning = Judgement::warning(format!(
+        let warning = Finding::warning(format!(
             "the swarm has {total} managers, not {wanted}: {}",
             even(total)
         ))
@@ -60,10 +61,10 @@ pub(in crate::audit) const SWARM: Check = Check {
         managers answer than planned, because the next loss may be one too many. The check asks one of the \
         managers for the members. If no manager answers for the swarm of this inventory, that is an error if \
         there was one. It is a note if no host knows of a swarm, because `skep up` creates it.",
-    examine: |case| swarm(case).into_iter().map(|judgement| judgement.about([])).collect(),
+    examine: |case| swarm(case).into_iter().map(|finding| finding.about([])).collect(),
 };
 
-fn swarm(case: &CheckInput<'_>) -> Vec<Judgement> {
+fn swarm(case: &CheckInput<'_>) -> Vec<Finding> {
     let (view, inventory) = (case.view, case.inventory());
     let health = Health::of(view);
     if health.cluster.is_none() {
@@ -75,17 +76,17 @@ fn swarm(case: &CheckInput<'_>) -> Vec<Judgement> {
         }
         if answering.iter().all(outside) {
             return vec![
-                Judgement::note("there is no swarm yet: `skep up` creates it")
+                Finding::note("there is no swarm yet: `skep up` creates it")
                     .seen(INFO, "LocalNodeState inactive"),
             ];
         }
-        let seen = |judgement: Judgement, name: &NodeName| {
-            judgement.seen(format!("{INFO} of {name}"), state(membership.standing(name)))
+        let seen = |finding: Finding, name: &NodeName| {
+            finding.seen(format!("{INFO} of {name}"), state(membership.standing(name)))
         };
         let findings = health.findings(view);
         return findings
             .iter()
-            .map(|finding| answering.iter().fold(told(Severity::Error, finding), seen))
+            .map(|finding| answering.iter().fold(finding.clone().counted_as(Severity::Error), seen))
             .collect();
     }
     let managers = health.managers;
@@ -95,22 +96,22 @@ fn swarm(case: &CheckInput<'_>) -> Vec<Judgement> {
         managers.total,
         quorum(managers.total)
     );
-    let judgement = match health.leadership(inventory) {
-        Some(finding) if health.leader.is_none() => told(Severity::Error, &finding),
-        Some(finding) => told(Severity::Warning, &finding),
+    let finding = match health.leadership(inventory) {
+        Some(finding) if health.leader.is_none() => finding.counted_as(Severity::Error),
+        Some(finding) => finding.counted_as(Severity::Warning),
         None => {
             let leader = health
                 .leader
                 .as_ref()
                 .map(|leader| leader.name.as_ref().map_or(&leader.hostname, |name| &name.0));
-            Judgement::ok(format!(
+            Finding::ok(format!(
                 "{} leads; the swarm survives the loss of {}",
                 leader.map_or("somebody", String::as_str),
                 health.tolerance
             ))
         }
     };
-    vec![judgement.seen(NODES, counted)]
+    vec![finding.seen(NODES, counted)]
 }
 
 pub(in crate::audit) const LOCK: Check = Check {
@@ -123,13 +124,13 @@ pub(in crate::audit) const LOCK: Check = Check {
         The check asks one of the managers.",
     examine: |case| {
         let Some(roster) = case.view.membership().ours.as_ref() else { return Vec::new() };
-        let judgement = match roster.cluster.autolock {
-            true => Judgement::note("autolock is on: each manager that restarts waits for the unlock key")
+        let finding = match roster.cluster.autolock {
+            true => Finding::note("autolock is on: each manager that restarts waits for the unlock key")
                 .remedy(
                     "keep the key: `skep swarm lock` shows it; `skep swarm lock --off` turns the lock off",
                 ),
-            false => Judgement::ok("managers need no unlock key"),
+            false => Finding::ok("managers need no unlock key"),
         };
-        vec![judgement.seen("GET /info", format!("AutoLockManagers {}", roster.cluster.autolock)).about([])]
+        vec![finding.seen("GET /info", format!("AutoLockManagers {}", roster.cluster.autolock)).about([])]
     },
 };

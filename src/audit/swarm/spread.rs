@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::audit::{Check, CheckInput, Family, Judgement, Verdict};
+use crate::audit::{Check, CheckInput, Family};
+use crate::cluster::Finding;
 use crate::cluster::quorum::quorum;
 use crate::inventory::model::{Inventory, Node, NodeName, Role};
 use crate::words::list;
@@ -23,7 +24,7 @@ pub(in crate::audit) const SPREAD: Check = Check {
     examine: spread,
 };
 
-fn spread(case: &CheckInput<'_>) -> Vec<Verdict> {
+fn spread(case: &CheckInput<'_>) -> Vec<Finding> {
     let inventory = case.inventory();
     let managers: Vec<&Node> = inventory.managers().collect();
     let labelled = |label: &&str| managers.iter().any(|node| node.labels.contains_key(*label));
@@ -31,7 +32,7 @@ fn spread(case: &CheckInput<'_>) -> Vec<Verdict> {
     if managers.len() < 2 || labels.is_empty() {
         return Vec::new();
     }
-    let mut verdicts: Vec<Verdict> = Vec::new();
+    let mut verdicts: Vec<Finding> = Vec::new();
     for label in &labels {
         for (value, nodes) in places(&managers, label) {
             let left = managers.len() - nodes.len();
@@ -42,7 +43,7 @@ fn spread(case: &CheckInput<'_>) -> Vec<Verdict> {
     }
     if verdicts.is_empty() {
         let labels_read = format!("managers by {}", labels.join(", "));
-        let ok = Judgement::ok("the quorum survives the loss of any one board, power strip or place")
+        let ok = Finding::ok("the quorum survives the loss of any one board, power strip or place")
             .seen(inventory.path.display().to_string(), labels_read);
         verdicts.push(ok.about(managers.iter().map(|node| node.name.clone())));
     }
@@ -60,17 +61,17 @@ fn places<'a>(managers: &[&'a Node], label: &str) -> BTreeMap<&'a str, Vec<&'a N
     places
 }
 
-fn together(inventory: &Inventory, label: &str, value: &str, nodes: &[&Node], managers: usize) -> Verdict {
+fn together(inventory: &Inventory, label: &str, value: &str, nodes: &[&Node], managers: usize) -> Finding {
     let names: Vec<NodeName> = nodes.iter().map(|node| node.name.clone()).collect();
     let path = inventory.path.display();
-    let mut judgement = Judgement::warning(format!(
+    let mut finding = Finding::warning(format!(
         "{} fail together with {label} {value}: {} of {managers} managers would be left, but {} are needed",
         list(&names),
         managers - nodes.len(),
         quorum(managers)
     ));
     for node in nodes {
-        judgement = judgement.seen(
+        finding = finding.seen(
             format!("{path}:{}", node.place.line),
             format!("{}: labels: {{{label}: {value}}}", node.name),
         );
@@ -79,7 +80,7 @@ fn together(inventory: &Inventory, label: &str, value: &str, nodes: &[&Node], ma
         |node: &&Node| node.role == Role::Worker && node.labels.get(label).map(String::as_str) != Some(value);
     let worker = inventory.nodes.iter().find(elsewhere);
     let last = nodes[nodes.len() - 1];
-    judgement
+    finding
         .remedy(match worker {
             Some(worker) => format!(
                 "write `role: manager` at {path}:{} ({}) and `role: worker` at {path}:{} ({})",

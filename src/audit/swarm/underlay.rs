@@ -1,10 +1,11 @@
 //! Whether overlay networks work over the address that a node advertises.
 
-use super::told;
-use crate::audit::{AuditedHost, Check, Family, Judgement, Severity};
+use crate::audit::{Check, Family};
 use crate::cluster::advertise;
+use crate::cluster::{Finding, Severity};
 use crate::facts::Engine;
 use crate::plan::underlay;
+use crate::rules::InspectedHost;
 
 pub(in crate::audit) const UNDERLAY: Check = Check {
     id: "overlay-ipv6",
@@ -18,17 +19,17 @@ pub(in crate::audit) const UNDERLAY: Check = Check {
     examine: |case| case.each(judge),
 };
 
-fn judge(subject: &AuditedHost<'_>) -> Option<Judgement> {
+fn judge(subject: &InspectedHost<'_>) -> Option<Finding> {
     let address = advertise::current(subject.node, subject.facts()).ok()?.addr();
     let member = match &subject.facts().engine {
         Engine::Running(running) if !running.swarm.node_id.is_empty() => Some(running),
         _ => None,
     };
     let Some(finding) = underlay::finding(subject.inventory, subject.node, subject.host, address) else {
-        return member.map(|_| Judgement::ok(format!("overlay networks use {address}")));
+        return member.map(|_| Finding::ok(format!("overlay networks use {address}")));
     };
     let severity = if member.is_some() { Severity::Error } else { Severity::Warning };
-    Some(told(severity, &finding).seen("its address", address.to_string()))
+    Some(finding.counted_as(severity).seen("its address", address.to_string()))
 }
 
 #[cfg(test)]

@@ -8,8 +8,9 @@ use flate2::read::MultiGzDecoder;
 
 use super::files::AuditFiles;
 use crate::audit::kernel::{ConfigError, judge_file};
-use crate::audit::{AUDIT_VERSION, AuditedNode, Report, Severity};
+use crate::audit::{AUDIT_VERSION, AuditedNode, Report};
 use crate::cli::audit::Audit;
+use crate::cluster::Severity;
 use crate::inventory::model::{NodeName, Role};
 use crate::report;
 use crate::run::failure::Failure;

@@ -120,15 +120,15 @@ fn each_node_that_is_no_member_is_told_what_helps_it() {
     for (world, help) in table {
         let findings = Health::of(&world.view()).findings(&world.view());
         let told = findings.iter().find(|finding| finding.nodes == ["n4".into()]).expect(help);
-        assert!(told.help.contains(help), "{help}: {told:?}");
-        assert!(!told.help.contains("--adopt"), "there is a swarm already: {told:?}");
+        assert!(told.help().contains(help), "{help}: {told:?}");
+        assert!(!told.help().contains("--adopt"), "there is a swarm already: {told:?}");
     }
 }
 
 #[test]
 fn without_a_manager_those_that_stand_alike_are_told_as_one() {
     use crate::facts::Engine;
-    let help = |world: World| Health::of(&world.view()).findings(&world.view())[0].help.clone();
+    let help = |world: World| Health::of(&world.view()).findings(&world.view())[0].help().clone();
     assert_eq!(help(three_managers()), "run `skep up`, which lets n1, n2, n3, n4 join");
     let stopped = Engine::Stopped { swarm: true };
     let mixed = three_managers().off("n2").engine("n3", stopped.clone()).engine("n4", stopped);

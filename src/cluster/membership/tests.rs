@@ -295,7 +295,7 @@ fn a_swarm_that_lies_elsewhere_is_not_overlooked() {
     let elsewhere = NodeStanding::Unknown(Unknown::LeftBehind("/var/lib/docker/swarm".into()));
     assert_eq!(*read(&world).standing(&"n2".into()), elsewhere);
     let plan = crate::plan::swarm::steps::steps(&world.view());
-    assert!(plan.steps.is_empty() && plan.problems[0].help.contains("--assume-new n2"), "{plan:?}");
+    assert!(plan.steps.is_empty() && plan.problems[0].help().contains("--assume-new n2"), "{plan:?}");
     world.choices.assume_new.insert("n2".into());
     assert_eq!(*read(&world).standing(&"n2".into()), NodeStanding::Outside);
     let unmounted =

@@ -64,7 +64,7 @@ fn who_shares_nothing_is_left_as_it_is_and_who_did_not_ask_is_refused() {
     world.choices.repair_clones = false;
     assert!(repairs(&world.view()).is_empty());
     let refusals = make(&world.view()).refusals;
-    assert!(refusals[0].help.contains("run `skep up --repair-clones`"), "{refusals:?}");
+    assert!(refusals[0].help().contains("run `skep up --repair-clones`"), "{refusals:?}");
 }
 
 #[test]

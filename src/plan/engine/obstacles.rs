@@ -5,17 +5,18 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
-use super::{UNIT, distribution};
+use super::UNIT;
 use crate::cluster::{Finding, Host, View};
 use crate::facts::Engine;
 use crate::facts::engine::setup::{Command, SNAP_DATA};
 use crate::inventory::model::NodeName;
 use crate::plan::draft::Draft;
-use crate::plan::engine_options;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::{Action, PhaseName, Step};
 use crate::resource::packages::version::is_older;
 use crate::resource::{Change, Key, Observed, Problem, daemon};
+use crate::rules::distribution;
+use crate::rules::engine_options;
 
 /// Something on a host that the user has to change first.
 struct Obstacle {
@@ -39,7 +40,7 @@ pub(in super::super) fn arrange(view: &View<'_>, Draft { phases, plan }: &mut Dr
         plan.warnings.extend(rootless(node, host).into_iter().chain(snap_beside_engine(node, host)));
         for Obstacle { stops, problem } in obstacles(view, host, &of(node, phases)) {
             let message = format!("{node}: {}", problem.message);
-            let finding = Finding { nodes: vec![node.clone()], message, help: problem.help };
+            let finding = Finding::of(node, message, problem.help);
             // The resource of the unit may have reported the same problem already.
             plan.problems.retain(|known| *known != finding);
             let runs = matches!(host.facts.engine, Engine::Running(_) | Engine::Silent { .. });
@@ -290,14 +291,10 @@ fn own_runs(host: &Host) -> bool {
 fn snap_beside_engine(node: &NodeName, host: &Host) -> Option<Finding> {
     let snap = host.facts.engine_setup.snap.as_ref()?;
     let starts = has_own(host) && (snap.at_boot || snap.running) && self::snap(host).is_none();
-    starts.then(|| Finding {
-        nodes: vec![node.clone()],
-        message: format!(
+    starts.then(|| Finding::of(node, format!(
             "{node} also has Docker as a snap: when the snap's engine starts, it takes over the socket of \
              the swarm's engine"
-        ),
-        help: format!("run `snap disable docker` on {node}"),
-    })
+        ), format!("run `snap disable docker` on {node}")))
 }
 
 /// Warns of a user's rootless engine. It is not an obstacle, but the user may confuse it with the swarm's engine.
@@ -305,18 +302,14 @@ fn rootless(node: &NodeName, host: &Host) -> Option<Finding> {
     let users = &host.facts.engine_setup.rootless;
     let is_new = !users.is_empty() && !host.facts.engine.is_installed();
     let users: Vec<_> = users.iter().map(u32::to_string).collect();
-    is_new.then(|| Finding {
-        nodes: vec![node.clone()],
-        message: format!(
+    is_new.then(|| Finding::of(node, format!(
             "{node} has a rootless Docker engine of user {}: it has no overlay networks, so it stays outside \
              the swarm",
             users.join(", ")
-        ),
-        help: format!(
+        ), format!(
             "do nothing if this is intended; `docker context use default` on {node} switches to the swarm's \
              engine"
-        ),
-    })
+        )))
 }
 
 #[cfg(test)]

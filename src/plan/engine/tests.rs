@@ -9,9 +9,10 @@ use crate::facts::Support::{BuiltIn, Missing};
 use crate::inventory::model::{EngineSource, NodeName, Proxy, Repository, RepositoryKey, Role};
 use crate::plan::templates::Texts;
 use crate::plan::tests::{bare, see, titles};
-use crate::plan::{Plan, desire, distribution, make};
+use crate::plan::{Plan, desire, make};
 use crate::resource::iptables::{self, Backend};
 use crate::resource::{Key, Observed, hold, packages, repository, unit};
+use crate::rules::distribution;
 
 const DISTROS: &[(&str, &str)] =
     &[("docker.io", "20.10.24+dfsg1-1+b3"), ("containerd", "1.6"), ("runc", "1.1")];
@@ -160,7 +161,10 @@ fn another_engine_is_replaced_only_where_that_is_allowed() {
         let refused = plan(&world);
         let problem = only(&refused.problems);
         assert!(problem.message.contains(names), "{problem:?}");
-        assert!(problem.help.contains("--replace-engine") && problem.help.contains("keep"), "{problem:?}");
+        assert!(
+            problem.help().contains("--replace-engine") && problem.help().contains("keep"),
+            "{problem:?}"
+        );
         assert_eq!(engine_titles(&refused), [""; 0]);
         world.choices.replace_engine = true;
         let allowed = plan(&world);
@@ -215,7 +219,7 @@ fn versions_go_up_by_themselves_and_down_on_demand() {
     );
     assert!(!up[0].contains("containerd.io"), "{up:?}");
     let down = with("28.4.*", None, DOCKERS, false);
-    assert!(only(&down.problems).help.contains("--replace-engine"), "{down:?}");
+    assert!(only(&down.problems).help().contains("--replace-engine"), "{down:?}");
     assert_eq!(engine_titles(&down), [""; 0]);
     assert_eq!(engine_titles(&with("28.4.*", None, DOCKERS, true)).len(), 1);
     assert_eq!(engine_titles(&with("19.*", Some(EngineSource::Keep), DISTROS, false)), [""; 0]);
@@ -228,7 +232,7 @@ fn hosts_that_docker_does_not_build_for_are_told_by_name() {
     let refused = plan(&world);
     let refusal = only(&refused.refusals);
     assert!(refusal.message.contains("n1: Docker has no packages for debian on riscv64"), "{refusal:?}");
-    assert!(refusal.help.contains("source: distro"), "{refusal:?}");
+    assert!(refusal.help().contains("source: distro"), "{refusal:?}");
     // The user's own repository may have packages that Docker does not build.
     world.inventory.engine.repository = Some(own_repository());
     let world = with_packages(world, &[]);

@@ -57,7 +57,7 @@ fn turns(plan: &Plan) -> Vec<String> {
 }
 
 fn told(findings: &[crate::cluster::Finding]) -> Vec<(&str, &str)> {
-    findings.iter().map(|finding| (finding.message.as_str(), finding.help.as_str())).collect()
+    findings.iter().map(|finding| (finding.message.as_str(), finding.help().as_str())).collect()
 }
 
 const ALL: [&str; 4] = ["n1", "n2", "n3", "n4"];

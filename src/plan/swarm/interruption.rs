@@ -27,7 +27,7 @@ pub fn warnings(plan: &Plan, services: &[Service]) -> Vec<Finding> {
     let stop = names(moving.iter().filter(|service| service.running.len() == 1).collect());
     let without_data =
         names(moving.iter().filter(|service| !service.volumes.is_empty() && !service.pinned).collect());
-    let finding = |message: String, help: &str| Finding { nodes: Vec::new(), message, help: help.to_owned() };
+    let finding = |message: String, help: &str| Finding::new(&[], message, help);
     let stop = (!stop.is_empty()).then(|| {
         finding(
             format!("services that stop while their only node is drained: {stop}"),

@@ -27,10 +27,12 @@ pub(crate) fn warning(inventory: &Inventory, membership: &Membership, roster: &O
         1 => "; one of them is a manager and counts in every quorum".to_owned(),
         some => format!("; {some} of them are managers and count in every quorum"),
     };
-    (!stay.is_empty()).then(|| Finding {
-        nodes: Vec::new(),
-        message: format!("the swarm has members that are not in the inventory: {}{counted}", list.join(", ")),
-        help: "add them to the inventory, so that skep looks after them".to_owned(),
+    (!stay.is_empty()).then(|| {
+        Finding::new(
+            &[],
+            format!("the swarm has members that are not in the inventory: {}{counted}", list.join(", ")),
+            "add them to the inventory, so that skep looks after them",
+        )
     })
 }
 
@@ -58,13 +60,11 @@ pub(super) fn remove(
             *managers = after;
         }
         if alive {
-            plan.warnings.push(Finding {
-                nodes: Vec::new(),
-                message: format!(
-                    "{name} is not in the inventory: it leaves the swarm, and its volumes stay on it"
-                ),
-                help: "to keep it, add it to the inventory".to_owned(),
-            });
+            plan.warnings.push(Finding::new(
+                &[],
+                format!("{name} is not in the inventory: it leaves the swarm, and its volumes stay on it"),
+                "to keep it, add it to the inventory",
+            ));
         }
         plan.step(
             &roster.via,

@@ -76,7 +76,7 @@ fn foreign(name: &NodeName, standing: &NodeStanding, membership: &Membership) ->
             managers.join(", ")
         )
     };
-    Some(Finding::new(std::slice::from_ref(name), message, remedy(&name.0, standing, membership)))
+    Some(Finding::of(name, message, remedy(&name.0, standing, membership)))
 }
 
 /// Refuses hosts with the same node ID, as copies of one card have.
@@ -96,8 +96,8 @@ pub(crate) fn rivals(membership: &Membership) -> Vec<Finding> {
 
 fn rival(name: &NodeName, record: &SwarmNode) -> Finding {
     let SwarmNode { id, hostname, addr, state, .. } = record;
-    Finding::new(
-        std::slice::from_ref(name),
+    Finding::of(
+        name,
         format!(
             "another machine has the name {name} in this swarm: the member {id} ({hostname}, {state}) at \
              {addr}, which is not an address of {name}"
@@ -125,8 +125,8 @@ pub(super) fn never_took_part(name: &NodeName) -> Finding {
 /// Reports hosts that are in a swarm of which no manager answers. skep must not make a second swarm then.
 pub(super) fn without_manager(membership: &Membership) -> Vec<Finding> {
     let told = |(name, standing): (&NodeName, &NodeStanding)| match standing {
-        NodeStanding::Pending => Some(Finding::new(
-            std::slice::from_ref(name),
+        NodeStanding::Pending => Some(Finding::of(
+            name,
             format!("{name} is joining a swarm in the background, and no manager of it answers"),
             remedy(&name.0, standing, membership),
         )),
@@ -176,7 +176,7 @@ fn cannot_work(name: &NodeName, standing: &NodeStanding, membership: &Membership
         NodeStanding::Locked => format!("{name} is a manager that waits for its unlock key"),
         _ => return None,
     };
-    Some(Finding::new(std::slice::from_ref(name), message, remedy(&name.0, standing, membership)))
+    Some(Finding::of(name, message, remedy(&name.0, standing, membership)))
 }
 
 /// Reports members that do not answer, while no other host knows the swarm.
@@ -289,7 +289,7 @@ fn engine_down(name: &NodeName, standing: &NodeStanding, membership: &Membership
         ),
         _ => return None,
     };
-    Some(Finding::new(std::slice::from_ref(name), message, remedy(&name.0, standing, membership)))
+    Some(Finding::of(name, message, remedy(&name.0, standing, membership)))
 }
 
 /// Refuses to make a swarm if none of the managers in the inventory can make it.
@@ -324,8 +324,8 @@ pub(super) fn none_to_lose(managers: Managers) -> Option<Finding> {
 /// The problem for a step that would cost the managers their quorum.
 pub(super) fn no_quorum(name: &NodeName, what: &str, managers: Managers) -> Finding {
     let Managers { total, reachable } = managers;
-    Finding::new(
-        std::slice::from_ref(name),
+    Finding::of(
+        name,
         format!(
             "cannot {what} {name}: {reachable} of {total} managers answer, {} are needed, and the step would leave too few",
             quorum(total)

@@ -72,11 +72,11 @@ pub(super) fn step(
         true => "its labels and volumes stay; its tasks move to other nodes meanwhile",
         false => "its volumes stay; it gets the labels in the inventory, and others went with its record",
     };
-    plan.warnings.push(Finding {
-        nodes: vec![node.name.clone()],
-        message: format!("{} leaves the swarm and joins again: {why}", node.name),
-        help: help.to_owned(),
-    });
+    plan.warnings.push(Finding::of(
+        &node.name,
+        format!("{} leaves the swarm and joins again: {why}", node.name),
+        help,
+    ));
     plan.step(
         &node.name,
         SwarmAction::Rejoin { node_id: node_id.to_owned(), role: node.role, advertise: address },

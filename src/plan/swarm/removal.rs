@@ -35,11 +35,11 @@ pub fn availability(view: &View<'_>, nodes: &[NodeName], wanted: &str) -> Plan {
                 let action = SwarmAction::SetAvailability { node_id, name: name.0.clone(), availability };
                 steps.push(Step::swarm(via, action));
             }
-            _ => refusals.push(Finding {
-                nodes: vec![name.clone()],
-                message: format!("{name} is not in the swarm, or no manager answers"),
-                help: "`skep status` shows the swarm, `skep up` lets nodes join it".to_owned(),
-            }),
+            _ => refusals.push(Finding::of(
+                name,
+                format!("{name} is not in the swarm, or no manager answers"),
+                "`skep status` shows the swarm, `skep up` lets nodes join it",
+            )),
         }
     }
     all_or_nothing(steps, refusals)
@@ -132,7 +132,7 @@ impl Leaving<'_> {
     }
 
     fn refuse(&mut self, name: &NodeName, message: String, help: String) {
-        self.refusals.push(Finding { nodes: vec![name.clone()], message, help });
+        self.refusals.push(Finding::of(name, message, help));
     }
 
     fn step(&mut self, node: &NodeName, action: SwarmAction) {

@@ -51,16 +51,15 @@ pub fn restore(view: &View<'_>, backup: &Manifest, locked: bool, node: &NodeName
     let membership = view.membership();
     let mut refusals = Vec::new();
     if let Some(roster) = &membership.ours {
-        refusals.push(Finding::new(
-            std::slice::from_ref(&roster.via),
+        refusals.push(Finding::of(&roster.via,
             format!("the swarm {} works, so no backup is restored beside it", roster.cluster.id),
             "`skep up` lets missing nodes join it, and `--try` tests the backup on a throwaway node; if `skep up` made \
              an empty swarm by mistake, take that run back with `skep undo`",
         ));
     }
     let Some(host) = view.hosts.get(node) else {
-        refusals.push(Finding::new(
-            std::slice::from_ref(node),
+        refusals.push(Finding::of(
+            node,
             format!("{node}, which the backup comes from, does not answer"),
             "choose another node with `--node`; it needs the address of the old one",
         ));
@@ -70,26 +69,23 @@ pub fn restore(view: &View<'_>, backup: &Manifest, locked: bool, node: &NodeName
     let has_address = host.facts.network.iter().flat_map(|interface| &interface.addresses);
     if !has_address.into_iter().any(|(address, _)| address.to_string() == backup.address) {
         let address = &backup.address;
-        refusals.push(Finding::new(
-            std::slice::from_ref(node),
+        refusals.push(Finding::of(node,
             format!("{node} does not have the address {address}, at which the swarm of the backup looks for its manager"),
             format!("give {node} this address as a second one, until others are managers: `ip addr add {address}/24 dev eth0`"),
         ));
     }
     match &host.facts.engine {
-        Engine::Running(running) if is_older(&running.version, &backup.engine) => {
-            refusals.push(Finding::new(
-                std::slice::from_ref(node),
-                format!(
-                    "Docker {} on {node} is older than {}, which wrote the backup",
-                    running.version, backup.engine
-                ),
-                "upgrade it first: `skep upgrade engine`",
-            ))
-        }
+        Engine::Running(running) if is_older(&running.version, &backup.engine) => refusals.push(Finding::of(
+            node,
+            format!(
+                "Docker {} on {node} is older than {}, which wrote the backup",
+                running.version, backup.engine
+            ),
+            "upgrade it first: `skep upgrade engine`",
+        )),
         Engine::Running(_) => {}
-        _ => refusals.push(Finding::new(
-            std::slice::from_ref(node),
+        _ => refusals.push(Finding::of(
+            node,
             format!("the engine of {node} does not run"),
             format!("run `skep up --limit {node}` first, or look at `journalctl -u docker` there"),
         )),
@@ -160,11 +156,7 @@ pub fn recover(view: &View<'_>, lost: &BTreeSet<NodeName>) -> Plan {
     }
     let Ok(advertise) = files.address.parse() else {
         let message = format!("the address that {best} advertised is not known");
-        return refused(vec![Finding::new(
-            std::slice::from_ref(best),
-            message,
-            "restore a backup: `skep swarm restore`",
-        )]);
+        return refused(vec![Finding::of(best, message, "restore a backup: `skep swarm restore`")]);
     };
     let revive = SwarmAction::Revive {
         root: root(&view.hosts[best]),
@@ -173,8 +165,7 @@ pub fn recover(view: &View<'_>, lost: &BTreeSet<NodeName>) -> Plan {
         locked: files.locked,
     };
     let mut plan = alone(view, membership, best, revive);
-    plan.warnings.push(Finding::new(
-        std::slice::from_ref(best),
+    plan.warnings.push(Finding::of(best,
         format!(
             "{best} has the longest log of the managers that answer; changes of the last moments may be lost if only \
              others had them"

@@ -21,17 +21,17 @@ pub(super) fn forget(plan: &mut SwarmPlan, input: &PlannerInput<'_>, managers: &
                 *managers = after;
             }
             if ghost.availability != "active" {
-                plan.warnings.push(Finding {
-                    nodes: vec![node.name.clone()],
-                    message: format!(
+                plan.warnings.push(Finding::of(
+                    &node.name,
+                    format!(
                         "{} had the availability {} before it was reinstalled, and joins again as active",
                         node.name, ghost.availability
                     ),
-                    help: format!(
+                    format!(
                         "to restore the availability, run `docker node update --availability {}` for it",
                         ghost.availability
                     ),
-                });
+                ));
             }
             plan.step(&node.name, SwarmAction::Forget { node_id: ghost.id.clone(), manager });
         }
@@ -42,17 +42,14 @@ pub(super) fn forget(plan: &mut SwarmPlan, input: &PlannerInput<'_>, managers: &
 pub(super) fn promote(plan: &mut SwarmPlan, input: &PlannerInput<'_>, managers: &mut Managers) {
     for (node, node_id, ready) in members(input, Role::Worker, Role::Manager) {
         if !ready {
-            plan.problems.push(Finding {
-                nodes: vec![node.name.clone()],
-                message: format!(
+            plan.problems.push(Finding::of(
+                &node.name,
+                format!(
                     "{} is not ready, so it is not promoted: a manager that is off only raises the quorum",
                     node.name
                 ),
-                help: format!(
-                    "look for the cause with `docker info` on {}, then run `skep up` again",
-                    node.name
-                ),
-            });
+                format!("look for the cause with `docker info` on {}, then run `skep up` again", node.name),
+            ));
             continue;
         }
         if let Some(problem) = disk::too_full_for_new_manager(input.view, &node.name) {

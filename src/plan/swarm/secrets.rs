@@ -19,15 +19,15 @@ pub fn new_root(view: &View<'_>) -> Plan {
         let off = named(membership, roster, |record| record.state != "ready");
         match off.is_empty() {
             true => Ok(Some(SwarmAction::ReplaceRoot)),
-            false => Err(Finding {
-                message: format!(
+            false => Err(Finding::new(
+                &off,
+                format!(
                     "the root certificate is not replaced while {} does not answer: that would only end once it \
                      is back",
                     join(&off)
                 ),
-                help: "switch it on; only if it is lost for good, run `skep node rm` for it".to_owned(),
-                nodes: off,
-            }),
+                "switch it on; only if it is lost for good, run `skep node rm` for it",
+            )),
         }
     })
 }
@@ -44,22 +44,19 @@ pub fn new_unlock_key(view: &View<'_>) -> Plan {
     through_manager(view, |membership, roster| {
         let off = named(membership, roster, |record| is_manager(record) && !is_reachable(record));
         if !roster.cluster.autolock {
-            return Err(Finding {
-                nodes: Vec::new(),
-                message: "the swarm has no unlock key, because it is not locked".to_owned(),
-                help: "lock it with `skep swarm lock`".to_owned(),
-            });
+            return Err(Finding::new(
+                &[],
+                "the swarm has no unlock key, because it is not locked",
+                "lock it with `skep swarm lock`",
+            ));
         }
         match off.is_empty() {
             true => Ok(Some(SwarmAction::ReplaceUnlockKey)),
-            false => Err(Finding {
-                message: format!(
-                    "the unlock key is not replaced while {} is off: it needs the old key",
-                    join(&off)
-                ),
-                help: "bring the manager back first".to_owned(),
-                nodes: off,
-            }),
+            false => Err(Finding::new(
+                &off,
+                format!("the unlock key is not replaced while {} is off: it needs the old key", join(&off)),
+                "bring the manager back first",
+            )),
         }
     })
 }

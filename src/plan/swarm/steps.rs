@@ -202,15 +202,15 @@ fn converge(plan: &mut SwarmPlan, input: &PlannerInput<'_>, roster: &OurSwarm) {
     outsiders::remove(plan, input, roster, &mut managers, true);
     unheard::restart(plan, input, managers);
     if managers.spare() < before.spare() {
-        plan.warnings.push(Finding {
-            nodes: Vec::new(),
-            message: format!(
+        plan.warnings.push(Finding::new(
+            &[],
+            format!(
                 "the swarm survives the loss of {} more managers now, and of {} afterwards",
                 before.spare(),
                 managers.spare()
             ),
-            help: "keep more nodes as managers if you do not want that".to_owned(),
-        });
+            "keep more nodes as managers if you do not want that",
+        ));
     }
     refuse_even(plan, view.inventory, managers.total);
     plan.labels = labels::steps(input, roster, &plan.steps);
@@ -285,11 +285,11 @@ fn options(plan: &mut SwarmPlan, inventory: &Inventory, roster: &OurSwarm) {
         plan.step(&roster.via, SwarmAction::Configure { task_history });
     }
     let mut fixed = |what: &str, has: String, shall: String| {
-        plan.warnings.push(Finding {
-            nodes: Vec::new(),
-            message: format!("the swarm's {what} is {has}, not {shall}: it is fixed when a swarm is made"),
-            help: format!("write {has} to the inventory, or make a new swarm"),
-        });
+        plan.warnings.push(Finding::new(
+            &[],
+            format!("the swarm's {what} is {has}, not {shall}: it is fixed when a swarm is made"),
+            format!("write {has} to the inventory, or make a new swarm"),
+        ));
     };
     let networks =
         |list: &mut dyn Iterator<Item = IpNet>| list.map(|net| net.trunc()).collect::<BTreeSet<_>>();
@@ -309,13 +309,11 @@ fn options(plan: &mut SwarmPlan, inventory: &Inventory, roster: &OurSwarm) {
 fn refuse_even(plan: &mut SwarmPlan, inventory: &Inventory, managers: usize) {
     let desired = inventory.managers().count();
     if managers.is_multiple_of(2) && managers > 0 && desired % 2 == 1 {
-        plan.problems.push(Finding {
-            nodes: Vec::new(),
-            message: format!("the swarm will have {managers} managers, not {desired}: {}", even(managers)),
-            help:
-                "bring the missing ones up and run `skep up` again, or add the other managers to the inventory"
-                    .to_owned(),
-        });
+        plan.problems.push(Finding::new(
+            &[],
+            format!("the swarm will have {managers} managers, not {desired}: {}", even(managers)),
+            "bring the missing ones up and run `skep up` again, or add the other managers to the inventory",
+        ));
     }
 }
 

@@ -147,12 +147,11 @@ impl Undo {
         let total = self.managers.total;
         let changed = plan.steps().any(|(_, step)| matches!(step.action, crate::plan::Action::Swarm(_)));
         if changed && total > 0 && total.is_multiple_of(2) {
-            let finding = Finding {
-                nodes: Vec::new(),
-                message: format!("the swarm would have {total} managers: {}", even(total)),
-                help: "run `skep up`, which finishes what the inventory asks for, or undo the runs after this one first"
-                    .to_owned(),
-            };
+            let finding = Finding::new(
+                &[],
+                format!("the swarm would have {total} managers: {}", even(total)),
+                "run `skep up`, which finishes what the inventory asks for, or undo the runs after this one first",
+            );
             // An undo that does not change the number of managers makes nothing worse.
             let findings = if total == self.before { &mut plan.warnings } else { &mut plan.refusals };
             findings.push(finding);
@@ -237,11 +236,11 @@ impl Undo {
     }
 
     fn problem(&mut self, node: &NodeName, message: String, help: String) {
-        self.problems.push(Finding { nodes: vec![node.clone()], message, help });
+        self.problems.push(Finding::of(node, message, help));
     }
 
     fn warn(&mut self, node: &NodeName, message: String, help: String) {
-        self.warnings.push(Finding { nodes: vec![node.clone()], message, help });
+        self.warnings.push(Finding::of(node, message, help));
     }
 }
 

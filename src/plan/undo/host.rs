@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::cluster::membership::NodeStanding;
 use crate::cluster::{Finding, View};
 use crate::inventory::model::NodeName;
-use crate::plan::distribution::ENGINES;
 use crate::plan::undo::PastRun;
 use crate::plan::{Action, Phase, Step};
 use crate::resource::{Change, Receipt};
+use crate::rules::distribution::ENGINES;
 
 /// Plans the undo on the hosts, and collects the findings.
 pub(super) struct Undo<'a> {
@@ -39,11 +39,11 @@ impl<'a> Undo<'a> {
         let observed = match self.view.hosts.get(node)?.observed.get(&back.key()?) {
             Some(Ok(observed)) => observed,
             Some(Err(fault)) => {
-                self.failed.push(Finding {
-                    nodes: vec![node.clone()],
-                    message: format!("{node}: {fault}"),
-                    help: fault.help.clone().unwrap_or_else(|| "run the undo again".to_owned()),
-                });
+                self.failed.push(Finding::of(
+                    node,
+                    format!("{node}: {fault}"),
+                    fault.help.clone().unwrap_or_else(|| "run the undo again".to_owned()),
+                ));
                 return None;
             }
             None => unreachable!("all that an undo may ask for was observed: {:?}", back.key()),
@@ -73,26 +73,22 @@ impl<'a> Undo<'a> {
     }
 
     fn warn(&mut self, node: &NodeName, message: String) {
-        self.warnings.push(Finding {
-            nodes: vec![node.clone()],
+        self.warnings.push(Finding::of(
+            node,
             message,
-            help: format!("`skep runs show {} -v` shows what the run did", self.past_run.run),
-        });
+            format!("`skep runs show {} -v` shows what the run did", self.past_run.run),
+        ));
     }
 
     /// What cannot be undone.
     pub(super) fn problems(&self) -> Vec<Finding> {
-        let held = self.held.iter().map(|(node, what)| Finding {
-            nodes: vec![node.clone()],
-            message: format!(
+        let held = self.held.iter().map(|(node, what)| Finding::of(node, format!(
                 "{node} is in a swarm, so its engine and what the engine needs stay: {}",
                 what.join(", ")
-            ),
-            help: format!(
+            ), format!(
                 "to undo this too, first undo the run in which {node} joined (`skep runs`); then run `skep undo {}` again",
                 self.past_run.run
-            ),
-        });
+            )));
         held.chain(self.failed.iter().cloned()).collect()
     }
 

@@ -69,14 +69,14 @@ fn role_still_wanted(view: &View<'_>, step: &Step) -> Option<Finding> {
         _ => return None,
     };
     let node = view.inventory.node(&step.node).filter(|node| node.role != role)?;
-    Some(Finding {
-        nodes: vec![node.name.clone()],
-        message: format!(
+    Some(Finding::of(
+        &node.name,
+        format!(
             "the inventory still wants {} as a {}, so the next `skep up` changes it again",
             node.name, node.role
         ),
-        help: format!("write `role: {role}` at {}:{}", view.inventory.path.display(), node.place.line),
-    })
+        format!("write `role: {role}` at {}:{}", view.inventory.path.display(), node.place.line),
+    ))
 }
 
 /// Stops the engines of members that stay one after another, as `skep up` does.
@@ -99,11 +99,7 @@ fn within_reach(past_run: &PastRun, view: &View<'_>) -> (BTreeSet<NodeName>, Vec
     let mut problems = Vec::new();
     let nodes: BTreeSet<&NodeName> = past_run.list.iter().map(|done| &done.node).collect();
     for node in nodes.into_iter().filter(|node| view.choices.includes(node)) {
-        let problem = |message: String, help: &str| Finding {
-            nodes: vec![node.clone()],
-            message,
-            help: help.to_owned(),
-        };
+        let problem = |message: String, help: &str| Finding::of(node, message, help);
         if view.inventory.node(node).is_none() {
             problems.push(problem(
                 format!("{node} is not in the inventory any more, so what the run did there stays"),
@@ -130,27 +126,28 @@ fn within_reach(past_run: &PastRun, view: &View<'_>) -> (BTreeSet<NodeName>, Vec
 fn remaining(past_run: &PastRun, view: &View<'_>) -> Vec<Finding> {
     let help = format!("`skep runs show {}` shows what is known of the run", past_run.run);
     let lasting = past_run.lasting.iter().filter(|(node, _)| view.choices.includes(node));
-    let lasting = lasting.map(|(node, title)| Finding {
-        nodes: vec![node.clone()],
-        message: format!("`{title}` on {node} stays: it cannot be undone"),
-        help: help.clone(),
+    let lasting = lasting.map(|(node, title)| {
+        Finding::of(node, format!("`{title}` on {node} stays: it cannot be undone"), help.clone())
     });
-    let open =
-        past_run.open.iter().filter(|(node, _)| view.choices.includes(node)).map(|(node, title)| Finding {
-            nodes: vec![node.clone()],
-            message: format!(
+    let open = past_run.open.iter().filter(|(node, _)| view.choices.includes(node)).map(|(node, title)| {
+        Finding::of(
+            node,
+            format!(
                 "the run was killed in the middle of `{title}` on {node}: the changes of this step are not \
              recorded, and stay"
             ),
-            help: help.clone(),
-        });
-    let unread = (past_run.unread > 0).then(|| Finding {
-        nodes: Vec::new(),
-        message: format!(
-            "{} of the run's journal cannot be read; the changes recorded there stay",
-            lines(past_run.unread)
-        ),
-        help: help.clone(),
+            help.clone(),
+        )
+    });
+    let unread = (past_run.unread > 0).then(|| {
+        Finding::new(
+            &[],
+            format!(
+                "{} of the run's journal cannot be read; the changes recorded there stay",
+                lines(past_run.unread)
+            ),
+            help.clone(),
+        )
     });
     lasting.chain(open).chain(unread).collect()
 }

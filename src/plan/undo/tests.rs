@@ -355,7 +355,7 @@ fn the_run_that_made_a_swarm_ends_it_only_when_nothing_is_left_in_it() {
     let refused = undo(&without, &world);
     assert!(refused.is_empty());
     assert!(told(&refused)[0].contains("it has members that stay: n4"), "{:?}", told(&refused));
-    assert!(refused.refusals[0].help.contains("`skep runs`"));
+    assert!(refused.refusals[0].help().contains("`skep runs`"));
     let holdings = Holdings { services: 2, secrets: 0, configs: 1 };
     let refused = make(&all, &world.view(), holdings);
     assert!(refused.is_empty() && told(&refused)[0].contains("it holds 2 services, 1 config"));

@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use known::{Known, Uses, judge, release};
 use offers::{Offers, Update};
 
-use super::distribution::{self, DOCKER_ENGINE, ENGINE, RUNTIME, VERSIONED};
 use super::draft::{Draft, keep_to_limit};
 use super::in_turn;
 use crate::cluster::{Finding, Host, View};
@@ -16,6 +15,7 @@ use crate::facts::Engine;
 use crate::inventory::model::{EngineSource, NodeName, RebootPolicy};
 use crate::plan::{Action, PhaseName, Plan, Step, engine};
 use crate::resource::{Change, Observed, packages, reboot};
+use crate::rules::distribution::{self, DOCKER_ENGINE, ENGINE, RUNTIME, VERSIONED};
 
 /// Which packages to upgrade.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -62,13 +62,13 @@ pub fn upgrade(view: &View<'_>, found: &Found, scope: Scope) -> Plan {
     for (name, offers) in &found.offers {
         let Some(host) = view.hosts.get(name).filter(|_| view.choices.includes(name)) else { continue };
         if let Some(trouble) = &offers.trouble {
-            plan.warnings.push(Finding {
-                nodes: vec![name.clone()],
-                message: format!(
+            plan.warnings.push(Finding::of(
+                name,
+                format!(
                     "{name}: apt could not fetch all package lists, so there may be newer versions: {trouble}"
                 ),
-                help: format!("run `apt-get update` on {name}"),
-            });
+                format!("run `apt-get update` on {name}"),
+            ));
         }
         let updates = updates(view, offers, scope);
         let unfinished = unfinished(host);
@@ -92,14 +92,11 @@ pub fn upgrade(view: &View<'_>, found: &Found, scope: Scope) -> Plan {
     judge_engines(view, found, scope, plan);
     if !waiting.is_empty() {
         let nodes: Vec<NodeName> = waiting.into_iter().collect();
-        plan.warnings.push(Finding {
-            message: format!(
-                "{} must be rebooted afterwards: `boot.reboot` is `never`",
-                crate::cluster::join(&nodes)
-            ),
-            help: "reboot one manager at a time".to_owned(),
-            nodes,
-        });
+        plan.warnings.push(Finding::new(
+            &nodes,
+            format!("{} must be rebooted afterwards: `boot.reboot` is `never`", crate::cluster::join(&nodes)),
+            "reboot one manager at a time",
+        ));
     }
     if phases.contains_key(&PhaseName::Engine) {
         in_turn::arrange(view, &mut draft);
@@ -182,7 +179,7 @@ fn judge_engines(view: &View<'_>, found: &Found, scope: Scope, plan: &mut Plan) 
     }
     for ((is_refusal, message, help), nodes) in told {
         let findings = if is_refusal { &mut plan.refusals } else { &mut plan.warnings };
-        findings.push(Finding { nodes, message, help });
+        findings.push(Finding::new(&nodes, message, help));
     }
 }
 

@@ -1,7 +1,8 @@
 //! What changed since an earlier audit, as text.
 
 use super::{Row, names_width, tone, whom, word};
-use crate::audit::{Change, ChangeKind, Changes, NodeChange, NodeChanged, Severity};
+use crate::audit::{Change, ChangeKind, Changes, NodeChange, NodeChanged};
+use crate::cluster::Severity;
 use crate::report::surface::{Surface, Tone};
 use crate::report::text::clean;
 

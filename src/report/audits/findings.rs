@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use crate::audit::{Evidence, Report, Severity, Verdict};
+use crate::audit::Report;
+use crate::cluster::{Evidence, Finding, Severity};
 use crate::inventory::model::NodeName;
 
 /// The same result of a check for one or more nodes.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Finding<'a> {
+pub(super) struct Grouped<'a> {
     /// The check's ID.
     pub(super) check: &'a str,
     /// How bad it is.
@@ -32,15 +33,15 @@ pub(super) struct Detail<'a, T> {
 }
 
 /// Merges verdicts. The findings are in the order of their first verdicts.
-pub(super) fn merged(verdicts: &[Verdict]) -> Vec<Finding<'_>> {
+pub(super) fn merged(verdicts: &[Finding]) -> Vec<Grouped<'_>> {
     let mut places = HashMap::new();
-    let mut findings: Vec<Finding<'_>> = Vec::new();
+    let mut findings: Vec<Grouped<'_>> = Vec::new();
     for verdict in verdicts {
-        let Verdict { check, severity, message, nodes, evidence, remedy } = verdict;
+        let Finding { check, severity, message, nodes, evidence, remedy } = verdict;
         let place = *places.entry((check, severity, message, nodes.is_empty())).or_insert(findings.len());
         if place == findings.len() {
             let (nodes, evidence, remedy) = Default::default();
-            findings.push(Finding { check, severity: *severity, message, nodes, evidence, remedy });
+            findings.push(Grouped { check, severity: *severity, message, nodes, evidence, remedy });
         }
         let finding = &mut findings[place];
         add_nodes(&mut finding.nodes, nodes);
@@ -107,18 +108,18 @@ pub(super) fn counts(report: &Report) -> Counts {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::audit::Judgement;
+    use crate::cluster::Finding;
 
-    fn verdict(nodes: &[&str], judgement: Judgement) -> Verdict {
-        Verdict {
+    fn verdict(nodes: &[&str], judgement: Finding) -> Finding {
+        Finding {
             check: "clock".to_owned(),
             ..judgement.about(nodes.iter().map(|node| NodeName::from(*node)))
         }
     }
 
-    fn told(verdicts: &[Verdict]) -> Vec<String> {
+    fn told(verdicts: &[Finding]) -> Vec<String> {
         let names = |nodes: &[NodeName]| nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join("+");
-        let evidence = |finding: &Finding<'_>| {
+        let evidence = |finding: &Grouped<'_>| {
             let said =
                 finding.evidence.iter().map(|said| format!("{}:{}", names(&said.nodes), said.items[0].text));
             said.collect::<Vec<_>>().join(" ")
@@ -131,8 +132,8 @@ mod tests {
 
     #[test]
     fn what_nodes_share_is_one_finding_and_what_they_do_not_stays_apart() {
-        let off = |text: &str| Judgement::error("is off").seen("clock", text);
-        let table: &[(&[Verdict], &[&str])] = &[
+        let off = |text: &str| Finding::error("is off").seen("clock", text);
+        let table: &[(&[Finding], &[&str])] = &[
             (&[], &[]),
             (&[verdict(&["n1"], off("4 s"))], &["n1 is off (:4 s)"]),
             (&[verdict(&["n1"], off("4 s")), verdict(&["n2"], off("4 s"))], &["n1+n2 is off (:4 s)"]),
@@ -141,11 +142,11 @@ mod tests {
                 &["n1+n2 is off (n1:4 s n2:5 s)"],
             ),
             (
-                &[verdict(&["n1"], off("4 s")), verdict(&["n2"], Judgement::warning("is off"))],
+                &[verdict(&["n1"], off("4 s")), verdict(&["n2"], Finding::warning("is off"))],
                 &["n1 is off (:4 s)", "n2 is off ()"],
             ),
             (
-                &[verdict(&["n1"], off("4 s")), verdict(&["n2"], Judgement::error("is off"))],
+                &[verdict(&["n1"], off("4 s")), verdict(&["n2"], Finding::error("is off"))],
                 &["n1+n2 is off (n1:4 s)"],
             ),
             (

@@ -21,9 +21,10 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-use super::findings::{Finding, counts, merged};
+use super::findings::{Grouped, counts, merged};
 use super::{changes, title, word};
-use crate::audit::{Change, Changes, Check, NodeChanged, Report, Severity};
+use crate::audit::{Change, Changes, Check, NodeChanged, Report};
+use crate::cluster::Severity;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::mask::masked;
@@ -250,7 +251,7 @@ fn node(report: &Report, key: usize) -> PageNode<'_> {
     }
 }
 
-fn groups(report: &Report, found: &[Finding<'_>], checks: &[&Check]) -> Vec<Group> {
+fn groups(report: &Report, found: &[Grouped<'_>], checks: &[&Check]) -> Vec<Group> {
     let kinds = [Severity::Error, Severity::Warning, Severity::Unknown, Severity::Note, Severity::Ok];
     let group = |severity| Group {
         sign: sign(severity),

@@ -1,5 +1,5 @@
 use super::*;
-use crate::audit::Verdict;
+use crate::cluster::Finding;
 
 pub(super) fn sample() -> Report {
     Report::read(include_str!("../../../tests/fixtures/audit/v1.json")).unwrap()
@@ -91,7 +91,7 @@ fn an_audit_that_found_nothing_says_so_in_one_line() {
 #[test]
 fn of_long_evidence_only_the_first_lines_are_shown() {
     let mut report = sample();
-    let errors: Vec<Verdict> =
+    let errors: Vec<Finding> =
         report.verdicts.iter().filter(|verdict| verdict.severity == Severity::Error).cloned().collect();
     report.verdicts = errors[..1].to_vec();
     let one = report.verdicts[0].evidence[0].clone();

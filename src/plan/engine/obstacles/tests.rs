@@ -43,7 +43,7 @@ fn told(findings: &[Finding]) -> String {
     findings
         .iter()
         .filter(about_managers)
-        .map(|finding| format!("{}\n{}\n", finding.message, finding.help))
+        .map(|finding| format!("{}\n{}\n", finding.message, finding.help()))
         .collect()
 }
 

@@ -1,3 +1,4 @@
+use crate::plan::Action;
 use std::collections::BTreeMap;
 
 use crate::cluster::world::{World, down, interface, lead, outside, record, running};
@@ -69,7 +70,7 @@ fn messages(findings: &[Finding]) -> Vec<&str> {
 fn assert_findings(case: &str, findings: &[Finding], expected: &[&str]) {
     assert_eq!(findings.len(), expected.len(), "{case}: {:?}", messages(findings));
     for (finding, part) in findings.iter().zip(expected) {
-        let text = format!("{} | {}", finding.message, finding.help);
+        let text = format!("{} | {}", finding.message, finding.help());
         assert!(text.contains(part), "{case}: {text}");
     }
 }
@@ -744,7 +745,9 @@ fn no_advice_takes_a_member_out_of_a_swarm_that_has_a_leader() {
         for world in [one, two, fewer].iter().chain(&unwell) {
             let (view, plan) = (world.view(), plan(world));
             let status = crate::cluster::health::Health::of(&view).findings(&view);
-            for Finding { help, .. } in [status, plan.refusals, plan.problems, plan.warnings].concat() {
+            for help in
+                [status, plan.refusals, plan.problems, plan.warnings].concat().iter().map(Finding::help)
+            {
                 assert!(
                     !["swarm leave", "node rm", "remove it", "remove them"]
                         .iter()

@@ -92,11 +92,11 @@ impl Undo {
             None
         };
         if let Some((why, help)) = refused {
-            self.refusals.push(Finding {
-                nodes: vec![node.clone()],
-                message: format!("the swarm {name}, which the run made, is not ended: it {why}"),
-                help: help.to_owned(),
-            });
+            self.refusals.push(Finding::of(
+                node,
+                format!("the swarm {name}, which the run made, is not ended: it {why}"),
+                help,
+            ));
             return Vec::new();
         }
         self.managers = Managers { total: 0, reachable: 0 };

@@ -5,9 +5,10 @@ use std::collections::HashMap;
 use serde::Serialize;
 
 use super::parts::{LOST, Sign, Whom, sign, whom};
-use crate::audit::{Check, Family, Report, Severity};
+use crate::audit::{Check, Family, Report};
+use crate::cluster::Severity;
 use crate::inventory::model::NodeName;
-use crate::report::audits::findings::Finding;
+use crate::report::audits::findings::Grouped;
 
 /// If there are more columns than this, their headings are vertical.
 const LEVEL: usize = 10;
@@ -55,7 +56,7 @@ struct Cell {
 }
 
 impl Matrix {
-    pub(super) fn of(report: &Report, found: &[Finding<'_>], checks: &[&Check]) -> Self {
+    pub(super) fn of(report: &Report, found: &[Grouped<'_>], checks: &[&Check]) -> Self {
         let cluster = found.iter().any(|finding| finding.nodes.is_empty());
         let names =
             cluster.then_some(None).into_iter().chain(report.nodes.iter().map(|node| Some(&node.name)));
@@ -93,7 +94,7 @@ fn column(report: &Report, name: Option<&NodeName>) -> Column {
     }
 }
 
-fn cell(column: &Column, id: &str, numbers: &[usize], found: &[Finding<'_>]) -> Cell {
+fn cell(column: &Column, id: &str, numbers: &[usize], found: &[Grouped<'_>]) -> Cell {
     let worst = numbers.iter().min_by_key(|number| found[**number].severity).copied();
     let name = &column.whom.name;
     let told = match worst {
@@ -112,7 +113,7 @@ fn cell(column: &Column, id: &str, numbers: &[usize], found: &[Finding<'_>]) -> 
 }
 
 /// The checks with findings, by family and in the order of all checks. Checks that skep does not know come last.
-fn by_family<'a>(found: &[Finding<'a>], checks: &[&'a Check]) -> Vec<(&'static str, Vec<&'a str>)> {
+fn by_family<'a>(found: &[Grouped<'a>], checks: &[&'a Check]) -> Vec<(&'static str, Vec<&'a str>)> {
     let mut families: Vec<(Option<Family>, Vec<&str>)> = Vec::new();
     let mut add = |family, id| match families.iter_mut().find(|(known, _)| *known == family) {
         Some((_, ids)) if ids.contains(&id) => {}

@@ -5,9 +5,10 @@ use std::collections::HashMap;
 use serde::Serialize;
 
 use super::parts::sign;
-use crate::audit::{Protocol, Reach, Report, Severity, Try, TryResult};
+use crate::audit::{Protocol, Reach, Report, Try, TryResult};
+use crate::cluster::Severity;
 use crate::inventory::model::NodeName;
-use crate::report::audits::findings::Finding;
+use crate::report::audits::findings::Grouped;
 use crate::report::audits::ports::{Grid, Pair};
 
 /// If there are more nodes than this, only nodes with a problem are shown.
@@ -55,7 +56,7 @@ struct PortCell {
 }
 
 impl Network {
-    pub(super) fn of(report: &Report, reach: &Reach, found: &[Finding<'_>]) -> Self {
+    pub(super) fn of(report: &Report, reach: &Reach, found: &[Grouped<'_>]) -> Self {
         let findings = by_way(found);
         let grid = Grid::of(report, reach);
         let pairs: HashMap<_, _> = grid.pairs.iter().map(|pair| ((pair.from, pair.to), pair)).collect();
@@ -121,7 +122,7 @@ fn empty(itself: bool) -> PortCell {
 }
 
 /// The numbers of the findings, by check and place of the evidence. The place names the two nodes.
-fn by_way<'a>(found: &'a [Finding<'_>]) -> Findings<'a> {
+fn by_way<'a>(found: &'a [Grouped<'_>]) -> Findings<'a> {
     let bad = found.iter().enumerate().filter(|(_, finding)| finding.severity < Severity::Ok);
     let ways = bad.flat_map(|(number, finding)| {
         let evidence = finding.evidence.iter().flat_map(|said| said.items);
@@ -170,7 +171,8 @@ fn of_mtu(pair: &Pair<'_>, findings: &Findings<'_>) -> PortCell {
 mod tests {
     use super::*;
     use crate::audit::world::cluster;
-    use crate::audit::{PathMtu, Verdict, check};
+    use crate::audit::{PathMtu, check};
+    use crate::cluster::Finding;
     use crate::report::audits::findings::merged;
     use crate::report::audits::tests::sample;
 
@@ -198,7 +200,7 @@ mod tests {
         let audited = cluster().reach(reach.clone());
         let said = |id: &str| {
             let verdicts = audited.verdicts(check(id).unwrap()).into_iter();
-            verdicts.map(|verdict| Verdict { check: id.to_owned(), ..verdict }).collect::<Vec<_>>()
+            verdicts.map(|verdict| Finding { check: id.to_owned(), ..verdict }).collect::<Vec<_>>()
         };
         let verdicts = [said("ports"), said("mtu")].concat();
         let found = merged(&verdicts);

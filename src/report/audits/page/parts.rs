@@ -3,9 +3,10 @@
 use serde::Serialize;
 
 use super::key;
-use crate::audit::{Check, Evidence, Report, Severity};
+use crate::audit::{Check, Report};
+use crate::cluster::{Evidence, Severity};
 use crate::inventory::model::NodeName;
-use crate::report::audits::findings::{Detail, Finding};
+use crate::report::audits::findings::{Detail, Grouped};
 use crate::report::audits::word;
 use crate::report::errors::quoted;
 
@@ -120,7 +121,7 @@ struct Remedy {
 }
 
 impl PageFinding {
-    pub(super) fn of(report: &Report, number: usize, finding: &Finding<'_>, checks: &[&Check]) -> Self {
+    pub(super) fn of(report: &Report, number: usize, finding: &Grouped<'_>, checks: &[&Check]) -> Self {
         let check = checks.iter().find(|check| check.id == finding.check);
         let nodes: Vec<_> = match finding.nodes.is_empty() {
             true => vec![Whom { key: "c".to_owned(), name: "cluster".to_owned() }],

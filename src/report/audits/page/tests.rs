@@ -1,5 +1,6 @@
 use super::*;
-use crate::audit::{Evidence, Family, TryResult};
+use crate::audit::{Family, TryResult};
+use crate::cluster::Evidence;
 use crate::report::audits::tests::{day_before, sample};
 
 const OVERLAY: &Check = &Check {
@@ -103,7 +104,7 @@ fn an_audit_of_nothing_and_a_large_one_are_pages_too() {
     report.verdicts = report
         .nodes
         .iter()
-        .map(|node| crate::audit::Verdict { nodes: vec![node.name.clone()], ..bad.clone() })
+        .map(|node| crate::cluster::Finding { nodes: vec![node.name.clone()], ..bad.clone() })
         .collect();
     let page = shown(&report);
     assert_eq!(page.matches("<details class=\"finding ").count(), 1);

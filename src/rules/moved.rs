@@ -6,7 +6,7 @@ use crate::cluster::{Finding, Host, View};
 use crate::inventory::model::Node;
 
 /// One warning for each moved node, with the line of the inventory to change.
-pub(super) fn warnings(view: &View<'_>) -> Vec<Finding> {
+pub(crate) fn warnings(view: &View<'_>) -> Vec<Finding> {
     let nodes = view.inventory.nodes.iter();
     nodes.filter_map(|node| warning(view, node, view.hosts.get(&node.name)?)).collect()
 }
@@ -16,18 +16,17 @@ fn warning(view: &View<'_>, node: &Node, host: &Host) -> Option<Finding> {
     let interfaces = &host.facts.network;
     let own = interfaces.iter().find(|interface| interface.mac == *mac)?;
     let (now, _) = own.addresses.iter().find(|(address, _)| address.is_ipv4() == wanted.is_ipv4())?;
-    (!interfaces.iter().any(|interface| interface.has(wanted))).then(|| Finding {
-        nodes: vec![node.name.clone()],
-        message: format!(
-            "{} has moved: its network card {mac} has the address {now}, not {wanted}",
-            node.name
-        ),
-        help: format!(
-            "write `address: {now}` to {} ({}:{}), or make your router always give it the same address",
-            node.name,
-            view.inventory.path.display(),
-            node.place.line
-        ),
+    (!interfaces.iter().any(|interface| interface.has(wanted))).then(|| {
+        Finding::of(
+            &node.name,
+            format!("{} has moved: its network card {mac} has the address {now}, not {wanted}", node.name),
+            format!(
+                "write `address: {now}` to {} ({}:{}), or make your router always give it the same address",
+                node.name,
+                view.inventory.path.display(),
+                node.place.line
+            ),
+        )
     })
 }
 

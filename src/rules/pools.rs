@@ -11,7 +11,7 @@ use crate::cluster::{Finding, Host, View};
 use crate::facts::Facts;
 use crate::facts::inspection::network::Route;
 use crate::inventory::model::{NodeName, Swarm};
-use crate::plan::engine_options::{self, Options};
+use crate::rules::engine_options::{self, Options};
 use crate::subnets::{Purpose, Taken, overlap};
 
 /// The option of the engine that names its pools.
@@ -43,7 +43,7 @@ pub(crate) enum Trouble {
 }
 
 /// Warns of problems with the pools, before anything is changed.
-pub(super) fn warnings(view: &View<'_>) -> Vec<Finding> {
+pub(crate) fn warnings(view: &View<'_>) -> Vec<Finding> {
     let mut warnings: Vec<Finding> = Vec::new();
     for node in &view.inventory.nodes {
         let Some(host) = view.hosts.get(&node.name) else { continue };
@@ -71,7 +71,7 @@ pub(crate) fn of_engine(view: &View<'_>, name: &NodeName, host: &Host) -> Option
     let avoided = avoided_by_engine(&host.facts);
     let is_room = |wanted| avoided.leave_room(&pools, wanted);
     let found = |trouble, message: String| {
-        let finding = Finding { nodes: vec![name.clone()], message, help: engine_remedy(view) };
+        let finding = Finding::of(name, message, engine_remedy(view));
         Some((trouble, finding))
     };
     let whose = if written { format!("`{OPTION}`") } else { "Docker's own address pools".to_owned() };
@@ -121,14 +121,14 @@ fn of_swarm(view: &View<'_>) -> Option<Finding> {
     };
     let (name, pool, who) = view.hosts.iter().find_map(hit)?;
     let pool = if wanted.address_pool.is_empty() { Swarm::DEFAULT_POOL } else { IpNet::V4(pool) };
-    Some(Finding {
-        nodes: vec![name],
-        message: format!(
+    Some(Finding::new(
+        &[name],
+        format!(
             "overlay networks will be taken from {pool}, and {who} lies in it: an overlay network will make \
              it unreachable"
         ),
-        help: swarm_remedy(view),
-    })
+        swarm_remedy(view),
+    ))
 }
 
 /// The pools of an engine with these options, and whether somebody has configured them.

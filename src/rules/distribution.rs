@@ -9,28 +9,28 @@ use crate::facts::System;
 pub(crate) const ENGINE: &str = "docker.io";
 
 /// Packages that contain an engine, or that an engine needs to run.
-pub(super) const ENGINES: &[&str] =
+pub(crate) const ENGINES: &[&str] =
     &[ENGINE, CLIENT, "containerd", "runc", "docker-ce", "docker-ce-cli", "containerd.io", "moby-engine"];
 
 /// The engine's client, if it is a package of its own.
-pub(super) const CLIENT: &str = "docker-cli";
+pub(crate) const CLIENT: &str = "docker-cli";
 
 /// The container runtime that the distribution's engine needs.
-pub(super) const RUNTIME: &str = "containerd";
+pub(crate) const RUNTIME: &str = "containerd";
 
 /// Docker's own engine.
 pub(crate) const DOCKER_ENGINE: &str = "docker-ce";
 
 /// Docker's packages, as its documentation installs them.
-pub(super) const DOCKER: &[&str] =
+pub(crate) const DOCKER: &[&str] =
     &[DOCKER_ENGINE, "docker-ce-cli", "containerd.io", "docker-buildx-plugin", "docker-compose-plugin"];
 
 /// Packages that have the version of the engine.
-pub(super) const VERSIONED: &[&str] = &[DOCKER_ENGINE, "docker-ce-cli", ENGINE, CLIENT];
+pub(crate) const VERSIONED: &[&str] = &[DOCKER_ENGINE, "docker-ce-cli", ENGINE, CLIENT];
 
 /// Packages that conflict with Docker's, because they contain the same files
 /// (<https://docs.docker.com/engine/install/debian/>).
-pub(super) const IN_DOCKERS_WAY: &[&str] = &[
+pub(crate) const IN_DOCKERS_WAY: &[&str] = &[
     ENGINE,
     CLIENT,
     RUNTIME,
@@ -42,7 +42,7 @@ pub(super) const IN_DOCKERS_WAY: &[&str] = &[
 ];
 
 /// Packages that conflict with the distribution's engine, because they contain the same files.
-pub(super) const IN_DISTROS_WAY: &[&str] = &[
+pub(crate) const IN_DISTROS_WAY: &[&str] = &[
     DOCKER_ENGINE,
     "docker-ce-cli",
     "docker-ce-rootless-extras",
@@ -54,10 +54,10 @@ pub(super) const IN_DISTROS_WAY: &[&str] = &[
 ];
 
 /// The path of `dockerd` in Docker's package.
-pub(super) const DOCKERS_PROGRAM: &str = "/usr/bin/dockerd";
+pub(crate) const DOCKERS_PROGRAM: &str = "/usr/bin/dockerd";
 
 /// The path of `dockerd` in Debian's package.
-pub(super) const DEBIANS_PROGRAM: &str = "/usr/sbin/dockerd";
+pub(crate) const DEBIANS_PROGRAM: &str = "/usr/sbin/dockerd";
 
 /// Releases of Debian whose `docker.io` is known to have `dockerd` at [`DEBIANS_PROGRAM`].
 const SBIN_RELEASES: &[&str] = &["bullseye", "bookworm", "trixie"];
@@ -66,7 +66,7 @@ const SBIN_RELEASES: &[&str] = &["bullseye", "bookworm", "trixie"];
 pub(crate) const DOCKER_URL: &str = "https://download.docker.com/linux";
 
 /// The fingerprint of the key that signs Docker's packages (<https://docs.docker.com/engine/install/debian/>).
-pub(super) const DOCKER_FINGERPRINT: &str = "9DC858229FC7DD38854AE2D88D81803C0EBFCD88";
+pub(crate) const DOCKER_FINGERPRINT: &str = "9DC858229FC7DD38854AE2D88D81803C0EBFCD88";
 
 /// Packages that the engine needs but only recommends. Minimal images lack them, and apt does not install them if
 /// recommended packages are turned off.
@@ -119,11 +119,11 @@ const BUILT: &[Built] = &[
 
 /// Where on Docker's server a host's packages are.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Place {
+pub(crate) struct Place {
     /// Docker's name of the distribution.
-    pub(super) distribution: &'static str,
+    pub(crate) distribution: &'static str,
     /// The code name of the release, which is the name of its suite.
-    pub(super) suite: String,
+    pub(crate) suite: String,
 }
 
 /// The distribution and the code name of a host's packages: its own, or those of the distribution that it is based on.
@@ -143,7 +143,7 @@ fn base(system: &System) -> Option<(&'static Built, &str)> {
 }
 
 /// The suite of a repository that is not Docker's own.
-pub(super) fn suite(system: &System) -> Option<String> {
+pub(crate) fn suite(system: &System) -> Option<String> {
     base(system).map(|(_, codename)| codename.to_owned()).filter(|codename| !codename.is_empty())
 }
 
@@ -151,7 +151,7 @@ pub(super) fn suite(system: &System) -> Option<String> {
 ///
 /// # Errors
 /// Fails if Docker builds no packages for the distribution, the release or the architecture of the host.
-pub(super) fn docker_has(system: &System) -> Result<Place, String> {
+pub(crate) fn docker_has(system: &System) -> Result<Place, String> {
     let name = &system.pretty_name;
     let (built, codename) = base(system).ok_or_else(|| format!("Docker has no packages for {name}"))?;
     if !built.suites.contains(&codename) {
@@ -173,12 +173,12 @@ pub(super) fn docker_has(system: &System) -> Result<Place, String> {
 }
 
 /// Whether the engine's client is a package of its own.
-pub(super) fn client_apart(system: &System) -> bool {
+pub(crate) fn client_apart(system: &System) -> bool {
     debian(system).is_some_and(|release| !CLIENT_INSIDE.contains(&release))
 }
 
 /// Whether the distribution's engine is older than 25.0.
-pub(super) fn has_old_engine(system: &System) -> bool {
+pub(crate) fn has_old_engine(system: &System) -> bool {
     debian(system).is_some_and(|release| OLD_ENGINE.contains(&release))
 }
 
@@ -190,7 +190,7 @@ fn debian(system: &System) -> Option<&str> {
 }
 
 /// The path of `dockerd` in the distribution's package. None if the path is unknown.
-pub(super) fn distros_program(system: &System) -> Option<&'static str> {
+pub(crate) fn distros_program(system: &System) -> Option<&'static str> {
     let is_debian = system.id == "debian" && SBIN_RELEASES.contains(&system.codename.as_str());
     is_debian.then_some(DEBIANS_PROGRAM)
 }

@@ -2,37 +2,20 @@
 
 use std::path::Path;
 
-use super::super::{AuditedHost, Check, Family, Judgement};
 use super::SKEP_UP;
-use super::each_server;
 use super::export::{self, Export};
+use crate::cluster::Finding;
 use crate::facts::inspection::nfs::{ETAB, File};
 use crate::resource::exports::{FILE, Flaw, FlawKind, Parsed, parse, served::same_client};
+use crate::rules::InspectedHost;
 use crate::words::count;
 
-pub(in crate::audit) const EXPORT_FILES: Check = Check {
-    id: "nfs-export-files",
-    family: Family::Nfs,
-    title: "exports files have no mistakes",
-    explanation: "exportfs reads /etc/exports and /etc/exports.d/*.exports, and small mistakes have large \
-        effects. A blank before `(` exports the directory read-only to the named client, and with those \
-        options to everybody. A line without a client exports the directory to everybody. exportfs reports \
-        no failure in either case. An unknown option, or a blank within the parentheses, drops that line and \
-        every later line of the file. An IPv6 address in brackets is treated as a pattern that matches \
-        nobody. If two lines export one directory to one client, the second is ignored. The check reads the \
-        files as exportfs of nfs-utils does, and compares each line with the exports in force \
-        (/var/lib/nfs/etab). A line that lets everybody write to a directory is an error. All other mistakes \
-        are warnings, because skep owns only one of these files. The check covers nodes that share \
-        something, by the inventory or already.",
-    examine: |case| each_server(case, judge),
-};
-
-fn judge(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+pub(crate) fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let nfs = subject.nfs();
     let unread =
         nfs.unread.iter().filter(|(path, _)| path.starts_with("/etc") || path.as_path() == Path::new(ETAB));
     let mut found: Vec<_> = unread
-        .map(|(path, cause)| Judgement::unknown(format!("{} cannot be read: {cause}", path.display())))
+        .map(|(path, cause)| Finding::unknown(format!("{} cannot be read: {cause}", path.display())))
         .collect();
     found.extend(nfs.files.iter().flat_map(flaws));
     found.extend(twins(subject));
@@ -43,7 +26,7 @@ fn judge(subject: &AuditedHost<'_>) -> Vec<Judgement> {
         return Vec::new();
     }
     super::or_ok(found, || {
-        let ok = Judgement::ok(format!(
+        let ok = Finding::ok(format!(
             "no mistakes in {} of {}",
             count(lines, "export"),
             count(nfs.files.len(), "file")
@@ -53,7 +36,7 @@ fn judge(subject: &AuditedHost<'_>) -> Vec<Judgement> {
 }
 
 /// Judges the lines of a file that exportfs rejects or misunderstands.
-fn flaws(file: &File) -> Vec<Judgement> {
+fn flaws(file: &File) -> Vec<Finding> {
     let parsed = parse(&file.text);
     let ends = |flaw: &Flaw| matches!(flaw.kind, FlawKind::Options { .. } | FlawKind::Unknown { .. });
     // One such flaw often causes another one in the rest of its line, which is not reported.
@@ -64,13 +47,13 @@ fn flaws(file: &File) -> Vec<Judgement> {
     flaws.map(|(_, flaw)| flawed(file, flaw, &parsed)).collect()
 }
 
-fn flawed(file: &File, flaw: &Flaw, parsed: &Parsed) -> Judgement {
+fn flawed(file: &File, flaw: &Flaw, parsed: &Parsed) -> Finding {
     let (place, line) = (format!("{}:{}", file.path.display(), flaw.line), flaw.line);
     let text =
         usize::try_from(line).ok().and_then(|line| file.text.lines().nth(line - 1)).unwrap_or_default();
     let path = file.path.display();
     let again = if file.path == Path::new(FILE) { SKEP_UP } else { "exportfs -ra" };
-    let judgement = match &flaw.kind {
+    let finding = match &flaw.kind {
         FlawKind::World { path: shared } => {
             let shared = shared.display();
             let message = |what| {
@@ -79,15 +62,15 @@ fn flawed(file: &File, flaw: &Flaw, parsed: &Parsed) -> Judgement {
                      client"
                 )
             };
-            let judgement = match world_options(parsed, line).iter().any(|option| option == "rw") {
-                true => Judgement::error(message(" for writing")),
-                false => Judgement::warning(message("")),
+            let finding = match world_options(parsed, line).iter().any(|option| option == "rw") {
+                true => Finding::error(message(" for writing")),
+                false => Finding::warning(message("")),
             };
             match text.contains(" (") || text.contains("\t(") {
                 true => {
-                    judgement.remedy(format!(r"sed -i '{line}s/[[:space:]]\+(/(/g' {path} && exportfs -ra"))
+                    finding.remedy(format!(r"sed -i '{line}s/[[:space:]]\+(/(/g' {path} && exportfs -ra"))
                 }
-                false => judgement.remedy(format!(
+                false => finding.remedy(format!(
                     "in {path}, line {line}: name the clients, such as `{shared} 192.168.2.0/24(ro)`; then \
                      `exportfs -ra`"
                 )),
@@ -95,11 +78,11 @@ fn flawed(file: &File, flaw: &Flaw, parsed: &Parsed) -> Judgement {
         }
         FlawKind::Bracketed { client } => {
             let plain = client.replace(['[', ']'], "");
-            Judgement::warning(format!("{place} exports to nobody: {}", flaw.kind)).remedy(format!(
+            Finding::warning(format!("{place} exports to nobody: {}", flaw.kind)).remedy(format!(
                 "in {path}, line {line}: write `{plain}` instead of `{client}`; then `{again}`"
             ))
         }
-        FlawKind::Relative { .. } => Judgement::warning(format!("{place} exports nothing: {}", flaw.kind))
+        FlawKind::Relative { .. } => Finding::warning(format!("{place} exports nothing: {}", flaw.kind))
             .remedy(format!("in {path}, line {line}: begin the path with `/`; then `{again}`")),
         FlawKind::Options { .. } | FlawKind::Unknown { .. } => {
             let lost = match parsed.entries.iter().filter(|(other, _)| *other > line).count() {
@@ -107,19 +90,20 @@ fn flawed(file: &File, flaw: &Flaw, parsed: &Parsed) -> Judgement {
                 1 => "so neither the line nor the export after it is exported".to_owned(),
                 more => format!("so neither the line nor the {more} exports after it are exported"),
             };
-            let judgement = Judgement::warning(format!("{place} has an error, {lost}: {}", flaw.kind));
+            let finding = Finding::warning(format!("{place} has an error, {lost}: {}", flaw.kind));
             match file.path == Path::new(FILE) {
-                true => judgement.remedy(SKEP_UP),
-                false => judgement
-                    .remedy(format!("correct line {line} of {path} (`man 5 exports`); then `{again}`")),
+                true => finding.remedy(SKEP_UP),
+                false => {
+                    finding.remedy(format!("correct line {line} of {path} (`man 5 exports`); then `{again}`"))
+                }
             }
         }
     };
-    judgement.seen(place, text)
+    finding.seen(place, text)
 }
 
 /// Judges lines that exportfs ignores, because an earlier line exports the same directory to the same client.
-fn twins(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+fn twins(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let written = export::written(subject);
     let twin = |(index, second): (usize, &Export)| {
         let first = written[..index].iter().find(|first| {
@@ -132,14 +116,11 @@ fn twins(subject: &AuditedHost<'_>) -> Vec<Judgement> {
         let (path, client) = (second.entry.path.display(), &second.entry.client);
         let message =
             format!("{} is ignored: {} already exports {path} to {client}", second.place(), first.place());
-        let judgement = if first.options == second.options {
-            Judgement::note(message)
-        } else {
-            Judgement::warning(message)
-        };
+        let finding =
+            if first.options == second.options { Finding::note(message) } else { Finding::warning(message) };
         Some(
             first
-                .seen(second.seen(judgement))
+                .seen(second.seen(finding))
                 .remedy(format!("remove the line {}; then `exportfs -ra`", second.place())),
         )
     };
@@ -147,7 +128,7 @@ fn twins(subject: &AuditedHost<'_>) -> Vec<Judgement> {
 }
 
 /// Judges correct lines that are not in force. The check of exports covers skep's own file.
-fn unserved(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+fn unserved(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let nfs = subject.nfs();
     if nfs.etab.is_none() || nfs.threads.is_none_or(|threads| threads == 0) {
         return Vec::new();
@@ -165,7 +146,7 @@ fn unserved(subject: &AuditedHost<'_>) -> Vec<Judgement> {
         .map(|export| {
             let (path, client) = (export.entry.path.display(), &export.entry.client);
             export
-                .seen(Judgement::warning(format!(
+                .seen(Finding::warning(format!(
                     "{} is not in force: {path} is not exported to {client}",
                     export.place()
                 )))
@@ -175,7 +156,7 @@ fn unserved(subject: &AuditedHost<'_>) -> Vec<Judgement> {
 }
 
 /// Judges exports in force that are in no file. The check of exports covers those of the shares' directories.
-fn unwritten(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+fn unwritten(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let written = export::written(subject);
     let shared: Vec<_> = subject.serves().map(|share| real(subject, &share.path)).collect();
     let in_force = export::told(subject);
@@ -186,7 +167,7 @@ fn unwritten(subject: &AuditedHost<'_>) -> Vec<Judgement> {
         .map(|served| {
             let (path, client) = (served.entry.path.display(), &served.entry.client);
             served
-                .seen(Judgement::note(format!("{path} is exported to {client}, but no file says so")))
+                .seen(Finding::note(format!("{path} is exported to {client}, but no file says so")))
                 .remedy(format!("`exportfs -u {client}:{path}` on {} stops that", subject.node.name))
         })
         .collect()
@@ -194,7 +175,7 @@ fn unwritten(subject: &AuditedHost<'_>) -> Vec<Judgement> {
 
 /// Whether an export in force may come from a written line. exportfs lists the real path behind links, and the full
 /// name of a host that the file names by its address or short name.
-fn serves(subject: &AuditedHost<'_>, in_force: &Export, written: &Export) -> bool {
+fn serves(subject: &InspectedHost<'_>, in_force: &Export, written: &Export) -> bool {
     let path = &written.entry.path;
     let is_path = in_force.entry.path == *path || in_force.entry.path == real(subject, path);
     let (in_force, written) = (&in_force.entry.client, &written.entry.client);
@@ -202,7 +183,7 @@ fn serves(subject: &AuditedHost<'_>, in_force: &Export, written: &Export) -> boo
     is_path && (same_client(in_force, written) || (is_one_host(in_force) && is_one_host(written)))
 }
 
-fn real(subject: &AuditedHost<'_>, path: &Path) -> std::path::PathBuf {
+fn real(subject: &InspectedHost<'_>, path: &Path) -> std::path::PathBuf {
     subject.nfs().place(path).map_or_else(|| path.to_owned(), |place| place.real.clone())
 }
 
@@ -213,7 +194,7 @@ fn world_options(parsed: &Parsed, line: u64) -> Vec<String> {
 }
 
 /// The lines that export to everybody by mistake: `/etc/exports:3`.
-pub(super) fn world(subject: &AuditedHost<'_>) -> Vec<String> {
+pub(super) fn world(subject: &InspectedHost<'_>) -> Vec<String> {
     let flaws = subject.nfs().files.iter().flat_map(|file| {
         parse(&file.text)
             .flaws

@@ -5,34 +5,17 @@ use std::path::Path;
 
 use ipnet::IpNet;
 
-use super::super::{AuditedHost, Check, Family, Judgement};
-use super::each_server;
 use super::export::{self, Export};
 use super::files;
+use crate::cluster::Finding;
 use crate::inventory::{is_everyone, network};
+use crate::rules::InspectedHost;
 use crate::words::count;
-
-pub(in crate::audit) const ACCESS: Check = Check {
-    id: "nfs-access",
-    family: Family::Nfs,
-    title: "who may use exports",
-    explanation: "NFS trusts what a client says about its users, so an export is only as safe as every \
-        computer that may mount it. The check looks at all exports: in the inventory, in the files, and in \
-        force. These exports endanger data and are errors: a directory that everybody may write to; \
-        `no_root_squash` for everybody or for public addresses; and a directory with the system's own \
-        secrets (/, /etc, /root, Docker's). These are warnings: everybody may read; clients with public \
-        addresses; `no_root_squash` with `rw`, which gives root of every client the rights of root in the \
-        directory; `async`, which tells clients that data are saved before they are; and `insecure`, which \
-        lets every user of a client claim to be any other. With `all_squash`, all users are one, so \
-        `insecure` is only a note: clients behind NAT need it. It is best to name your own networks, to keep \
-        `root_squash`, and to use `all_squash,anonuid=…,anongid=…` if all clients write as one user.",
-    examine: |case| each_server(case, judge),
-};
 
 /// Files that no other computer may read.
 const SECRETS: [&str; 4] = ["/etc/shadow", "/etc/ssh", "/root/.ssh", "/var/lib/docker/swarm"];
 
-pub(super) fn judge(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+pub(crate) fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let exports = export::all(subject);
     if exports.is_empty() {
         return Vec::new();
@@ -44,7 +27,7 @@ pub(super) fn judge(subject: &AuditedHost<'_>) -> Vec<Judgement> {
         .filter(|export| !export.told.iter().any(|place| is_by_mistake(export, place, &mistaken)));
     let found = meant.flat_map(|export| dangers(export).into_iter().map(|danger| export.seen(danger)));
     super::or_ok(found.collect(), || {
-        let ok = Judgement::ok(format!("no risk found in {}", count(exports.len(), "export")));
+        let ok = Finding::ok(format!("no risk found in {}", count(exports.len(), "export")));
         exports.iter().fold(ok, |ok, export| export.seen(ok))
     })
 }
@@ -62,7 +45,7 @@ enum Whom {
     Own,
 }
 
-fn dangers(export: &Export) -> Vec<Judgement> {
+fn dangers(export: &Export) -> Vec<Finding> {
     let (path, client) = (export.entry.path.display(), &export.entry.client);
     let (place, then) = (export.place(), export.then());
     let (whom, writes, roots) =
@@ -71,7 +54,7 @@ fn dangers(export: &Export) -> Vec<Judgement> {
     let mut found = Vec::new();
     if SECRETS.iter().any(|secret| Path::new(secret).starts_with(&export.entry.path)) {
         found.push(
-            Judgement::error(format!("{path} holds the system's own secrets, and is exported to {client}"))
+            Finding::error(format!("{path} holds the system's own secrets, and is exported to {client}"))
                 .remedy(format!(
                     "in {place}: export a separate directory, such as /srv/shared; then `{then}`"
                 )),
@@ -80,31 +63,31 @@ fn dangers(export: &Export) -> Vec<Judgement> {
     let danger = match (whom, writes, roots) {
         (Whom::Own, _, _) => None,
         (Whom::Everybody, true, true) => {
-            Some(Judgement::error(format!("{path} may be written by everybody, even as root")))
+            Some(Finding::error(format!("{path} may be written by everybody, even as root")))
         }
         (Whom::Everybody, true, false) => {
-            Some(Judgement::error(format!("{path} may be written by everybody who reaches the server")))
+            Some(Finding::error(format!("{path} may be written by everybody who reaches the server")))
         }
         (Whom::Everybody, false, _) => {
-            Some(Judgement::warning(format!("{path} may be read by everybody who reaches the server")))
+            Some(Finding::warning(format!("{path} may be read by everybody who reaches the server")))
         }
-        (Whom::Public, true, true) => Some(Judgement::error(format!(
-            "{path} may be written by {client}, a public address, even as root"
-        ))),
+        (Whom::Public, true, true) => {
+            Some(Finding::error(format!("{path} may be written by {client}, a public address, even as root")))
+        }
         (Whom::Public, _, _) => {
-            Some(Judgement::warning(format!("{path} is exported to {client}, a public address")))
+            Some(Finding::warning(format!("{path} is exported to {client}, a public address")))
         }
     };
     found.extend(danger.map(|danger| danger.remedy(name)));
     if whom == Whom::Own && writes && roots {
         found.push(
-            Judgement::warning(format!("{path} has `no_root_squash`: root on {client} is root in it, too"))
+            Finding::warning(format!("{path} has `no_root_squash`: root on {client} is root in it, too"))
                 .remedy(format!("in {place}: remove `no_root_squash`; then `{then}`")),
         );
     }
     if writes && !export.is("sync") {
         found.push(
-            Judgement::warning(format!(
+            Finding::warning(format!(
                 "{path} has `async`: a power cut can lose data that clients consider saved"
             ))
             .remedy(format!("in {place}: write `sync` instead of `async`; then `{then}`")),
@@ -112,10 +95,10 @@ fn dangers(export: &Export) -> Vec<Judgement> {
     }
     if !export.is("secure") && export.options.get("sec").is_some_and(|flavour| flavour == "sys") {
         let message = format!("{path} has `insecure`: every user of a client may claim to be any other");
-        let judgement =
-            if export.is("all_squash") { Judgement::note(message) } else { Judgement::warning(message) };
+        let finding =
+            if export.is("all_squash") { Finding::note(message) } else { Finding::warning(message) };
         found.push(
-            judgement.remedy(format!(
+            finding.remedy(format!(
                 "in {place}: remove `insecure`, unless clients are behind NAT; then `{then}`"
             )),
         );

@@ -18,7 +18,7 @@ const IMAGES_DATE_MS: i64 = 24 * 3600 * 1000;
 
 /// The change that sets a host's clock. None if a time service keeps the clock, if the clock is not far enough behind,
 /// or if synchronised nodes contradict the clock of this computer.
-pub(super) fn set_right(host: &Host, view: &View<'_>) -> Option<Change> {
+pub(crate) fn set_right(host: &Host, view: &View<'_>) -> Option<Change> {
     let clock = &host.facts.clock;
     // The host's own facts are checked first: the other hosts hardly ever matter.
     if clock.synchronised || clock.boot_ms == 0 || host.clock_offset_ms > -IMAGES_DATE_MS {
@@ -35,7 +35,7 @@ pub(super) fn set_right(host: &Host, view: &View<'_>) -> Option<Change> {
 }
 
 /// Refuses clocks that are still too far apart after the planned changes.
-pub(super) fn refusals(view: &View<'_>) -> Vec<Finding> {
+pub(crate) fn refusals(view: &View<'_>) -> Vec<Finding> {
     let offsets = view.hosts.iter().map(|(node, host)| {
         let offset = if set_right(host, view).is_some() { 0 } else { host.clock_offset_ms };
         (node.clone(), offset)
@@ -47,13 +47,11 @@ pub(super) fn refusals(view: &View<'_>) -> Vec<Finding> {
 /// The finding for a node whose clock is `lead` milliseconds ahead of the other nodes' clocks.
 pub(crate) fn finding(node: NodeName, lead: i64) -> Finding {
     let direction = if lead > 0 { "ahead of" } else { "behind" };
-    Finding {
-        message: format!("{node}'s clock is {} s {direction} the other nodes'", lead.abs() / 1000),
-        help: format!(
-            "synchronise it: run `timedatectl set-ntp true` on {node}, then check it with `timedatectl`"
-        ),
-        nodes: vec![node],
-    }
+    Finding::of(
+        &node,
+        format!("{node}'s clock is {} s {direction} the other nodes'", lead.abs() / 1000),
+        format!("synchronise it: run `timedatectl set-ntp true` on {node}, then check it with `timedatectl`"),
+    )
 }
 
 /// How far each node's clock is ahead of their median, in milliseconds.

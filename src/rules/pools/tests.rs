@@ -34,7 +34,7 @@ fn expect(world: &World, expected: &[(&str, &str)]) {
     assert_eq!(found.len(), expected.len(), "{found:#?}");
     for (finding, (message, help)) in found.iter().zip(expected) {
         assert!(finding.message.contains(message), "{message:?} is not in {finding:#?}");
-        assert!(finding.help.contains(help), "{help:?} is not in {finding:#?}");
+        assert!(finding.help().contains(help), "{help:?} is not in {finding:#?}");
     }
 }
 

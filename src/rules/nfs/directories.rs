@@ -2,43 +2,27 @@
 
 use std::path::{Path, PathBuf};
 
-use super::super::{AuditedHost, Check, Family, Judgement};
+use super::SKEP_UP;
 use super::export::{self, Export};
-use super::{SKEP_UP, each_server};
+use crate::cluster::Finding;
 use crate::facts::inspection::nfs::SERVED;
 use crate::facts::inspection::nfs::place::{Found, Place};
 use crate::inventory::model::Share;
 use crate::resource::exports::options::{Effective, effective, is_on};
+use crate::rules::InspectedHost;
 use crate::words::{list, shell_word};
 
-pub(in crate::audit) const DIRECTORIES: Check = Check {
-    id: "nfs-directories",
-    family: Family::Nfs,
-    title: "exported directories",
-    explanation: "With `rw`, clients may try to write, but the owner and mode of the directory decide \
-        whether they can. With `all_squash`, all clients write as anonuid and anongid (65534 by default). \
-        With `root_squash`, only root is mapped to that user, and most containers run as root. The check \
-        compares the share's options, `owner` and `mode` in the inventory with each other, and then with the \
-        directory. If no client can write according to the inventory, that is an error with `all_squash`, \
-        and a warning if only root cannot write. A directory that differs from the inventory is a warning, \
-        because `skep up` corrects it. A directory that everybody may write to needs the sticky bit. Without \
-        it, every user can delete the files of others: a warning. The system's own directories, home \
-        directories of users who log in, and paths behind a link cannot be shared: errors. So is a directory \
-        that was moved while clients use it (/proc/fs/nfsd/exports).",
-    examine: |case| each_server(case, judge),
-};
-
-pub(super) fn judge(subject: &AuditedHost<'_>) -> Vec<Judgement> {
-    let mut judgements = [misplaced(subject), moved(subject), of_others(subject)].concat();
-    judgements.extend(well_placed(subject).flat_map(|share| shared(subject, share)));
+pub(crate) fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
+    let mut findings = [misplaced(subject), moved(subject), of_others(subject)].concat();
+    findings.extend(well_placed(subject).flat_map(|share| shared(subject, share)));
     let exports = export::all(subject);
     let mut foreign: Vec<&Export> = exports
         .iter()
         .filter(|export| !subject.serves().any(|share| share.path == export.entry.path))
         .collect();
     export::keep_one_a_directory(&mut foreign);
-    judgements.extend(foreign.into_iter().filter_map(|export| foreign_directory(subject, export)));
-    judgements
+    findings.extend(foreign.into_iter().filter_map(|export| foreign_directory(subject, export)));
+    findings
 }
 
 /// Owner and mode of a directory.
@@ -105,7 +89,7 @@ fn refused(options: &Effective, rights: Rights) -> Option<Refused> {
 }
 
 /// The owner and mode that `skep up` gives a directory. An existing directory keeps what the inventory does not name.
-fn wanted_rights(subject: &AuditedHost<'_>, share: &Share) -> Rights {
+fn wanted_rights(subject: &InspectedHost<'_>, share: &Share) -> Rights {
     let named = Rights { mode: share.mode, uid: share.owner.uid, gid: share.owner.gid };
     let Some(there) = subject.nfs().place(&share.path).and_then(|place| Rights::of(&place.found)) else {
         return named;
@@ -123,22 +107,22 @@ const SYSTEM: [&str; 18] = [
 
 /// Judges shares of directories that cannot be shared: the system's own, the home of a user who logs in, or a path
 /// behind a link.
-pub(super) fn misplaced(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+pub(super) fn misplaced(subject: &InspectedHost<'_>) -> Vec<Finding> {
     subject.serves().filter_map(|share| misplaced_share(subject, share)).collect()
 }
 
 /// Judges existing files that clients cannot change, because all clients write as one other user.
-pub(super) fn of_others(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+pub(super) fn of_others(subject: &InspectedHost<'_>) -> Vec<Finding> {
     well_placed(subject).filter_map(|share| files_of_others(subject, share)).collect()
 }
 
 /// The shares that are not refused. Advice about the owners of the others would break the system or its logins.
-fn well_placed<'a>(subject: &'a AuditedHost<'_>) -> impl Iterator<Item = &'a Share> {
+fn well_placed<'a>(subject: &'a InspectedHost<'_>) -> impl Iterator<Item = &'a Share> {
     subject.serves().filter(|share| misplaced_share(subject, share).is_none())
 }
 
 /// Whether the system or logins may depend on who owns the files below a directory.
-fn needs_its_owners(subject: &AuditedHost<'_>, path: &Path) -> bool {
+fn needs_its_owners(subject: &InspectedHost<'_>, path: &Path) -> bool {
     const OF_PROGRAMS: [&str; 8] =
         ["/boot", "/etc", "/root", "/run", "/usr", "/var/lib", "/var/log", "/var/spool"];
     OF_PROGRAMS.iter().any(|own| path.starts_with(own))
@@ -147,7 +131,7 @@ fn needs_its_owners(subject: &AuditedHost<'_>, path: &Path) -> bool {
         || subject.nfs().homes.keys().any(|home| home.starts_with(path))
 }
 
-fn files_of_others(subject: &AuditedHost<'_>, share: &Share) -> Option<Judgement> {
+fn files_of_others(subject: &InspectedHost<'_>, share: &Share) -> Option<Finding> {
     let options = effective(&share.options);
     let id = |name: &str| options.get(name).and_then(|id| id.parse::<u32>().ok()).unwrap_or(65534);
     let (uid, gid) = (id("anonuid"), id("anongid"));
@@ -161,14 +145,14 @@ fn files_of_others(subject: &AuditedHost<'_>, share: &Share) -> Option<Judgement
     let message = format!(
         "files in {path} belong to {owners}, but all clients write as {uid}:{gid} and cannot change them"
     );
-    let judgement = Judgement::warning(message).seen(path.to_string(), format!("files of {owners}"));
+    let finding = Finding::warning(message).seen(path.to_string(), format!("files of {owners}"));
     if needs_its_owners(subject, &share.path) {
         let at = subject.at(share);
-        return Some(judgement.remedy(format!(
+        return Some(finding.remedy(format!(
             "in {at}: name a directory of its own, or the owner in `anonuid` and `anongid`"
         )));
     }
-    Some(judgement.remedy(format!(
+    Some(finding.remedy(format!(
         "chown -R {uid}:{gid} {}   # on {}",
         shell_word(&path.to_string()),
         subject.node.name
@@ -177,7 +161,7 @@ fn files_of_others(subject: &AuditedHost<'_>, share: &Share) -> Option<Judgement
 
 /// Judges directories that were moved while clients use them. The clients still write there, but no other client finds the
 /// files.
-pub(super) fn moved(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+pub(super) fn moved(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let exports = export::told(subject);
     let is_exported = |path: &Path| {
         let real =
@@ -186,7 +170,7 @@ pub(super) fn moved(subject: &AuditedHost<'_>) -> Vec<Judgement> {
     };
     let moved = subject.nfs().served.iter().filter(|path| !exports.is_empty() && !is_exported(path));
     let judge = |path: &PathBuf| {
-        Judgement::error(format!(
+        Finding::error(format!(
             "clients use {}, a directory that was moved there after it was shared",
             path.display()
         ))
@@ -199,7 +183,7 @@ pub(super) fn moved(subject: &AuditedHost<'_>) -> Vec<Judgement> {
     moved.map(judge).collect()
 }
 
-fn misplaced_share(subject: &AuditedHost<'_>, share: &Share) -> Option<Judgement> {
+fn misplaced_share(subject: &InspectedHost<'_>, share: &Share) -> Option<Finding> {
     let (path, nfs, at) = (share.path.display(), subject.nfs(), subject.at(share));
     let real = nfs.place(&share.path).map_or(&share.path, |place| &place.real);
     let (message, instead) = if SYSTEM.iter().any(|own| real == Path::new(own)) {
@@ -217,30 +201,29 @@ fn misplaced_share(subject: &AuditedHost<'_>, share: &Share) -> Option<Judgement
         return None;
     };
     let remedy = format!("in {at}: `path: {}`; then `{SKEP_UP}`", instead.display());
-    Some(Judgement::error(message).seen(at, format!("path: {path}")).remedy(remedy))
+    Some(Finding::error(message).seen(at, format!("path: {path}")).remedy(remedy))
 }
 
-fn shared(subject: &AuditedHost<'_>, share: &Share) -> Vec<Judgement> {
+fn shared(subject: &InspectedHost<'_>, share: &Share) -> Vec<Finding> {
     let (options, path, at) = (effective(&share.options), share.path.display(), subject.at(share));
     let wanted = wanted_rights(subject, share);
     let place = subject.nfs().place(&share.path);
     let there = place.and_then(|place| Rights::of(&place.found));
     let is_or_will_be = if there == Some(wanted) { "is" } else { "will be" };
-    let written = |judgement: Judgement| {
-        judgement
-            .seen(at.as_str(), format!("options: [{}], owner and mode {wanted}", share.options.join(", ")))
+    let written = |finding: Finding| {
+        finding.seen(at.as_str(), format!("options: [{}], owner and mode {wanted}", share.options.join(", ")))
     };
     let mut found = Vec::new();
     match refused(&options, wanted) {
         Some(Refused::All(uid, gid)) => found.push(
-            written(Judgement::error(format!(
+            written(Finding::error(format!(
                 "no client can write to {path}: all write as {uid}:{gid}, but the directory {is_or_will_be} \
                  {wanted}"
             )))
             .remedy(format!("in {at}: `owner: {uid}:{gid}`; then `{SKEP_UP}`")),
         ),
         Some(Refused::Root(uid, gid)) => found.push(
-            written(Judgement::warning(format!(
+            written(Finding::warning(format!(
                 "containers that run as root cannot write to {path}: they write as {uid}:{gid}, but the \
                  directory {is_or_will_be} {wanted}"
             )))
@@ -256,28 +239,28 @@ fn shared(subject: &AuditedHost<'_>, share: &Share) -> Vec<Judgement> {
             format!("{path} {is_or_will_be} writable for everybody, without the sticky bit ({wanted})");
         let sticky = wanted.mode | 0o1000;
         found.push(
-            written(Judgement::warning(message))
+            written(Finding::warning(message))
                 .remedy(format!("in {at}: `mode: \"{sticky:04o}\"`; then `{SKEP_UP}`")),
         );
     }
     if let Some(place) = place {
         found.extend(as_found(place, wanted, &options));
     }
-    super::or_ok(found, || written(Judgement::ok(format!("{path} is {wanted}, as its clients need it"))))
+    super::or_ok(found, || written(Finding::ok(format!("{path} is {wanted}, as its clients need it"))))
 }
 
 /// Judges the directory itself. Returns `None` if it is as the inventory wants it.
-fn as_found(place: &Place, wanted: Rights, options: &Effective) -> Option<Judgement> {
+fn as_found(place: &Place, wanted: Rights, options: &Effective) -> Option<Finding> {
     let path = place.path.display();
     let Some(is) = Rights::of(&place.found) else {
         return match &place.found {
-            Found::Absent => Some(Judgement::note(format!("{path} does not exist yet")).remedy(SKEP_UP)),
+            Found::Absent => Some(Finding::note(format!("{path} does not exist yet")).remedy(SKEP_UP)),
             Found::Other => Some(
-                Judgement::error(format!("{path} should be shared, but is not a directory"))
+                Finding::error(format!("{path} should be shared, but is not a directory"))
                     .seen(place.real.display().to_string(), "is not a directory")
                     .remedy(format!("ls -l {path}; move it away, then `{SKEP_UP}`")),
             ),
-            Found::Failed(cause) => Some(Judgement::unknown(format!("{path} cannot be inspected: {cause}"))),
+            Found::Failed(cause) => Some(Finding::unknown(format!("{path} cannot be inspected: {cause}"))),
             // The check of file systems reports it.
             _ => None,
         };
@@ -292,28 +275,28 @@ fn as_found(place: &Place, wanted: Rights, options: &Effective) -> Option<Judgem
         _ if is.are_unsafe() => format!("{path} is writable for everybody, without the sticky bit ({is})"),
         _ => format!("{path} is {is}, not {wanted}"),
     };
-    Some(Judgement::warning(cause).seen(place.real.display().to_string(), is.to_string()).remedy(SKEP_UP))
+    Some(Finding::warning(cause).seen(place.real.display().to_string(), is.to_string()).remedy(SKEP_UP))
 }
 
 /// Judges an exported directory that is not in the inventory.
-fn foreign_directory(subject: &AuditedHost<'_>, export: &Export) -> Option<Judgement> {
+fn foreign_directory(subject: &InspectedHost<'_>, export: &Export) -> Option<Finding> {
     let place = subject.nfs().place(&export.entry.path)?;
     let path = place.path.display();
-    let judgement = match Rights::of(&place.found) {
+    let finding = match Rights::of(&place.found) {
         Some(rights) if rights.are_unsafe() && export.is("rw") => {
-            Judgement::warning(format!("{path} is writable for everybody, without the sticky bit ({rights})"))
+            Finding::warning(format!("{path} is writable for everybody, without the sticky bit ({rights})"))
                 .seen(place.real.display().to_string(), rights.to_string())
                 .remedy(format!("chmod +t {path}"))
         }
-        None if place.found == Found::Absent => Judgement::warning(format!(
+        None if place.found == Found::Absent => Finding::warning(format!(
             "{path} is exported, but does not exist"
         ))
         .remedy(format!("mkdir -p {path}, or remove the line from {}; then `exportfs -ra`", export.place())),
         None if place.found == Found::Other => {
-            Judgement::warning(format!("{path} is exported, but is not a directory"))
+            Finding::warning(format!("{path} is exported, but is not a directory"))
                 .remedy(format!("remove the line from {}; then `exportfs -ra`", export.place()))
         }
         _ => return None,
     };
-    Some(export.seen(judgement))
+    Some(export.seen(finding))
 }

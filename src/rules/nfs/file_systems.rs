@@ -2,31 +2,16 @@
 
 use std::path::Path;
 
-use super::super::{AuditedHost, Check, Family, Judgement};
+use super::SKEP_UP;
 use super::export::{self, Export};
-use super::{SKEP_UP, each_server};
+use crate::cluster::Finding;
 use crate::facts::inspection::nfs::declared::Declared;
 use crate::facts::inspection::nfs::is_nfs;
 use crate::facts::inspection::nfs::place::{Found, Place};
 use crate::host::mounts::Row;
+use crate::rules::InspectedHost;
 
-pub(in crate::audit) const FILE_SYSTEMS: Check = Check {
-    id: "nfs-file-systems",
-    family: Family::Nfs,
-    title: "file systems of exports",
-    explanation: "Clients keep handles that must mean the same file after a reboot of the server. overlayfs \
-        has such handles only if it is mounted with nfs_export=on. File systems of programs (FUSE), in \
-        memory (tmpfs) or of another server need an `fsid=` of their own. Otherwise exporting fails: an \
-        error. Files in memory, zram included, are lost at each boot, and file systems without owners (vfat, \
-        exfat) do not store the owners of files: warnings. The check reads from /proc/self/mountinfo \
-        which file system a directory lies on, and from /etc/fstab and the units of /etc/systemd/system \
-        which disc is intended. If that disc is not mounted, clients write to the card below it: an error. \
-        If it is mounted, but may be missing at boot (nofail, noauto), the export needs the option \
-        `mountpoint`: then nothing is exported without the disc. It is a warning if the option is missing.",
-    examine: |case| each_server(case, judge),
-};
-
-fn judge(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+pub(crate) fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let exports = export::all(subject);
     let mut directories: Vec<&Export> = exports.iter().collect();
     export::keep_one_a_directory(&mut directories);
@@ -34,32 +19,32 @@ fn judge(subject: &AuditedHost<'_>) -> Vec<Judgement> {
 }
 
 /// Judges the shares whose file system cannot be exported, or loses files.
-pub(super) fn unfit(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+pub(super) fn unfit(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let wanted = export::all(subject).into_iter().filter(|export| export.wanted);
     let judge = |export: Export| {
         let place = subject.nfs().place(&export.entry.path)?;
         let on = place.on.as_ref()?;
-        kind(subject, &export, place, on).map(|judgement| seen(judgement, place, on))
+        kind(subject, &export, place, on).map(|finding| seen(finding, place, on))
     };
     wanted.filter_map(judge).collect()
 }
 
-fn judge_export(subject: &AuditedHost<'_>, export: &Export) -> Vec<Judgement> {
+fn judge_export(subject: &InspectedHost<'_>, export: &Export) -> Vec<Finding> {
     let path = export.entry.path.display();
     let Some(place) = subject.nfs().place(&export.entry.path) else { return Vec::new() };
     let Some(on) = &place.on else {
-        return vec![Judgement::unknown(format!("the file system of {path} is unknown"))];
+        return vec![Finding::unknown(format!("the file system of {path} is unknown"))];
     };
     let found = [disc(subject, export, place, on), kind(subject, export, place, on)];
-    let found = found.into_iter().flatten().map(|judgement| seen(judgement, place, on)).collect();
+    let found = found.into_iter().flatten().map(|finding| seen(finding, place, on)).collect();
     super::or_ok(found, || {
-        seen(Judgement::ok(format!("{path} lies on {} ({})", on.info.fstype, on.info.source)), place, on)
+        seen(Finding::ok(format!("{path} lies on {} ({})", on.info.fstype, on.info.source)), place, on)
     })
 }
 
-fn seen(judgement: Judgement, place: &Place, on: &Row) -> Judgement {
+fn seen(finding: Finding, place: &Place, on: &Row) -> Finding {
     let info = &on.info;
-    judgement.seen(
+    finding.seen(
         "/proc/self/mountinfo",
         format!(
             "{}: {} {} at {} ({})",
@@ -73,7 +58,7 @@ fn seen(judgement: Judgement, place: &Place, on: &Row) -> Judgement {
 }
 
 /// What is wrong with the kind of file system.
-fn kind(subject: &AuditedHost<'_>, export: &Export, place: &Place, on: &Row) -> Option<Judgement> {
+fn kind(subject: &InspectedHost<'_>, export: &Export, place: &Place, on: &Row) -> Option<Finding> {
     let (path, at, then, info) = (export.entry.path.display(), export.place(), export.then(), &on.info);
     let has_id = export.options.contains_key("fsid");
     let elsewhere = format!("in {at}: name a directory on a disc; then `{then}`");
@@ -81,11 +66,11 @@ fn kind(subject: &AuditedHost<'_>, export: &Export, place: &Place, on: &Row) -> 
     let fstype = info.fstype.as_str();
     match fstype {
         "overlay" if !info.options.iter().any(|option| option == "nfs_export=on") => Some(
-            Judgement::error(format!("{path} lies on overlayfs, which cannot be exported without `nfs_export=on`"))
+            Finding::error(format!("{path} lies on overlayfs, which cannot be exported without `nfs_export=on`"))
                 .remedy(if on.at == Path::new("/") { real_root(subject) } else { elsewhere }),
         ),
         "tmpfs" | "ramfs" | "devtmpfs" if !has_id => Some(
-            Judgement::error(format!("{path} lies in memory ({fstype}), which cannot be exported without `fsid=`, and is gone at each boot"))
+            Finding::error(format!("{path} lies in memory ({fstype}), which cannot be exported without `fsid=`, and is gone at each boot"))
                 .remedy(elsewhere),
         ),
         "tmpfs" | "ramfs" | "devtmpfs" => Some(volatile(export, fstype).remedy(elsewhere)),
@@ -98,19 +83,19 @@ fn kind(subject: &AuditedHost<'_>, export: &Export, place: &Place, on: &Row) -> 
             };
             let message = format!("{path} lies on a file system of {what}");
             Some(match has_id {
-                true => Judgement::warning(format!("{message}, which may be unavailable")).remedy(elsewhere),
-                false => Judgement::error(format!("{message}, which cannot be exported without `fsid=`")).remedy(elsewhere).remedy(with_id),
+                true => Finding::warning(format!("{message}, which may be unavailable")).remedy(elsewhere),
+                false => Finding::error(format!("{message}, which cannot be exported without `fsid=`")).remedy(elsewhere).remedy(with_id),
             })
         }
         "vfat" | "msdos" | "exfat" | "ntfs" | "ntfs3" => Some(
-            Judgement::warning(format!("{path} lies on {fstype}, which stores no owners"))
+            Finding::warning(format!("{path} lies on {fstype}, which stores no owners"))
                 .remedy(format!(
                     "copy it to a disc with ext4; `mkfs.ext4` would delete everything on {}",
                     info.source
                 )),
         ),
         _ if export.is("rw") && is_read_only(on) => Some(
-            Judgement::warning(format!(
+            Finding::warning(format!(
                 "{path} is exported for writing, but its file system is mounted read-only"
             ))
                 .remedy(format!("mount -o remount,rw {}", on.at.display()))
@@ -124,15 +109,15 @@ fn is_read_only(on: &Row) -> bool {
     on.info.options.iter().any(|option| option == "ro")
 }
 
-fn volatile(export: &Export, what: &str) -> Judgement {
+fn volatile(export: &Export, what: &str) -> Finding {
     let path = export.entry.path.display();
-    Judgement::warning(format!(
+    Finding::warning(format!(
         "{path} lies in memory ({what}): it is gone at each boot, and clients then see stale handles"
     ))
 }
 
 /// How to remove the overlay over the root file system.
-fn real_root(subject: &AuditedHost<'_>) -> String {
+fn real_root(subject: &InspectedHost<'_>) -> String {
     let system = &subject.facts().system;
     match (&system.armbian_board, system.variant.as_deref()) {
         (Some(_), _) => {
@@ -145,7 +130,7 @@ fn real_root(subject: &AuditedHost<'_>) -> String {
 }
 
 /// Judges whether the intended disc is mounted, and whether the export requires it.
-fn disc(subject: &AuditedHost<'_>, export: &Export, place: &Place, on: &Row) -> Option<Judgement> {
+fn disc(subject: &InspectedHost<'_>, export: &Export, place: &Place, on: &Row) -> Option<Finding> {
     let declared = subject
         .nfs()
         .declared
@@ -154,27 +139,27 @@ fn disc(subject: &AuditedHost<'_>, export: &Export, place: &Place, on: &Row) -> 
     let declared = declared.max_by_key(|declared| declared.at.components().count())?;
     let (path, at, by) = (export.entry.path.display(), declared.at.display(), &declared.by);
     let guarded = export.options.get("mountpoint");
-    let judgement = if !on.at.starts_with(&declared.at) {
-        let judgement = match guarded {
-            None => Judgement::error(format!(
+    let finding = if !on.at.starts_with(&declared.at) {
+        let finding = match guarded {
+            None => Finding::error(format!(
                 "{path} belongs on the disc of {at} ({by}), which is not mounted: clients write to the disc \
                  below it"
             )),
-            Some(_) => Judgement::warning(format!(
-                "the disc of {at} ({by}) is not mounted, so {path} is not exported"
-            )),
+            Some(_) => {
+                Finding::warning(format!("the disc of {at} ({by}) is not mounted, so {path} is not exported"))
+            }
         };
-        judgement.remedy(format!("mount {at} && exportfs -ra"))
+        finding.remedy(format!("mount {at} && exportfs -ra"))
     } else if guarded.is_none() && may_be_missing(declared) {
         let option =
             if place.real == declared.at { "mountpoint".to_owned() } else { format!("mountpoint={at}") };
         let then = if export.wanted { SKEP_UP } else { "exportfs -ra" };
-        Judgement::warning(format!("{path} is exported even if the disc of {at} ({by}) is missing at boot"))
+        Finding::warning(format!("{path} is exported even if the disc of {at} ({by}) is missing at boot"))
             .remedy(format!("in {}: add `{option}` to the options; then `{then}`", export.place()))
     } else {
         return None;
     };
-    Some(judgement.seen(
+    Some(finding.seen(
         by.as_str(),
         format!("{} {at} {} {}", declared.source, declared.fstype, declared.options.join(",")),
     ))

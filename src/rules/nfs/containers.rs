@@ -2,48 +2,25 @@
 
 use std::path::Path;
 
-use super::super::{AuditedHost, Check, CheckInput, Family, Judgement, Verdict};
 use super::SKEP_UP;
+use crate::cluster::Finding;
 use crate::facts::inspection::nfs::bound::Bound;
 use crate::facts::inspection::nfs::docker::Failed;
 use crate::facts::inspection::nfs::is_nfs;
 use crate::facts::inspection::nfs::kept::Kept;
 use crate::inventory::model::Share;
+use crate::inventory::sharing;
 use crate::resource::exports::options;
 use crate::resource::mount::unit_name;
 use crate::resource::{Key, Observed, dropin};
-use crate::stack::volumes;
-
-pub(in crate::audit) const CONTAINERS: Check = Check {
-    id: "nfs-containers",
-    family: Family::Nfs,
-    title: "containers on shares",
-    explanation: "A container binds whatever is at a path when it starts, and keeps it. If it started before \
-        the share was mounted, it writes to the directory below the mount point: on this node's own disc, \
-        where no other node sees the files. If it started before the share moved, it keeps the old mount. \
-        Both are errors, because the data are not where you look for them. The check reads the mount table \
-        of each mount namespace (/proc/PID/mountinfo), which shows this for certain. It mounts and touches \
-        nothing. Docker itself does not wait for network mounts at boot, so skep adds a drop-in to \
-        docker.service that makes it wait. If the share is set up, but the drop-in is missing, the same \
-        happens at the next boot: a warning. After you restart such a container, look below the mount point \
-        for the files that it wrote: `mount --bind / /mnt && ls /mnt/…`. If a share maps all users to one \
-        (`all_squash`), no user can give a file to another one. Images that try this when they start, as \
-        most databases do, end with an error. A container that uses such a share, also as a volume, and restarts again and \
-        again is a warning. One that ended with an error is a note. The check reads this from Docker's own \
-        files (containers/ID/config.v2.json), but only the container's log shows whether that was the cause.",
-    examine,
-};
+use crate::rules::InspectedHost;
 
 /// The unit that must wait.
 const DOCKER: &str = "docker.service";
 /// The drop-in that makes it wait.
 const DROPIN: &str = "10-skep-mounts.conf";
 
-fn examine(case: &CheckInput<'_>) -> Vec<Verdict> {
-    case.each(judge)
-}
-
-pub(super) fn judge(subject: &AuditedHost<'_>) -> Vec<Judgement> {
+pub(crate) fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let set_up = |at| subject.nfs().mounts.iter().any(|row| row.at == at && is_nfs(&row.info.fstype));
     let mounts: Vec<_> = subject.mounting().map(|(_, mount)| mount).collect();
     let ready: Vec<_> = mounts
@@ -61,11 +38,11 @@ pub(super) fn judge(subject: &AuditedHost<'_>) -> Vec<Judgement> {
     let units: Vec<_> = ready.iter().map(|mount| unit_name(&mount.at)).collect();
     found.extend(order(subject, &units));
     super::or_ok(found, || {
-        Judgement::ok("no container started before its share, and Docker waits for shares at boot")
+        Finding::ok("no container started before its share, and Docker waits for shares at boot")
     })
 }
 
-fn below(subject: &AuditedHost<'_>, bound: &Bound) -> Judgement {
+fn below(subject: &InspectedHost<'_>, bound: &Bound) -> Finding {
     let Bound { point, from, at, pid, name, container } = bound;
     let mounted = subject.nfs().mounts.iter().any(|row| row.at == *point && is_nfs(&row.info.fstype));
     let who = match container {
@@ -84,29 +61,29 @@ fn below(subject: &AuditedHost<'_>, bound: &Bound) -> Judgement {
             at.display()
         ),
     };
-    let judgement = Judgement::error(message)
+    let finding = Finding::error(message)
         .seen(format!("/proc/{pid}/mountinfo"), format!("{from} of the host's own disc at {}", at.display()));
-    let judgement = if mounted { judgement } else { judgement.remedy(SKEP_UP) };
+    let finding = if mounted { finding } else { finding.remedy(SKEP_UP) };
     match container {
-        Some(id) => judgement.remedy(format!("docker restart {id}")),
+        Some(id) => finding.remedy(format!("docker restart {id}")),
         None => {
-            judgement.remedy(format!("restart the service of the process: `systemctl status {pid}` shows it"))
+            finding.remedy(format!("restart the service of the process: `systemctl status {pid}` shows it"))
         }
     }
 }
 
-fn keeps(kept: &Kept) -> Judgement {
+fn keeps(kept: &Kept) -> Finding {
     let Kept { id, name, source, from, .. } = kept;
-    let judgement = Judgement::error(format!(
+    let finding = Finding::error(format!(
         "`{name}` keeps the old mount of {source} for {}, and does not see the current files",
         from.display()
     ));
-    let judgement = judgement.seen(format!("the mounts of container {id}"), source.as_str());
-    judgement.remedy(restart(kept))
+    let finding = finding.seen(format!("the mounts of container {id}"), source.as_str());
+    finding.remedy(restart(kept))
 }
 
 /// The command that replaces or restarts a container.
-pub(in crate::audit) fn restart(kept: &Kept) -> String {
+pub(crate) fn restart(kept: &Kept) -> String {
     match kept.service {
         true => format!("docker service update --force {}   # on a manager", kept.name),
         false => format!("docker restart {}", kept.id),
@@ -114,7 +91,7 @@ pub(in crate::audit) fn restart(kept: &Kept) -> String {
 }
 
 /// Judges a container that may have failed because the owner of a file on its share cannot be changed.
-fn squashed(subject: &AuditedHost<'_>, failed: &Failed) -> Option<Judgement> {
+fn squashed(subject: &InspectedHost<'_>, failed: &Failed) -> Option<Finding> {
     let Failed { id, name, from, code, again } = failed;
     let (share, at) = share_of(subject, from)?;
     let options = options::effective(&share.options);
@@ -127,14 +104,14 @@ fn squashed(subject: &AuditedHost<'_>, failed: &Failed) -> Option<Judgement> {
              (`all_squash`)"
         )
     };
-    let judgement = match again {
-        true => Judgement::warning(message("restarts again and again")),
-        false => Judgement::note(message("ended with an error")),
+    let finding = match again {
+        true => Finding::warning(message("restarts again and again")),
+        false => Finding::note(message("ended with an error")),
     };
     let id_of = |key| options.get(key).map_or("65534", String::as_str);
     let user = format!("{}:{}", id_of("anonuid"), id_of("anongid"));
     let seen =
-        judgement.seen(format!("docker inspect {id}"), format!("exit code {code}; uses {}", from.display()));
+        finding.seen(format!("docker inspect {id}"), format!("exit code {code}; uses {}", from.display()));
     Some(seen.remedy(format!("docker logs {id} 2>&1 | grep -i -e chown -e 'not permitted'")).remedy(format!(
         "if the log confirms it, run the container as the user of the share (`--user {user}`, in a stack \
          `user: \"{user}\"`), or give it a local volume"
@@ -142,17 +119,17 @@ fn squashed(subject: &AuditedHost<'_>, failed: &Failed) -> Option<Judgement> {
 }
 
 /// The share that a container uses, and how to name its place: by its mount point, or by the volume on it.
-fn share_of<'a>(subject: &AuditedHost<'a>, from: &Path) -> Option<(&'a Share, String)> {
+fn share_of<'a>(subject: &InspectedHost<'a>, from: &Path) -> Option<(&'a Share, String)> {
     if let Some((share, mount)) = subject.mounting().find(|(_, mount)| from.starts_with(&mount.at)) {
         return Some((share, mount.at.display().to_string()));
     }
     let volume = subject.nfs().volumes.iter().find(|volume| from.starts_with(volume.data()))?;
-    let (share, _) = volumes::share(&volume.device, &volume.options, subject.inventory)?;
+    let (share, _) = sharing::of_volume(&volume.device, &volume.options, subject.inventory)?;
     Some((share, format!("the volume `{}`", volume.name)))
 }
 
 /// Whether Docker waits for the mounts at boot.
-fn order(subject: &AuditedHost<'_>, units: &[String]) -> Option<Judgement> {
+fn order(subject: &InspectedHost<'_>, units: &[String]) -> Option<Finding> {
     if !subject.facts().engine.is_installed() || units.is_empty() {
         return None;
     }
@@ -168,7 +145,7 @@ fn order(subject: &AuditedHost<'_>, units: &[String]) -> Option<Judgement> {
         .find(|unit| !text.split_whitespace().any(|word| word.trim_start_matches("Wants=") == *unit))?;
     let said = if text.is_empty() { "does not exist" } else { text };
     Some(
-        Judgement::warning(format!(
+        Finding::warning(format!(
             "Docker does not wait for {unit} at boot: containers may start before it is mounted"
         ))
         .seen(place, said)

@@ -20,7 +20,7 @@ pub(crate) fn mixed(host: &Host) -> Option<(&str, &str)> {
 
 /// Warns of nodes that report a wrong architecture to the swarm. Their kernel has 64 bits, but their packages have 32
 /// bits, and so does the engine. Some images for Raspberry Pis are like this.
-pub(super) fn warnings(view: &View<'_>) -> Vec<Finding> {
+pub(crate) fn warnings(view: &View<'_>) -> Vec<Finding> {
     let differs = |(name, host): (&NodeName, &Host)| {
         let (kernel, packages) = mixed(host)?;
         Some((name.clone(), kernel.to_owned(), packages.to_owned()))
@@ -32,14 +32,16 @@ pub(super) fn warnings(view: &View<'_>) -> Vec<Finding> {
             None => found.push((vec![name], kernel, packages)),
         }
     }
-    let finding = |(nodes, kernel, packages): (Vec<NodeName>, String, String)| Finding {
-        message: format!(
-            "{packages} packages on an {kernel} kernel on {}: the swarm sees {kernel}, and may choose images \
+    let finding = |(nodes, kernel, packages): (Vec<NodeName>, String, String)| {
+        Finding::new(
+            &nodes,
+            format!(
+                "{packages} packages on an {kernel} kernel on {}: the swarm sees {kernel}, and may choose images \
              that the engine there cannot run",
-            list(&nodes)
-        ),
-        help: HELP.to_owned(),
-        nodes,
+                list(&nodes)
+            ),
+            HELP,
+        )
     };
     found.into_iter().map(finding).collect()
 }

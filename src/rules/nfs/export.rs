@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use super::super::{AuditedHost, Judgement};
+use crate::cluster::Finding;
 use crate::facts::inspection::nfs::ETAB;
-use crate::plan::desire;
+use crate::inventory::sharing;
 use crate::resource::exports::options::{self, Effective};
 use crate::resource::exports::{self, Entry, served::same_client};
+use crate::rules::InspectedHost;
 
 /// One export, and its sources.
 #[derive(Debug, Clone)]
@@ -38,11 +39,9 @@ impl Export {
         options::is_nfs4_root(&self.options)
     }
 
-    /// Adds its sources to a judgement, as evidence.
-    pub(super) fn seen(&self, judgement: Judgement) -> Judgement {
-        self.told
-            .iter()
-            .fold(judgement, |judgement, place| judgement.seen(place.as_str(), self.entry.to_string()))
+    /// Adds its sources to a finding, as evidence.
+    pub(super) fn seen(&self, finding: Finding) -> Finding {
+        self.told.iter().fold(finding, |finding, place| finding.seen(place.as_str(), self.entry.to_string()))
     }
 
     /// Where to change it: its first source.
@@ -63,10 +62,10 @@ impl Export {
 }
 
 /// All exports of the inventory, the files and `exportfs`. Equal ones become one export with several sources.
-pub(super) fn all(subject: &AuditedHost<'_>) -> Vec<Export> {
+pub(super) fn all(subject: &InspectedHost<'_>) -> Vec<Export> {
     let wanted = subject
         .serves()
-        .flat_map(|share| desire::entries(share).map(|entry| Export::new(entry, subject.at(share), true)));
+        .flat_map(|share| sharing::entries(share).map(|entry| Export::new(entry, subject.at(share), true)));
     let mut all: Vec<Export> = Vec::new();
     for export in wanted.chain(written(subject)).chain(told(subject)) {
         match all.iter_mut().find(|other| other.is_same(&export)) {
@@ -78,13 +77,13 @@ pub(super) fn all(subject: &AuditedHost<'_>) -> Vec<Export> {
 }
 
 /// The exports in the files.
-pub(super) fn written(subject: &AuditedHost<'_>) -> Vec<Export> {
+pub(super) fn written(subject: &InspectedHost<'_>) -> Vec<Export> {
     let files = subject.nfs().files.iter();
     files.flat_map(|file| entries(&file.path, &file.text)).collect()
 }
 
 /// The exports in force, as `exportfs` lists them.
-pub(super) fn told(subject: &AuditedHost<'_>) -> Vec<Export> {
+pub(super) fn told(subject: &InspectedHost<'_>) -> Vec<Export> {
     entries(Path::new(ETAB), subject.nfs().etab.as_deref().unwrap_or_default())
 }
 
