@@ -20,6 +20,12 @@ pub(crate) fn count(number: impl Display, noun: &str) -> String {
     format!("{number} {noun}{}", if number == "1" { "" } else { "s" })
 }
 
+/// Why an even number of managers is a mistake.
+pub(crate) fn even_managers(managers: usize) -> String {
+    let failures = if managers > 2 { count(managers / 2 - 1, "failure") } else { "no failure".to_owned() };
+    format!("{managers} managers tolerate {failures}, like {}", managers - 1)
+}
+
 /// The text in quotes, so that a shell takes it as one word.
 pub(crate) fn shell_word(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))

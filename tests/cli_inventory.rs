@@ -82,7 +82,9 @@ fn an_even_number_of_managers_is_refused_before_skep_connects() {
         let ran = skep(folder.path(), &[&["-i", "two.yml"], arguments].concat());
         let shown = format!("{}{}", ran.stdout, ran.stderr);
         assert_eq!(ran.code, 6, "{arguments:?}: {shown}");
-        for part in ["2 managers need 2 for a quorum", "write `role: worker` at two.yml:4 (n2)", place] {
+        for part in
+            ["2 managers tolerate no failure, like 1", "write `role: worker` at two.yml:4 (n2)", place]
+        {
             assert!(shown.contains(part), "{part} is not in what {arguments:?} prints: {shown}");
         }
         assert!(!shown.contains("connecting"), "{shown}");

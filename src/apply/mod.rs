@@ -6,7 +6,6 @@
 //! skep stores no state to resume from. The next run looks at the hosts and the swarm again, and plans what is left.
 
 mod clones;
-mod effect;
 mod history;
 mod journal;
 mod leave;
@@ -27,6 +26,7 @@ mod swarm;
 #[cfg(test)]
 mod tests;
 mod through;
+mod turns;
 mod volumes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,7 +37,6 @@ use futures_util::future::join_all;
 use tokio::sync::Semaphore;
 use tracing::Instrument;
 
-use effect::{StepEffect, effect, engine_comes_back, turns};
 pub use history::{Ending, FindRunError, Record, find, list};
 pub use journal::{Journal, JournalError, LOG, state_dir};
 pub use leave::{encrypted_networks, holdings, services};
@@ -46,6 +45,7 @@ pub use state_files::{ARCHIVE, NODE_KEY, fetch_state, remove_state_copies};
 pub use stop::Stop;
 pub use swarm::label_swarm;
 pub use swarm::unlock::{unlock, unlock_key};
+use turns::{Exclusion, engine_comes_back, exclusion, turns};
 
 use crate::event::{Event, Sink};
 use crate::fleet::HostSession;
@@ -142,7 +142,7 @@ struct Executor<'a> {
     forks: Semaphore,
     accounts: Mutex<Accounts>,
     /// The sorts of steps that are no longer done on any node, each with the reason.
-    held_back: Mutex<Vec<(StepEffect, Fault)>>,
+    held_back: Mutex<Vec<(Exclusion, Fault)>>,
     swarm: swarm::SwarmExecutor<'a>,
 }
 
@@ -207,7 +207,7 @@ impl Executor<'_> {
             Err(fault) => {
                 self.hold_back_others(step);
                 if matches!(step.action, Action::Change(_) | Action::Volumes(_))
-                    && effect(step) == StepEffect::Restart
+                    && exclusion(step) == Exclusion::Restart
                 {
                     self.swarm.give_tasks_back(&node).await;
                 }
@@ -223,7 +223,7 @@ impl Executor<'_> {
                 let receipt = self.reboot(&step.node, change).await?;
                 Ok(Done { receipt: Some(receipt), swarm: None })
             }
-            Action::Change(change) if effect(step) == StepEffect::Restart && engine_comes_back(change) => {
+            Action::Change(change) if exclusion(step) == Exclusion::Restart && engine_comes_back(change) => {
                 let member = self.swarm.before_restart(&step.node).await;
                 let receipt = self.change(&step.node, change).await?;
                 let back = async |again| self.swarm.await_back(&step.node, member.as_deref(), again).await;
@@ -274,17 +274,17 @@ impl Executor<'_> {
     /// Why a step is not tried. None if it can be tried.
     fn held_back(&self, step: &Step) -> Option<Fault> {
         let held_back = self.held_back.lock().unwrap_or_else(PoisonError::into_inner);
-        let holds = |of: StepEffect| of == StepEffect::ControllerHook || of == effect(step);
+        let holds = |of: Exclusion| of == Exclusion::ControllerHook || of == exclusion(step);
         held_back.iter().find(|(of, _)| holds(*of)).map(|(_, fault)| fault.clone())
     }
 
     /// Decides which steps of other nodes are not tried after a step has failed.
     fn hold_back_others(&self, failed: &Step) {
-        let (node, mut sort) = (&failed.node, effect(failed));
-        if sort == StepEffect::Restart {
+        let (node, mut sort) = (&failed.node, exclusion(failed));
+        if sort == Exclusion::Restart {
             // The swarm may lack this node now. Until that is known, no node joins, leaves or makes a swarm.
             self.hold_back(
-                &[StepEffect::Managers, StepEffect::Swarm],
+                &[Exclusion::Managers, Exclusion::Swarm],
                 format!("{node} is not back in the swarm"),
                 node,
             );
@@ -296,14 +296,14 @@ impl Executor<'_> {
             ),
             // The node is back, but the reboot did not help. It would not help the next node either.
             (Action::Change(Change::Boot(boot::Change::Check { .. })), _) => {
-                sort = StepEffect::Restart;
+                sort = Exclusion::Restart;
                 (format!("the reboot of {node} did not help, so this node keeps running"), node.to_string())
             }
             (Action::Swarm(SwarmAction::Init { .. }), _) => {
-                self.hold_back(&[StepEffect::Managers], format!("{node} did not make the swarm"), node);
+                self.hold_back(&[Exclusion::Managers], format!("{node} did not make the swarm"), node);
                 (format!("{node} did not make the swarm"), node.to_string())
             }
-            (_, StepEffect::Managers) => (
+            (_, Exclusion::Managers) => (
                 format!("the change of {node}'s role failed, so the managers stay as they are"),
                 node.to_string(),
             ),
@@ -321,7 +321,7 @@ impl Executor<'_> {
             (Action::Local(hook), _) => {
                 (format!("the hook {} on this computer failed", hook.id.name), "the hook".to_owned())
             }
-            (Action::Change(change), StepEffect::Restart) if engine_comes_back(change) => (
+            (Action::Change(change), Exclusion::Restart) if engine_comes_back(change) => (
                 format!("{node} did not come back from its restart, so this node keeps running"),
                 node.to_string(),
             ),
@@ -330,7 +330,7 @@ impl Executor<'_> {
         self.hold_back(&[sort], cause, culprit);
     }
 
-    fn hold_back(&self, sorts: &[StepEffect], cause: String, culprit: impl std::fmt::Display) {
+    fn hold_back(&self, sorts: &[Exclusion], cause: String, culprit: impl std::fmt::Display) {
         let fault = Fault::new("not tried", cause)
             .help(format!("repair {culprit} first, then run the same command again"));
         let mut held_back = self.held_back.lock().unwrap_or_else(PoisonError::into_inner);

@@ -48,7 +48,7 @@ fn drained_nodes_have_turns_of_their_own_and_the_first_that_fails_is_the_last() 
     ];
     let placed: Vec<_> = steps.iter().enumerate().collect();
     assert_eq!(turns(&placed).len(), 3);
-    assert!(steps.iter().all(|step| super::effect(step) == super::StepEffect::Restart));
+    assert!(steps.iter().all(|step| super::exclusion(step) == super::Exclusion::Restart));
 }
 
 #[test]
@@ -111,6 +111,6 @@ fn a_remount_has_a_turn_of_its_own_but_is_not_a_restart() {
         remove_point: false,
     };
     let step = Step { node: "n2".into(), action: Action::Change(Change::Mount(remount)) };
-    assert_eq!(super::effect(&step), super::StepEffect::Interrupt);
+    assert_eq!(super::exclusion(&step), super::Exclusion::Interrupt);
     assert_eq!(turns(&[(0, &step), (1, &step)]).len(), 2);
 }

@@ -82,7 +82,7 @@ pub enum ChangeKind {
 }
 
 /// The ID of a check, and the node that it is about. `None` means the cluster as a whole.
-type Place<'a> = (&'a str, Option<&'a NodeName>);
+type CheckOnNode<'a> = (&'a str, Option<&'a NodeName>);
 
 impl Changes {
     /// Compares two audits. If a node does not answer now, this is the only change that is reported for it.
@@ -155,7 +155,7 @@ struct Statement<'a> {
     message: &'a str,
 }
 
-fn by_place(report: &Report) -> BTreeMap<Place<'_>, Vec<Statement<'_>>> {
+fn by_place(report: &Report) -> BTreeMap<CheckOnNode<'_>, Vec<Statement<'_>>> {
     let mut places: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for Finding { check, nodes, severity, message, .. } in &report.verdicts {
         let statement = Statement { severity: *severity, message };

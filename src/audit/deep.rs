@@ -18,7 +18,7 @@ use crate::wire::{Answer, Body};
 
 /// How long to wait for an agent. This is longer than an agent itself waits for a server that hangs, once for each of
 /// two users.
-const PATIENCE: Duration = Duration::from_secs(80);
+const EXERCISE_LIMIT: Duration = Duration::from_secs(80);
 
 /// ID of a user that exists on no host, so that its files belong to no other user. Agents also write as this user if the
 /// server maps all users to one (`all_squash`).
@@ -71,7 +71,7 @@ pub(super) fn users(share: &Share, mount: &ShareMount) -> Vec<u32> {
 }
 
 async fn exercised(session: &HostSession, exercise: Exercise) -> Result<Vec<Exercised>, String> {
-    match ask(session, Body::Exercise(exercise), PATIENCE).await {
+    match ask(session, Body::Exercise(exercise), EXERCISE_LIMIT).await {
         Ok(Answer::Exercised(exercised)) => Ok(exercised),
         other => Err(why(other)),
     }

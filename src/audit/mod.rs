@@ -209,13 +209,18 @@ pub fn check(id: &str) -> Option<&'static Check> {
     CHECKS.iter().copied().find(|check| check.id == id)
 }
 
-/// Runs all checks. The worst verdicts come first, then the order is that of [`CHECKS`].
+/// Runs all checks. The worst findings come first. Of the notes, those with a remedy come first, and the other ones about
+/// the kernel last. Then the order is that of [`CHECKS`].
 pub fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     let judged = CHECKS.iter().flat_map(|check| {
         (check.examine)(case).into_iter().map(|verdict| Finding { check: check.id.to_owned(), ..verdict })
     });
     let mut verdicts: Vec<_> = judged.collect();
-    verdicts.sort_by_key(|verdict| verdict.severity);
+    verdicts.sort_by_cached_key(|finding| {
+        let needs_nothing = finding.severity == crate::cluster::Severity::Note && finding.remedy.is_empty();
+        let of_kernel = check(&finding.check).is_some_and(|check| check.family == Family::Kernel);
+        (finding.severity, needs_nothing, needs_nothing && of_kernel)
+    });
     verdicts
 }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use super::{Check, Family};
 use crate::cluster::Finding;
 use crate::facts::Storage;
-use crate::facts::inspection::room::{Disk, RAM_LOG};
+use crate::facts::inspection::space_and_memory::{Disk, RAM_LOG};
 use crate::plan::storage::{self, LEAST_FILES};
 use crate::rules::InspectedHost;
 
@@ -256,7 +256,7 @@ mod tests {
     use super::super::world::{Audited, single};
     use super::*;
     use crate::facts::inspection::Room;
-    use crate::facts::inspection::room::Swap;
+    use crate::facts::inspection::space_and_memory::Swap;
     use crate::inventory::model::{Owner, Place, Share};
 
     fn with(change: impl FnOnce(&mut Room)) -> Audited {

@@ -12,7 +12,7 @@ use crate::cluster::{Finding, Severity};
 use crate::facts::inspection::access::{Account, Sshd};
 use crate::facts::inspection::boot::Names;
 use crate::facts::inspection::network::{Link, Network, Route};
-use crate::facts::inspection::room::Disk;
+use crate::facts::inspection::space_and_memory::Disk;
 use crate::facts::inspection::{Access, Boot, Packages, Room, Time};
 use crate::facts::{Facts, Inspection, Storage};
 use crate::host::Fault;

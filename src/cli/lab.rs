@@ -10,6 +10,7 @@ use super::complete;
 use crate::cli::demo;
 use crate::inventory::model::NodeName;
 use crate::lab::{self, Arch, Lab, LabError, Login, Spec};
+use crate::report::Activity;
 use crate::report::{Cell, Printer, Table, Tone};
 use crate::run::failure::Failure;
 use crate::run::options::Common;
@@ -109,7 +110,15 @@ impl From<LabError> for Failure {
 pub(super) fn up(common: &Common, spec: &Spec) -> Result<Lab, Failure> {
     let printer = common.printer();
     install_missing(common, spec, &printer)?;
-    let lab = lab::up(spec, &mut |progress| printer.note(&describe(&progress)))?;
+    let mut building = None;
+    let lab = lab::up(spec, &mut |progress| {
+        if let lab::Progress::Base(line) = &progress {
+            let title = "building the system of the nodes; this takes a few minutes, but only once";
+            return building.get_or_insert_with(|| Activity::begin(&printer, title)).show(line);
+        }
+        building = None;
+        printer.note(&describe(&progress));
+    })?;
     printer.note(&format!("lab {} is up; its inventory:", spec.name));
     match common.json {
         true => printer.result(&json(&lab)),
@@ -130,13 +139,14 @@ fn install_missing(common: &Common, spec: &Spec, printer: &Printer) -> Result<()
     if !ask::plainly(common, &question)? {
         return Err(Failure::new(exit::FAILED, "nothing was installed, and no lab was created"));
     }
-    lab::install(&missing, &mut |line| printer.note(&format!("apt: {line}")))?;
+    let installing = Activity::begin(printer, &format!("installing {}", names.join(" ")));
+    lab::install(&missing, &mut |line| installing.show(line))?;
     Ok(())
 }
 
 fn describe(progress: &lab::Progress) -> String {
     match progress {
-        lab::Progress::Base(line) => format!("base tree: {line}"),
+        lab::Progress::Base(line) => line.clone(),
         lab::Progress::Network { bridge, subnet } => format!("network {subnet} on {bridge}"),
         lab::Progress::Starting { node } => format!("{node} is starting"),
         lab::Progress::Ready { node, address, after } => {

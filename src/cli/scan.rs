@@ -15,7 +15,7 @@ use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load;
 use crate::run::options::{Common, seconds};
-use crate::scan::{self, Found, Place, RangeError};
+use crate::scan::{self, Found, InventoryMatch, RangeError};
 use crate::words::list;
 
 #[derive(Debug, Args)]
@@ -34,7 +34,7 @@ pub(super) struct Scan {
 /// A host, and which node it is.
 struct Row {
     host: Found,
-    place: Place,
+    place: InventoryMatch,
 }
 
 pub(super) async fn run(common: &Common, command: &Scan) -> Result<u8, Failure> {
@@ -96,9 +96,9 @@ impl Row {
             _ => String::new(),
         };
         let place = match &self.place {
-            Place::New => Cell::new("new", Tone::Good),
-            Place::Listed(node) => Cell::from(&node.0),
-            Place::Moved(node, from) => Cell::new(format!("{node}, was at {from}"), Tone::Warn),
+            InventoryMatch::New => Cell::new("new", Tone::Good),
+            InventoryMatch::Listed(node) => Cell::from(&node.0),
+            InventoryMatch::Moved(node, from) => Cell::new(format!("{node}, was at {from}"), Tone::Warn),
         };
         vec![
             Cell::from(address.to_string()),
@@ -112,9 +112,9 @@ impl Row {
     fn json(&self) -> serde_json::Value {
         let Found { address, name, mac, system, identification, key } = &self.host;
         let (node, moved_from) = match &self.place {
-            Place::New => (None, None),
-            Place::Listed(node) => (Some(node), None),
-            Place::Moved(node, from) => (Some(node), Some(from)),
+            InventoryMatch::New => (None, None),
+            InventoryMatch::Listed(node) => (Some(node), None),
+            InventoryMatch::Moved(node, from) => (Some(node), Some(from)),
         };
         json!({
             "address": address,
@@ -133,7 +133,7 @@ impl Row {
 /// What the table does not show: nodes with a new address, and hosts with the same key.
 fn remarks(rows: &[Row]) -> Vec<String> {
     let moved = rows.iter().filter_map(|row| match &row.place {
-        Place::Moved(node, from) => Some(format!(
+        InventoryMatch::Moved(node, from) => Some(format!(
             "{node} now has the address {}. Write it into the inventory instead of {from}, or let your \
              router always give the node the same address.",
             row.host.address
@@ -159,7 +159,8 @@ fn remarks(rows: &[Row]) -> Vec<String> {
 
 /// How to add the new hosts to the inventory. None if there are no new hosts.
 fn proposal(rows: &[Row], port: u16, nodes: Option<&[Node]>) -> Option<String> {
-    let new: Vec<&Found> = rows.iter().filter(|row| row.place == Place::New).map(|row| &row.host).collect();
+    let new: Vec<&Found> =
+        rows.iter().filter(|row| row.place == InventoryMatch::New).map(|row| &row.host).collect();
     if new.is_empty() {
         return None;
     }

@@ -4,7 +4,7 @@
 //! command that failed. A node that skep knows nothing about is [`NodeStanding::Unknown`]. skep makes no swarm while there
 //! is such a node.
 
-mod old_records;
+mod stale_members;
 mod standing;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,8 +15,9 @@ use standing::{
 };
 
 use super::quorum::Managers;
+use crate::cluster::labelled_name;
 use crate::cluster::on_disk::OnDisk;
-use crate::cluster::{AVAILABILITY_LABEL, NODE_LABEL, SWARM_LABEL, View, leaderless};
+use crate::cluster::{AVAILABILITY_LABEL, SWARM_LABEL, View, leaderless};
 use crate::facts::SwarmNode;
 use crate::facts::engine::Cluster;
 use crate::facts::unmounted::Unmounted;
@@ -274,7 +275,7 @@ impl Membership {
             |(_, standing)| matches!(standing, NodeStanding::Member { node_id, .. } if *node_id == member.id),
         );
         by_id.map(|(name, _)| name).or_else(|| {
-            let label = member.labels.get(NODE_LABEL)?;
+            let label = labelled_name(member)?;
             let (name, standing) = self.standings.iter().find(|(name, _)| name.0 == *label)?;
             // The label counts only if the host or its engine is off. A host that answers reports its own node ID.
             matches!(standing, NodeStanding::Unknown(_)).then_some(name)

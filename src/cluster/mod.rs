@@ -11,6 +11,7 @@ pub(crate) mod disk;
 mod finding;
 pub mod health;
 mod holdings;
+mod host;
 pub(crate) mod leaderless;
 mod lost;
 pub mod membership;
@@ -28,8 +29,9 @@ use crate::inventory::model::NodeName;
 
 pub use finding::{Evidence, Finding, Severity};
 pub use holdings::Holdings;
+pub use host::Host;
 pub use services::Service;
-pub use view::{Choices, Host, LocalHistory, View};
+pub use view::{Choices, LocalHistory, View};
 
 /// Node label that binds a member to its name in the inventory.
 pub const NODE_LABEL: &str = "skep.node";
@@ -46,6 +48,16 @@ pub const AVAILABILITY_LABEL: &str = "skep.availability";
 
 /// Port of the swarm's managers. It is fixed, as in Docker.
 pub const PORT: u16 = 2377;
+
+/// The name in the inventory that skep has labelled a member with.
+pub(crate) fn labelled_name(record: &crate::facts::SwarmNode) -> Option<&String> {
+    record.labels.get(NODE_LABEL)
+}
+
+/// Whether skep has labelled a member with this name.
+pub(crate) fn is_labelled(record: &crate::facts::SwarmNode, name: &NodeName) -> bool {
+    labelled_name(record) == Some(&name.0)
+}
 
 /// `n1, n2, n3`.
 pub(crate) fn join(names: &[NodeName]) -> String {

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::Finding;
 use crate::inventory::model::{Inventory, Node, NodeName, Role};
+use crate::words::even_managers;
 
 /// The highest useful number of managers. More of them slow the raft store down and make nothing safer.
 pub const MOST_MANAGERS: usize = 7;
@@ -80,7 +81,7 @@ pub fn check_desired(managers: usize) -> Option<Finding> {
             "{n} managers: each change waits for {} of them, and more than {MOST_MANAGERS} only slow the swarm down",
             quorum(n)
         ),
-        n if n % 2 == 0 => even(n),
+        n if n % 2 == 0 => even_managers(n),
         _ => return None,
     };
     Some(Finding::new(&[], message, "use 1, 3, 5 or 7 managers"))
@@ -112,19 +113,6 @@ pub fn one_more<'a>(inventory: &'a Inventory, nodes: &[NodeName], role: Role) ->
         |node: &Node| if node.name == *other || nodes.contains(&node.name) { role } else { node.role };
     let managers = inventory.nodes.iter().filter(|node| after(node) == Role::Manager).count();
     check_desired(managers).is_none().then_some(other)
-}
-
-/// Why an even number of managers is a mistake.
-pub(crate) fn even(managers: usize) -> String {
-    let fewer = managers - 1;
-    format!(
-        "{managers} managers need {} for a quorum and survive the loss of {}; {fewer} survive{} the loss of \
-         {} as well, with one machine less that can fail",
-        quorum(managers),
-        tolerance(managers),
-        if fewer == 1 { "s" } else { "" },
-        tolerance(fewer)
-    )
 }
 
 /// The lines of the inventory to change, so that the number of managers is not refused.
@@ -253,24 +241,14 @@ mod tests {
     fn the_wrong_number_is_refused_with_the_arithmetic_and_the_lines() {
         let table = [
             (0, 2, "no manager", "cluster.yml:1 (w0)"),
-            (
-                2,
-                0,
-                "2 managers need 2 for a quorum and survive the loss of 0; 1 survives the loss of 0 as well",
-                "cluster.yml:2 (m1)",
-            ),
+            (2, 0, "2 managers tolerate no failure, like 1", "cluster.yml:2 (m1)"),
             (
                 2,
                 1,
-                "2 managers need 2",
+                "2 managers tolerate no failure, like 1",
                 "`role: worker` at cluster.yml:2 (m1), or write `role: manager` at cluster.yml:3 (w0)",
             ),
-            (
-                4,
-                0,
-                "4 managers need 3 for a quorum and survive the loss of 1; 3 survive",
-                "cluster.yml:4 (m3)",
-            ),
+            (4, 0, "4 managers tolerate 1 failure, like 3", "cluster.yml:4 (m3)"),
             (8, 1, "8 managers", "cluster.yml:8 (m7)"),
             (
                 9,

@@ -6,13 +6,12 @@ use std::sync::OnceLock;
 
 use jiff::Timestamp;
 
+use super::Host;
 use super::membership::Membership;
 use crate::cluster::revisions::FileState;
-use crate::facts::Facts;
 use crate::host::Fault;
 use crate::inventory::model::Node;
 use crate::inventory::model::{Inventory, NodeName};
-use crate::resource::{Key, Observed, file};
 
 /// Everything a plan is made from: the inventory, the state of the hosts, and what the user allowed for this run.
 #[derive(Debug, Clone)]
@@ -67,27 +66,6 @@ pub struct LocalHistory {
     pub removed: BTreeMap<String, BTreeMap<String, String>>,
     /// The time and the file of the newest backup.
     pub backup: Option<(Timestamp, PathBuf)>,
-}
-
-/// The state of one node.
-#[derive(Debug, Clone)]
-pub struct Host {
-    /// What it is.
-    pub facts: Facts,
-    /// The state of each resource that a plan may need.
-    pub observed: BTreeMap<Key, Result<Observed, Fault>>,
-    /// How far its clock is ahead of this computer's, in milliseconds.
-    pub clock_offset_ms: i64,
-}
-
-impl Host {
-    /// The text of a file that skep reads on every host. None if the host does not have it.
-    pub(crate) fn text(&self, path: &str) -> Option<String> {
-        match self.observed.get(&Key::File(path.into())) {
-            Some(Ok(Observed::File(file::Observed::File(file)))) => file.text.clone(),
-            _ => None,
-        }
-    }
 }
 
 /// What the user said on the command line that a plan depends on.

@@ -16,7 +16,7 @@ use super::script::{MARK, Start};
 use crate::wire;
 
 /// How long the host may be silent. Writing the agent to a slow card can take this long.
-const PATIENCE: Duration = Duration::from_secs(120);
+const SILENCE_LIMIT: Duration = Duration::from_secs(120);
 
 /// How many bytes may come before the script's first line. The start-up files of a shell may print a lot, but not
 /// without end.
@@ -148,7 +148,7 @@ impl<'a> Conversation<'a> {
                 (Stage::Script, ("push", machine)) => {
                     let build = start.agents.get(machine).ok_or_else(|| unknown(machine, start.agents))?;
                     // If the host stops reading, it reports the reason. That says more than the broken pipe.
-                    let _ = timeout(PATIENCE, push(&mut self.channel, build, on_push)).await;
+                    let _ = timeout(SILENCE_LIMIT, push(&mut self.channel, build, on_push)).await;
                 }
                 (Stage::Shell | Stage::Script, ("fail", reason)) => {
                     let (unfit, have) = (std::mem::take(&mut self.unfit), machines(start.agents));
@@ -242,9 +242,9 @@ impl MarkedLines {
                 return Err(Bootstrap::Silent("the login's shell prints without end".to_owned()));
             }
             let mut output = (&mut *output).take(room);
-            let read = timeout(PATIENCE, output.read_until(b'\n', &mut self.partial)).await;
-            let read =
-                read.map_err(|_| Bootstrap::Silent(format!("no output within {} s", PATIENCE.as_secs())))?;
+            let read = timeout(SILENCE_LIMIT, output.read_until(b'\n', &mut self.partial)).await;
+            let read = read
+                .map_err(|_| Bootstrap::Silent(format!("no output within {} s", SILENCE_LIMIT.as_secs())))?;
             // How the command ended says more than an error of its output.
             let ended = read.unwrap_or(0) == 0;
             if !ended && !self.partial.ends_with(b"\n") {
@@ -285,8 +285,9 @@ async fn push(channel: &mut Channel, build: &Build, on_push: OnPush<'_>) -> std:
 async fn end(channel: Channel) -> Result<Status, Bootstrap> {
     let Channel { input, mut exit, .. } = channel;
     drop(input);
-    let ended = timeout(PATIENCE, exit.wait()).await;
-    Ok(ended.map_err(|_| Bootstrap::Silent(format!("it did not end within {} s", PATIENCE.as_secs())))??)
+    let ended = timeout(SILENCE_LIMIT, exit.wait()).await;
+    Ok(ended
+        .map_err(|_| Bootstrap::Silent(format!("it did not end within {} s", SILENCE_LIMIT.as_secs())))??)
 }
 
 fn unknown(machine: &str, agents: &Agents) -> Bootstrap {

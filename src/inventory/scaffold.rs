@@ -59,9 +59,9 @@ const EXAMPLES: &str = "
 #     clients: [NETWORK]
 #     mount: {at: /mnt/shared}
 
-# engine:
-#   source: distro            # the distribution's packages; `keep`: whatever is installed
-#   options: {log-driver: local}
+engine:
+  # Docker's default driver keeps all logs of containers, until the disk is full.
+  options: {log-driver: local}
 ";
 
 fn defaults(user: Option<&str>) -> String {
@@ -195,9 +195,7 @@ mod tests {
     fn the_commented_examples_load_too() {
         let text = scaffold("home", &hosts(&["192.168.7.1", "192.168.7.2"])).expect("text");
         let shared = uncomment(&text, "# A directory of one node, mounted on the others:");
-        let inventory =
-            loaded(&uncomment(&shared, "# engine:\n").replace("\n  source:", "\nengine:\n  source:"))
-                .inventory;
+        let inventory = loaded(&shared).inventory;
         assert_eq!(inventory.shares[0].clients, ["192.168.7.0/24"]);
         assert_eq!(inventory.shares[0].mount.as_ref().expect("mounted").on[0].0, "n2");
         assert_eq!(inventory.engine.options["log-driver"], "local");

@@ -81,7 +81,7 @@ mod tests {
     use super::*;
     use crate::cluster::world::World;
     use crate::facts::inspection::Nfs;
-    use crate::facts::inspection::nfs::place::Place;
+    use crate::facts::inspection::nfs::place::InspectedPath;
     use crate::facts::own_mounts::OwnMount;
     use crate::host::mounts::rows;
 
@@ -89,7 +89,7 @@ mod tests {
     fn seen(real: &str, found: Found, mounted: &str) -> PathState {
         let mut world = World::new("home").manager("n1");
         let on = rows(&format!("22 1 8:1 / {mounted} rw - ext4 /dev/sda1 rw")).next();
-        let places = vec![Place {
+        let places = vec![InspectedPath {
             path: "/mnt/shared".into(),
             real: real.into(),
             found,

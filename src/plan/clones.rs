@@ -12,11 +12,10 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use super::draft::{Draft, keep_to_limit};
+use crate::cluster::labelled_name;
 use crate::cluster::membership::{Membership, NodeStanding, is_manager};
 use crate::cluster::twins::{Duplicates, HOST_KEYS, Identity};
 use crate::cluster::{Choices, Finding, Host, NODE_LABEL, View};
-use crate::facts::Engine;
-use crate::facts::engine::Running;
 use crate::host::engine_data;
 use crate::inventory::model::{Node, NodeName};
 use crate::plan::{Action, PhaseName, Plan, Step, validate};
@@ -243,7 +242,7 @@ fn member<'a>(
         return Err("no manager of the inventory's swarm has it in its records".to_owned());
     };
     let told = format!("{name} has the address under which it joined, but");
-    match (record.labels.get(NODE_LABEL), has_its_card(view, name)) {
+    match (labelled_name(record), has_its_card(view, name)) {
         (_, Some(false)) => Err(format!("{told} not the network card that `mac` in the inventory names")),
         (Some(label), _) if *label != name.0 => Err(format!("{told} the swarm knows it as {label}")),
         (_, None) => Err(format!("{told} `mac` of {name} in the inventory must confirm it")),
@@ -264,15 +263,8 @@ fn concerns(view: &View<'_>, twins: &Duplicates) -> bool {
     twins.nodes.iter().any(|name| view.choices.includes(name))
 }
 
-fn running(host: &Host) -> Option<&Running> {
-    match &host.facts.engine {
-        Engine::Running(running) => Some(running),
-        _ => None,
-    }
-}
-
 fn has_its_address(host: &Host) -> bool {
-    let told = running(host).and_then(|running| running.swarm.node_addr.parse::<IpAddr>().ok());
+    let told = host.engine().and_then(|running| running.swarm.node_addr.parse::<IpAddr>().ok());
     told.is_some_and(|told| host.facts.network.iter().any(|interface| interface.has(told)))
 }
 
@@ -360,7 +352,8 @@ impl Repairs {
     }
 
     fn engine(&mut self, view: &View<'_>, node: &Node, member: Option<CopiedMembership>) {
-        let root = view.hosts.get(&node.name).and_then(running).map(|running| running.settings.root.clone());
+        let root =
+            view.hosts.get(&node.name).and_then(Host::engine).map(|running| running.settings.root.clone());
         let root = root
             .filter(|root| root.starts_with('/'))
             .unwrap_or_else(|| engine_data::DEFAULT_DATA_ROOT.to_owned());

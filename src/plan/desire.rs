@@ -7,11 +7,12 @@ use serde_json::json;
 use super::bound::{self, PathState};
 use super::engine::{self, Part, UNIT};
 use super::templates::{TemplateError, Texts};
-use super::{PhaseName, clones, first_login, mounting, placed, reboot};
+use super::{PhaseName, clones, first_login, placed, reboot, wait_for_shares};
 use crate::cluster::{Choices, Host};
 use crate::facts::{Facts, Support};
 use crate::inventory::model::{Inventory, Node, Share, ShareMount};
 use crate::inventory::sharing::{entries, mount_options, mounts, needs_nfs, required, served, source};
+use crate::resource::file;
 use crate::resource::{
     Key, Problem, Resource, daemon, directory, dropin, exports, iptables, module, mount, packages, sysctl,
     unit,
@@ -263,8 +264,8 @@ fn mounted_shares(inventory: &Inventory, node: &Node, traits: &Traits, texts: &T
     let units: Vec<_> = all.iter().map(|(_, mount)| mount::unit_name(&mount.at)).collect();
     let variables = json!({
         "mounts": units.join(" "),
-        "clear": mounting::clear(&all),
-        "again": mounting::again(inventory, &mounts),
+        "clear": wait_for_shares::clear(&all),
+        "again": wait_for_shares::again(&mounts),
     });
     let after = (!units.is_empty()).then(|| {
         Resource::Dropin(dropin::Desired {
@@ -274,9 +275,11 @@ fn mounted_shares(inventory: &Inventory, node: &Node, traits: &Traits, texts: &T
             restart: false,
         })
     });
+    let (path, text) = (wait_for_shares::SCRIPT.into(), wait_for_shares::script(inventory, &mounts));
+    let script = Resource::File(file::Desired { path, text, mode: 0o755, uid: 0, gid: 0 });
     let mounted = |(share, mount)| mounted(inventory, share, mount, texts);
     let bound = bound.into_iter().map(|(share, mount)| bound::mounted(share, mount));
-    mounts.into_iter().map(mounted).chain(bound).chain(after).collect()
+    mounts.into_iter().map(mounted).chain(bound).chain([script]).chain(after).collect()
 }
 
 fn mounted(inventory: &Inventory, share: &Share, mount: &ShareMount, texts: &Texts<'_>) -> Resource {

@@ -13,7 +13,6 @@ mod hooks;
 mod host;
 mod in_turn;
 mod make;
-mod mounting;
 pub mod placed;
 mod reboot;
 pub(crate) mod shares;
@@ -31,6 +30,7 @@ mod unmounted;
 pub mod upgrade;
 pub(crate) mod validate;
 pub mod volumes;
+mod wait_for_shares;
 
 use std::path::PathBuf;
 

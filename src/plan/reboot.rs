@@ -17,7 +17,7 @@ use crate::inventory::model::{Node, NodeName, RebootPolicy};
 use crate::plan::{Action, PhaseName, Step, clones};
 use crate::resource::boot::outlook::{BootAction, outlook};
 use crate::resource::boot::{self, SWITCHED, controllers_named};
-use crate::resource::{Change, Key, Observed, Resource, reboot};
+use crate::resource::{Change, Resource, reboot};
 use crate::words::list;
 
 /// The boot settings that enable these cgroup controllers. None if skep does not manage boot settings.
@@ -84,14 +84,7 @@ fn lacking(host: &Host) -> Option<Vec<String>> {
 /// What can be done about the controllers that a host lacks. None if skep does not manage its boot settings, or if they
 /// have a problem that is reported elsewhere.
 fn outlook_of(host: &Host) -> Option<BootAction> {
-    outlook(&possible(&host.facts), observed(host)?).ok()
-}
-
-fn observed(host: &Host) -> Option<&boot::Observed> {
-    match host.observed.get(&Key::Boot(boot::Key::Running)) {
-        Some(Ok(Observed::Boot(observed))) => Some(observed),
-        _ => None,
-    }
+    outlook(&possible(&host.facts), host.boot()?).ok()
 }
 
 /// Adds the reboots to the end of the kernel phase. A node is drained before its reboot and made available again

@@ -11,7 +11,7 @@ use crate::inventory::model::{Inventory, Node, Share, ShareMount};
 use crate::inventory::sharing;
 use crate::plan::{Action, PhaseName, Step};
 use crate::resource::exports::options::{effective, is_nfs4_root};
-use crate::resource::{Change, Key, Observed, TextChange, dropin, exports, mount};
+use crate::resource::{Change, TextChange, dropin, exports, mount};
 use crate::rules::InspectedHost;
 use crate::words::{shell_word, typed_word};
 
@@ -59,8 +59,7 @@ fn points<'a>(inventory: &'a Inventory, node: &'a Node) -> impl Iterator<Item = 
 pub(super) fn is_not_served(view: &View<'_>, node: &Node, at: &Path) -> bool {
     let share = sharing::mounts(view.inventory, &node.name).find(|(_, mount)| mount.at == *at);
     let server = share.and_then(|(share, _)| view.hosts.get(&share.server));
-    let unit = server.and_then(|server| server.observed.get(&Key::Unit(desire::NFS_UNIT.to_owned())));
-    matches!(unit, Some(Ok(Observed::Unit(unit))) if unit.is_masked())
+    server.and_then(|server| server.unit(desire::NFS_UNIT)).is_some_and(|unit| unit.is_masked())
 }
 
 /// The message and the help if a step will fail to mount a share, because another exports file of its server sets the
@@ -79,7 +78,7 @@ pub(super) fn cannot_be_mounted(view: &View<'_>, node: &Node, action: &Action) -
     let hides = |other: &&exports::Located| {
         other.entry.path != Path::new("/") && is_nfs4_root(&effective(&other.entry.options))
     };
-    let exports::Located { file, line, entry } = exports_of(server)?.other.iter().find(hides)?;
+    let exports::Located { file, line, entry } = server.exports()?.other.iter().find(hides)?;
     Some((
         format!(
             "the share {} is not mounted: {} on {} has `fsid=0`, which hides it",
@@ -93,13 +92,6 @@ pub(super) fn cannot_be_mounted(view: &View<'_>, node: &Node, action: &Action) -
             share.server
         ),
     ))
-}
-
-fn exports_of(host: &Host) -> Option<&exports::Observed> {
-    match host.observed.get(&Key::Exports(exports::FILE.into())) {
-        Some(Ok(Observed::Exports(observed))) => Some(observed),
-        _ => None,
-    }
 }
 
 /// Whether a path lies in an old mount that [`remove_old_mounts`] unmounts.
@@ -157,7 +149,7 @@ fn taken(inventory: &Inventory, node: &Node, host: &Host) -> Vec<Finding> {
 
 /// The shares that a host exports now because of skep, with their names and directories.
 fn exported(host: &Host) -> Vec<(String, PathBuf)> {
-    let Some(observed) = exports_of(host) else {
+    let Some(observed) = host.exports() else {
         return Vec::new();
     };
     let mut shares: Vec<(String, PathBuf)> = Vec::new();
@@ -222,6 +214,7 @@ mod tests {
     use crate::inventory::model::{Owner, Place};
     use crate::plan::Plan;
     use crate::plan::tests::bare;
+    use crate::resource::Observed;
     use crate::resource::directory;
 
     fn share(server: &str, path: &str, at: &str) -> Share {
@@ -269,7 +262,7 @@ mod tests {
             let found =
                 Found::Directory { mode: there.mode, uid: there.uid, gid: there.gid, filled: there.filled };
             let (path, real, on) = (share.path.clone(), share.path.clone(), mounts::rows(on).next());
-            let places = vec![looked_at::Place { path, real, found, owners: Default::default(), on }];
+            let places = vec![looked_at::InspectedPath { path, real, found, owners: Default::default(), on }];
             world.facts_mut(&share.server.0).shares = Some(Box::new(Nfs { places, ..Nfs::default() }));
         }
         let exported = "# Written by skep\n# shared\n/srv/shared *(rw)\n";

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::cluster::{AVAILABILITY_LABEL, Finding, NODE_LABEL, View, join};
+use crate::cluster::is_labelled;
+use crate::cluster::{AVAILABILITY_LABEL, Finding, View, join};
 use crate::facts::SwarmNode;
 use crate::inventory::model::{Node, NodeName, Role};
 use crate::plan::swarm::SwarmAction;
@@ -48,8 +49,8 @@ pub fn start(view: &View<'_>) -> Plan {
     let off: Vec<NodeName> = names.filter(|name| !view.hosts.contains_key(*name)).cloned().collect();
     let mut plan = through_manager(view, |_, roster| {
         let is_off = |record: &SwarmNode| {
-            record.state == "down" && !view.hosts.keys().any(|name| has_name(record, name))
-                || off.iter().any(|name| has_name(record, name))
+            record.state == "down" && !view.hosts.keys().any(|name| is_labelled(record, name))
+                || off.iter().any(|name| is_labelled(record, name))
         };
         let resumes = |record: &&SwarmNode| record.labels.contains_key(AVAILABILITY_LABEL) && !is_off(record);
         let node_ids: Vec<_> = roster.nodes.iter().filter(resumes).map(|record| record.id.clone()).collect();
@@ -60,10 +61,6 @@ pub fn start(view: &View<'_>) -> Plan {
         plan.warnings.push(Finding::new(&off, message, "once it is on, run `skep start` again"));
     }
     plan
-}
-
-fn has_name(record: &SwarmNode, name: &NodeName) -> bool {
-    record.labels.get(NODE_LABEL) == Some(&name.0)
 }
 
 #[cfg(test)]

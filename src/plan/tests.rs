@@ -154,9 +154,9 @@ pub(super) fn settled(resource: &Resource) -> Observed {
         Resource::Tree(tree::Desired { entries, .. }) => {
             Observed::Tree(tree::Observed { entries: entries.clone(), ..Default::default() })
         }
+        Resource::File(_) => settled_file(resource).unwrap(),
         // The tests of these resources compare their files byte for byte.
-        Resource::File(_)
-        | Resource::Module(_)
+        Resource::Module(_)
         | Resource::Sysctl(_)
         | Resource::Clock(_)
         | Resource::Hook(_)

@@ -8,7 +8,6 @@ use crate::inventory::model::{EngineSource, Inventory, Node};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::{Action, Step};
 use crate::resource::packages::version::is_older;
-use crate::resource::{Key, Observed};
 use crate::rules::distribution;
 
 /// The first release whose overlay networks work between IPv6 addresses. Its release notes say "Add support for overlay
@@ -88,13 +87,7 @@ fn old_engine(inventory: &Inventory, host: &Host) -> Option<String> {
 }
 
 fn installed(host: &Host) -> Option<&String> {
-    match host.observed.get(&Key::Packages(distribution::asked().into())) {
-        Some(Ok(Observed::Packages(packages))) => {
-            let names = [distribution::DOCKER_ENGINE, distribution::ENGINE];
-            names.iter().find_map(|name| packages.installed.get(*name))
-        }
-        _ => None,
-    }
+    host.installed(distribution::DOCKER_ENGINE).or_else(|| host.installed(distribution::ENGINE))
 }
 
 #[cfg(test)]

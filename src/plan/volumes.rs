@@ -223,4 +223,16 @@ mod tests {
         );
         assert_eq!(rights(&json!([])), "nothing of the host");
     }
+
+    #[test]
+    fn a_node_that_a_killed_run_left_drained_gets_its_tasks_back() {
+        let id = world().member("n2", Role::Worker).id;
+        let world = crate::cluster::world::know(world(), &id, |record| {
+            record.availability = "drain".to_owned();
+            record.labels.insert(crate::cluster::AVAILABILITY_LABEL.to_owned(), "active".to_owned());
+        });
+        let old = BTreeMap::from([("n2".into(), BTreeMap::from([("data".to_owned(), OldVolume::Used)]))]);
+        let titles = titles(&recreate(&world.view(), &old));
+        assert_eq!(titles.last().unwrap(), "mounts n2: make available as before it was drained");
+    }
 }

@@ -15,7 +15,8 @@ pub use page::page;
 
 use super::errors::commands;
 use super::surface::{Surface, Tone};
-use super::text::{clean, clean_lines, fit, names, pad, wrap};
+use super::text::wrapped;
+use super::text::{clean, clean_lines, fit, names, pad};
 use crate::audit::{Changes, Report};
 use crate::cluster::{Evidence, Severity};
 use crate::inventory::model::NodeName;
@@ -275,24 +276,6 @@ fn evidence(said: &Detail<'_, Evidence>, surface: &Surface) -> Vec<String> {
 /// The nodes that a part of a finding is about. Empty if it is about all nodes of the finding.
 fn prefix(nodes: &[NodeName], surface: &Surface) -> String {
     if nodes.is_empty() { String::new() } else { format!("{}: ", names(nodes, surface)) }
-}
-
-/// Breaks the text between words into lines of at most `room` columns. Commands stay in one piece, because users copy
-/// them.
-fn wrapped(text: &str, room: Option<usize>) -> Vec<String> {
-    const KEPT: char = '\u{a0}';
-    let Some(room) = room else { return vec![text.to_owned()] };
-    let mut quoted = false;
-    let joined: String = text
-        .chars()
-        .map(|c| {
-            quoted ^= c == '`';
-            if quoted && c == ' ' { KEPT } else { c }
-        })
-        .collect();
-    // A single backtick does not start a command.
-    let joined = if quoted { text.to_owned() } else { joined };
-    wrap(&joined, room).into_iter().map(|line| line.replace(KEPT, " ")).collect()
 }
 
 #[cfg(test)]

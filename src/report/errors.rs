@@ -1,6 +1,7 @@
 //! Errors and findings as text. All have the same form: the subject, the cause, and the fix.
 
 use super::surface::{Surface, Tone};
+use super::text::wrapped;
 use super::text::{clean, clean_lines, names};
 use crate::cluster::Finding;
 use crate::host::Fault;
@@ -50,12 +51,19 @@ fn render(level: Level, about: &str, message: &str, help: Option<&str>, surface:
         head.push(' ');
         head.push_str(&surface.paint(Tone::Strong, &format!("{}:", clean(about))));
     }
-    let mut lines = vec![];
-    let mut message = clean_lines(message).into_iter();
-    lines.push(format!("{head} {}", message.next().unwrap_or_default()));
-    lines.extend(message.map(|line| format!("  {line}")));
+    let message = format!("{head} {}", clean_lines(message).join("\n"));
+    let mut lines = fitted(message.split('\n'), 2, surface);
+    lines.iter_mut().skip(1).for_each(|line| line.insert_str(0, "  "));
     lines.extend(help.map(|help| help_lines(help, surface)).unwrap_or_default());
     lines.join("\n")
+}
+
+/// Breaks the lines that are too long for a terminal if they are indented by `margin`.
+fn fitted<'a>(lines: impl Iterator<Item = &'a str>, margin: usize, surface: &Surface) -> Vec<String> {
+    let room = surface.width.map(|width| width.saturating_sub(margin));
+    lines
+        .flat_map(|line| wrapped(line, room.filter(|room| console::measure_text_width(line) > *room)))
+        .collect()
 }
 
 /// Whether the message already names all of these nodes.
@@ -66,7 +74,9 @@ fn names_all(message: &str, about: &str) -> bool {
 
 fn help_lines(help: &str, surface: &Surface) -> Vec<String> {
     let label = surface.paint(Tone::Accent, "help:");
-    let mut lines = clean_lines(help).into_iter().map(|line| commands(&line, surface));
+    let mut lines = fitted(clean_lines(help).iter().map(String::as_str), 8, surface)
+        .into_iter()
+        .map(|line| commands(&line, surface));
     let first = lines.next().map(|line| format!("  {label} {line}"));
     first.into_iter().chain(lines.map(|line| format!("        {line}"))).collect()
 }
@@ -171,5 +181,25 @@ mod tests {
         let evil = Fault::new("\u{1b}[2Jfile", "cause\r\u{1b}]0;x\u{7}").help("\u{9b}2J");
         let text = fault(&nodes(&["n\u{1b}[1m1"]), &evil, &Surface::PLAIN);
         assert!(!text.contains(|c: char| c.is_control() && c != '\n'), "{text:?}");
+    }
+
+    #[test]
+    fn long_errors_break_between_words_but_not_in_commands() {
+        let narrow = Surface { width: Some(30), ..Surface::PLAIN };
+        let text = error(
+            "the engine does not answer on this host",
+            Some("now run `systemctl restart docker`"),
+            &narrow,
+        );
+        let lines: Vec<_> = text.lines().collect();
+        assert_eq!(
+            lines,
+            [
+                "error: the engine does not",
+                "  answer on this host",
+                "  help: now run",
+                "        `systemctl restart docker`"
+            ]
+        );
     }
 }

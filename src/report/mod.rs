@@ -3,6 +3,7 @@
 //! [`Printer`] decides what the output looks like, and [`reporter`] returns the [`Reporter`] that writes it. The other
 //! functions render single values for a [`Surface`]. They print nothing.
 
+mod activity;
 mod audits;
 mod diff;
 mod errors;
@@ -26,6 +27,7 @@ mod text;
 
 use std::io;
 
+pub use activity::Activity;
 pub use audits::{explanation, list as explanations, page as audit_page};
 pub use errors::{Level, error, fault, finding};
 pub use printer::{Printer, Verbosity};

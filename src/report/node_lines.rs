@@ -31,12 +31,12 @@ pub(super) const FRAME: Duration = Duration::from_millis(100);
 /// All nodes of a run and what they do.
 #[derive(Debug, Default)]
 pub(super) struct Board {
-    nodes: Vec<Node>,
+    nodes: Vec<NodeLine>,
     stopping: bool,
 }
 
 #[derive(Debug)]
-struct Node {
+struct NodeLine {
     name: NodeName,
     state: State,
     steps: usize,
@@ -55,7 +55,7 @@ impl Board {
     pub(super) fn apply(&mut self, event: &Event, now: Duration) {
         match event {
             Event::Started { nodes, .. } => {
-                self.nodes = nodes.iter().map(|name| Node::new(name.clone())).collect();
+                self.nodes = nodes.iter().map(|name| NodeLine::new(name.clone())).collect();
             }
             Event::Connecting { node } => self.set(node, |_| State::connecting(now, "")),
             Event::Retrying { node, cause } => {
@@ -87,7 +87,7 @@ impl Board {
             Event::Planned { plan } => {
                 for step in plan.phases.iter().flat_map(|phase| &phase.steps) {
                     if step.node.0 == CONTROLLER && self.node(&step.node).is_none() {
-                        self.nodes.push(Node { state: State::Done, ..Node::new(step.node.clone()) });
+                        self.nodes.push(NodeLine { state: State::Done, ..NodeLine::new(step.node.clone()) });
                     }
                     self.node(&step.node).into_iter().for_each(|node| node.await_step());
                 }
@@ -99,7 +99,7 @@ impl Board {
                 progress: None,
             }),
             Event::StepProgress { node, progress } => self.set(node, |old| old.with(progress.clone())),
-            Event::StepDone { node, .. } => self.node(node).into_iter().for_each(Node::finish_step),
+            Event::StepDone { node, .. } => self.node(node).into_iter().for_each(NodeLine::finish_step),
             Event::StepFailed { node, phase, fault, .. } => {
                 self.set(node, |_| State::failed(phase, &fault.to_string()));
             }
@@ -107,7 +107,7 @@ impl Board {
             Event::ServiceStarted { service } => {
                 let name = NodeName::from(service.as_str());
                 if self.node(&name).is_none() {
-                    self.nodes.push(Node::new(name.clone()));
+                    self.nodes.push(NodeLine::new(name.clone()));
                 }
                 self.set(&name, |_| State::Working {
                     since: now,
@@ -159,7 +159,7 @@ impl Board {
     /// shown, and the last line counts all nodes by their state.
     pub(super) fn lines(&self, now: Duration, rows: usize, columns: usize, surface: &Surface) -> Vec<String> {
         let most = rows.saturating_sub(KEPT_ROWS).clamp(1, MOST_NODES);
-        let all: Vec<&Node> = self.nodes.iter().collect();
+        let all: Vec<&NodeLine> = self.nodes.iter().collect();
         let crowded = all.len() > most;
         let mut shown = if crowded { all.into_iter().filter(|node| node.works()).collect() } else { all };
         shown.truncate(most);
@@ -174,7 +174,7 @@ impl Board {
         lines.iter().map(|line| fit(line, columns.saturating_sub(1), surface)).collect()
     }
 
-    fn line(&self, node: &Node, widths: &Widths, now: Duration, surface: &Surface) -> String {
+    fn line(&self, node: &NodeLine, widths: &Widths, now: Duration, surface: &Surface) -> String {
         let symbols = surface.symbols();
         let name = surface.paint(Tone::Strong, &pad(&clean(&node.name.0), widths.name));
         let counter = surface.paint(Tone::Dim, &format!("{:>1$}", node.counter(), widths.counter));
@@ -213,13 +213,13 @@ impl Board {
         parts.join(", ")
     }
 
-    fn widths(&self, shown: &[&Node]) -> Widths {
+    fn widths(&self, shown: &[&NodeLine]) -> Widths {
         let counter = shown.iter().map(|node| node.counter().len()).max().unwrap_or_default();
         let title = shown.iter().map(|node| node.title_before_bar()).max().unwrap_or_default();
         Widths { name: self.name_width(), counter, title: title.min(TITLE) }
     }
 
-    fn node(&mut self, name: &NodeName) -> Option<&mut Node> {
+    fn node(&mut self, name: &NodeName) -> Option<&mut NodeLine> {
         self.nodes.iter_mut().find(|node| &node.name == name)
     }
 
@@ -230,7 +230,7 @@ impl Board {
     }
 }
 
-impl Node {
+impl NodeLine {
     fn new(name: NodeName) -> Self {
         Self { name, state: State::Waiting, steps: 0, done: 0 }
     }

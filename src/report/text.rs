@@ -48,6 +48,24 @@ pub(super) fn fit(text: &str, width: usize, surface: &Surface) -> String {
     console::truncate_str(text, width, surface.symbols().ellipsis).into_owned()
 }
 
+/// Breaks the text between words into lines of at most `room` columns. Commands stay in one piece, because users copy
+/// them.
+pub(super) fn wrapped(text: &str, room: Option<usize>) -> Vec<String> {
+    const KEPT: char = '\u{a0}';
+    let Some(room) = room else { return vec![text.to_owned()] };
+    let mut quoted = false;
+    let joined: String = text
+        .chars()
+        .map(|c| {
+            quoted ^= c == '`';
+            if quoted && c == ' ' { KEPT } else { c }
+        })
+        .collect();
+    // A single backtick does not start a command.
+    let joined = if quoted { text.to_owned() } else { joined };
+    wrap(&joined, room).into_iter().map(|line| line.replace(KEPT, " ")).collect()
+}
+
 /// Breaks `text` between words into lines of at most `width` columns. A longer word gets its own line and is not cut.
 pub(super) fn wrap(text: &str, width: usize) -> Vec<String> {
     let mut lines = vec![String::new()];

@@ -119,7 +119,7 @@ const BUILT: &[Built] = &[
 
 /// Where on Docker's server a host's packages are.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct DockerSuite {
     /// Docker's name of the distribution.
     pub(crate) distribution: &'static str,
     /// The code name of the release, which is the name of its suite.
@@ -151,7 +151,7 @@ pub(crate) fn suite(system: &System) -> Option<String> {
 ///
 /// # Errors
 /// Fails if Docker builds no packages for the distribution, the release or the architecture of the host.
-pub(crate) fn docker_has(system: &System) -> Result<Place, String> {
+pub(crate) fn docker_has(system: &System) -> Result<DockerSuite, String> {
     let name = &system.pretty_name;
     let (built, codename) = base(system).ok_or_else(|| format!("Docker has no packages for {name}"))?;
     if !built.suites.contains(&codename) {
@@ -169,7 +169,7 @@ pub(crate) fn docker_has(system: &System) -> Result<Place, String> {
             built.name
         ));
     }
-    Ok(Place { distribution: built.name, suite: codename.to_owned() })
+    Ok(DockerSuite { distribution: built.name, suite: codename.to_owned() })
 }
 
 /// Whether the engine's client is a package of its own.

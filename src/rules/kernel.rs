@@ -7,7 +7,6 @@ use crate::facts::kernel_options::built_without;
 use crate::facts::{Facts, Support};
 use crate::inventory::model::{Inventory, Node, NodeName};
 use crate::inventory::sharing::{mounts, served};
-use crate::resource::{Key, Observed, boot};
 use crate::words::list;
 
 /// What a kernel without IPVS costs.
@@ -112,7 +111,7 @@ fn lacking(
 /// The options that a host's kernel was built without, for each controller that it lacks. No boot setting can enable
 /// these controllers.
 fn options_lacking(host: &Host) -> Vec<&'static str> {
-    let Some(Ok(Observed::Boot(observed))) = host.observed.get(&Key::Boot(boot::Key::Running)) else {
+    let Some(observed) = host.boot() else {
         return Vec::new();
     };
     observed.missing.iter().filter_map(|name| built_without(&host.facts.kernel.options, name)).collect()

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::apply;
-use crate::cluster::NODE_LABEL;
+use crate::cluster::labelled_name;
 use crate::cluster::membership::OurSwarm;
 use crate::inventory::model::NodeName;
 use crate::run::{Observation, Run, Unobserved};
@@ -33,5 +33,5 @@ impl Run<'_> {
 
 fn members_not_down(swarm: &OurSwarm) -> BTreeSet<NodeName> {
     let records = swarm.nodes.iter().filter(|record| record.state != "down");
-    records.filter_map(|record| record.labels.get(NODE_LABEL)).cloned().map(NodeName).collect()
+    records.filter_map(|record| labelled_name(record)).cloned().map(NodeName).collect()
 }

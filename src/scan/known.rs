@@ -9,7 +9,7 @@ use crate::ssh::KnownHostsError;
 
 /// What the inventory says about a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Place {
+pub enum InventoryMatch {
     /// Nothing.
     New,
     /// It is this node.
@@ -23,14 +23,14 @@ pub enum Place {
 ///
 /// # Errors
 /// Fails if a known_hosts file exists but cannot be read.
-pub fn places(hosts: &[Found], port: u16, nodes: &[Node]) -> Result<Vec<Place>, KnownHostsError> {
+pub fn places(hosts: &[Found], port: u16, nodes: &[Node]) -> Result<Vec<InventoryMatch>, KnownHostsError> {
     let listed: Vec<Option<&Node>> =
         hosts.iter().map(|host| nodes.iter().find(|node| is_at(node, host, port))).collect();
     // A board with a copy of a node's card has the node's key too. The real node is the one at the node's address.
     let missing: Vec<&Node> =
         nodes.iter().filter(|node| !listed.iter().flatten().any(|listed| listed.name == node.name)).collect();
     let place = |(host, listed): (&Found, Option<&Node>)| match listed {
-        Some(node) => Ok(Place::Listed(node.name.clone())),
+        Some(node) => Ok(InventoryMatch::Listed(node.name.clone())),
         None => by_key(host, &missing),
     };
     hosts.iter().zip(listed).map(place).collect()
@@ -46,18 +46,18 @@ fn port_of(node: &Node) -> u16 {
     node.login.port.unwrap_or(22)
 }
 
-fn by_key(host: &Found, nodes: &[&Node]) -> Result<Place, KnownHostsError> {
-    let Some(key) = &host.key else { return Ok(Place::New) };
+fn by_key(host: &Found, nodes: &[&Node]) -> Result<InventoryMatch, KnownHostsError> {
+    let Some(key) = &host.key else { return Ok(InventoryMatch::New) };
     for node in nodes {
         if key.is_recorded(&files(node), &node.address, port_of(node))? {
             // A host name may lead to a new address, so the inventory is still correct.
             return Ok(match node.address.parse::<IpAddr>() {
-                Ok(_) => Place::Moved(node.name.clone(), node.address.clone()),
-                Err(_) => Place::Listed(node.name.clone()),
+                Ok(_) => InventoryMatch::Moved(node.name.clone(), node.address.clone()),
+                Err(_) => InventoryMatch::Listed(node.name.clone()),
             });
         }
     }
-    Ok(Place::New)
+    Ok(InventoryMatch::New)
 }
 
 /// The files that may contain a node's host key.

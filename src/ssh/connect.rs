@@ -9,7 +9,7 @@ use russh::keys::{Algorithm, PublicKey};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::ask::{Patience, SecretPrompt};
-use super::auth::{Login, LoginEnd};
+use super::auth::{Authentication, LoginEnd};
 use super::error::{ConnectError, ConnectFailure, Unreachable};
 use super::handler::{ConnectionState, HandshakeError, Watcher};
 use super::host_key::{AcceptNew, Certificates, HostKeyPolicy, fingerprint};
@@ -308,7 +308,7 @@ async fn log_in(
     let patience = Patience::new(options.login_timeout);
     let asker = SecretPrompt { ask: options.ask_secret.as_ref(), patience: &patience };
     let login = async {
-        let login = Login::prepare(&mut handle, target, &options.identities, asker).await;
+        let login = Authentication::prepare(&mut handle, target, &options.identities, asker).await;
         login.run(&seen).await
     };
     match patience.limit(login).await {

@@ -5,7 +5,7 @@ use russh::keys::ssh_key::certificate::CertType;
 use russh::keys::{Algorithm, Certificate, HashAlg};
 use thiserror::Error;
 
-use super::known_hosts::{HostRecords, Place, glob_matches};
+use super::known_hosts::{HostRecords, KnownLine, glob_matches};
 
 /// Why a certificate does not prove a host's name.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -14,7 +14,7 @@ pub(super) enum CertificateTrouble {
     #[error(
         "it is signed by {authority}, which no @cert-authority line trusts for this host ({trusted} trusts another)"
     )]
-    OtherAuthority { authority: String, trusted: Place },
+    OtherAuthority { authority: String, trusted: KnownLine },
     #[error("it is a certificate of a user, not of a host")]
     NotOfAHost,
     #[error("it has the critical option `{0}`, which no host certificate may have")]
@@ -43,9 +43,9 @@ pub(super) fn check(
     certificate: &Certificate,
     name: &str,
     records: &HostRecords,
-    trusted: &Place,
+    trusted: &KnownLine,
     now: u64,
-) -> Result<Place, CertificateTrouble> {
+) -> Result<KnownLine, CertificateTrouble> {
     let Some(place) = records.authority_of(certificate) else {
         let authority = authority(certificate);
         return Err(CertificateTrouble::OtherAuthority { authority, trusted: trusted.clone() });

@@ -7,7 +7,7 @@ use russh::keys::{Algorithm, Certificate, EcdsaCurve, HashAlg, PublicKey};
 use super::error::ConnectFailure;
 use super::handler::printable;
 use super::host_certificate;
-use super::known_hosts::{HostRecords, KnownHostsError, Place, Verdict, glob_matches};
+use super::known_hosts::{HostRecords, KnownHostsError, KnownLine, Verdict, glob_matches};
 use super::target::{NewHostKeys, Options, Target, UnknownKey};
 
 /// What to trust on one connection.
@@ -179,8 +179,8 @@ impl HostKeyPolicy {
     }
 }
 
-fn revoked(what: &'static str, key: &PublicKey, place: Place) -> ConnectFailure {
-    let (fingerprint, Place { path: known_hosts, line }) = (fingerprint(key), place);
+fn revoked(what: &'static str, key: &PublicKey, place: KnownLine) -> ConnectFailure {
+    let (fingerprint, KnownLine { path: known_hosts, line }) = (fingerprint(key), place);
     ConnectFailure::HostKeyRevoked { what, fingerprint, known_hosts, line }
 }
 

@@ -154,8 +154,12 @@ impl<'t> Reader<'t> {
     fn count(&mut self, more: usize, depth: usize, place: &Place) -> Result<(), Problem> {
         self.values += more;
         if self.values > MAX_VALUES || depth > MAX_DEPTH {
-            let message = "this file is too large for a compose file, too deep, or has too many aliases";
-            return Err(Problem::error(place, message, "is this a compose file?"));
+            let message = "this file is too large for a compose file";
+            return Err(Problem::error(
+                place,
+                message,
+                "check its path, or use less nesting and fewer aliases",
+            ));
         }
         Ok(())
     }
@@ -307,6 +311,6 @@ mod tests {
             let before = format!("*a{}", n - 1);
             text += &format!("a{n}: &a{n} [{}]\n", vec![before; 10].join(", "));
         }
-        assert!(read(&text, 0).expect_err("far too many").message.contains("too many aliases"));
+        assert!(read(&text, 0).expect_err("far too many").message.contains("too large"));
     }
 }

@@ -224,7 +224,7 @@ fn debians_kernels_are_fit_for_everything() {
     for kernel in fetched::kernels() {
         let (_, verdicts) = judge_file(&kernel.config, None, "config", &NodeName::from("n")).unwrap();
         let amiss: Vec<_> = verdicts.iter().filter(|verdict| verdict.severity < Severity::Note).collect();
-        assert_eq!(amiss, Vec::<&skep::crate::cluster::Finding>::new(), "{}", kernel.release);
+        assert_eq!(amiss, Vec::<&skep::cluster::Finding>::new(), "{}", kernel.release);
     }
 }
 

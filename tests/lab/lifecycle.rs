@@ -77,7 +77,7 @@ fn rescued() {
     }
     let quick = ["--connect-timeout", "3", "--yes"];
     let recover = |more: &[&str]| with_key(&bench, &key, &[&["swarm", "recover"], more, &quick].concat());
-    recover(&[]).exits(6).prints("may still run the swarm").prints("--lost n2,n3");
+    recover(&[]).exits(6).prints("may still be running the swarm").prints("--lost n2,n3");
     let wrong = "SWMKEY-1-AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
     let lost = ["swarm", "recover", "--lost", "n2,n3"];
     with_key(&bench, wrong, &[&lost[..], &quick].concat()).exits(1).says("does not fit");

@@ -152,7 +152,7 @@ fn by_name() {
     bench.inventory(&[("n1", "manager"), ("n2", "worker"), ("n3", "worker")], "");
     bench.skep(&["up", "--yes"]).exits(0);
     let node = |words: &[&str]| bench.skep(&[&["node"], words, &["--yes"]].concat());
-    node(&["promote", "n2"]).exits(6).says("survive the loss of 0");
+    node(&["promote", "n2"]).exits(6).says("tolerate no failure");
     node(&["promote", "n2", "n3"]).exits(0);
     bench.has_members("n1", &["n1 Ready Leader", "n2 Ready Reachable", "n3 Ready Reachable"]);
 

@@ -163,7 +163,7 @@ fn moves(bench: &Bench) {
     up();
     for node in ["n1", "n2"] {
         let units = "findmnt -rn -t nfs4 -o TARGET; ls /etc/systemd/system/*.mount /etc/exports.d/skep.exports \
-                     /etc/systemd/system/docker.service.d/10-skep-mounts.conf 2>/dev/null || true";
+                     /etc/systemd/system/docker.service.d/10-skep-mounts.conf /usr/local/sbin/skep-* 2>/dev/null || true";
         assert_eq!(bench.on(node, units), "", "{node}");
     }
     eprintln!("moved and given up: nothing is left");

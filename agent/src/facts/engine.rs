@@ -48,7 +48,7 @@ pub enum Engine {
 
 /// How long an engine may take for one answer. A board that is busy with an image takes seconds. A manager that has
 /// just lost its quorum waits 20 s for a leader.
-const PATIENCE: Duration = Duration::from_secs(25);
+const ENGINE_ANSWER_LIMIT: Duration = Duration::from_secs(25);
 
 impl Engine {
     /// Asks the engine. An engine that runs but cannot be asked is [`Engine::Silent`], never absent.
@@ -57,7 +57,7 @@ impl Engine {
             return Self::not_running(host);
         };
         let socket = host.path("/run/docker.sock");
-        let get = |path: &str| http::get(&socket, path, PATIENCE);
+        let get = |path: &str| http::get(&socket, path, ENGINE_ANSWER_LIMIT);
         match running(&get, process.started_unix_ms) {
             Ok(running) => Self::Running(Box::new(running)),
             // It ended while it was asked, for example because it cannot start.

@@ -30,18 +30,18 @@ pub fn read() -> Vec<Interface> {
 }
 
 /// One entry of getifaddrs(3). Each entry has one address of one interface.
-enum Entry {
+enum ListedAddress {
     Mac(String, String),
     Address(String, IpAddr, u8),
 }
 
-fn entry(entry: InterfaceAddress) -> Option<Entry> {
+fn entry(entry: InterfaceAddress) -> Option<ListedAddress> {
     let address = entry.address?;
     if let Some(link) = address.as_link_addr() {
-        return Some(Entry::Mac(entry.interface_name, mac(link.addr()?)));
+        return Some(ListedAddress::Mac(entry.interface_name, mac(link.addr()?)));
     }
     let prefix = prefix_length(ip(&entry.netmask?)?);
-    Some(Entry::Address(entry.interface_name, ip(&address)?, prefix))
+    Some(ListedAddress::Address(entry.interface_name, ip(&address)?, prefix))
 }
 
 fn ip(address: &SockaddrStorage) -> Option<IpAddr> {
@@ -49,20 +49,20 @@ fn ip(address: &SockaddrStorage) -> Option<IpAddr> {
     v4.or_else(|| address.as_sockaddr_in6().map(|v6| IpAddr::V6(v6.ip())))
 }
 
-fn collect(entries: impl IntoIterator<Item = Entry>) -> Vec<Interface> {
+fn collect(entries: impl IntoIterator<Item = ListedAddress>) -> Vec<Interface> {
     let mut interfaces: Vec<Interface> = Vec::new();
     for entry in entries {
-        let (Entry::Mac(name, _) | Entry::Address(name, _, _)) = &entry;
+        let (ListedAddress::Mac(name, _) | ListedAddress::Address(name, _, _)) = &entry;
         let place = interfaces.iter().position(|interface| interface.name == *name).unwrap_or_else(|| {
             interfaces.push(Interface { name: name.clone(), addresses: Vec::new(), mac: String::new() });
             interfaces.len() - 1
         });
         match entry {
-            Entry::Mac(_, mac) => interfaces[place].mac = mac,
-            Entry::Address(_, address, prefix) if reaches_others(address) => {
+            ListedAddress::Mac(_, mac) => interfaces[place].mac = mac,
+            ListedAddress::Address(_, address, prefix) if reaches_others(address) => {
                 interfaces[place].addresses.push((address, prefix));
             }
-            Entry::Address(..) => {}
+            ListedAddress::Address(..) => {}
         }
     }
     interfaces.retain(|interface| !interface.addresses.is_empty());
@@ -99,16 +99,16 @@ fn mac(bytes: [u8; 6]) -> String {
 mod tests {
     use super::*;
 
-    fn address(name: &str, address: &str, prefix: u8) -> Entry {
-        Entry::Address(name.to_owned(), address.parse().expect("an address"), prefix)
+    fn address(name: &str, address: &str, prefix: u8) -> ListedAddress {
+        ListedAddress::Address(name.to_owned(), address.parse().expect("an address"), prefix)
     }
 
     #[test]
     fn addresses_are_gathered_by_interface_in_order() {
         let found = collect([
-            Entry::Mac("lo".into(), mac([0; 6])),
-            Entry::Mac("eth0".into(), mac([2, 0x42, 0xac, 0x11, 0, 2])),
-            Entry::Mac("wlan0".into(), mac([2, 0, 0, 0, 0, 1])),
+            ListedAddress::Mac("lo".into(), mac([0; 6])),
+            ListedAddress::Mac("eth0".into(), mac([2, 0x42, 0xac, 0x11, 0, 2])),
+            ListedAddress::Mac("wlan0".into(), mac([2, 0, 0, 0, 0, 1])),
             address("lo", "127.0.0.1", 8),
             address("eth0", "192.168.2.1", 24),
             address("wg0", "10.9.0.1", 24),

@@ -13,7 +13,7 @@ pub(crate) const UNITS: &str = "/etc/systemd/system";
 
 /// How long a unit may take to start or stop. This is a little longer than systemd's own 90 s, so that systemd reports
 /// the timeout.
-const PATIENCE: Duration = Duration::from_secs(110);
+const SYSTEMCTL_LIMIT: Duration = Duration::from_secs(110);
 
 /// How long the journal may take to write what it has received.
 const SYNC: Duration = Duration::from_secs(10);
@@ -95,7 +95,7 @@ pub(crate) fn turn(host: &Host, verb: &str, unit: &str) -> Result<(), Fault> {
     if verb != "stop" {
         reset(host, unit);
     }
-    let failure = match host.run_within(PATIENCE, "systemctl", &[verb, "--", unit]) {
+    let failure = match host.run_within(SYSTEMCTL_LIMIT, "systemctl", &[verb, "--", unit]) {
         Ok(output) if output.success() => None,
         Ok(output) => Some(output.last_words()),
         Err(fault) => Some(fault.cause),

@@ -128,19 +128,19 @@ fn sudoers(name: &str) -> PathBuf {
 }
 
 /// A line of `/etc/passwd`.
-struct Entry {
+struct PasswdLine {
     uid: u32,
     gid: u32,
     home: String,
 }
 
-fn entry(name: &str, host: &Host) -> Result<Option<Entry>, Fault> {
+fn entry(name: &str, host: &Host) -> Result<Option<PasswdLine>, Fault> {
     let text = host.read_text("/etc/passwd")?.unwrap_or_default();
     let fields = text.lines().map(|line| line.split(':').collect::<Vec<_>>());
     let found = fields.into_iter().find(|fields| fields.first() == Some(&name));
     Ok(found.and_then(|fields| {
         let number = |place: usize| fields.get(place)?.parse().ok();
-        Some(Entry { uid: number(2)?, gid: number(3)?, home: (*fields.get(5)?).to_owned() })
+        Some(PasswdLine { uid: number(2)?, gid: number(3)?, home: (*fields.get(5)?).to_owned() })
     }))
 }
 
@@ -149,7 +149,7 @@ fn keys_file(home: &str) -> PathBuf {
 }
 
 /// The keys that are accepted for the user `from`, but not yet for the user of `to`.
-fn missing_keys(from: &str, to: &Entry, host: &Host) -> Result<Vec<String>, Fault> {
+fn missing_keys(from: &str, to: &PasswdLine, host: &Host) -> Result<Vec<String>, Fault> {
     let Some(source) = entry(from, host)? else { return Ok(Vec::new()) };
     let wanted = host.read_text(keys_file(&source.home))?.unwrap_or_default();
     let there = host.read_text(keys_file(&to.home))?.unwrap_or_default();
@@ -215,7 +215,7 @@ fn copy_keys(from: &str, to: &str, host: &Host) -> Result<(), Fault> {
     let source = entry(from, host)?.ok_or_else(|| gone(from))?;
     let target = entry(to, host)?.ok_or_else(|| gone(to))?;
     let missing = missing_keys(from, &target, host)?;
-    let Entry { uid, gid, home } = target;
+    let PasswdLine { uid, gid, home } = target;
     if host.read_text(keys_file(&source.home))?.is_none() {
         return Err(Fault::new(what(), format!("{from} has no keys either")).help("run `skep up` again"));
     }

@@ -20,7 +20,7 @@ pub mod switch;
 pub(super) mod tests;
 
 pub use outlook::BootAction;
-pub use place::{Loader, Place};
+pub use place::{BootSettings, Loader};
 
 /// Controllers that a kernel parameter can enable. All others depend on the kernel's configuration.
 pub const SWITCHED: [&str; 2] = ["memory", "cpuset"];
@@ -47,7 +47,7 @@ pub enum Key {
     /// The running kernel, and the boot files if the kernel lacks a controller.
     Running,
     /// These boot files, even if the kernel lacks nothing.
-    Files(Place),
+    Files(BootSettings),
 }
 
 /// The controllers that the running kernel should have.
@@ -67,7 +67,7 @@ pub struct Observed {
     /// Words of the running kernel's command line that are about cgroups.
     pub command_line: Vec<String>,
     /// The file with the next boot's command line. None if skep finds no boot file that it knows.
-    pub place: Option<Place>,
+    pub place: Option<BootSettings>,
     /// The texts of the files of `place`, in their order.
     pub texts: Vec<Option<String>>,
     /// Words about cgroups in the file that the boot loader's program generates from the files of `place`.
@@ -93,7 +93,7 @@ pub enum Change {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Edit {
     /// The boot loader and its file.
-    pub place: Place,
+    pub place: BootSettings,
     /// The controllers to enable.
     pub controllers: Vec<String>,
     /// The changes of the files. Empty if only the boot loader's program has to run, or only the boot has to be noted.
@@ -120,7 +120,7 @@ impl Kind for Boot {
                 let missing = missing(host);
                 let place = match key {
                     Key::Running if missing.is_empty() => return Ok(Observed::default()),
-                    Key::Running => Place::of(|path| host.path(path).exists(), model(host).as_deref()),
+                    Key::Running => BootSettings::of(|path| host.path(path).exists(), model(host).as_deref()),
                     Key::Files(place) => Some(place.clone()),
                 };
                 observe(missing, place, host)
@@ -214,9 +214,9 @@ fn model(host: &Host) -> Option<String> {
     Some(model.trim_end_matches('\0').trim().to_owned())
 }
 
-fn observe(missing: Vec<String>, place: Option<Place>, host: &Host) -> Result<Observed, Fault> {
-    let paths = place.as_ref().map(Place::files).unwrap_or_default();
-    let made = place.as_ref().and_then(Place::made);
+fn observe(missing: Vec<String>, place: Option<BootSettings>, host: &Host) -> Result<Observed, Fault> {
+    let paths = place.as_ref().map(BootSettings::files).unwrap_or_default();
+    let made = place.as_ref().and_then(BootSettings::made);
     Ok(Observed {
         missing,
         release: host.read_text("/proc/sys/kernel/osrelease")?.unwrap_or_default().trim().to_owned(),
@@ -343,7 +343,7 @@ fn check(controllers: &[String], host: &Host) -> Result<(), Fault> {
         // The note is no longer needed. It must not count for a later change of the files.
         return host.remove_file(NOTE);
     }
-    let place = Place::of(|path| host.path(path).exists(), model(host).as_deref());
+    let place = BootSettings::of(|path| host.path(path).exists(), model(host).as_deref());
     let seen = observe(missing.clone(), place, host)?;
     let Problem { message, help } = outlook::still_lacking(&missing, &seen);
     Err(Fault::new(controllers_named(&missing), message).help(help))

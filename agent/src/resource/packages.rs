@@ -183,7 +183,7 @@ impl Kind for Packages {
     }
 
     fn apply(change: &Change, host: &Host, progress: &mut dyn FnMut(Progress)) -> Result<Receipt, Fault> {
-        lock::wait(host, lock::PATIENCE, progress)?;
+        lock::wait(host, lock::APT_LOCK_LIMIT, progress)?;
         let mut apt = Apt { host, progress };
         // The repair does not depend on the plan: apt does nothing before it.
         if Status::read(host)?.needs_repair() {

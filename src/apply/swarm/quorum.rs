@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
 
 use super::{PAUSE, STARTING, StepError, SwarmExecutor, stuck};
-use crate::cluster::NODE_LABEL;
+use crate::cluster::labelled_name;
 use crate::cluster::membership::is_manager;
 use crate::cluster::quorum::quorum;
 use crate::engine::Engine;
@@ -48,7 +48,7 @@ impl SwarmExecutor<'_> {
     }
 
     async fn takes_part(&self, record: &SwarmNode) -> bool {
-        let label = record.labels.get(NODE_LABEL);
+        let label = labelled_name(record);
         match self.sessions.keys().find(|name| Some(&name.0) == label) {
             Some(name) => matches!(timeout(ANSWERS, self.manages(name)).await, Ok(Some(_))),
             None => record.state == "ready",

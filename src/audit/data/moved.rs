@@ -89,8 +89,7 @@ fn with_tasks(services: &Services, id: &Value) -> Vec<NodeName> {
 
 /// The name in the inventory, or else the host name.
 fn name(node: &Value) -> NodeName {
-    let label = node["Spec"]["Labels"][NODE_LABEL].as_str();
-    label.or(node["Description"]["Hostname"].as_str()).unwrap_or_default().into()
+    crate::stack::tasks::node_name(node).into()
 }
 
 /// Whether all these nodes have the same files at a path, or the path belongs to each host itself.

@@ -1,10 +1,9 @@
 //! Known faults of single releases of the engine and of containerd.
 
-use super::{INFO, options, running};
+use super::{INFO, options};
 use crate::audit::{Check, Family};
 use crate::cluster::Finding;
 use crate::plan::upgrade::known::{faults, release};
-use crate::resource::Observed;
 use crate::rules::InspectedHost;
 
 pub(in crate::audit) const FAULTS: Check = Check {
@@ -20,7 +19,7 @@ pub(in crate::audit) const FAULTS: Check = Check {
 };
 
 fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
-    let Some(version) = running(subject).map(|running| &running.version) else { return Vec::new() };
+    let Some(version) = subject.host.engine().map(|running| &running.version) else { return Vec::new() };
     let warning = |(fault, help)| Finding::warning(format!("Docker {version} {fault}")).remedy(help);
     let mut found: Vec<_> =
         release(version).into_iter().flat_map(faults).map(warning).chain(few_files(subject)).collect();
@@ -31,10 +30,7 @@ fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
 }
 
 fn few_files(subject: &InspectedHost<'_>) -> Option<Finding> {
-    let version = subject.host.observed.values().find_map(|observed| match observed {
-        Ok(Observed::Packages(packages)) => packages.installed.get("containerd.io"),
-        _ => None,
-    })?;
+    let version = subject.host.installed("containerd.io")?;
     let is_set = options(subject).get("default-ulimits").is_some_and(|limits| limits.get("nofile").is_some());
     (release(version)? >= (2, 1, 5) && !is_set).then(|| {
         Finding::note("containers may open only 1,024 files: too few for some databases and proxies")

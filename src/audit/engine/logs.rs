@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{INFO, WHERE, flag, options, running, source_of};
+use super::{INFO, WHERE, flag, options, source_of};
 use crate::audit::{Check, Family};
 use crate::cluster::Finding;
 use crate::rules::InspectedHost;
@@ -26,7 +26,9 @@ pub(in crate::audit) const LOGS: Check = Check {
 fn logs(subject: &InspectedHost<'_>) -> Finding {
     let options = options(subject);
     let named = options.get("log-driver").and_then(Value::as_str);
-    let running = running(subject)
+    let running = subject
+        .host
+        .engine()
         .map(|running| running.settings.log_driver.as_str())
         .filter(|driver| !driver.is_empty());
     // The inventory counts more than the running engine, because `skep up` will apply it.

@@ -1,37 +1,35 @@
 //! The engine of each host: whether it runs, its options, and where its data are.
 
+mod access;
 mod faults;
+mod info;
 mod logs;
 mod networks;
 mod options;
 mod packages;
 mod pools;
-mod reached;
 mod state;
 mod storage;
-mod told;
 
 use std::borrow::Cow;
 
 use crate::cluster::Finding;
-use crate::facts;
-use crate::facts::engine::Running;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::resource::{Key, Observed, daemon};
 use crate::rules::InspectedHost;
 use crate::rules::engine_options::{self, Options};
 
+pub(super) use access::{GROUP, HOSTS};
 pub(super) use faults::FAULTS;
+pub(super) use info::{CGROUPS, REGISTRIES, SECURITY, WARNINGS};
 pub(super) use logs::LOGS;
 pub(super) use networks::{FIREWALL, NETWORKS, addresses};
 pub(super) use options::OPTIONS;
 pub(super) use packages::{PACKAGES, VERSION, VERSIONS};
 pub(super) use pools::POOLS;
-pub(super) use reached::{GROUP, HOSTS};
 pub(super) use state::{BOOT, ENGINE, MOUNTS};
 pub(super) use storage::{DRIVER, PLACE};
-pub(super) use told::{CGROUPS, REGISTRIES, SECURITY, WARNINGS};
 
 /// The file of the engine's options.
 const FILE: &str = daemon::FILE;
@@ -44,14 +42,6 @@ const UNIT: &str = "docker.service";
 
 /// How to find the file that sets a flag.
 const WHERE: &str = "`systemctl cat docker` shows the file";
-
-/// What the engine reports. `None` if it does not answer.
-fn running<'a>(subject: &InspectedHost<'a>) -> Option<&'a Running> {
-    match &subject.facts().engine {
-        facts::Engine::Running(running) => Some(running),
-        _ => None,
-    }
-}
 
 /// Whether the host has an engine, running or not.
 fn is_installed(subject: &InspectedHost<'_>) -> bool {

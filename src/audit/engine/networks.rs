@@ -125,7 +125,7 @@ fn firewall(subject: &InspectedHost<'_>) -> Finding {
         }
     }
     let uses_iptables = options.get("firewall-backend").is_none_or(|backend| backend == "iptables");
-    if subject.inspection.engine.rules_missing && uses_iptables && super::running(subject).is_some() {
+    if subject.inspection.engine.rules_missing && uses_iptables && subject.host.engine().is_some() {
         return Finding::error("the engine's rules are gone from the packet filter: containers have no network")
 .seen("iptables -t nat -S", "no chain DOCKER")
 .remedy(super::restart(subject))

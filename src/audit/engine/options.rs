@@ -4,9 +4,7 @@ use std::path::Path;
 
 use serde_json::{Map, Value};
 
-use super::{
-    FILE, INFO, UNIT, WHERE, configured_in, file, flag, is_installed, removal, restart, running, unread,
-};
+use super::{FILE, INFO, UNIT, WHERE, configured_in, file, flag, is_installed, removal, restart, unread};
 use crate::audit::{Check, Family};
 use crate::cluster::Finding;
 use crate::mask::masked;
@@ -71,7 +69,7 @@ fn excerpt(observed: &Observed) -> String {
 fn moved_data(subject: &InspectedHost<'_>, observed: &Observed) -> Option<Finding> {
     let options = observed.options().ok()?;
     let next = Path::new(options.get("data-root")?.as_str()?);
-    let now = Path::new(&running(subject)?.settings.root);
+    let now = Path::new(&subject.host.engine()?.settings.root);
     let differs = now.is_absolute() && next != now;
     differs.then(|| {
         let (next, now) = (next.display(), now.display());
@@ -90,7 +88,7 @@ fn moved_data(subject: &InspectedHost<'_>, observed: &Observed) -> Option<Findin
 
 /// An option that a swarm refuses and that the running engine has: by a flag, or because the file was changed later.
 fn refused_by_swarm(subject: &InspectedHost<'_>) -> Option<Finding> {
-    if running(subject).is_some_and(|running| running.live_restore) {
+    if subject.host.engine().is_some_and(|running| running.live_restore) {
         let finding = Finding::error("the engine runs with live-restore, which a swarm refuses")
             .seen(INFO, "LiveRestoreEnabled true");
         return Some(match flag(subject, "live-restore") {

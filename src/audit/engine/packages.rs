@@ -2,12 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{INFO, running};
+use super::INFO;
 use crate::audit::{Check, CheckInput, Family};
 use crate::cluster::Finding;
 use crate::inventory::model::{EngineSource, NodeName};
 use crate::plan::package_problem;
-use crate::resource::Observed;
 use crate::resource::packages::version::{fits, is_older};
 use crate::rules::InspectedHost;
 
@@ -34,10 +33,7 @@ pub(in crate::audit) const PACKAGES: Check = Check {
 
 /// The engine's packages that dpkg lists.
 fn installed(subject: &InspectedHost<'_>) -> String {
-    let observed = subject.host.observed.values().filter_map(|observed| match observed {
-        Ok(Observed::Packages(packages)) => Some(packages.installed.iter()),
-        _ => None,
-    });
+    let observed = subject.host.packages().map(|packages| &packages.installed);
     let engines =
         observed.flatten().filter(|(name, _)| name.starts_with("docker") || name.starts_with("containerd"));
     let engines: BTreeSet<String> = engines.map(|(name, version)| format!("{name} {version}")).collect();
@@ -59,7 +55,7 @@ pub(in crate::audit) const VERSION: Check = Check {
 };
 
 fn version(subject: &InspectedHost<'_>) -> Option<Finding> {
-    let version = &running(subject)?.version;
+    let version = &subject.host.engine()?.version;
     let seen = |finding: Finding| finding.seen(INFO, format!("ServerVersion {version}"));
     let engine = &subject.inventory.engine;
     let wanted = engine.version.as_ref().filter(|_| engine.source != EngineSource::Keep);
@@ -110,7 +106,7 @@ pub(in crate::audit) const VERSIONS: Check = Check {
 fn versions(case: &CheckInput<'_>) -> Vec<Finding> {
     let mut groups: BTreeMap<&str, Vec<NodeName>> = BTreeMap::new();
     for subject in case.subjects() {
-        if let Some(running) = running(&subject) {
+        if let Some(running) = subject.host.engine() {
             groups.entry(&running.version).or_default().push(subject.node.name.clone());
         }
     }

@@ -1,9 +1,9 @@
 //! How the engine stores images and containers, and which file system its data are on.
 
-use super::{INFO, is_installed, running};
+use super::{INFO, is_installed};
 use crate::audit::{Check, Family};
 use crate::cluster::Finding;
-use crate::facts::inspection::engine::{Place, is_remote};
+use crate::facts::inspection::engine::{DataDirectory, is_remote};
 use crate::rules::InspectedHost;
 
 pub(in crate::audit) const DRIVER: Check = Check {
@@ -21,7 +21,7 @@ pub(in crate::audit) const DRIVER: Check = Check {
 };
 
 fn driver(subject: &InspectedHost<'_>) -> Option<Finding> {
-    let running = running(subject)?;
+    let running = subject.host.engine()?;
     let (driver, details) = (running.storage_driver.as_str(), &running.settings.storage);
     let backing = details.get("Backing Filesystem").map_or("", String::as_str);
     let d_type = details.get("Supports d_type").is_none_or(|value| value == "true");
@@ -76,10 +76,11 @@ pub(in crate::audit) const PLACE: Check = Check {
 fn places(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let places = &subject.inspection.engine.places;
     // containerd's directory matters only if the engine keeps its images there.
-    let snapshots = running(subject).is_some_and(|running| {
+    let snapshots = subject.host.engine().is_some_and(|running| {
         running.settings.storage.get("driver-type").is_some_and(|kind| kind.starts_with("io.containerd."))
     });
-    let counts = |place: &&Place| snapshots || place.directory != std::path::Path::new("/var/lib/containerd");
+    let counts =
+        |place: &&DataDirectory| snapshots || place.directory != std::path::Path::new("/var/lib/containerd");
     let judged: Vec<(bool, Finding)> = places
         .iter()
         .filter(counts)
@@ -94,7 +95,7 @@ fn places(subject: &InspectedHost<'_>) -> Vec<Finding> {
 }
 
 /// Warns if the engine's data were moved to another disk, and containerd's were not.
-fn images_left(places: &[Place]) -> Option<Finding> {
+fn images_left(places: &[DataDirectory]) -> Option<Finding> {
     let [data, .., images] = places else { return None };
     let is_left = images.directory.ends_with("containerd")
         && images.point.parent().is_none()
@@ -109,8 +110,8 @@ Finding::warning(format!("the engine's data are in {data}, but its images still 
 }
 
 /// Whether the directory is on a good file system, and the finding about it.
-fn place_of(subject: &InspectedHost<'_>, place: &Place) -> (bool, Finding) {
-    let Place { directory, point, fstype, source } = place;
+fn place_of(subject: &InspectedHost<'_>, place: &DataDirectory) -> (bool, Finding) {
+    let DataDirectory { directory, point, fstype, source } = place;
     let name = directory.display();
     let trouble = match fstype.as_str() {
         "" => {
@@ -155,7 +156,7 @@ fn place_of(subject: &InspectedHost<'_>, place: &Place) -> (bool, Finding) {
 }
 
 /// The type of the file system, and whether it is in compressed RAM.
-fn kind(place: &Place) -> String {
+fn kind(place: &DataDirectory) -> String {
     match place.source.rsplit('/').next() {
         Some(device) if device.starts_with("zram") => format!("{} in compressed RAM", place.fstype),
         _ => place.fstype.clone(),

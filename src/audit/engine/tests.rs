@@ -12,8 +12,9 @@ use crate::audit::Check;
 use crate::audit::world::{Audited, cluster, single};
 use crate::cluster::Severity;
 use crate::cluster::world::{outside, running};
+use crate::facts::engine::Running;
 use crate::facts::engine::Settings;
-use crate::facts::inspection::engine::{Line, Place};
+use crate::facts::inspection::engine::{DataDirectory, Line};
 use crate::facts::{Engine, SwarmState};
 use crate::host::Fault;
 use crate::inventory::model::EngineSource;
@@ -139,7 +140,7 @@ fn releases_with_known_faults() {
 
 #[test]
 fn images_that_stay_on_the_disk_of_the_system() {
-    let place = |directory: &str, point: &str, source: &str| Place {
+    let place = |directory: &str, point: &str, source: &str| DataDirectory {
         directory: directory.into(),
         point: point.into(),
         fstype: "ext4".to_owned(),

@@ -4,7 +4,7 @@ use super::target::{Running, Target};
 use crate::facts::inspection::kernel::BootFile;
 use crate::facts::kernel_options::built_without;
 use crate::resource::boot::switch::{DISABLE, arguments, disables, in_force};
-use crate::resource::boot::{Loader, Place, SWITCHED};
+use crate::resource::boot::{BootSettings, Loader, SWITCHED};
 
 /// How to enable these controllers: with skep, if it can change the boot file, and by hand with the exact command for
 /// this board.
@@ -21,7 +21,7 @@ pub(super) fn remedy(target: &Target<'_>, running: &Running<'_>, controllers: &[
         return vec!["boot a kernel that has them, see kernel-necessary and kernel-optional".to_owned()];
     }
     let model = running.kernel.model.as_deref();
-    let place = Place::of(|path| file(running, path).is_some(), model);
+    let place = BootSettings::of(|path| file(running, path).is_some(), model);
     let words = running.kernel.boot_files.iter().flat_map(words);
     let by_firmware = place.as_ref().is_some_and(|place| {
         place.is_overruled(&booted, &running.kernel.command_line, words, target.release)
@@ -32,13 +32,18 @@ pub(super) fn remedy(target: &Target<'_>, running: &Running<'_>, controllers: &[
     through_skep.into_iter().chain(by_hand(running, place.as_ref(), &booted, by_firmware)).collect()
 }
 
-fn by_hand(running: &Running<'_>, place: Option<&Place>, booted: &[&str], by_firmware: bool) -> Vec<String> {
+fn by_hand(
+    running: &Running<'_>,
+    place: Option<&BootSettings>,
+    booted: &[&str],
+    by_firmware: bool,
+) -> Vec<String> {
     if let Some(switched_off) = running.kernel.boot_files.iter().find(|file| disables(words(file), booted)) {
         let path = &switched_off.path;
         return vec![then_reboot(path, format!("sed -i 's/ *{DISABLE}[a-z,]*//g' {path}"))];
     }
     let arguments = arguments(booted);
-    let Some(Place { loader, path }) = place else {
+    let Some(BootSettings { loader, path }) = place else {
         return vec![format!("add `{arguments}` to the kernel's command line, and reboot")];
     };
     match loader {

@@ -120,7 +120,7 @@ pub(super) const SWARM: &[Item] = &[
 
 /// Options for overlay networks.
 pub(super) const OVERLAY: &[Item] =
-    &[Item::must("VXLAN", NO_VXLAN), Item::may("BRIDGE_VLAN_FILTERING", "nothing that current engines use")];
+    &[Item::must("VXLAN", NO_VXLAN), Item::may("BRIDGE_VLAN_FILTERING", "current engines do not need it")];
 
 const ESP: &str = "no encrypted overlay networks";
 

@@ -7,7 +7,6 @@ use crate::facts::inspection::nfs::is_nfs;
 use crate::facts::inspection::nfs::rpc::{Answer, PORT, Server};
 use crate::inventory::model::{NodeName, Share, ShareMount};
 use crate::inventory::sharing;
-use crate::resource::{Key, Observed, exports};
 use crate::rules::InspectedHost;
 use crate::words::list;
 
@@ -159,9 +158,7 @@ fn serves(share: &Share, version: &str, server: &Server, answer: &Answer) -> (Fi
 
 /// Whether skep has not written the exports of a server yet.
 fn is_bare(case: &CheckInput<'_>, server: &NodeName) -> bool {
-    let key = Key::Exports(exports::FILE.into());
-    let observed = case.view.hosts.get(server).and_then(|host| host.observed.get(&key));
-    matches!(observed, Some(Ok(Observed::Exports(observed))) if observed.text.is_none())
+    case.view.hosts.get(server).and_then(|host| host.exports()).is_some_and(|exports| exports.text.is_none())
 }
 
 /// Judges the server of mounts that are not in the inventory.

@@ -15,14 +15,17 @@ use super::*;
 use crate::cluster::Finding;
 use crate::cluster::world::{outside, running};
 use crate::facts::inspection::nfs::File;
+use crate::facts::inspection::nfs::Nfs;
 use crate::facts::inspection::nfs::bound::Bound;
 use crate::facts::inspection::nfs::declared::Declared;
-use crate::facts::inspection::nfs::place::{Found, Place};
+use crate::facts::inspection::nfs::place::{Found, InspectedPath};
 use crate::facts::inspection::nfs::rpc::Answer;
 use crate::facts::{Engine, Support, SwarmState};
+use crate::host::Fault;
 use crate::host::mounts::{Row, rows};
 use crate::inventory::model::{Owner, Place as Line};
 use crate::resource::exports::{FILE, Located, parse};
+use crate::resource::{Key, Observed, exports as resource, mount};
 use crate::resource::{dropin, unit};
 
 const SHARED: &str = "/srv/shared";
@@ -62,8 +65,14 @@ fn own_file(entries: &str) -> String {
     format!("# Written by skep.\n{entries}\n")
 }
 
-fn place(path: &str, found: Found, on: &str) -> Place {
-    Place { path: path.into(), real: path.into(), found, owners: Default::default(), on: rows(on).last() }
+fn place(path: &str, found: Found, on: &str) -> InspectedPath {
+    InspectedPath {
+        path: path.into(),
+        real: path.into(),
+        found,
+        owners: Default::default(),
+        on: rows(on).last(),
+    }
 }
 
 fn directory(mode: u32, uid: u32, gid: u32) -> Found {

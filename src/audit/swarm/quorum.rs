@@ -6,9 +6,10 @@ use crate::audit::engine::INFO;
 use crate::audit::{Check, CheckInput, Family};
 use crate::cluster::health::Health;
 use crate::cluster::membership::NodeStanding;
-use crate::cluster::quorum::{check_inventory, even, quorum, tolerance};
+use crate::cluster::quorum::{check_inventory, quorum, tolerance};
 use crate::cluster::{Finding, Severity};
 use crate::inventory::model::{NodeName, Role};
+use crate::words::even_managers;
 
 pub(in crate::audit) const MANAGERS: Check = Check {
     id: "swarm-managers",
@@ -43,7 +44,7 @@ fn managers(case: &CheckInput<'_>) -> Vec<Finding> {
             managers.map(|node| node.name.as_ref().map_or(&node.hostname, |name| &name.0).as_str()).collect();
         let warning = Finding::warning(format!(
             "the swarm has {total} managers, not {wanted}: {}",
-            even(total)
+            even_managers(total)
         ))
         .seen(NODES, list.join(", "))
         .remedy("`skep up` promotes and demotes as the inventory says; first add the managers that it lacks");

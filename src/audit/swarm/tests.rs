@@ -89,11 +89,7 @@ fn how_many_managers() {
         &MANAGERS,
         vec![
             (bare(), "ok n1 n2 n3: 3 managers survive the loss of 1"),
-            (
-                two,
-                "error n1 n2: 2 managers need 2 for a quorum and survive the loss of 0; 1 survives the loss of 0 as well, with one \
-             machine less that can fail",
-            ),
+            (two, "error n1 n2: 2 managers tolerate no failure, like 1"),
             (
                 one_of_three,
                 "warning n1: the swarm has only 1 manager: while it is off, the swarm cannot be changed",
@@ -106,8 +102,7 @@ fn how_many_managers() {
                 with(|nodes| {
                     nodes.push(record("foreign", Manager, "192.168.2.77".parse().expect("an address")))
                 }),
-                "ok n1 n2 n3: 3 managers survive the loss of 1\nwarning: the swarm has 4 managers, not 3: 4 managers need 3 for a quorum and \
-             survive the loss of 1; 3 survive the loss of 1 as well, with one machine less that can fail",
+                "ok n1 n2 n3: 3 managers survive the loss of 1\nwarning: the swarm has 4 managers, not 3: 4 managers tolerate 1 failure, like 3",
             ),
         ],
     );

@@ -4,7 +4,8 @@ use crate::cluster::membership::{
     CutOff, NodeStanding, Other, OurSwarm, Unknown, is_manager, is_ready, role_differs,
 };
 use crate::cluster::on_disk::OnDisk;
-use crate::cluster::{Host, NODE_LABEL, SWARM_LABEL, View};
+use crate::cluster::{Host, SWARM_LABEL, View};
+use crate::cluster::{is_labelled, labelled_name};
 use crate::facts::engine::Cluster;
 use crate::facts::{Engine, Facts, SwarmNode, SwarmState, SwarmView, unmounted};
 use crate::inventory::model::{NodeName, Role};
@@ -27,13 +28,13 @@ pub(super) fn is_made_of(view: &View<'_>, cluster: &Cluster) -> bool {
         let is_it = |host: &Host| matches!(&host.facts.engine, Engine::Running(running) if running.swarm.node_id == record.id);
         view.hosts.iter().find(|(_, host)| is_it(host)).map(|(name, _)| &name.0)
     };
-    let fits = |record: &SwarmNode| match (record.labels.get(NODE_LABEL), host_of(record)) {
+    let fits = |record: &SwarmNode| match (labelled_name(record), host_of(record)) {
         (label, Some(name)) => label == Some(name),
         (Some(label), None) => !is_manager(record) || view.inventory.node(&label.as_str().into()).is_some(),
         (None, None) => true,
     };
     let records = || cluster.nodes.iter().flatten();
-    let is_member = |name: &NodeName| records().any(|record| record.labels.get(NODE_LABEL) == Some(&name.0));
+    let is_member = |name: &NodeName| records().any(|record| is_labelled(record, name));
     cluster.labels.contains_key(SWARM_LABEL) && records().all(fits) && view.hosts.keys().all(is_member)
 }
 

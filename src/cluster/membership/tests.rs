@@ -1,3 +1,4 @@
+use crate::cluster::NODE_LABEL;
 use crate::cluster::membership::*;
 use crate::cluster::world::{World, down, outside, record, running};
 use crate::facts::engine::log::LogEnd;

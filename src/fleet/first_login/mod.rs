@@ -33,7 +33,7 @@ pub(super) use settle::{is_interrupted, settle};
 pub(super) use wizard::outlast;
 
 /// How long a host may take to restart its SSH server, or to get another address.
-const PATIENCE: Duration = Duration::from_secs(90);
+const SSHD_RESTART_LIMIT: Duration = Duration::from_secs(90);
 
 /// How long a host may take to reboot.
 const REBOOT: Duration = Duration::from_secs(300);
@@ -64,7 +64,7 @@ impl FirstLoginRun<'_> {
     /// Installs the keys. Returns a session as the image's user, opened with a key, and the target to open another one.
     /// Root's password is replaced at once. All others are left to [`replace`], which needs root's rights.
     pub(super) async fn enter(mut self) -> Result<(Session, Target), Fault> {
-        self.ssh.retry_for = self.ssh.retry_for.max(PATIENCE);
+        self.ssh.retry_for = self.ssh.retry_for.max(SSHD_RESTART_LIMIT);
         // Shared by all connections, so that the user is asked only once about the host's key.
         self.target.pin_later.get_or_insert_default();
         self.check_user()?;

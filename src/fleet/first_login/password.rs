@@ -24,7 +24,7 @@ use crate::ssh::{Exec, ExecError, Session};
 pub(crate) const ARMBIAN: &str = "1234";
 
 /// How long the host may be silent while a password is changed. After a wrong password it waits two or three seconds.
-const PATIENCE: Duration = Duration::from_secs(30);
+const PROMPT_LIMIT: Duration = Duration::from_secs(30);
 
 /// Satisfies rules that want more than length: a letter of each case, a digit, a sign.
 const KINDS: &str = "aK7-";
@@ -86,7 +86,7 @@ async fn talk(
     let mut dialogue = Dialogue::default();
     let (mut buffer, mut current_taken, mut silent) = ([0; 1024], false, false);
     while dialogue.refusal().is_none() {
-        let size = match timeout(PATIENCE, stdout.read(&mut buffer)).await {
+        let size = match timeout(PROMPT_LIMIT, stdout.read(&mut buffer)).await {
             Ok(Ok(0) | Err(_)) => break,
             Ok(Ok(size)) => size,
             Err(_) => {

@@ -10,7 +10,7 @@ use crate::inventory::model::NodeName;
 use crate::ssh::{self, ExecError, Session, Target};
 
 /// How long the first boot may take. With a slow card, creating RSA keys takes a minute.
-const PATIENCE: Duration = Duration::from_secs(300);
+const FIRST_BOOT_LIMIT: Duration = Duration::from_secs(300);
 
 /// The pause between two checks.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -100,7 +100,7 @@ pub(in crate::fleet) async fn settle(
     let begun = Instant::now();
     let mut replaced = 0;
     loop {
-        let overdue = begun.elapsed() > PATIENCE;
+        let overdue = begun.elapsed() > FIRST_BOOT_LIMIT;
         let look = match look(&session).await {
             Ok(Some(look)) => look,
             Ok(None) if !overdue => {
@@ -119,7 +119,7 @@ pub(in crate::fleet) async fn settle(
         };
         if let Some(unit) = &look.pending {
             if overdue {
-                let cause = format!("{unit} has not finished within {} s", PATIENCE.as_secs());
+                let cause = format!("{unit} has not finished within {} s", FIRST_BOOT_LIMIT.as_secs());
                 let more = if unit.starts_with("cloud") { " and `cloud-init status --long`" } else { "" };
                 return Err(
                     Fault::new(&node, cause).help(format!("see `systemctl status {unit}`{more} there"))
@@ -140,7 +140,7 @@ pub(in crate::fleet) async fn settle(
 }
 
 pub(super) async fn connect(target: &Target, ssh: &ssh::Options) -> Result<Session, Fault> {
-    let ssh = ssh::Options { retry_for: ssh.retry_for.max(super::PATIENCE), ..ssh.clone() };
+    let ssh = ssh::Options { retry_for: ssh.retry_for.max(super::SSHD_RESTART_LIMIT), ..ssh.clone() };
     ssh::connect(target, &ssh).await.map_err(|error| gone(&error))
 }
 

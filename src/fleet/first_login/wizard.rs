@@ -15,7 +15,7 @@ use crate::inventory::model::NodeName;
 use crate::ssh::{self, ExecError, Session, Target};
 
 /// How long the wizard may work. It may run a script of the owner that installs packages.
-const PATIENCE: Duration = Duration::from_secs(900);
+const WIZARD_LIMIT: Duration = Duration::from_secs(900);
 
 /// The pause between two checks.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -51,7 +51,7 @@ pub(in crate::fleet) async fn outlast(
     let node = NodeName(target.node.clone());
     let begun = Instant::now();
     loop {
-        let overdue = begun.elapsed() > PATIENCE;
+        let overdue = begun.elapsed() > WIZARD_LIMIT;
         let works = works(&session, &target.user).await;
         if !keys.is_empty() && matches!(works, Ok(true)) {
             // The next check notices a lost connection.
@@ -60,8 +60,10 @@ pub(in crate::fleet) async fn outlast(
         match works {
             Ok(false) => return Ok(session),
             Ok(true) if overdue => {
-                let cause =
-                    format!("Armbian's first-login wizard has not finished within {} s", PATIENCE.as_secs());
+                let cause = format!(
+                    "Armbian's first-login wizard has not finished within {} s",
+                    WIZARD_LIMIT.as_secs()
+                );
                 return Err(Fault::new(&node, cause).help(
                     "look at its console and at `journalctl -u skep-provisioning`, then run `skep up` again",
                 ));

@@ -127,7 +127,7 @@ impl Host<'_> {
         role.or(Some(Role::Worker))
     }
 
-    fn login(&mut self) -> Option<Login> {
+    fn login(&mut self) -> Option<SshSection> {
         if let Some(ssh) = self.value.get("ssh") {
             let mut login = self.section(ssh);
             let place = ssh.span.start..ssh.span.start + 1;
@@ -142,7 +142,7 @@ impl Host<'_> {
         // The first versions of launchpad had these keys beside the role.
         if self.value.get("address").is_some() {
             let user = Word::new(DEFAULT_USER.into(), self.start());
-            return Some(Login {
+            return Some(SshSection {
                 address: self.text("address"),
                 user: self.text("user").or(Some(user)),
                 port: self.text("sshPort"),
@@ -159,7 +159,7 @@ impl Host<'_> {
         None
     }
 
-    fn section(&mut self, section: &Value) -> Login {
+    fn section(&mut self, section: &Value) -> SshSection {
         let text = |key: &str| section.get(key).and_then(|value| value.word());
         let known = ["address", "user", "port", "keyPath", "bastion", "hostKey"];
         for (key, _) in section.entries().iter().filter(|(key, _)| !known.contains(&key.text.as_str())) {
@@ -174,7 +174,7 @@ impl Host<'_> {
                 "write the key's fingerprint as `host_key` into the result; `ssh-keygen -lf` prints it",
             );
         }
-        Login {
+        SshSection {
             address: text("address"),
             user: text("user"),
             port: text("port"),
@@ -266,7 +266,7 @@ fn labels_flag(flag: &str) -> Option<&str> {
     Some(list.trim().trim_matches(['"', '\'']))
 }
 
-struct Login {
+struct SshSection {
     address: Option<Word>,
     user: Option<Word>,
     port: Option<Word>,

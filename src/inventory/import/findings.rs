@@ -8,12 +8,12 @@ use crate::inventory::check::Problem;
 /// What was not carried over, and what else the user should know.
 #[derive(Debug, Default)]
 pub(super) struct Findings {
-    list: Vec<Finding>,
+    list: Vec<Remark>,
     known: HashMap<String, usize>,
 }
 
 #[derive(Debug)]
-struct Finding {
+struct Remark {
     first: Range<usize>,
     /// All places where it was found. A group's variable is one place, even if many hosts have it.
     places: HashSet<usize>,
@@ -41,16 +41,16 @@ impl Findings {
         }
         self.known.insert(key, self.list.len());
         let places = HashSet::from([span.start]);
-        self.list.push(Finding { first: span.clone(), places, message, help, secret });
+        self.list.push(Remark { first: span.clone(), places, message, help, secret });
     }
 
     /// The findings as warnings about the file.
     pub(super) fn into_problems(self) -> Vec<Problem> {
-        self.list.into_iter().map(Finding::into_problem).collect()
+        self.list.into_iter().map(Remark::into_problem).collect()
     }
 }
 
-impl Finding {
+impl Remark {
     fn into_problem(self) -> Problem {
         let message = match self.places.len() - 1 {
             0 => self.message,

@@ -10,33 +10,19 @@ use super::word::{Word, shown};
 use crate::inventory::HostArg;
 use crate::inventory::address::{address_trouble, is_user_name};
 use crate::inventory::check::Problem;
+use crate::inventory::document::{Entry, Value};
 use crate::inventory::model::Role;
 
 /// A node for the new inventory.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(super) struct Node {
+pub(super) struct ImportedNode {
     pub(super) name: String,
     pub(super) address: String,
     pub(super) manager: bool,
     pub(super) advertise: Option<String>,
-    pub(super) login: Login,
+    /// The keys that may also stand under `defaults`.
+    pub(super) login: Vec<Entry>,
     pub(super) labels: Vec<(String, String)>,
-}
-
-/// How to log in to a node. These keys may also be under `defaults`.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Login {
-    pub(super) user: Option<String>,
-    pub(super) port: Option<u16>,
-    pub(super) keys: Vec<String>,
-    /// The environment variable for the password. The other secrets have one too.
-    pub(super) password: Option<String>,
-    pub(super) key_passphrase: Option<String>,
-    pub(super) known_hosts: Option<String>,
-    pub(super) jump: Option<String>,
-    pub(super) proxy_command: Option<String>,
-    pub(super) doas: bool,
-    pub(super) sudo_password: Option<String>,
 }
 
 /// A valid name for the swarm, made from the name in the file.
@@ -58,7 +44,7 @@ pub(super) fn swarm_name(draft: &Draft, otherwise: &str, findings: &mut Findings
 }
 
 /// The nodes that the candidates become.
-pub(super) fn nodes(draft: Draft, findings: &mut Findings) -> Result<Vec<Node>, Problem> {
+pub(super) fn nodes(draft: Draft, findings: &mut Findings) -> Result<Vec<ImportedNode>, Problem> {
     let mut hosts = draft.hosts;
     let mut seen = HashMap::new();
     hosts.retain(|host| usable(host, &mut seen, findings));
@@ -129,36 +115,38 @@ struct NodeBuilder<'a> {
 }
 
 impl NodeBuilder<'_> {
-    fn node(&mut self, host: Candidate) -> Node {
-        let jump = host.jump.as_ref().and_then(|jump| self.jump(jump));
-        let proxy_command = host.proxy_command.as_ref().filter(|_| jump.is_none());
-        Node {
+    fn node(&mut self, host: Candidate) -> ImportedNode {
+        ImportedNode {
             name: self.name(&host.name),
             manager: host.role == Some(Role::Manager),
             advertise: host.advertise.as_ref().and_then(|address| self.advertise(address)),
-            login: Login {
-                user: host.user.as_ref().and_then(|user| self.user(user)),
-                port: host.port.as_ref().and_then(|port| self.port(port)),
-                keys: self.keys(&host.keys),
-                password: self.passwords.take(host.password.as_ref(), "password", self.findings),
-                key_passphrase: self.passphrases.take(
-                    host.key_passphrase.as_ref(),
-                    "key_passphrase",
-                    self.findings,
-                ),
-                known_hosts: host.known_hosts.as_ref().and_then(|file| self.path(file)),
-                proxy_command: proxy_command.and_then(|command| self.proxy_command(command)),
-                jump,
-                doas: host.doas,
-                sudo_password: self.sudo_passwords.take(
-                    host.sudo_password.as_ref(),
-                    "sudo_password",
-                    self.findings,
-                ),
-            },
+            login: self.login(&host),
             labels: self.labels(&host.labels),
             address: host.address.text,
         }
+    }
+
+    fn login(&mut self, host: &Candidate) -> Vec<Entry> {
+        let text = |key: &str, text: Option<String>| Some(Entry::new(key, Value::text(text?)));
+        let jump = host.jump.as_ref().and_then(|jump| self.jump(jump));
+        let proxy_command = host.proxy_command.as_ref().filter(|_| jump.is_none());
+        let port = host.port.as_ref().and_then(|port| self.port(port));
+        let keys = [
+            text("user", host.user.as_ref().and_then(|user| self.user(user))),
+            port.map(|port| Entry::new("port", Value::Plain(port.into()))),
+            match &self.keys(&host.keys)[..] {
+                keys @ [_, _, ..] => Some(Entry::new("keys", Value::texts(keys))),
+                keys => text("key", keys.first().cloned()),
+            },
+            self.passwords.take(host.password.as_ref(), "password", self.findings),
+            self.passphrases.take(host.key_passphrase.as_ref(), "key_passphrase", self.findings),
+            text("known_hosts", host.known_hosts.as_ref().and_then(|file| self.path(file))),
+            text("jump", jump),
+            text("proxy_command", proxy_command.and_then(|command| self.proxy_command(command))),
+            text("sudo", host.doas.then(|| "doas".to_owned())),
+            self.sudo_passwords.take(host.sudo_password.as_ref(), "sudo_password", self.findings),
+        ];
+        keys.into_iter().flatten().collect()
     }
 
     /// Jump hosts, `[user@]host[:port]` each.
@@ -335,11 +323,12 @@ impl Variables {
         Self { base, by_place }
     }
 
-    /// The variable for a secret. Also reports that the user must set it.
-    fn take(&self, secret: Option<&Placeholder>, key: &str, findings: &mut Findings) -> Option<String> {
+    /// The key that names the variable for a secret. Also reports that the user must set it.
+    fn take(&self, secret: Option<&Placeholder>, key: &str, findings: &mut Findings) -> Option<Entry> {
         let secret = secret?;
+        let entry = |name: &str| Entry::new(key, Value::Map(vec![Entry::new("env", Value::text(name))]));
         if let Some(variable) = &secret.variable {
-            return Some(variable.clone());
+            return Some(entry(variable));
         }
         let variable = self.by_place.get(&secret.span.start).map_or(self.base, String::as_str);
         let message = "this is a password, which is not copied".to_owned();
@@ -348,7 +337,7 @@ impl Variables {
              `{{file: PATH}}`, `{{command: \"pass show pi\"}}`"
         );
         findings.secret(&secret.span, message, help);
-        Some(variable.to_owned())
+        Some(entry(variable))
     }
 }
 

@@ -143,9 +143,7 @@ pub(super) fn quorum(hosts: &[Candidate], findings: &mut Findings) {
     let managers: Vec<_> = hosts.iter().filter(|host| host.role == Some(Role::Manager)).collect();
     if let Some(last) = managers.last().filter(|_| managers.len() % 2 == 0) {
         let count = managers.len();
-        let losses = (count - 1) / 2;
-        let message =
-            format!("{count} managers survive the loss of {losses}, just like {} managers", count - 1);
+        let message = crate::words::even_managers(count);
         findings.note(
             &last.name.span,
             message,

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::cluster::world::World;
+use crate::facts::Engine;
 use crate::inventory::model::Role;
 use crate::plan::make;
 use crate::plan::tests::{on_bare_hosts, on_settled_hosts, titles};

@@ -14,7 +14,7 @@ use crate::plan::draft::Draft;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::{Action, PhaseName, Step};
 use crate::resource::packages::version::is_older;
-use crate::resource::{Change, Key, Observed, Problem, daemon};
+use crate::resource::{Change, Problem, daemon};
 use crate::rules::distribution;
 use crate::rules::engine_options;
 
@@ -101,14 +101,9 @@ fn obstacles(view: &View<'_>, host: &Host, steps: &[&Step]) -> Vec<Obstacle> {
 /// Reports the package with podman's `docker` command, because no engine can be installed beside it.
 fn shim(host: &Host, steps: &[&Step]) -> Option<Problem> {
     const SHIM: &str = "podman-docker";
-    let Some(Ok(Observed::Packages(packages))) =
-        host.observed.get(&Key::Packages(distribution::engines().into()))
-    else {
-        return None;
-    };
     let goes = changed_packages(steps).any(|change| change.remove.contains(SHIM));
     let comes = installs(steps, distribution::ENGINE) || installs(steps, distribution::DOCKER_ENGINE);
-    (comes && !goes && packages.installed.contains_key(SHIM)).then(|| Problem {
+    (comes && !goes && host.installed(SHIM).is_some()).then(|| Problem {
         message: format!("{SHIM} is in the way of a Docker engine: its command `docker` runs podman"),
         help: format!("run `apt-get remove {SHIM}` on the host: podman and its containers stay"),
     })
@@ -283,8 +278,7 @@ fn has_own(host: &Host) -> bool {
 }
 
 fn own_runs(host: &Host) -> bool {
-    let unit = host.observed.get(&Key::Unit(UNIT.to_owned()));
-    matches!(unit, Some(Ok(Observed::Unit(unit))) if unit.runs())
+    host.unit(UNIT).is_some_and(|unit| unit.runs())
 }
 
 /// Warns of a snap beside the system's engine. The snap does no harm until it starts.

@@ -8,7 +8,7 @@ use crate::facts::{Support, SwarmNode};
 use crate::inventory::model::{NodeName, RebootPolicy, Role};
 use crate::plan::tests::{on_settled_hosts, titles};
 use crate::plan::{Plan, make};
-use crate::resource::boot::{self, Loader, Place};
+use crate::resource::boot::{self, BootSettings, Loader};
 use crate::resource::{Key, Observed};
 
 const NODES: [(&str, Role); 4] =
@@ -30,7 +30,7 @@ fn see(world: &mut World, name: &str, text: &str, rebooted: Option<bool>) {
     let observed = boot::Observed {
         missing: vec!["memory".to_owned()],
         release: "6.6".to_owned(),
-        place: Some(Place { loader: Loader::Environment, path: "/boot/armbianEnv.txt".to_owned() }),
+        place: Some(BootSettings { loader: Loader::Environment, path: "/boot/armbianEnv.txt".to_owned() }),
         texts: vec![Some(text.to_owned())],
         rebooted,
         ..boot::Observed::default()
@@ -57,7 +57,7 @@ fn turns(plan: &Plan) -> Vec<String> {
 }
 
 fn told(findings: &[crate::cluster::Finding]) -> Vec<(&str, &str)> {
-    findings.iter().map(|finding| (finding.message.as_str(), finding.help().as_str())).collect()
+    findings.iter().map(|finding| (finding.message.as_str(), finding.remedy[0].as_str())).collect()
 }
 
 const ALL: [&str; 4] = ["n1", "n2", "n3", "n4"];

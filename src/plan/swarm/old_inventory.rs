@@ -1,9 +1,10 @@
 //! Keeps an old copy of the inventory from taking back what others have done since.
 
+use crate::cluster::labelled_name;
 use crate::cluster::membership::{Membership, OurSwarm, is_ready};
 use crate::cluster::remedy::other_name;
 use crate::cluster::revisions::{Revision, Revisions};
-use crate::cluster::{Finding, NODE_LABEL, View};
+use crate::cluster::{Finding, View};
 use crate::facts::SwarmNode;
 use crate::inventory::model::NodeName;
 use crate::plan::swarm::outsiders;
@@ -38,8 +39,7 @@ impl Case<'_> {
     fn outsiders(&self) -> impl Iterator<Item = (NodeName, &SwarmNode)> {
         let records = outsiders::strangers(self.membership, self.roster)
             .filter(|record| is_ready(record) || self.membership.answers(record));
-        let named =
-            records.filter_map(|record| Some((NodeName(record.labels.get(NODE_LABEL)?.clone()), record)));
+        let named = records.filter_map(|record| Some((NodeName(labelled_name(record)?.clone()), record)));
         named.filter(|(name, _)| self.view.inventory.node(name).is_none())
     }
 

@@ -3,9 +3,10 @@
 //! Managers count in every quorum, so skep removes those that it added itself. Other members are only reported, because
 //! somebody else may need them.
 
+use crate::cluster::Finding;
+use crate::cluster::labelled_name;
 use crate::cluster::membership::{Membership, NodeStanding, OurSwarm, is_manager, kept, role_differs};
 use crate::cluster::quorum::{Managers, Shift};
-use crate::cluster::{Finding, NODE_LABEL};
 use crate::facts::SwarmNode;
 use crate::inventory::model::{Inventory, Node, NodeName};
 use crate::plan::swarm::steps::{PlannerInput, SwarmPlan};
@@ -51,7 +52,7 @@ pub(super) fn remove(
     }
     let leaving = strangers(input.membership, roster).filter(|record| leaves(input.view.inventory, record));
     for record in leaving.filter(|record| input.membership.answers(record) == alive) {
-        let name = NodeName(record.labels.get(NODE_LABEL).unwrap_or(&record.hostname).clone());
+        let name = NodeName(labelled_name(record).unwrap_or(&record.hostname).clone());
         if is_manager(record) {
             let Some(after) = managers.after(if alive { Shift::Demote } else { Shift::Forget }) else {
                 plan.problems.push(refusal::no_quorum(&name, "remove", *managers));
@@ -80,7 +81,7 @@ pub(crate) fn strangers<'m>(
 ) -> impl Iterator<Item = &'m SwarmNode> {
     // A host that is still joining or recovering cannot report its node ID, but the label shows which record it has.
     let joining = |record: &SwarmNode| {
-        record.labels.get(NODE_LABEL).is_some_and(|label| {
+        labelled_name(record).is_some_and(|label| {
             matches!(
                 membership.standings.get(&NodeName(label.clone())),
                 Some(
@@ -106,7 +107,7 @@ pub(super) fn leaves(inventory: &Inventory, record: &SwarmNode) -> bool {
             || node.advertise.is_some_and(|address| address.to_string() == record.addr)
     };
     let known = inventory.nodes.iter().any(has_its_address);
-    match record.labels.contains_key(NODE_LABEL) {
+    match labelled_name(record).is_some() {
         true => !known && (is_manager(record) || role_differs(record)),
         // A record without a hostname got a certificate, but its node has never come.
         false => {
@@ -121,6 +122,7 @@ pub(super) fn leaves(inventory: &Inventory, record: &SwarmNode) -> bool {
 mod tests {
     use super::*;
     use crate::cluster::Choices;
+    use crate::cluster::NODE_LABEL;
     use crate::cluster::world::{World, down, lead, record};
     use crate::inventory::model::Role;
     use crate::plan::Action;

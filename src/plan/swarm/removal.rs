@@ -1,9 +1,10 @@
 //! Plans how nodes leave the swarm for good.
 
+use crate::cluster::is_labelled;
 use crate::cluster::membership::{Membership, NodeStanding, OurSwarm, Unknown, is_manager, kept};
 use crate::cluster::quorum::{Managers, Shift};
 use crate::cluster::remedy::remedy;
-use crate::cluster::{Finding, NODE_LABEL, View};
+use crate::cluster::{Finding, View};
 use crate::facts::SwarmNode;
 use crate::inventory::model::{NodeName, Role};
 use crate::plan::swarm::{SwarmAction, refusal};
@@ -25,7 +26,7 @@ pub fn availability(view: &View<'_>, nodes: &[NodeName], wanted: &str) -> Plan {
     let membership = view.membership();
     let (mut steps, mut refusals) = (Vec::new(), Vec::new());
     for name in nodes {
-        let labelled = |record: &&SwarmNode| record.labels.get(NODE_LABEL) == Some(&name.0);
+        let labelled = |record: &&SwarmNode| is_labelled(record, name);
         let records = membership.records();
         let via = membership.ours.as_ref().map(|roster| &roster.via);
         match (membership.record(name).or_else(|| records.into_iter().find(labelled)), via) {
@@ -67,7 +68,7 @@ impl Leaving<'_> {
         let records = self.membership.records();
         records.into_iter().find(|record| match self.membership.standing(name) {
             NodeStanding::Member { node_id, .. } => record.id == *node_id,
-            _ => record.labels.get(NODE_LABEL) == Some(&name.0),
+            _ => is_labelled(record, name),
         })
     }
 

@@ -145,7 +145,7 @@ pub fn recover(view: &View<'_>, lost: &BTreeSet<NodeName>) -> Plan {
         return refused(vec![Finding::new(
             &unsure,
             format!(
-                "{} may still run the swarm, and only not answer skep; then there would be two",
+                "{} may still be running the swarm: starting it here would make a second one",
                 join(&unsure)
             ),
             format!("if they are off for good: `skep swarm recover --lost {}`", names.join(",")),

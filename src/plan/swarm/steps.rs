@@ -11,11 +11,12 @@ use ipnet::IpNet;
 use crate::cluster::advertise::{self, Address};
 use crate::cluster::membership::{Membership, NodeStanding, OurSwarm};
 use crate::cluster::on_disk::OnDisk;
-use crate::cluster::quorum::{Managers, Shift, check_inventory, even};
+use crate::cluster::quorum::{Managers, Shift, check_inventory};
 use crate::cluster::{Finding, View, disk, leaderless};
 use crate::inventory::model::{Inventory, Node, NodeName, Role};
 use crate::plan::Step;
 use crate::plan::swarm::{SwarmAction, labels, outsiders, refusal, rejoin, roles, unheard};
+use crate::words::even_managers;
 
 /// The steps of the swarm, and the findings.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -311,7 +312,7 @@ fn refuse_even(plan: &mut SwarmPlan, inventory: &Inventory, managers: usize) {
     if managers.is_multiple_of(2) && managers > 0 && desired % 2 == 1 {
         plan.problems.push(Finding::new(
             &[],
-            format!("the swarm will have {managers} managers, not {desired}: {}", even(managers)),
+            format!("the swarm will have {managers} managers, not {desired}: {}", even_managers(managers)),
             "bring the missing ones up and run `skep up` again, or add the other managers to the inventory",
         ));
     }

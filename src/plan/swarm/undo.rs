@@ -9,12 +9,13 @@ mod depart;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cluster::membership::{Membership, OurSwarm};
-use crate::cluster::quorum::{Managers, even};
+use crate::cluster::quorum::Managers;
 use crate::cluster::{Finding, Holdings, SWARM_LABEL, View};
 use crate::facts::SwarmNode;
 use crate::inventory::model::{NodeName, Role};
 use crate::plan::Plan;
 use crate::plan::swarm::{SwarmAction, SwarmReceipt};
+use crate::words::even_managers;
 
 /// Plans the undo in the swarm. First call `membership` for all steps, the last step first. Then call `actions` for
 /// each step.
@@ -149,7 +150,7 @@ impl Undo {
         if changed && total > 0 && total.is_multiple_of(2) {
             let finding = Finding::new(
                 &[],
-                format!("the swarm would have {total} managers: {}", even(total)),
+                format!("the swarm would have {total} managers: {}", even_managers(total)),
                 "run `skep up`, which finishes what the inventory asks for, or undo the runs after this one first",
             );
             // An undo that does not change the number of managers makes nothing worse.

@@ -14,7 +14,7 @@ use crate::cluster::{Finding, Host, View};
 use crate::facts::Engine;
 use crate::inventory::model::{EngineSource, NodeName, RebootPolicy};
 use crate::plan::{Action, PhaseName, Plan, Step, engine};
-use crate::resource::{Change, Observed, packages, reboot};
+use crate::resource::{Change, packages, reboot};
 use crate::rules::distribution::{self, DOCKER_ENGINE, ENGINE, RUNTIME, VERSIONED};
 
 /// Which packages to upgrade.
@@ -126,10 +126,7 @@ fn updates(view: &View<'_>, offers: &Offers, scope: Scope) -> BTreeMap<String, U
 
 /// The packages that an interrupted dpkg has left half installed. None if dpkg has nothing to finish.
 fn unfinished(host: &Host) -> Option<&[String]> {
-    host.observed.values().find_map(|observed| match observed {
-        Ok(Observed::Packages(packages)) if packages.is_broken() => Some(&packages.unfinished[..]),
-        _ => None,
-    })
+    host.packages().find(|packages| packages.is_broken()).map(|packages| &packages.unfinished[..])
 }
 
 fn change(updates: &BTreeMap<String, Update>, repair: bool, interrupts: bool) -> Action {

@@ -6,7 +6,7 @@ use super::SKEP_UP;
 use super::export::{self, Export};
 use crate::cluster::Finding;
 use crate::facts::inspection::nfs::SERVED;
-use crate::facts::inspection::nfs::place::{Found, Place};
+use crate::facts::inspection::nfs::place::{Found, InspectedPath};
 use crate::inventory::model::Share;
 use crate::resource::exports::options::{Effective, effective, is_on};
 use crate::rules::InspectedHost;
@@ -250,7 +250,7 @@ fn shared(subject: &InspectedHost<'_>, share: &Share) -> Vec<Finding> {
 }
 
 /// Judges the directory itself. Returns `None` if it is as the inventory wants it.
-fn as_found(place: &Place, wanted: Rights, options: &Effective) -> Option<Finding> {
+fn as_found(place: &InspectedPath, wanted: Rights, options: &Effective) -> Option<Finding> {
     let path = place.path.display();
     let Some(is) = Rights::of(&place.found) else {
         return match &place.found {

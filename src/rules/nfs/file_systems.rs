@@ -7,7 +7,7 @@ use super::export::{self, Export};
 use crate::cluster::Finding;
 use crate::facts::inspection::nfs::declared::Declared;
 use crate::facts::inspection::nfs::is_nfs;
-use crate::facts::inspection::nfs::place::{Found, Place};
+use crate::facts::inspection::nfs::place::{Found, InspectedPath};
 use crate::host::mounts::Row;
 use crate::rules::InspectedHost;
 
@@ -42,7 +42,7 @@ fn judge_export(subject: &InspectedHost<'_>, export: &Export) -> Vec<Finding> {
     })
 }
 
-fn seen(finding: Finding, place: &Place, on: &Row) -> Finding {
+fn seen(finding: Finding, place: &InspectedPath, on: &Row) -> Finding {
     let info = &on.info;
     finding.seen(
         "/proc/self/mountinfo",
@@ -58,7 +58,7 @@ fn seen(finding: Finding, place: &Place, on: &Row) -> Finding {
 }
 
 /// What is wrong with the kind of file system.
-fn kind(subject: &InspectedHost<'_>, export: &Export, place: &Place, on: &Row) -> Option<Finding> {
+fn kind(subject: &InspectedHost<'_>, export: &Export, place: &InspectedPath, on: &Row) -> Option<Finding> {
     let (path, at, then, info) = (export.entry.path.display(), export.place(), export.then(), &on.info);
     let has_id = export.options.contains_key("fsid");
     let elsewhere = format!("in {at}: name a directory on a disc; then `{then}`");
@@ -130,7 +130,7 @@ fn real_root(subject: &InspectedHost<'_>) -> String {
 }
 
 /// Judges whether the intended disc is mounted, and whether the export requires it.
-fn disc(subject: &InspectedHost<'_>, export: &Export, place: &Place, on: &Row) -> Option<Finding> {
+fn disc(subject: &InspectedHost<'_>, export: &Export, place: &InspectedPath, on: &Row) -> Option<Finding> {
     let declared = subject
         .nfs()
         .declared

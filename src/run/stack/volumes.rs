@@ -6,7 +6,6 @@ use futures_util::future::join_all;
 use serde_json::Value;
 
 use crate::apply::stack::Manager;
-use crate::cluster::NODE_LABEL;
 use crate::engine::Error;
 use crate::event::Command;
 use crate::inventory::model::NodeName;
@@ -48,8 +47,7 @@ fn wanted(stack: &str, observed: &Observed) -> Wanted {
     let mut wanted = Wanted::new();
     for service in of_stack(&observed.services, stack) {
         let (spec, nodes) = (&service["Spec"], &observed.nodes);
-        let names =
-            eligible(spec, nodes).into_iter().filter_map(|node| node["Spec"]["Labels"][NODE_LABEL].as_str());
+        let names = eligible(spec, nodes).into_iter().filter_map(crate::stack::tasks::inventory_name);
         for name in names {
             wanted.entry(name.into()).or_default().extend(volumes(spec));
         }

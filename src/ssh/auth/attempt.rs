@@ -7,7 +7,7 @@ use russh::client::{AuthResult, Handle, KeyboardInteractiveAuthResponse as Reply
 use russh::keys::{Algorithm, HashAlg, PublicKey};
 use secrecy::{ExposeSecret, SecretString};
 
-use super::Login;
+use super::Authentication;
 use super::offer::{Credential, Offer, PasswordFrom};
 use super::prompts::{Wanted, wanted};
 use super::refusal::Remedy;
@@ -31,7 +31,7 @@ pub(super) enum Outcome {
     PasswordExpired,
 }
 
-impl Login<'_> {
+impl Authentication<'_> {
     pub(super) async fn attempt(&mut self, credential: &Credential) -> Outcome {
         match credential {
             Credential::Key(offer) => self.attempt_key(offer).await,

@@ -55,7 +55,7 @@ pub enum PasswordStanding {
 }
 
 /// The state of one login.
-pub(super) struct Login<'a> {
+pub(super) struct Authentication<'a> {
     handle: &'a mut Handle<Watcher>,
     target: &'a Target,
     identities: &'a Identities,
@@ -71,7 +71,7 @@ pub(super) struct Login<'a> {
     renewed: bool,
 }
 
-impl<'a> Login<'a> {
+impl<'a> Authentication<'a> {
     /// Collects all ways to log in to `target`.
     pub(super) async fn prepare(
         handle: &'a mut Handle<Watcher>,
@@ -300,7 +300,7 @@ impl<'a> Login<'a> {
     }
 }
 
-impl Login<'_> {
+impl Authentication<'_> {
     /// A login with an expired password succeeds, but the server runs no command.
     fn standing(&self, seen: &ConnectionState) -> Result<PasswordStanding, LoginEnd> {
         if self.renewed {

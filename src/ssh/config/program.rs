@@ -18,7 +18,7 @@ use super::settings::OptionValues;
 use super::surroundings::LocalUser;
 
 /// How long `ssh -G` may take: `Match exec` runs commands, and canonical names are looked up.
-const PATIENCE: Duration = Duration::from_secs(30);
+const SSH_CONFIG_LIMIT: Duration = Duration::from_secs(30);
 
 /// The user's `ssh`.
 pub(super) struct Program {
@@ -68,10 +68,12 @@ impl Program {
         // Without -T, `ssh` would warn that it has no terminal.
         command.args(["-G", "-T"]).args(arguments).args(["--", host]);
         command.stdin(Stdio::null()).kill_on_drop(true);
-        let output = match timeout(PATIENCE, command.output()).await {
+        let output = match timeout(SSH_CONFIG_LIMIT, command.output()).await {
             Ok(Ok(output)) => output,
             Ok(Err(error)) => return Err(failed(host, format!("cannot be run: {error}"))),
-            Err(_) => return Err(failed(host, format!("did not end within {} s", PATIENCE.as_secs()))),
+            Err(_) => {
+                return Err(failed(host, format!("did not end within {} s", SSH_CONFIG_LIMIT.as_secs())));
+            }
         };
         if output.status.success() {
             return Ok(OptionValues::parse(&String::from_utf8_lossy(&output.stdout)));

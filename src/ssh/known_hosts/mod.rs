@@ -60,14 +60,14 @@ impl Names {
 
 /// A line of a known_hosts file, counted from 1.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct KnownLine {
     /// The file.
     pub(crate) path: PathBuf,
     /// The line.
     pub(crate) line: usize,
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for KnownLine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}", self.path.display(), self.line)
     }
@@ -122,7 +122,7 @@ impl HostRecords {
 
     /// What the records say about `key`. The name without a port can confirm or revoke a key, but not contradict it:
     /// another port may lead to another machine behind the same address.
-    pub(crate) fn judge(&self, key: &PublicKey) -> Verdict<Place> {
+    pub(crate) fn judge(&self, key: &PublicKey) -> Verdict<KnownLine> {
         if let Some(place) = self.revoked(key) {
             return Verdict::Revoked(place);
         }
@@ -142,7 +142,7 @@ impl HostRecords {
     }
 
     /// Where `key` is revoked. It may be the key of a host or of an authority.
-    pub(crate) fn revoked(&self, key: &PublicKey) -> Option<Place> {
+    pub(crate) fn revoked(&self, key: &PublicKey) -> Option<KnownLine> {
         self.first(|records| records.revoked(key))
     }
 
@@ -152,16 +152,16 @@ impl HostRecords {
     }
 
     /// Where the authority that signed `certificate` is trusted for this host.
-    pub(crate) fn authority_of(&self, certificate: &Certificate) -> Option<Place> {
+    pub(crate) fn authority_of(&self, certificate: &Certificate) -> Option<KnownLine> {
         self.first(|records| records.authority_of(certificate))
     }
 
     /// Where any certificate authority is trusted for this host.
-    pub(crate) fn authority(&self) -> Option<Place> {
+    pub(crate) fn authority(&self) -> Option<KnownLine> {
         self.first(Records::authority)
     }
 
-    fn first(&self, find: impl Fn(&Records) -> Option<usize>) -> Option<Place> {
+    fn first(&self, find: impl Fn(&Records) -> Option<usize>) -> Option<KnownLine> {
         self.0.iter().find_map(|file| Some(file.place(find(&file.own).or_else(|| find(&file.bare))?)))
     }
 }
@@ -172,8 +172,8 @@ impl FileRecords {
         Self { path: path.to_owned(), own: Records::find(text, &names.own), bare: bare.unwrap_or_default() }
     }
 
-    fn place(&self, line: usize) -> Place {
-        Place { path: self.path.clone(), line }
+    fn place(&self, line: usize) -> KnownLine {
+        KnownLine { path: self.path.clone(), line }
     }
 }
 
@@ -188,11 +188,11 @@ pub(crate) fn record(
     names: &Names,
     key: &PublicKey,
     hash: bool,
-) -> Result<Verdict<Place>, KnownHostsError> {
+) -> Result<Verdict<KnownLine>, KnownHostsError> {
     append(path, names, key, hash).map_err(|source| failed(path, "write", source))
 }
 
-fn append(path: &Path, names: &Names, key: &PublicKey, hash: bool) -> io::Result<Verdict<Place>> {
+fn append(path: &Path, names: &Names, key: &PublicKey, hash: bool) -> io::Result<Verdict<KnownLine>> {
     if let Some(parent) = path.parent().filter(|dir| !dir.as_os_str().is_empty()) {
         DirBuilder::new().recursive(true).mode(0o700).create(parent)?;
     }

@@ -20,8 +20,8 @@ fn names(host: &str, port: u16) -> Names {
     Names::of(host, port, None)
 }
 
-fn changed(path: &Path, line: usize) -> Verdict<Place> {
-    Verdict::Changed { place: Place { path: path.to_owned(), line }, recorded: key(ED1).algorithm() }
+fn changed(path: &Path, line: usize) -> Verdict<KnownLine> {
+    Verdict::Changed { place: KnownLine { path: path.to_owned(), line }, recorded: key(ED1).algorithm() }
 }
 
 fn mode(path: &Path) -> u32 {
@@ -81,7 +81,7 @@ fn the_bare_name_confirms_a_key_on_another_port_but_never_contradicts_it() {
         (file(ED1, ""), Verdict::Known),
         (file(ED1, "\u{feff}"), Verdict::Known),
         (file(ED2, ""), Verdict::Unknown),
-        (file(ED1, "@revoked "), Verdict::Revoked(Place { path: "known_hosts".into(), line: 1 })),
+        (file(ED1, "@revoked "), Verdict::Revoked(KnownLine { path: "known_hosts".into(), line: 1 })),
     ] {
         let records = HostRecords::find(&text, &names("pi", 2222));
         assert_eq!(records.judge(&key(ED1)), expected, "{text}");
@@ -113,7 +113,7 @@ fn several_files_are_one_record() {
     let same = file("same", format!("pi ssh-ed25519 {ED1}\n"));
     let revoking = file("revoking", format!("\n@revoked * ssh-ed25519 {ED1}\n"));
     let missing = dir.path().join("missing");
-    let revoked = Verdict::Revoked(Place { path: revoking.clone(), line: 2 });
+    let revoked = Verdict::Revoked(KnownLine { path: revoking.clone(), line: 2 });
     for (files, expected) in [
         (vec![&missing], Verdict::Unknown),
         (vec![&missing, &same], Verdict::Known),

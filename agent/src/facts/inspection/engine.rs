@@ -17,14 +17,14 @@ use crate::host::mounts::{Row, rows};
 use crate::host::{Host, engine_data, processes, text};
 
 pub use order::Line;
-pub use place::{Place, is_remote};
+pub use place::{DataDirectory, is_remote};
 
 /// The engine's settings and the certificate of its node.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Engine {
     /// Where its data are: the engine's own directories, and containerd's if it has one.
-    pub places: Vec<Place>,
+    pub places: Vec<DataDirectory>,
     /// Flags that say who reaches the running engine and what it may do: `--host=fd://`. If no engine is running, the
     /// flags in its unit.
     pub flags: Vec<String>,
@@ -69,14 +69,14 @@ impl Engine {
         let is_used = host.path(CONTAINERD).is_dir()
             && !text(host, "/etc/containerd/config.toml").lines().any(is_moved);
         let containerd = is_used.then(|| PathBuf::from(CONTAINERD));
-        let mut places: Vec<Place> = Vec::new();
+        let mut places: Vec<DataDirectory> = Vec::new();
         for directory in roots.into_iter().chain(containerd) {
             if places.iter().all(|place| place.directory != directory) {
-                places.push(Place::of(host, &table, directory));
+                places.push(DataDirectory::of(host, &table, directory));
             }
         }
         // The running engine may still use the default directory if its options were changed since it started.
-        let usual = Place::of(host, &table, engine_data::DEFAULT_DATA_ROOT.into());
+        let usual = DataDirectory::of(host, &table, engine_data::DEFAULT_DATA_ROOT.into());
         let pem = |name: &str| {
             let local = places.iter().chain([&usual]).filter(|place| !is_remote(&place.fstype));
             local.filter_map(|place| pem(host, &place.directory.join("swarm/certificates").join(name))).next()

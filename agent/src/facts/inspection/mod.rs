@@ -10,7 +10,7 @@ pub mod network;
 pub mod nfs;
 pub mod packages;
 mod path;
-pub mod room;
+pub mod space_and_memory;
 pub mod time;
 pub(super) mod units;
 
@@ -25,7 +25,7 @@ pub use kernel::Kernel;
 pub use network::Network;
 pub use nfs::Nfs;
 pub use packages::Packages;
-pub use room::Room;
+pub use space_and_memory::Room;
 pub use time::Time;
 
 /// What an audit wants to know about one host in particular.

@@ -19,7 +19,7 @@ use databases::Database;
 use declared::Declared;
 use docker::{Failed, Volume};
 use kept::Kept;
-use place::{Found, Place};
+use place::{Found, InspectedPath};
 use rpc::{Answer, Server};
 use serde::{Deserialize, Serialize};
 
@@ -69,7 +69,7 @@ pub struct Nfs {
     /// Whether the host has the programs that mount NFS shares.
     pub client: bool,
     /// Directories that are or should be exported, and the wanted mount points.
-    pub places: Vec<Place>,
+    pub places: Vec<InspectedPath>,
     /// Mounts whose files may be on another computer, and mounts at the wanted mount points, in the order in which they
     /// were made.
     pub mounts: Vec<Row>,
@@ -163,7 +163,7 @@ impl Nfs {
     }
 
     /// The place with this path on the host.
-    pub fn place(&self, path: &Path) -> Option<&Place> {
+    pub fn place(&self, path: &Path) -> Option<&InspectedPath> {
         self.places.iter().find(|place| place.path == path)
     }
 

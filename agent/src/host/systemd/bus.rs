@@ -17,7 +17,7 @@ use crate::host::systemd::{Host, Properties};
 const SOCKET: &str = "/run/systemd/private";
 
 /// How long to wait for an answer. systemd answers within a millisecond, unless it is reading its files again.
-const PATIENCE: Duration = Duration::from_secs(5);
+const BUS_ANSWER_LIMIT: Duration = Duration::from_secs(5);
 
 /// Limit for each part of a message, in bytes. Every answer about one property is shorter.
 const MAX_PART: usize = 1 << 20;
@@ -52,8 +52,8 @@ pub(crate) struct Bus {
 impl Bus {
     fn connect(host: &Host) -> io::Result<Self> {
         let mut stream = UnixStream::connect(host.path(SOCKET))?;
-        stream.set_read_timeout(Some(PATIENCE))?;
-        stream.set_write_timeout(Some(PATIENCE))?;
+        stream.set_read_timeout(Some(BUS_ANSWER_LIMIT))?;
+        stream.set_write_timeout(Some(BUS_ANSWER_LIMIT))?;
         // systemd knows the user by the socket. The user ID is repeated here: its decimal digits, as hexadecimal ASCII
         // codes.
         let user: String = geteuid().to_string().bytes().map(|digit| format!("{digit:02x}")).collect();

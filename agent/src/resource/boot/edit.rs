@@ -1,7 +1,7 @@
 //! Edits the texts of boot files so that they enable controllers. Everything else stays byte for byte, and a second
 //! edit changes nothing.
 
-use super::place::{Loader, Place};
+use super::place::{BootSettings, Loader};
 use super::switch::{DISABLE, ENABLE, arguments, enables, without};
 
 /// The texts that the files of `place` should have, in their order.
@@ -9,7 +9,7 @@ use super::switch::{DISABLE, ENABLE, arguments, enables, without};
 /// # Errors
 /// Fails with the reason if skep cannot edit a text. The reason continues a sentence that begins with the file's name.
 pub(super) fn edit(
-    place: &Place,
+    place: &BootSettings,
     texts: &[Option<String>],
     controllers: &[String],
 ) -> Result<Vec<Option<String>>, &'static str> {

@@ -22,7 +22,7 @@ pub enum Loader {
 
 /// Where the command line of the next boot is.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Place {
+pub struct BootSettings {
     /// What reads the file.
     pub loader: Loader,
     /// The file that identifies the boot loader.
@@ -43,7 +43,7 @@ const FILES: [(Loader, &str); 8] = [
     (Loader::Grub, "/etc/default/grub"),
 ];
 
-impl Place {
+impl BootSettings {
     /// The first known file that exists and fits the machine. Only a Raspberry Pi reads `cmdline.txt`. It reads nothing
     /// else, unless it runs a U-Boot with an environment file.
     pub fn of(there: impl Fn(&str) -> bool, model: Option<&str>) -> Option<Self> {

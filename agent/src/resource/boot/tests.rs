@@ -9,8 +9,8 @@ use super::edit::edit;
 use super::*;
 use crate::host::tests::program;
 
-fn place(loader: Loader, path: &str) -> Place {
-    Place { loader, path: path.to_owned() }
+fn place(loader: Loader, path: &str) -> BootSettings {
+    BootSettings { loader, path: path.to_owned() }
 }
 
 fn names(names: &[&str]) -> Vec<String> {
@@ -170,7 +170,7 @@ fn the_file_that_is_edited_is_the_one_that_is_read() {
         ),
         (&["/boot/extlinux/extlinux.conf", "/etc/default/grub"], None, Some("/boot/extlinux/extlinux.conf")),
     ] {
-        let found = Place::of(|path| there.contains(&path), model);
+        let found = BootSettings::of(|path| there.contains(&path), model);
         assert_eq!(found.as_ref().map(|place| place.path.as_str()), expected, "{there:?}");
     }
 }

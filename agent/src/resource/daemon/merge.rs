@@ -34,23 +34,23 @@ pub(super) fn parse(text: &str) -> Result<Map<String, Value>, serde_json::Error>
 
 /// A JSON object whose keys keep their order. If a key occurs twice, the last one counts, as for dockerd.
 #[derive(Debug, Clone, PartialEq)]
-struct Object(Vec<(String, Node)>);
+struct Object(Vec<(String, OrderedJson)>);
 
 #[derive(Debug, Clone, PartialEq)]
-enum Node {
+enum OrderedJson {
     Object(Object),
     Value(Value),
 }
 
-fn with(mut before: Vec<(String, Node)>, options: &Map<String, Value>) -> Vec<(String, Node)> {
+fn with(mut before: Vec<(String, OrderedJson)>, options: &Map<String, Value>) -> Vec<(String, OrderedJson)> {
     for (key, value) in options {
         let place = before.iter().position(|(name, _)| name == key);
         let node = match (place.map(|place| &before[place].1), value) {
-            (Some(Node::Object(Object(inner))), Value::Object(options)) => {
-                Node::Object(Object(with(inner.clone(), options)))
+            (Some(OrderedJson::Object(Object(inner))), Value::Object(options)) => {
+                OrderedJson::Object(Object(with(inner.clone(), options)))
             }
             (Some(there), value) if there.value() == *value => continue,
-            (_, value) => Node::from(value),
+            (_, value) => OrderedJson::from(value),
         };
         match place {
             Some(place) => before[place].1 = node,
@@ -60,7 +60,7 @@ fn with(mut before: Vec<(String, Node)>, options: &Map<String, Value>) -> Vec<(S
     before
 }
 
-impl Node {
+impl OrderedJson {
     fn value(&self) -> Value {
         match self {
             Self::Value(value) => value.clone(),
@@ -71,7 +71,7 @@ impl Node {
     }
 }
 
-impl From<&Value> for Node {
+impl From<&Value> for OrderedJson {
     fn from(value: &Value) -> Self {
         match value {
             Value::Object(map) => Self::Object(Object(
@@ -90,7 +90,7 @@ fn indent(text: &str) -> &str {
         .unwrap_or("  ")
 }
 
-fn render(entries: &[(String, Node)], indent: &str) -> String {
+fn render(entries: &[(String, OrderedJson)], indent: &str) -> String {
     let mut bytes = Vec::new();
     let formatter = serde_json::ser::PrettyFormatter::with_indent(indent.as_bytes());
     let mut serializer = serde_json::Serializer::with_formatter(&mut bytes, formatter);
@@ -106,8 +106,8 @@ impl Serialize for Object {
         let mut map = serializer.serialize_map(Some(self.0.len()))?;
         for (key, node) in &self.0 {
             match node {
-                Node::Object(object) => map.serialize_entry(key, object)?,
-                Node::Value(value) => map.serialize_entry(key, value)?,
+                OrderedJson::Object(object) => map.serialize_entry(key, object)?,
+                OrderedJson::Value(value) => map.serialize_entry(key, value)?,
             }
         }
         map.end()
@@ -130,8 +130,8 @@ impl<'de> Visitor<'de> for ObjectVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Object, A::Error> {
-        let mut entries: Vec<(String, Node)> = Vec::new();
-        while let Some((key, node)) = map.next_entry::<String, Node>()? {
+        let mut entries: Vec<(String, OrderedJson)> = Vec::new();
+        while let Some((key, node)) = map.next_entry::<String, OrderedJson>()? {
             entries.retain(|(name, _)| *name != key);
             entries.push((key, node));
         }
@@ -139,7 +139,7 @@ impl<'de> Visitor<'de> for ObjectVisitor {
     }
 }
 
-impl<'de> Deserialize<'de> for Node {
+impl<'de> Deserialize<'de> for OrderedJson {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(NodeVisitor)
     }
@@ -150,12 +150,12 @@ struct NodeVisitor;
 
 macro_rules! scalars {
     ($($visit:ident: $type:ty),+) => {
-        $(fn $visit<E: serde::de::Error>(self, value: $type) -> Result<Node, E> { Ok(Node::Value(Value::from(value))) })+
+        $(fn $visit<E: serde::de::Error>(self, value: $type) -> Result<OrderedJson, E> { Ok(OrderedJson::Value(Value::from(value))) })+
     };
 }
 
 impl<'de> Visitor<'de> for NodeVisitor {
-    type Value = Node;
+    type Value = OrderedJson;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a JSON value")
@@ -163,20 +163,20 @@ impl<'de> Visitor<'de> for NodeVisitor {
 
     scalars!(visit_bool: bool, visit_i64: i64, visit_u64: u64, visit_f64: f64, visit_str: &str);
 
-    fn visit_unit<E: serde::de::Error>(self) -> Result<Node, E> {
-        Ok(Node::Value(Value::Null))
+    fn visit_unit<E: serde::de::Error>(self) -> Result<OrderedJson, E> {
+        Ok(OrderedJson::Value(Value::Null))
     }
 
-    fn visit_seq<A: serde::de::SeqAccess<'de>>(self, mut seq: A) -> Result<Node, A::Error> {
+    fn visit_seq<A: serde::de::SeqAccess<'de>>(self, mut seq: A) -> Result<OrderedJson, A::Error> {
         let mut items = Vec::new();
         while let Some(item) = seq.next_element()? {
             items.push(item);
         }
-        Ok(Node::Value(Value::Array(items)))
+        Ok(OrderedJson::Value(Value::Array(items)))
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Node, A::Error> {
-        ObjectVisitor.visit_map(map).map(Node::Object)
+    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<OrderedJson, A::Error> {
+        ObjectVisitor.visit_map(map).map(OrderedJson::Object)
     }
 }
 

@@ -297,7 +297,7 @@ impl Apt<'_> {
     /// not matter if that fails. A list that is missing or has a wrong signature is a fault here, although apt only
     /// warns about it.
     pub(in super::super) fn update_from(&mut self, sources: &str) -> Result<(), Fault> {
-        lock::wait(self.host, lock::PATIENCE, self.progress)?;
+        lock::wait(self.host, lock::APT_LOCK_LIMIT, self.progress)?;
         if !lists_are_fresh(self.host) {
             self.update()?;
         }
@@ -328,7 +328,7 @@ impl Apt<'_> {
         let start = Instant::now();
         let limits = limits(self.host);
         loop {
-            lock::wait(self.host, lock::PATIENCE, self.progress)?;
+            lock::wait(self.host, lock::APT_LOCK_LIMIT, self.progress)?;
             let command =
                 batch(self.host.command("sh").args(EXEC).args(OPTIONS).args(&limits).args(args)).limit(limit);
             let output = command.run_streaming(&mut |line| {
@@ -337,7 +337,7 @@ impl Apt<'_> {
                 }
             })?;
             let lost_race = !output.success() && output.stderr.contains("Could not get lock");
-            if !lost_race || start.elapsed() > lock::PATIENCE {
+            if !lost_race || start.elapsed() > lock::APT_LOCK_LIMIT {
                 return Ok(output);
             }
             std::thread::sleep(Duration::from_secs(1));

@@ -19,7 +19,7 @@ const LOCKS: &[&str] = &[
 ];
 
 /// How long to wait for another program that uses apt.
-pub(super) const PATIENCE: Duration = Duration::from_secs(600);
+pub(super) const APT_LOCK_LIMIT: Duration = Duration::from_secs(600);
 
 const TICK: Duration = Duration::from_millis(500);
 
@@ -143,7 +143,7 @@ mod tests {
         assert!(child.try_wait().unwrap().is_none(), "the holder lives");
 
         let mut said = Vec::new();
-        wait(&host, PATIENCE, &mut |progress| {
+        wait(&host, APT_LOCK_LIMIT, &mut |progress| {
             said.push(progress.text);
             child.kill().unwrap();
             child.wait().unwrap();

@@ -133,13 +133,13 @@ fn how_it_stores() {
 
 #[test]
 fn where_its_data_lie() {
-    let on = |directory: &str, fstype: &str, source: &str| Place {
+    let on = |directory: &str, fstype: &str, source: &str| DataDirectory {
         directory: directory.into(),
         point: "/".into(),
         fstype: fstype.into(),
         source: source.into(),
     };
-    let places = |audited: Audited, places: Vec<Place>| {
+    let places = |audited: Audited, places: Vec<DataDirectory>| {
         audited.inspection("n1", |inspection| inspection.engine.places = places)
     };
     let docker = |fstype: &str, source: &str| places(healthy(), vec![on("/var/lib/docker", fstype, source)]);

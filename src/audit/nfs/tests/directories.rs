@@ -167,7 +167,8 @@ fn directories_that_are_not_to_be_shared() {
         share.path = path.into();
         let audited = nfs(sharing(share), "n1", |nfs| {
             nfs.homes = [("/home/pi".into(), "pi".to_owned())].into();
-            nfs.places = vec![Place { real: real.into(), ..place(path, directory(0o775, 1000, 1000), DISC) }];
+            nfs.places =
+                vec![InspectedPath { real: real.into(), ..place(path, directory(0o775, 1000, 1000), DISC) }];
         });
         said(&audited, &DIRECTORIES, "n1")
     };
@@ -207,7 +208,7 @@ fn a_directory_that_was_moved_away_from_its_clients() {
 fn files_that_clients_may_not_change() {
     let owned = |options: &str, owners: &[(u32, u32)]| {
         let audited = nfs(sharing(share(options)), "n1", |nfs| {
-            nfs.places = vec![Place {
+            nfs.places = vec![InspectedPath {
                 owners: owners.iter().copied().collect(),
                 ..place(SHARED, directory(0o775, 1000, 1000), DISC)
             }];
@@ -368,7 +369,8 @@ fn nobody_is_advised_to_change_the_owner_of_homes_or_of_the_system() {
         let mut audited = sharing(Share { path: path.into(), ..share(OPTIONS) });
         audited = audited.host("n1", |host| {
             let nfs = &mut host.facts.inspection.as_mut().unwrap().nfs;
-            nfs.places = vec![Place { owners: [(0, 0)].into(), ..place(path, directory(0o700, 0, 0), DISC) }];
+            nfs.places =
+                vec![InspectedPath { owners: [(0, 0)].into(), ..place(path, directory(0o700, 0, 0), DISC) }];
         });
         let verdicts = format!("{:?}", audited.verdicts(&DIRECTORIES));
         assert_eq!(verdicts.contains("chown -R"), advised, "{verdicts}");

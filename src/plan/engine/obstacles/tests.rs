@@ -7,6 +7,7 @@ use crate::inventory::model::{EngineSource, Role};
 use crate::plan::Plan;
 use crate::plan::make;
 use crate::plan::tests::{on_bare_hosts, on_settled_hosts, titles};
+use crate::resource::{Key, Observed};
 
 fn command(program: &str, exists: bool, hosts: &[&str]) -> Command {
     let hosts = hosts.iter().map(|host| (*host).to_owned()).collect();

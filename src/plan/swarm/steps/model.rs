@@ -29,14 +29,14 @@ enum Is {
 
 /// A node. The order of the fields decides in which order equal nodes stand.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Node {
+struct ModelNode {
     wanted: Role,
     is: Is,
     on: bool,
 }
 
 /// The nodes in order. Which of two equal nodes is which does not matter.
-type State = Vec<Node>;
+type State = Vec<ModelNode>;
 
 fn sorted(mut state: State) -> State {
     state.sort_unstable();
@@ -45,8 +45,8 @@ fn sorted(mut state: State) -> State {
 
 /// The managers that raft counts: old records count too.
 fn managers(state: &State) -> Managers {
-    let counts = |node: &&Node| matches!(node.is, Is::Member(Manager) | Is::Reinstalled(Manager));
-    let answers = |node: &&Node| node.on && node.is == Is::Member(Manager);
+    let counts = |node: &&ModelNode| matches!(node.is, Is::Member(Manager) | Is::Reinstalled(Manager));
+    let answers = |node: &&ModelNode| node.on && node.is == Is::Member(Manager);
     Managers { total: state.iter().filter(counts).count(), reachable: state.iter().filter(answers).count() }
 }
 
@@ -62,7 +62,7 @@ fn world(state: &State) -> World {
             Worker => world.worker(&name(place)),
         });
     if managers(state).decide() {
-        let record = |(place, node): (usize, &Node)| -> Option<SwarmNode> {
+        let record = |(place, node): (usize, &ModelNode)| -> Option<SwarmNode> {
             match node.is {
                 Is::Member(role) if node.on => Some(world.member(&name(place), role)),
                 Is::Member(role) => Some(down(world.member(&name(place), role))),
@@ -114,7 +114,7 @@ fn done(state: &State, place: usize, action: &SwarmAction) -> Option<State> {
     let node = &mut after[place];
     let before = managers(state);
     if let SwarmAction::Init { .. } = action {
-        let in_a_swarm = |node: &Node| matches!(node.is, Is::Member(_) | Is::Joining);
+        let in_a_swarm = |node: &ModelNode| matches!(node.is, Is::Member(_) | Is::Joining);
         assert!(!state.iter().any(in_a_swarm), "a second swarm: {state:?}");
         node.is = Is::Member(Manager);
         return node.on.then_some(after);
@@ -153,17 +153,17 @@ fn events(state: &State) -> Vec<State> {
     let mut next = Vec::new();
     for place in 0..state.len() {
         let node = state[place];
-        let mut with = |changed: Node| {
+        let mut with = |changed: ModelNode| {
             let mut after = state.clone();
             after[place] = changed;
             next.push(after);
         };
-        with(Node { on: !node.on, ..node });
+        with(ModelNode { on: !node.on, ..node });
         match node.is {
-            Is::Member(role) if node.on => with(Node { is: Is::Reinstalled(role), ..node }),
+            Is::Member(role) if node.on => with(ModelNode { is: Is::Reinstalled(role), ..node }),
             // The join ends at last.
             Is::Joining if managers(state).decide() && node.on => {
-                with(Node { is: Is::Member(Worker), ..node })
+                with(ModelNode { is: Is::Member(Worker), ..node })
             }
             _ => {}
         }
@@ -206,18 +206,18 @@ fn outcomes(state: &State, steps: &[(usize, SwarmAction)]) -> BTreeSet<State> {
 
 /// Whether a swarm can work again at all: old records of reinstalled managers may have taken the quorum for good.
 fn is_rescuable(state: &State) -> bool {
-    let all_on: State = state.iter().map(|node| Node { on: true, ..*node }).collect();
+    let all_on: State = state.iter().map(|node| ModelNode { on: true, ..*node }).collect();
     managers(&all_on).total == 0 || managers(&all_on).decide()
 }
 
 /// Runs skep until nothing is left to do, with all hosts on.
 fn assert_converges(state: &State, settled: &mut BTreeSet<State>) {
-    let mut now = sorted(state.iter().map(|node| Node { on: true, ..*node }).collect());
+    let mut now = sorted(state.iter().map(|node| ModelNode { on: true, ..*node }).collect());
     let mut passed = Vec::new();
     while settled.insert(now.clone()) {
         let steps = run(&now);
         if steps.is_empty() {
-            let is_wanted = |node: &Node| node.is == Is::Member(node.wanted);
+            let is_wanted = |node: &ModelNode| node.is == Is::Member(node.wanted);
             assert!(now.iter().all(is_wanted), "{state:?} ends as {now:?}");
             return;
         }
@@ -230,7 +230,8 @@ fn assert_converges(state: &State, settled: &mut BTreeSet<State>) {
 /// Explores everything from bare hosts on, and returns the number of states.
 fn explore(nodes: usize) -> usize {
     let wanted = |place| if place == 0 { Manager } else { Worker };
-    let bare = (0..nodes).map(|place| Node { wanted: wanted(place), is: Is::Outside, on: true }).collect();
+    let bare =
+        (0..nodes).map(|place| ModelNode { wanted: wanted(place), is: Is::Outside, on: true }).collect();
     let mut known: BTreeMap<State, ()> = BTreeMap::new();
     let mut settled = BTreeSet::new();
     let mut open = vec![sorted(bare)];

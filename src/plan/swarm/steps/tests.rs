@@ -257,7 +257,7 @@ fn the_user_may_vouch_for_hosts_that_cannot_be_asked() {
     assert_findings(
         "two managers for now",
         &off.problems,
-        &["2 managers, not 3: 2 managers need 2 for a quorum"],
+        &["2 managers, not 3: 2 managers tolerate no failure, like 1"],
     );
 
     let silent = Engine::Silent { cause: "refused".to_owned() };
@@ -546,7 +546,11 @@ fn members_that_the_inventory_lacks_are_counted() {
     nodes.push(record("extra", M, "192.168.2.99".parse().unwrap()));
     let two = plan(&world.roster("c1", Some("home"), nodes));
     assert_findings("a manager", &two.warnings, &["extra (board, manager); one of them is a manager"]);
-    assert_findings("a manager", &two.problems, &["will have 4 managers, not 3: 4 managers need 3"]);
+    assert_findings(
+        "a manager",
+        &two.problems,
+        &["will have 4 managers, not 3: 4 managers tolerate 1 failure, like 3"],
+    );
 }
 
 #[test]
@@ -625,7 +629,9 @@ fn a_wrong_number_of_managers_is_refused_whatever_the_hosts_say() {
     for world in [two.clone(), two.swarm("c1", Some("home"), &[("n1", M), ("n2", M)])] {
         let plan = plan(&world);
         assert!(
-            messages(&plan.refusals).iter().any(|message| message.contains("2 managers need 2")),
+            messages(&plan.refusals)
+                .iter()
+                .any(|message| message.contains("2 managers tolerate no failure, like 1")),
             "{plan:?}"
         );
         assert_eq!(short(&plan.steps), [""; 0]);

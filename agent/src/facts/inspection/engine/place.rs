@@ -12,7 +12,7 @@ use crate::host::mounts::{Row, covering};
 /// The file system that a directory is on.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Place {
+pub struct DataDirectory {
     /// The directory as the options name it.
     pub directory: PathBuf,
     /// The mount point of its file system.
@@ -23,7 +23,7 @@ pub struct Place {
     pub source: String,
 }
 
-impl Place {
+impl DataDirectory {
     /// Looks up the directory in the mount table. The directory need not exist yet.
     pub(super) fn of(host: &Host, table: &[Row], directory: PathBuf) -> Self {
         let (real, _) = path::follow(host, table, &directory);
@@ -56,7 +56,7 @@ mod tests {
 31 22 0:50 / /mnt/nas rw - nfs4 192.168.2.9:/volume rw\n";
 
     fn on(host: &Host, directory: &str) -> String {
-        let place = Place::of(host, &rows(TABLE).collect::<Vec<_>>(), directory.into());
+        let place = DataDirectory::of(host, &rows(TABLE).collect::<Vec<_>>(), directory.into());
         assert_eq!(place.directory, Path::new(directory));
         format!("{} {} {}", place.point.display(), place.fstype, place.source)
     }
@@ -85,7 +85,7 @@ mod tests {
         ] {
             assert_eq!(on(&host, directory), expected, "{directory}");
         }
-        let nothing = Place::of(&host, &[], "/var/lib/docker".into());
+        let nothing = DataDirectory::of(&host, &[], "/var/lib/docker".into());
         assert_eq!((nothing.fstype.as_str(), nothing.source.as_str()), ("", ""));
     }
 

@@ -6,7 +6,7 @@ use crate::host::tests::host;
 #[test]
 fn an_empty_root_has_nothing_and_does_not_fail() {
     let read = Engine::read(&host(&[]).1);
-    let usual = Place { directory: "/var/lib/docker".into(), ..Place::default() };
+    let usual = DataDirectory { directory: "/var/lib/docker".into(), ..DataDirectory::default() };
     assert_eq!(read, Engine { places: vec![usual], ..Engine::default() });
 }
 

@@ -14,7 +14,7 @@ use crate::host::mounts::{Row, covering};
 
 /// A directory, and the file system that it is on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Place {
+pub struct InspectedPath {
     /// The directory as it was asked for.
     pub path: PathBuf,
     /// Its real path, after all links.
@@ -54,7 +54,7 @@ pub enum Found {
 }
 
 /// Checks a place, unless that may mean to wait for another computer.
-pub(super) fn look(host: &Host, path: &Path, table: &[Row]) -> Place {
+pub(super) fn look(host: &Host, path: &Path, table: &[Row]) -> InspectedPath {
     let (real, end) = follow(host, table, path);
     let found = match end {
         End::Directory => directory(host, &real),
@@ -64,7 +64,7 @@ pub(super) fn look(host: &Host, path: &Path, table: &[Row]) -> Place {
         End::Failed(why) => Found::Failed(why),
     };
     let on = covering(table, &real).cloned();
-    Place { path: path.to_owned(), real, found, owners: BTreeSet::new(), on }
+    InspectedPath { path: path.to_owned(), real, found, owners: BTreeSet::new(), on }
 }
 
 /// The users and groups that own the entries of a directory. If there are very many entries, the first are enough.

@@ -21,7 +21,7 @@ use crate::host::system_error::in_words;
 pub const PORT: u16 = 2049;
 
 /// How long a server may take for all questions. If the first packet is lost, the second one is sent after one second.
-const PATIENCE: Duration = Duration::from_secs(3);
+const SERVER_ANSWER_LIMIT: Duration = Duration::from_secs(3);
 
 /// The number of the RPC program NFS.
 const NFS: u32 = 100_003;
@@ -122,11 +122,15 @@ pub(super) fn ask_all(host: &Host, servers: BTreeSet<Server>) -> Asked {
         let (host, sender) = (host.clone(), sender.clone());
         // Each server has a thread of its own, because each may take all of the time.
         thread::spawn(move || {
-            let answer = ask(&host, &server, PATIENCE);
+            let answer = ask(&host, &server, SERVER_ANSWER_LIMIT);
             let _ = sender.send((server, answer));
         });
     }
-    Asked { answers, waiting: servers, until: Instant::now() + PATIENCE + Duration::from_millis(500) }
+    Asked {
+        answers,
+        waiting: servers,
+        until: Instant::now() + SERVER_ANSWER_LIMIT + Duration::from_millis(500),
+    }
 }
 
 impl Asked {

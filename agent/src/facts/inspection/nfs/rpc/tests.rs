@@ -57,7 +57,7 @@ fn what_a_server_answers_is_understood() {
         (denied, Answer::Garbled("it denies RPC".to_owned())),
         (broken, Answer::Garbled("it refuses NULL (status 5 of RFC 5531)".to_owned())),
     ] {
-        assert_eq!(ask(&Host::real(), &server, PATIENCE), expected);
+        assert_eq!(ask(&Host::real(), &server, SERVER_ANSWER_LIMIT), expected);
     }
 }
 
@@ -87,23 +87,28 @@ fn a_server_that_does_not_answer_is_told_from_one_that_is_not_there() {
     let drip = ask(&host, &dripping, SHORT);
     assert!(matches!(drip, Answer::Silent | Answer::Garbled(_)), "{drip:?}");
     for (server, words) in [(closing, "clos"), (web, "HTTP"), (other, "another question")] {
-        let Answer::Garbled(cause) = ask(&Host::real(), &server, PATIENCE) else { panic!("{words}") };
+        let Answer::Garbled(cause) = ask(&Host::real(), &server, SERVER_ANSWER_LIMIT) else {
+            panic!("{words}")
+        };
         // A connection may also be seen to be reset.
         assert!(cause.contains(words) || cause.contains("reset"), "{cause}");
     }
     // Nothing listens on port 1 of this computer.
     assert_eq!(ask(&host, &Server::at("127.0.0.1", 1), SHORT), Answer::Refused);
-    let nobody = ask(&host, &Server::at("no-such-host.invalid", PORT), PATIENCE);
+    let nobody = ask(&host, &Server::at("no-such-host.invalid", PORT), SERVER_ANSWER_LIMIT);
     assert!(matches!(nobody, Answer::Unresolved(_)), "{nobody:?}");
 }
 
 #[test]
 fn a_servers_name_is_looked_up_by_the_host() {
     let Server { port, .. } = rpc(|_| accepted(0, &[0]));
-    assert_eq!(ask(&Host::real(), &Server::at("localhost", port), PATIENCE), Answer::Serves(vec![3, 4]));
+    assert_eq!(
+        ask(&Host::real(), &Server::at("localhost", port), SERVER_ANSWER_LIMIT),
+        Answer::Serves(vec![3, 4])
+    );
 
     let root = tempfile::tempdir().unwrap();
-    let answer = ask(&Host::at(root.path()), &Server::at("n1.lan", PORT), PATIENCE);
+    let answer = ask(&Host::at(root.path()), &Server::at("n1.lan", PORT), SERVER_ANSWER_LIMIT);
     let Answer::Unresolved(cause) = answer else { panic!("{answer:?}") };
     assert!(cause.contains("no such program"), "{cause}");
 }

@@ -1,4 +1,4 @@
-//! What a step does to others, and which steps may therefore run at the same time.
+//! Which steps may run at the same time.
 
 use super::Placed;
 use crate::inventory::model::Role;
@@ -9,9 +9,9 @@ use crate::resource::Effect;
 
 /// How a step affects the steps of other nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum StepEffect {
+pub(super) enum Exclusion {
     /// It does not affect them.
-    Harmless,
+    None,
     /// It takes a share or a program away from the node's containers, so only one node does this at a time. The node
     /// stays in the swarm, even if the step fails.
     Interrupt,
@@ -46,23 +46,23 @@ fn may_share_turn(step: &Step) -> bool {
         Action::Swarm(SwarmAction::Join { role: Role::Worker, .. } | SwarmAction::Label { .. }) => true,
         // Nodes whose tasks would notice are drained before, and these steps have turns of their own.
         Action::Volumes(_) => true,
-        _ => effect(step) == StepEffect::Harmless,
+        _ => exclusion(step) == Exclusion::None,
     }
 }
 
-pub(super) fn effect(step: &Step) -> StepEffect {
+pub(super) fn exclusion(step: &Step) -> Exclusion {
     match &step.action {
         Action::Swarm(SwarmAction::Drain { .. } | SwarmAction::Undrain { .. })
         | Action::Volumes(_)
-        | Action::Repair(Repair::Engine { .. }) => StepEffect::Restart,
-        Action::Swarm(action) if action.changes_managers() => StepEffect::Managers,
-        Action::Swarm(_) => StepEffect::Swarm,
-        Action::Local(_) => StepEffect::ControllerHook,
-        Action::FirstLogin(_) | Action::Repair(_) | Action::PowerOff => StepEffect::Harmless,
+        | Action::Repair(Repair::Engine { .. }) => Exclusion::Restart,
+        Action::Swarm(action) if action.changes_managers() => Exclusion::Managers,
+        Action::Swarm(_) => Exclusion::Swarm,
+        Action::Local(_) => Exclusion::ControllerHook,
+        Action::FirstLogin(_) | Action::Repair(_) | Action::PowerOff => Exclusion::None,
         Action::Change(_) => match step.action.effect() {
-            Effect::None => StepEffect::Harmless,
-            effect if effect.stops_engine() => StepEffect::Restart,
-            _ => StepEffect::Interrupt,
+            Effect::None => Exclusion::None,
+            effect if effect.stops_engine() => Exclusion::Restart,
+            _ => Exclusion::Interrupt,
         },
     }
 }

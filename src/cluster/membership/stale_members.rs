@@ -1,7 +1,8 @@
 //! Finds records that a host of the inventory has left behind in the swarm: from before it was installed again, and from
 //! joins that were interrupted.
 
-use crate::cluster::NODE_LABEL;
+use crate::cluster::is_labelled;
+use crate::cluster::labelled_name;
 use crate::cluster::membership::{Membership, NodeStanding, is_manager, is_ready};
 use crate::facts::SwarmNode;
 use crate::inventory::model::NodeName;
@@ -68,13 +69,9 @@ impl Membership {
     /// only after the join. The hostname counts too, because virtual machines may share the address of their host.
     fn is_left_by_join(&self, name: &NodeName, record: &SwarmNode) -> bool {
         let has_hostname = || self.hostnames.get(name).is_some_and(|own| *own == record.hostname);
-        !record.labels.contains_key(NODE_LABEL)
+        labelled_name(record).is_none()
             && !is_manager(record)
             && self.has_address(name, record)
             && has_hostname()
     }
-}
-
-fn is_labelled(record: &SwarmNode, name: &NodeName) -> bool {
-    record.labels.get(NODE_LABEL) == Some(&name.0)
 }

@@ -1,6 +1,6 @@
 //! What the engine reports about itself: limits, confinement, registries, warnings.
 
-use super::{INFO, running};
+use super::INFO;
 use crate::audit::{Check, Family};
 use crate::cluster::Finding;
 use crate::rules::InspectedHost;
@@ -18,7 +18,7 @@ pub(in crate::audit) const CGROUPS: Check = Check {
 };
 
 fn cgroups(subject: &InspectedHost<'_>) -> Option<Finding> {
-    let settings = &running(subject)?.settings;
+    let settings = &subject.host.engine()?.settings;
     let (driver, version) = (settings.cgroup_driver.as_str(), subject.facts().kernel.cgroup);
     let own = "remove `native.cgroupdriver` from `exec-opts` in /etc/docker/daemon.json, then restart docker";
     let finding = match (driver, version) {
@@ -45,7 +45,7 @@ pub(in crate::audit) const SECURITY: Check = Check {
 };
 
 fn security(subject: &InspectedHost<'_>) -> Option<Finding> {
-    let security = &running(subject)?.settings.security;
+    let security = &subject.host.engine()?.settings.security;
     let has = |name: &str| {
         security.iter().find(|option| option.split(',').any(|part| part == format!("name={name}")))
     };
@@ -76,7 +76,7 @@ pub(in crate::audit) const REGISTRIES: Check = Check {
 };
 
 fn registries(subject: &InspectedHost<'_>) -> Option<Finding> {
-    let list = &running(subject)?.settings.insecure_registries;
+    let list = &subject.host.engine()?.settings.insecure_registries;
     let finding = match list.iter().find(|entry| entry.ends_with("/0")) {
         _ if list.is_empty() => {
             let finding = Finding::ok("images come over verified TLS only");
@@ -109,7 +109,7 @@ pub(in crate::audit) const WARNINGS: Check = Check {
 };
 
 fn warnings(subject: &InspectedHost<'_>) -> Vec<Finding> {
-    let Some(running) = running(subject) else { return Vec::new() };
+    let Some(running) = subject.host.engine() else { return Vec::new() };
     let all = running.settings.warnings.iter().map(|warning| warning.trim());
     let plain = all.map(|warning| warning.strip_prefix("WARNING:").unwrap_or(warning).trim());
     let plain = plain.filter(|warning| !warning.is_empty() && !warning.contains("API is accessible"));
