@@ -9,6 +9,7 @@ use crate::cluster::Finding;
 use crate::cluster::View;
 use crate::host::Fault;
 use crate::inventory::model::{Inventory, NodeName};
+use crate::plan::Plan;
 use crate::rules::InspectedHost;
 
 /// The input of the checks: what was read from the hosts, and what the inventory wants.
@@ -16,6 +17,8 @@ use crate::rules::InspectedHost;
 pub struct CheckInput<'a> {
     /// The inventory and the hosts, as a plan sees them.
     pub view: &'a View<'a>,
+    /// What `skep up` would do. `None` if no plan was made.
+    pub plan: Option<&'a Plan>,
     /// Nodes that did not answer, and why.
     pub unreachable: &'a BTreeMap<NodeName, Fault>,
     /// Which ports and packet sizes work between the nodes. `None` if this was not tried.

@@ -23,7 +23,8 @@ pub(crate) fn findings(view: &View<'_>, reach: &Reach, joined: &BTreeSet<NodeNam
     let hosts = inspected(view.hosts);
     let view = View { hosts: &hosts, ..view.clone() };
     let unreachable = &BTreeMap::new();
-    let case = CheckInput { view: &view, unreachable, reach: Some(reach), deep: None, services: None };
+    let case =
+        CheckInput { plan: None, view: &view, unreachable, reach: Some(reach), deep: None, services: None };
     let examine =
         |checks: &[&Check]| checks.iter().flat_map(|check| (check.examine)(&case)).collect::<Vec<_>>();
     let is_new = |verdict: &Finding| verdict.nodes.iter().any(|node| joined.contains(node));

@@ -20,6 +20,7 @@ pub mod kernel;
 mod login;
 mod network;
 mod nfs;
+mod open_steps;
 mod packages;
 pub(crate) mod reach;
 mod report;
@@ -100,6 +101,7 @@ pub const CHECKS: &[&Check] = &[
     &sshd::LIMITS,
     &sshd::JUMP,
     &sshd::PASSWORDS,
+    &open_steps::OPEN_STEPS,
     &system::SYSTEM,
     &system::ARCHITECTURE,
     &clock::CLOCK,

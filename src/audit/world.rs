@@ -108,6 +108,7 @@ impl Audited {
     pub(crate) fn verdicts(&self, check: &Check) -> Vec<Finding> {
         let view = self.world.view();
         let case = CheckInput {
+            plan: None,
             view: &view,
             unreachable: &self.unreachable,
             reach: self.reach.as_ref(),

@@ -74,7 +74,8 @@ pub(super) async fn run(common: &Common, command: &Audit) -> Result<u8, Failure>
     };
     let (reach, services) = tokio::join!(reach, audit::services::read(&view, &observation.sessions));
     let services = services.as_ref();
-    let case = CheckInput { view: &view, unreachable, reach: reach.as_ref(), deep: None, services };
+    let plan = Some(&crate::plan::make(&view));
+    let case = CheckInput { view: &view, plan, unreachable, reach: reach.as_ref(), deep: None, services };
     let deep = match command.deep {
         true => Some(audit::deep::drive(&case, &observation.sessions, run.id()).await),
         false => None,

@@ -111,6 +111,8 @@ fn next_steps(command: &Command, words: &str, exit_code: u8, nodes: &[NodeSummar
         exit::OK if *command == Command::Up && nodes.iter().any(|node| node.outcome == Outcome::Changed) => {
             vec!["status".to_owned()]
         }
+        // Its findings name the next commands. Looking again changes nothing.
+        exit::FAILED if *command == Command::Status => Vec::new(),
         // A hook on this computer runs for all nodes. If it fails, the command has to run for all of them again.
         exit::FAILED if left.contains(&CONTROLLER) => vec![typed],
         exit::FAILED | exit::UNREACHABLE
@@ -165,6 +167,7 @@ mod tests {
         let next = |command, words| next_steps(&command, words, exit::FAILED, &nodes);
         assert_eq!(next(Command::Undo, " 7"), ["undo 7 --limit n2"]);
         assert_eq!(next(Command::NodeRm, " n2"), ["node rm n2"]);
+        assert!(next(Command::Status, "").is_empty());
         assert_eq!(next(Command::Shutdown, ""), ["shutdown"]);
     }
 

@@ -45,6 +45,7 @@ fn placed() {
     write("site/index.html", "two\n");
     fs::remove_file(bench.file("site/img/logo")).expect("removed");
     bench.on("n2", "echo mine >/srv/site/img/mine");
+    bench.skep(&["audit", "--no-ports", "--json"]).prints("`skep up` would make 1 change");
     bench.skep(&["up", "--yes"]).exits(0);
     assert_eq!(bench.on("n2", "cat /srv/site/index.html; ls /srv/site/img"), "two\nmine\n");
     bench.skep(&deploy).exits(0);

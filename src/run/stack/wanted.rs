@@ -52,7 +52,7 @@ impl Stacks {
                 _ if run.stop.is_asked() => return Some(exit::FAILED),
                 Some(needed) => Err(Failure::new(
                     exit::FAILED,
-                    format!("{} is not deployed, because {needed} does not run", named.name),
+                    format!("{} is not deployed, because {needed} failed or was declined", named.name),
                 )),
                 None => one(run, &manager, project, wanted).await,
             };

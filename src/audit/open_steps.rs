@@ -1,0 +1,64 @@
+//! What `skep up` has left to do. The plan says this, so the audit does not compare it again.
+
+use super::{Check, CheckInput, Family};
+use crate::cluster::Finding;
+use crate::inventory::model::NodeName;
+use crate::plan::Plan;
+use crate::words::count;
+
+pub(super) const OPEN_STEPS: Check = Check {
+    id: "open-steps",
+    family: Family::System,
+    title: "`skep up` has nothing to change on the node",
+    explanation: "The check makes the plan that `skep plan` shows, without stacks and plugins. Steps for a node \
+        are a note, because other checks say whether a difference does harm. It is also a note if the plan is \
+        refused, or cannot do something on the node. Hooks do not count.",
+    examine,
+};
+
+fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
+    case.each(|subject| {
+        let node = &subject.node.name;
+        case.plan.filter(|_| case.view.choices.includes(node)).map(|plan| judge(plan, node))
+    })
+}
+
+fn judge(plan: &Plan, node: &NodeName) -> Finding {
+    let concerns = |problem: &&Finding| problem.nodes.is_empty() || problem.nodes.contains(node);
+    if let Some(obstacle) = plan.refusals.first().or_else(|| plan.problems.iter().find(concerns)) {
+        let note = Finding::note("`skep up` cannot do all that the inventory wants");
+        return note.seen("skep plan", &obstacle.message).remedy(obstacle.help());
+    }
+    let steps: Vec<_> =
+        plan.steps().filter(|(_, step)| step.node == *node && !step.action.is_hook()).collect();
+    if steps.is_empty() {
+        return Finding::ok("the node is as the inventory wants").seen("skep plan", "no steps");
+    }
+    let note = Finding::note(format!("`skep up` would make {}", count(steps.len(), "change")));
+    let note = note.remedy("read `skep plan`, then run `skep up`");
+    steps.iter().fold(note, |note, (phase, step)| note.seen(phase.to_string(), step.action.describe().title))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::Severity;
+    use crate::plan::swarm::SwarmAction;
+    use crate::plan::{Phase, PhaseName, Step};
+
+    #[test]
+    fn a_node_is_only_fine_without_steps_and_obstacles() {
+        let (n1, n2) = ("n1".into(), "n2".into());
+        let steps = vec![Step::swarm(&n1, SwarmAction::Promote { node_id: "a".to_owned() })];
+        let mut plan = Plan::new(vec![Phase { name: PhaseName::Swarm, steps }]);
+        assert_eq!(judge(&plan, &n1).message, "`skep up` would make 1 change");
+        assert_eq!(judge(&plan, &n1).evidence[0].text, "promote to manager");
+
+        plan.problems.push(Finding::of(&n1, "its disk is full", "make room"));
+        assert_eq!(judge(&plan, &n1).remedy, ["make room"]);
+        assert_eq!(judge(&plan, &n2).severity, Severity::Ok);
+
+        plan.refusals = plan.problems.clone();
+        assert_eq!(judge(&plan, &n2).severity, Severity::Note, "a refused plan may lack steps");
+    }
+}
