@@ -56,8 +56,11 @@ pub fn script(names: &[&str]) -> String {
     let mut script = "sum() { sha256sum 2>/dev/null <\"$1\" | cut -c-64; }\n".to_owned();
     for name in names {
         let (program, unit) = (path(name), format!("skep-plugin-{name}.service"));
+        // If its first use has failed, the swarm does not know the plugin. Then it must not count as current.
+        let unit_sum =
+            format!("systemctl is-failed --quiet skep-plugin-{name}-use || sum /etc/systemd/system/{unit}");
         script += &format!(
-            "echo {name} \"$(sum {program})\" \"$(sum /etc/systemd/system/{unit})\" \"$(systemctl is-active {unit})\"\n"
+            "echo {name} \"$(sum {program})\" \"$({unit_sum})\" \"$(systemctl is-active {unit})\"\n"
         );
     }
     script
@@ -122,7 +125,10 @@ pub fn units(name: &str, arguments: &[String]) -> [String; 2] {
              \n\
              [Service]\n\
              Type=oneshot\n\
-             ExecStart=docker volume create -d {name} skep-first-use-%H\n\
+             # Docker waits only 15 seconds for a plugin that is still starting.\n\
+             ExecStart=sh -c 'for try in 1 2 3 4 5 6 7 8; do \
+                 docker volume create -d {name} skep-first-use-%H && exit; \
+                 sleep 2; systemctl is-active --quiet skep-plugin-{name} || break; done; exit 1'\n\
              ExecStart=docker volume rm skep-first-use-%H\n\
              \n\
              [Install]\n\

@@ -99,11 +99,18 @@ fn plugins() {
         bench.skep(&["up", "--yes"])
     };
     up("latest", &"a".repeat(64)).exits(1).says("the file has the SHA-256");
+    // On a slow board, a plugin may need longer to start than Docker waits for it.
+    bench.on("n2", "systemctl set-environment SHELF_DELAY=20");
     up("latest", sum.trim())
         .exits(0)
         .prints("install the volume plugin shelf from http://")
         .never("sesame")
         .never("ticket");
+    bench.on("n2", "systemctl unset-environment SHELF_DELAY");
+    let unit = "/etc/systemd/system/skep-plugin-shelf-use.service";
+    let fail = "systemctl daemon-reload; ! systemctl start skep-plugin-shelf-use";
+    bench.on("n2", &format!("sed -i '/^Type=/a ExecStartPre=false' {unit}; {fail}"));
+    up("latest", sum.trim()).exits(0).prints("update the volume plugin shelf");
     deploy("other", "shelf").exits(0);
     deploy("third", "own").exits(0);
     assert_eq!(bench.on("n2", "ls /srv/shelf"), "other_data\n");
