@@ -11,7 +11,6 @@ mod support;
 mod traps;
 mod ways;
 
-use std::fs;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -20,8 +19,8 @@ use skep::lab::{self, Arch};
 
 fn main() -> ExitCode {
     let mut arguments = Arguments::from_args();
-    // Each test keeps about one processor busy.
-    arguments.test_threads.get_or_insert(3);
+    // Each test keeps about one processor busy. With less, Docker and systemd exceed their own time limits.
+    arguments.test_threads.get_or_insert(std::thread::available_parallelism().map_or(1, usize::from));
     let left_out = (!arguments.list).then(left_out).flatten();
     if let Some(reason) = &left_out {
         eprintln!("left out: tests on machines: {reason}");
@@ -42,19 +41,6 @@ fn main() -> ExitCode {
 
 /// How long it takes until one more test is done, on two processors.
 const USUAL: Duration = Duration::from_secs(350);
-
-/// Gives the machines of a lab `weight` times the processor time of other work, if there is not enough for all. They are
-/// slow anyway, and would exceed time limits beside other tests.
-fn prefer(bench: &support::Bench, weight: u32) {
-    let pid = bench.lab().console("n2").expect("n2 is a machine").with_file_name("machine.pid");
-    let pid = fs::read_to_string(pid).expect("the emulator has written its process ID");
-    let groups = fs::read_to_string(format!("/proc/{}/cgroup", pid.trim())).expect("the emulator runs");
-    let lab =
-        groups.split('/').find(|group| group.starts_with("skep-lab-")).expect("the lab has a control group");
-    // One of them exists, depending on the version of cgroups.
-    let _ = fs::write(format!("/sys/fs/cgroup/{lab}/cpu.weight"), (100 * weight).to_string());
-    let _ = fs::write(format!("/sys/fs/cgroup/cpu/{lab}/cpu.shares"), (1024 * weight).to_string());
-}
 
 fn is_set(name: &str, value: &str) -> bool {
     std::env::var(name).is_ok_and(|is| is == value)

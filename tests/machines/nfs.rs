@@ -35,8 +35,6 @@ pub(crate) fn two_machines(test: &str) -> Bench {
 
 fn share() {
     let bench = two_machines("kernel-nfs");
-    // This is the longest test.
-    super::prefer(&bench, 8);
     bench.inventory(&NODES, &shares(&bench, "fsid=0, "));
     // Nothing keeps its time, as on a board that starts at the date of its image.
     bench.on("n2", "date --set=@1577836800");
