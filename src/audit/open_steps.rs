@@ -24,10 +24,11 @@ fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
 }
 
 fn judge(plan: &Plan, node: &NodeName) -> Finding {
-    let concerns = |problem: &&Finding| problem.nodes.is_empty() || problem.nodes.contains(node);
-    if let Some(obstacle) = plan.refusals.first().or_else(|| plan.problems.iter().find(concerns)) {
+    let concerns = |problem: &Finding| problem.nodes.is_empty() || problem.nodes.contains(node);
+    if !plan.refusals.is_empty() || plan.problems.iter().any(concerns) {
+        // The plan's own words may contain a machine-id, which no report shows.
         let note = Finding::note("`skep up` cannot do all that the inventory wants");
-        return note.seen("skep plan", &obstacle.message).remedy(obstacle.help());
+        return note.seen("skep plan", "has errors").remedy("`skep plan` shows why");
     }
     let steps: Vec<_> =
         plan.steps().filter(|(_, step)| step.node == *node && !step.action.is_hook()).collect();
@@ -55,7 +56,7 @@ mod tests {
         assert_eq!(judge(&plan, &n1).evidence[0].text, "promote to manager");
 
         plan.problems.push(Finding::of(&n1, "its disk is full", "make room"));
-        assert_eq!(judge(&plan, &n1).remedy, ["make room"]);
+        assert_eq!(judge(&plan, &n1).remedy, ["`skep plan` shows why"]);
         assert_eq!(judge(&plan, &n2).severity, Severity::Ok);
 
         plan.refusals = plan.problems.clone();
