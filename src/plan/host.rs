@@ -114,8 +114,10 @@ fn change(resource: &Resource, host: &Host) -> Result<Option<Action>, (String, S
     Ok(change.map(Action::Change))
 }
 fn judge_shares(view: &View<'_>, node: &Node, host: &Host, exports_change: bool, plan: &mut Plan) {
-    let refused = shares::judge(view.inventory, node, host, nfs::not_exportable);
-    let refused = if exports_change { refused } else { Vec::new() };
+    let refused = match exports_change {
+        true => shares::judge(view.inventory, node, host, nfs::not_exportable),
+        false => Vec::new(),
+    };
     let dangers = shares::judge(view.inventory, node, host, |subject| nfs::dangers(subject, exports_change));
     let named = |finding: &Finding| {
         Finding::of(&node.name, format!("{}: {}", node.name, finding.message), finding.help())

@@ -95,7 +95,7 @@ pub(super) fn cannot_be_mounted(view: &View<'_>, node: &Node, action: &Action) -
 }
 
 /// Whether a path lies in an old mount that [`remove_old_mounts`] unmounts.
-pub(crate) fn is_on_old_mount(inventory: &Inventory, node: &Node, host: &Host, path: &Path) -> bool {
+pub(super) fn is_on_old_mount(inventory: &Inventory, node: &Node, host: &Host, path: &Path) -> bool {
     let is_wanted = |at: &PathBuf| points(inventory, node).any(|point| point == at);
     let left = host.facts.own_mounts.units.iter().filter(|own| own.mounted && !is_wanted(&own.at));
     left.into_iter().any(|own| path.starts_with(&own.at))
@@ -118,14 +118,14 @@ pub(crate) fn judge(
 
 /// Warns of files that the user has to move, because skep does not move files.
 pub(super) fn warnings(view: &View<'_>) -> Vec<Finding> {
-    let seen = view.inventory.nodes.iter().filter_map(|node| Some((node, view.hosts.get(&node.name)?)));
-    seen.flat_map(|(node, host)| {
-        let moved = exported(host)
-            .into_iter()
-            .filter_map(|(name, path)| left_behind(view.inventory, node, &name, &path));
-        moved.chain(taken(view.inventory, node, host)).collect::<Vec<_>>()
-    })
-    .collect()
+    view.seen()
+        .flat_map(|(node, host)| {
+            let moved = exported(host)
+                .into_iter()
+                .filter_map(|(name, path)| left_behind(view.inventory, node, &name, &path));
+            moved.chain(taken(view.inventory, node, host)).collect::<Vec<_>>()
+        })
+        .collect()
 }
 
 /// Warns of servers that have other files at the path at which the other nodes mount a share.

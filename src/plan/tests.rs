@@ -117,9 +117,6 @@ pub(super) fn settled(resource: &Resource) -> Observed {
         Resource::Member(member::Key { users, .. }) => {
             Observed::Member(member::Observed { members: users.clone(), ..Default::default() })
         }
-        Resource::File(file::Desired { text, .. }) if text.is_empty() => {
-            Observed::File(file::Observed::Absent)
-        }
         Resource::Unit(_) => Observed::Unit(unit::Observed {
             load: "loaded".to_owned(),
             enabled: "enabled".to_owned(),

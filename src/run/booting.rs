@@ -33,5 +33,5 @@ impl Run<'_> {
 
 fn members_not_down(swarm: &OurSwarm) -> BTreeSet<NodeName> {
     let records = swarm.nodes.iter().filter(|record| record.state != "down");
-    records.filter_map(|record| labelled_name(record)).cloned().map(NodeName).collect()
+    records.filter_map(labelled_name).cloned().map(NodeName).collect()
 }

@@ -205,8 +205,8 @@ pub(crate) async fn name_interrupted(run: &Run<'_>, observation: &Observation, p
     if interruption::drained(plan).is_empty() {
         return;
     }
-    if let Some(roster) = run.view(observation).membership().ours.as_ref() {
-        let services = apply::services(&observation.sessions, &roster.via).await;
+    if let Some(manager) = run.view(observation).manager() {
+        let services = apply::services(&observation.sessions, &manager).await;
         plan.warnings.extend(interruption::warnings(plan, &services));
     }
 }

@@ -33,6 +33,7 @@ impl Logins {
         let help = "skep goes on without this login; check it with `docker login`";
         self.faults().into_iter().map(|fault| Finding::new(&[], fault, help)).collect()
     }
+
     /// Reads the logins of the user from `$DOCKER_CONFIG/config.json`, else from `~/.docker/config.json`. There are
     /// none if the file does not exist.
     pub fn of_user(variable: impl Fn(&str) -> Option<String>) -> Self {
@@ -71,7 +72,7 @@ impl Logins {
     }
 
     /// Why logins that were asked for may be missing.
-    pub fn faults(&self) -> Vec<String> {
+    fn faults(&self) -> Vec<String> {
         self.answers.borrow().values().filter_map(|answer| answer.as_ref().err().cloned()).collect()
     }
 

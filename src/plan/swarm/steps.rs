@@ -285,20 +285,20 @@ fn options(plan: &mut SwarmPlan, inventory: &Inventory, roster: &OurSwarm) {
     {
         plan.step(&roster.via, SwarmAction::Configure { task_history });
     }
-    let mut fixed = |what: &str, has: String, shall: String| {
+    let mut fixed = |what: &str, has: String, asked: String| {
         plan.warnings.push(Finding::new(
             &[],
-            format!("the swarm's {what} is {has}, not {shall}: it is fixed when a swarm is made"),
+            format!("the swarm's {what} is {has}, not {asked}: it is fixed when a swarm is made"),
             format!("write {has} to the inventory, or make a new swarm"),
         ));
     };
     let networks =
         |list: &mut dyn Iterator<Item = IpNet>| list.map(|net| net.trunc()).collect::<BTreeSet<_>>();
-    let shall = networks(&mut wanted.address_pool.iter().copied());
+    let asked = networks(&mut wanted.address_pool.iter().copied());
     let has = networks(&mut roster.cluster.address_pool.iter().filter_map(|net| net.parse().ok()));
     let list = |nets: &BTreeSet<IpNet>| nets.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-    if !shall.is_empty() && shall != has {
-        fixed("address pool", list(&has), list(&shall));
+    if !asked.is_empty() && asked != has {
+        fixed("address pool", list(&has), list(&asked));
     }
     if let Some(size) = wanted.subnet_size.filter(|size| u32::from(*size) != roster.cluster.subnet_size) {
         fixed("subnet size", format!("/{}", roster.cluster.subnet_size), format!("/{size}"));
