@@ -51,7 +51,7 @@ fn dockers_packages() {
     assert_eq!(version(&bench, "n1", "docker-ce-cli"), VERSIONS[0]);
     bench.on("n1", "test ! -e /etc/apt/sources.list.d/docker.list && id -nG pi | grep -qw docker");
     assert_eq!(bench.on("n1", "stat -c %a:%U /etc/apt/keyrings/docker.asc").trim(), "644:root");
-    bench.has_members("n1", &["n1 Ready Leader"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader"]);
     bench.skep(&["plan", "--exit-code"]).exits(0).prints("Nothing to do");
 
     // Whoever upgrades the rest of the host leaves the engine alone.

@@ -32,10 +32,10 @@ fn switched_off() {
         "net.ipv4.ip_forward = 1"
     );
     bench.skep(&[&["up", "--yes", "--assume-new", "n3"], &options[..]].concat()).exits(5).says("n3");
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready"]);
     bench.lab().start_node("n3").unwrap();
     bench.skep(&["up", "--yes"]).exits(0);
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready", "n3 Ready"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready", "n3 Ready"]);
     bench.lab().stop_node("n3").unwrap();
     bench.skep(&[&["status"], &options[..]].concat()).exits(5).prints("n3");
     bench.skep(&[&["up", "--yes"], &options[..]].concat()).exits(5);
@@ -92,7 +92,7 @@ fn package_lock() {
     }
     assert!(named, "the holder of the lock was not named");
     assert_eq!(child.wait().unwrap().code(), Some(0));
-    bench.has_members("n1", &["n1 Ready Leader"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader"]);
 }
 
 fn no_nfs() {
@@ -107,7 +107,7 @@ fn no_nfs() {
     bench.inventory(&[("n1", "manager"), ("n2", "worker")], share);
     bench.skep(&["plan"]).exits(0).prints("CONFIG_NFSD").prints("CONFIG_NFS_FS");
     bench.skep(&["up", "--yes"]).exits(1).says("CONFIG_NFSD");
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready"]);
     bench.on("n1", "test ! -e /srv/shared -a ! -e /etc/exports.d/skep.exports");
 }
 

@@ -123,7 +123,7 @@ fn taken_in(bench: &Bench) {
         "n1",
         "grep -q '^AcceptEnv LANG' /etc/ssh/sshd_config && grep -qx LANG=C.UTF-8 /etc/default/locale",
     );
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready", "n3 Ready", "n4 Ready"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready", "n3 Ready", "n4 Ready"]);
     let journal = Command::new("grep")
         .arg("-rlE")
         .arg(format!("{IMAGE}|{NEW}|looked-for-9"))

@@ -73,7 +73,7 @@ fn old_copy() {
     assert_eq!(bench.members("n1"), THREE);
 
     bench.skep(&["up", "--yes", "--trust-inventory"]).exits(0);
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready"]);
     bench.skep_elsewhere(&old, &up).exits(0).prints("Nothing to do").never("older");
 }
 

@@ -47,7 +47,7 @@ fn ctrl_c() {
     bench.on("n1", "dpkg-query -W docker.io && test ! -e /etc/sysctl.d/60-skep-net.ipv4.ip_forward.conf");
     assert_eq!(bench.journals(), 1);
     bench.skep(&["up", "--yes"]).exits(0);
-    bench.has_members("n1", &["n1 Ready Leader"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader"]);
 }
 
 fn kill_9() {
@@ -60,7 +60,7 @@ fn kill_9() {
     child.wait().unwrap();
     // The agents are still at it; the next run waits for them and goes on from there.
     bench.skep(&["up", "--yes"]).exits(0);
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready"]);
     bench.skep(&["plan", "--exit-code"]).exits(0);
 }
 
@@ -75,5 +75,5 @@ fn killed_between_joins() {
     let cluster = bench.on("n1", "docker info -f '{{.Swarm.Cluster.ID}}'");
     bench.skep(&["up", "--yes"]).exits(0);
     assert_eq!(bench.on("n1", "docker info -f '{{.Swarm.Cluster.ID}}'"), cluster, "no second swarm was made");
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready Reachable", "n3 Ready Reachable"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready Reachable", "n3 Ready Reachable"]);
 }

@@ -168,7 +168,7 @@ fn upgraded() {
     for node in ["n1", "n2", "n3"] {
         assert_eq!(version(node, "docker-ce"), VERSIONS[1]);
     }
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready", "n3 Ready"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready", "n3 Ready"]);
     bench.skep(&["upgrade", "--yes"]).exits(0).prints("Nothing to do");
 }
 
@@ -181,6 +181,6 @@ fn purged() {
     assert_ne!(bench.on("n2", packages), before);
     bench.skep(&["node", "rm", "n2", "--purge", "--yes"]).exits(0).says("removed n2");
     assert_eq!(bench.on("n2", packages), before);
-    bench.has_members("n1", &["n1 Ready Leader"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader"]);
     bench.skep(&["plan", "--exit-code"]).exits(0);
 }

@@ -115,7 +115,7 @@ fn rescued() {
     assert!(!told.stdout.contains("swarm leave"), "{}", told.stdout);
     bench.skep(&["swarm", "recover", "--yes"]).exits(0);
     assert_eq!(bench.on("n1", "docker secret ls -q"), held);
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready Reachable", "n3 Ready Reachable"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready Reachable", "n3 Ready Reachable"]);
 }
 
 fn unheard() {
@@ -136,7 +136,7 @@ fn unheard() {
     bench.settles("n1", |members| members == ["n1 Ready Leader", "n2 Down"]);
     bench.skep(&["plan"]).exits(0).prints("restart docker: the managers do not hear from it");
     bench.skep(&["up", "--yes"]).exits(0);
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready"]);
     bench.skep(&["plan", "--exit-code"]).exits(0);
 
     // If it cannot even connect, a restart would not help.
@@ -154,7 +154,7 @@ fn by_name() {
     let node = |words: &[&str]| bench.skep(&[&["node"], words, &["--yes"]].concat());
     node(&["promote", "n2"]).exits(6).says("tolerate no failure");
     node(&["promote", "n2", "n3"]).exits(0);
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready Reachable", "n3 Ready Reachable"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready Reachable", "n3 Ready Reachable"]);
 
     bench.give_sleeper(&["n1", "n2", "n3"]);
     bench.on("n1", "docker service create --detach --no-resolve-image --name web --replicas 3 sleeper");
@@ -178,15 +178,15 @@ fn by_name() {
     // Another machine takes the place of one that is lost, with its labels.
     bench.on("n1", "docker node update --label-add disk=ssd n3");
     node(&["rm", "n1", "n2"]).exits(0).says("removed n1, n2");
-    bench.has_members("n3", &["n3 Ready Leader"]);
+    assert_eq!(bench.members("n3"), ["n3 Ready Leader"]);
     node(&["rm", "n3"]).exits(2);
     node(&["add", &format!("root@{}", bench.address("n5")), "--name", "n5"]).exits(0);
     bench.on("n3", "docker node update --label-add disk=ssd n5");
     bench.lab().stop_node("n5").expect("it goes off");
     bench.settles("n3", |members| members == ["n3 Ready Leader", "n5 Down"]);
     node(&["replace", "n5", &format!("root@{}", bench.address("n4"))]).exits(0);
-    bench.has_members("n3", &["n3 Ready Leader", "n4 Ready"]);
+    assert_eq!(bench.members("n3"), ["n3 Ready Leader", "n4 Ready"]);
     assert_eq!(bench.on("n3", "docker node inspect -f '{{.Spec.Labels.disk}}' n4").trim(), "ssd");
     node(&["rm", "n5"]).exits(0);
-    bench.has_members("n3", &["n3 Ready Leader"]);
+    assert_eq!(bench.members("n3"), ["n3 Ready Leader"]);
 }

@@ -88,7 +88,7 @@ fn too_often() {
     assert!(!failed.stderr.contains("nonsense"), "what an earlier start said is told:\n{}", failed.stderr);
     bench.on("n1", "rm /etc/docker/daemon.json");
     bench.skep(&["up", "--yes"]).exits(0);
-    bench.has_members("n1", &["n1 Ready Leader"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader"]);
 }
 
 fn without_names() {

@@ -338,7 +338,7 @@ fn password() {
         let run = bench.skep(&["up", "--yes", "--json"]).exits(0);
         run.stdout + &run.stderr
     });
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready"]);
     assert!(!outputs.contains(SOUGHT), "skep printed it");
     bench.skep(&["plan", "--exit-code"]).exits(0);
     let state = Command::new("grep").args(["-rlF", SOUGHT]).arg(bench.state()).output().unwrap();

@@ -70,7 +70,7 @@ fn restored() {
     lose_state(&bench);
     bench.skep(&older.each_ref().map(String::as_str)).exits(0);
     assert_eq!(bench.on("n1", KEYS), first_keys);
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready"]);
 }
 
 fn recovered() {

@@ -280,11 +280,6 @@ impl Bench {
         }
     }
 
-    /// Asserts the members. On a busy computer a member may miss a heartbeat, and is down until its next one.
-    pub(crate) fn has_members(&self, manager: &str, wanted: &[&str]) {
-        self.settles(manager, |members| members == wanted);
-    }
-
     /// Waits until the members are as wanted: after an election the new leader takes a while to hear of everybody.
     pub(crate) fn settles(&self, manager: &str, wanted: impl Fn(&[String]) -> bool) {
         let deadline = Instant::now() + Duration::from_secs(60);

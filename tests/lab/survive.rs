@@ -161,7 +161,7 @@ fn cut() {
         );
     }
     run.all_done();
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready"]);
     bench.skep(&["plan", "--exit-code"]).exits(0);
 }
 
@@ -191,10 +191,10 @@ fn reboot() {
     assert!(failed[0]["fault"]["help"].as_str().unwrap().contains("skep up"));
     assert!(run.about("step_failed", "n1").is_empty() && run.about("step_failed", "n2").is_empty());
     assert!(!run.about("resumed", "n2").is_empty());
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready"]);
     bench.lab().start_node("n3").unwrap();
     bench.skep(&["up", "--yes"]).exits(0);
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready", "n3 Ready"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready", "n3 Ready"]);
     bench.skep(&["plan", "--exit-code"]).exits(0);
 }
 
@@ -220,7 +220,7 @@ fn sleeper() {
     age_lock(&bench);
     bench.skep(&["up", "--yes"]).exits(6).says("last heard of 2 min ago").says("--take-over");
     bench.skep(&["up", "--yes", "--take-over"]).exits(0);
-    bench.has_members("n1", &["n1 Ready Leader"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader"]);
     kill(pid, Signal::SIGCONT).unwrap();
     assert_eq!(first.each(lines, |_| ()), 1);
     // What its agent had finished before it left is on record; all else was the second run's.
@@ -230,7 +230,7 @@ fn sleeper() {
     let failed = first.about("step_failed", "n1");
     assert!(failed[0]["fault"]["cause"].as_str().unwrap().contains("took over there"), "{failed:#?}");
     assert_eq!(installations(&bench, "n1"), "1");
-    bench.has_members("n1", &["n1 Ready Leader"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader"]);
     bench.skep(&["plan", "--exit-code"]).exits(0);
 }
 
@@ -261,7 +261,7 @@ fn joins() {
     });
     assert_eq!(code, 0, "{:#?}", run.events.last());
     assert!(!run.about("retrying", "n1").is_empty() && !run.about("retrying", "n3").is_empty());
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready Reachable", "n3 Ready Reachable"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready Reachable", "n3 Ready Reachable"]);
     assert_eq!(bench.journals(), 1, "all in one run");
     bench.skep(&["plan", "--exit-code"]).exits(0);
     after_a_power_cut(&bench);

@@ -20,7 +20,7 @@ fn one_manager() {
     let bench = Bench::with_newest_engine("one", 2);
     bench.inventory(&[("n1", "manager"), ("n2", "worker")], "");
     bench.skep(&["up", "--yes"]).exits(0);
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready"]);
     bench.skep(&["up"]).exits(0).prints("Nothing to do");
     bench.skep(&["status"]).exits(0).prints("n1");
 }
@@ -31,7 +31,7 @@ fn sudo() {
     let text = std::fs::read_to_string(bench.inventory_path()).unwrap();
     std::fs::write(bench.inventory_path(), text.replace("user: root", "user: pi")).unwrap();
     bench.skep(&["up", "--yes"]).exits(0);
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready"]);
     assert_eq!(bench.on("n1", "stat -c %U:%a /var/lib/skep/agent-*").trim(), "root:700");
     bench.skep(&["up"]).exits(0).prints("Nothing to do");
     // Without the right to become root it is said so, and what to do about it.
@@ -61,7 +61,7 @@ fn adopted() {
     bench.skep(&["up", "--yes"]).exits(6).prints("--adopt");
     bench.skep(&["up", "--yes", "--adopt", id.trim()]).exits(0);
     assert_eq!(bench.on("n1", "docker info -f '{{.Swarm.Cluster.ID}}'"), id);
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready"]);
     bench.skep(&["plan", "--exit-code"]).exits(0);
 }
 
@@ -86,11 +86,11 @@ fn limit() {
     // Nobody can join before the manager, which is outside, has made the swarm.
     bench.skep(&["up", "--yes", "--limit", "n2"]).exits(6).prints("n1");
     bench.skep(&["up", "--yes", "--limit", "n1,n2"]).exits(0);
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready"]);
     assert_eq!(bench.on("n3", look), untouched);
     bench.skep(&["up", "--yes", "--limit", "n9"]).exits(2).says("n9");
     bench.skep(&["up", "--yes", "--limit", "n3"]).exits(0);
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready", "n3 Ready"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready", "n3 Ready"]);
 }
 
 fn roles() {
@@ -99,7 +99,7 @@ fn roles() {
     bench.skep(&["up", "--yes"]).exits(0);
     bench.inventory(&[("n1", "manager"), ("n2", "manager"), ("n3", "manager")], "");
     bench.skep(&["up", "--yes"]).exits(0);
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready Reachable", "n3 Ready Reachable"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready Reachable", "n3 Ready Reachable"]);
     bench.inventory(&[("n1", "worker"), ("n2", "worker"), ("n3", "manager")], "");
     bench.skep(&["up", "--yes"]).exits(0);
     bench.settles("n3", |members| members == ["n1 Ready", "n2 Ready", "n3 Ready Leader"]);

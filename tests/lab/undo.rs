@@ -97,7 +97,7 @@ fn bare_again() {
 
     // The undo is a run as well.
     bench.skep(&["undo", &undone, "--yes"]).exits(0);
-    bench.has_members("n1", &["n1 Ready Leader"]);
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader"]);
     bench.on("n1", &format!("sed -i '/# mine/d' {file}"));
     bench.skep(&["plan", "--exit-code"]).exits(0);
 }

@@ -132,7 +132,8 @@ fn is_a_worker(bench: &Bench) {
         "sshd -T | grep -qx 'passwordauthentication no' && ! grep '^root:.*:0:0:99999' /etc/shadow",
     );
     bench.on("n2", "! ls /etc/systemd/system/*getty@.service.d/override.conf 2>/dev/null");
-    bench.has_members("n1", &["n1 Ready Leader", "n2 Ready"]);
+    // An emulated member may miss a heartbeat, and is down until its next one.
+    bench.settles("n1", |members| members == ["n1 Ready Leader", "n2 Ready"]);
     let platforms =
         "docker node ls -q | xargs docker node inspect --format '{{.Description.Platform.Architecture}}'";
     let platforms = bench.on("n1", platforms);

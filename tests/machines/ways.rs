@@ -95,7 +95,8 @@ fn hidden_share_is_left_out(bench: &Bench) {
         .exits(1)
         .prints("the share shared is not mounted: /srv/films on n1")
         .never(PASSWORD);
-    bench.has_members("n2", &["n1 Ready", "n2 Ready Leader"]);
+    // An emulated member may miss a heartbeat, and is down until its next one.
+    bench.settles("n2", |members| members == ["n1 Ready", "n2 Ready Leader"]);
     bench.on("n1", ": >/etc/exports; exportfs -ra");
 }
 
