@@ -1,11 +1,10 @@
 //! Bare hosts become a swarm, and stay as they are.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs;
 use std::process::Command;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
 
+use super::processes::unseen_while;
 use super::support::{Bench, Test};
 
 pub(crate) fn trials() -> Vec<Test> {
@@ -66,36 +65,9 @@ fn plan_changes_nothing(bench: &Bench) {
 
 /// Brings the hosts up while every process of every node is looked at again and again.
 fn up_without_showing_a_token(bench: &Bench) -> String {
-    let stop = AtomicBool::new(false);
-    let (run, seen) = thread::scope(|scope| {
-        let watcher = scope.spawn(|| {
-            let mut seen = BTreeSet::new();
-            while !stop.load(Ordering::Relaxed) {
-                seen.extend(tokens_of_all_processes());
-            }
-            seen
-        });
-        // Without this the watcher could be blind and nobody would know.
-        let mut control = Command::new("sleep").arg("30").env("CONTROL", "SWMTKN-1-control").spawn().unwrap();
-        let run = bench.skep(&["up", "--yes", "--json"]);
-        control.kill().unwrap();
-        control.wait().unwrap();
-        stop.store(true, Ordering::Relaxed);
-        (run, watcher.join().unwrap())
-    });
-    let run = run.exits(0);
-    assert_eq!(seen.into_iter().collect::<Vec<_>>(), ["SWMTKN-1-control"]);
+    let run = unseen_while(TOKEN, || bench.skep(&["up", "--yes", "--json"])).exits(0);
     assert_eq!(run.events().last().unwrap()["summary"]["exit_code"], 0);
     run.stdout + &run.stderr
-}
-
-/// Join tokens in the arguments and environments of all processes; the nodes' are this computer's too.
-fn tokens_of_all_processes() -> BTreeSet<String> {
-    let processes = fs::read_dir("/proc").unwrap().flatten().map(|entry| entry.path());
-    let read = |path: std::path::PathBuf| {
-        ["cmdline", "environ"].map(|name| fs::read(path.join(name)).unwrap_or_default()).concat()
-    };
-    processes.flat_map(|path| tokens(&String::from_utf8_lossy(&read(path)))).collect()
 }
 
 fn tokens(text: &str) -> Vec<String> {

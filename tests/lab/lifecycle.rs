@@ -173,7 +173,8 @@ fn upgraded() {
 }
 
 fn purged() {
-    let bench = Bench::bare("purge", 2);
+    let mut bench = Bench::with_engine("purge", 1);
+    bench.grow(2, false);
     bench.inventory(&[("n1", "manager"), ("n2", "worker")], "");
     let packages = "dpkg-query -W -f '${db:Status-Abbrev} ${Package}\\n' | grep ^ii | sort";
     let before = bench.on("n2", packages);

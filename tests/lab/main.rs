@@ -26,6 +26,7 @@ mod obstacles;
 mod placed;
 mod plugins;
 mod privilege;
+mod processes;
 mod random;
 mod reached;
 mod repository;

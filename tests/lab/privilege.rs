@@ -1,12 +1,10 @@
 //! Logins of every kind become root or are told what to change; hosts whose disks are full, read-only or noexec.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::io::{Read, Write};
 use std::process::{Command, Stdio};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
 
+use super::processes::unseen_while;
 use super::support::{Bench, Test};
 
 pub(crate) fn trials() -> Vec<Test> {
@@ -334,7 +332,7 @@ fn password() {
     // apt is not led astray by a /tmp that runs no programs and takes no files.
     bench.on("n2", "mount -o remount,size=64k,noexec /tmp; head -c 65536 /dev/zero > /tmp/fill; true");
     inventory(&bench, "pi", "sudo_password: {file: right}");
-    let outputs = unseen_while(|| {
+    let outputs = unseen_while(SOUGHT, || {
         let run = bench.skep(&["up", "--yes", "--json"]).exits(0);
         run.stdout + &run.stderr
     });
@@ -376,41 +374,4 @@ fn asked_once(bench: &Bench) {
     assert_eq!(answers.next(), None, "{shown}");
     assert!(shown.contains("does not accept that; it wants the password of pi"), "{shown}");
     assert!(shown.contains("docker.io") && !shown.contains(SOUGHT), "{shown}");
-}
-
-/// Runs `work` while every process of this computer, the nodes' among them, is looked at again and again.
-fn unseen_while<T>(work: impl FnOnce() -> T) -> T {
-    let stop = AtomicBool::new(false);
-    let (done, seen) = thread::scope(|scope| {
-        let watcher = scope.spawn(|| {
-            let mut seen = BTreeSet::new();
-            while !stop.load(Ordering::Relaxed) {
-                seen.extend(processes_with(SOUGHT));
-            }
-            seen
-        });
-        // Without this the watcher could be blind and nobody would know.
-        let mut control = Command::new("sleep").arg("60").env("CONTROL", SOUGHT).spawn().unwrap();
-        let done = work();
-        control.kill().unwrap();
-        control.wait().unwrap();
-        stop.store(true, Ordering::Relaxed);
-        (done, watcher.join().unwrap())
-    });
-    assert_eq!(seen.into_iter().collect::<Vec<_>>(), ["sleep"], "processes that show the password");
-    done
-}
-
-/// The names of processes with `needle` in their arguments or environment.
-fn processes_with(needle: &str) -> Vec<String> {
-    let processes = fs::read_dir("/proc").unwrap().flatten().map(|entry| entry.path());
-    let shows = |path: &std::path::PathBuf| {
-        ["cmdline", "environ"].iter().any(|name| {
-            String::from_utf8_lossy(&fs::read(path.join(name)).unwrap_or_default()).contains(needle)
-        })
-    };
-    let name = |path: std::path::PathBuf| {
-        fs::read_to_string(path.join("comm")).unwrap_or_default().trim().to_owned()
-    };
-    processes.filter(shows).map(name).collect()
 }

@@ -166,7 +166,8 @@ fn cut() {
 }
 
 fn reboot() {
-    let bench = Bench::bare("reboot", 3);
+    let mut bench = Bench::with_engine("reboot", 1);
+    bench.grow(3, false);
     bench.inventory(&[("n1", "manager"), ("n2", "worker"), ("n3", "worker")], "");
     let mut run = Watched::start(&bench, &["--reconnect", "20"]);
     let lines = run.lines();
