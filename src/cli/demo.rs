@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::cli::plan::{self, Plan};
 use crate::cli::{lab, stack, status, up};
 use crate::inventory::write_atomically;
-use crate::lab::{Lab, Login, Spec};
+use crate::lab::{Lab, LabUser, Spec};
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::{Changing, Common};
@@ -46,7 +46,7 @@ pub(super) async fn run(common: &Common, name: &str, nodes: u8) -> Result<u8, Fa
         nodes: nodes.into(),
         machines: Vec::new(),
         engine: false,
-        login: Login::Root,
+        login: LabUser::Root,
         release: None,
     };
     let blocking = common.clone();

@@ -9,7 +9,7 @@ use clap_complete::engine::ArgValueCandidates;
 use super::complete;
 use crate::cli::demo;
 use crate::inventory::model::NodeName;
-use crate::lab::{self, Arch, Lab, LabError, Login, Spec};
+use crate::lab::{self, Arch, Lab, LabError, LabUser, Spec};
 use crate::report::Activity;
 use crate::report::{Cell, Printer, Table, Tone};
 use crate::run::failure::Failure;
@@ -87,7 +87,7 @@ pub(super) async fn run(common: &Common, command: Arguments) -> Result<u8, Failu
     let done = tokio::task::spawn_blocking(move || match command {
         Arguments::Up { which, nodes, machines, engine, release } => {
             let nodes = nodes.unwrap_or(if machines.is_empty() { 3 } else { 0 });
-            let (name, login) = (which.name, Login::Root);
+            let (name, login) = (which.name, LabUser::Root);
             let spec = Spec { name, nodes: nodes.into(), machines, engine, login, release, packages: &[] };
             up(&common, &spec).map(|_| ())
         }

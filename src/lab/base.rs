@@ -1,145 +1,20 @@
 //! Builds the trees below the nodes' own layers. A tree is the file system of a minimal Debian. Each recipe is built
 //! once, and the result is cached.
 
-use std::fmt::Write as _;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
-
-use sha2::{Digest, Sha256};
+use std::process::Command;
 
 use super::arch::Arch;
-use super::command::{checked, short, tool};
+use super::command::{checked, tool};
 use super::error::{LabError, at};
 use super::lock::Lock;
-use super::release::Release;
-use super::{Progress, machine::image, sources};
+use super::recipe::Recipe;
+use super::{Progress, machine::image};
 
 /// The folder with the finished trees. They may be removed if no lab exists.
 pub(super) const CACHE: &str = "/var/cache/skep/lab";
-/// The version of the customisation below. Increase it after a change, so that old trees are not used any more.
-const RECIPE_VERSION: u32 = 1;
-/// How long a build may take, even with a slow mirror and a slow disk.
-const BUILD_LIMIT: Duration = Duration::from_secs(20 * 60);
-/// The same for another processor. Its packages are set up under emulation, which takes two minutes on two idle
-/// processors.
-const EMULATED_BUILD_LIMIT: Duration = Duration::from_secs(60 * 60);
-
-/// Packages that a freshly flashed board has, and that skep needs.
-const BARE: [&str; 11] = [
-    "systemd-sysv",
-    "openssh-server",
-    "iproute2",
-    "ca-certificates",
-    "udev",
-    "dbus",
-    "ifupdown",
-    "kmod",
-    "procps",
-    "netbase",
-    "sudo",
-];
-/// Packages that skep installs for the engine.
-const ENGINE: [&str; 2] = ["docker.io", "iptables"];
-/// The engine's client, in releases that have it apart.
-const CLIENT: &str = "docker-cli";
-
-/// Everything that decides what is in a tree.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Recipe {
-    release: String,
-    engine: bool,
-    /// The processor, for an image for machines. None for a tree for namespaces.
-    machine: Option<Arch>,
-    sources: Vec<String>,
-    apt_options: Vec<String>,
-    /// Packages whose services stay off.
-    more: &'static [&'static str],
-}
-
-impl Recipe {
-    /// The recipe for nodes of `release`, by code name or number. None means this computer's own release.
-    pub(super) fn new(release: Option<&str>, engine: bool, machine: Option<Arch>) -> Result<Self, LabError> {
-        let own = own_system()?;
-        let dump = short("apt-config", &["dump"])?;
-        // This computer's own release works even if it is not in the table of releases.
-        let other = match release {
-            Some(name) if name != own.code => {
-                Some(Release::named(name)?).filter(|other| other.code != own.code)
-            }
-            _ => None,
-        };
-        let recipe = Self {
-            release: own.code.clone(),
-            engine,
-            machine,
-            sources: Vec::new(),
-            apt_options: fetch_options(&dump),
-            more: &[],
-        };
-        let family = other.as_ref().map_or(own.family.as_str(), |other| other.family);
-        if machine.is_some() && family != "debian" {
-            return Err(LabError::MachineRelease(family.to_owned()));
-        }
-        match other {
-            None => Ok(Self { sources: sources::own(&own.code)?, ..recipe }),
-            Some(other) => {
-                let sources = sources::of_another(&own.family, &own.code, &other)?;
-                Ok(Self { release: other.code.into(), sources, ..recipe })
-            }
-        }
-    }
-
-    /// The same recipe with more packages.
-    pub(super) fn with(self, more: &'static [&'static str]) -> Self {
-        Self { more, ..self }
-    }
-
-    fn packages(&self) -> Vec<&'static str> {
-        let mut packages = [&BARE, self.more].concat();
-        packages.extend(ENGINE.iter().filter(|_| self.engine));
-        let client_apart = Release::named(&self.release).is_ok_and(|release| release.client_apart);
-        packages.extend((self.engine && client_apart).then_some(CLIENT));
-        if self.machine.is_some() {
-            packages.extend(image::PACKAGES);
-            packages.extend(image::ENGINE.iter().filter(|_| self.engine));
-        }
-        packages
-    }
-
-    /// The name of the tree in the cache.
-    fn hash(&self) -> String {
-        let mut text = format!("{RECIPE_VERSION}\n{}\n{}\n", std::env::consts::ARCH, self.release);
-        if let Some(arch) = self.machine {
-            let _ = write!(text, "{arch} {}\n{}", arch.kernel_package(), image::RECIPE);
-        }
-        for part in self.packages().into_iter().chain(self.lines()) {
-            let _ = writeln!(text, "{part}");
-        }
-        Sha256::digest(text).iter().take(8).fold(String::new(), |hex, byte| hex + &format!("{byte:02x}"))
-    }
-
-    fn build_limit(&self) -> Duration {
-        if self.machine.is_some_and(|arch| !arch.is_own()) { EMULATED_BUILD_LIMIT } else { BUILD_LIMIT }
-    }
-
-    fn lines(&self) -> impl Iterator<Item = &str> {
-        self.sources.iter().chain(&self.apt_options).map(String::as_str)
-    }
-
-    /// The error for a failed build.
-    fn failed(&self, cause: LabError) -> LabError {
-        let mut mirrors: Vec<String> = Vec::new();
-        for word in self.lines().flat_map(str::split_whitespace).filter(|word| word.contains("://")) {
-            if !mirrors.iter().any(|mirror| mirror == word) && !word.contains('"') {
-                mirrors.push(word.to_owned());
-            }
-        }
-        LabError::Tree { release: self.release.clone(), mirrors, cause: Box::new(cause) }
-    }
-}
-
 /// Returns the tree of this recipe, and builds it if it is not in the cache.
 pub(super) fn ensure(recipe: &Recipe, progress: &mut dyn FnMut(Progress)) -> Result<PathBuf, LabError> {
     let cache = Path::new(CACHE);
@@ -162,9 +37,11 @@ fn build(recipe: &Recipe, tree: &Path, progress: &mut dyn FnMut(Progress)) -> Re
     remove(&partial)?;
     remove(&inputs)?;
     at(fs::create_dir_all(&inputs), "make", &inputs)?;
-    write(&inputs.join("sources.list"), &(recipe.sources.join("\n") + "\n"))?;
-    write(&inputs.join("apt.conf"), &(recipe.apt_options.join("\n") + "\n"))?;
-    let mut command = builder(recipe, &inputs, &partial)?;
+    let smaller = recipe.smaller().map(|smaller| ensure(&smaller, progress)).transpose()?;
+    let mut command = match &smaller {
+        Some(smaller) => extender(recipe, smaller, &partial),
+        None => builder(recipe, &inputs, &partial)?,
+    };
     checked(&mut command, "", recipe.build_limit(), &mut |line| progress(Progress::Base(line.to_owned())))
         .map_err(|cause| recipe.failed(cause))?;
     customise(&partial)?;
@@ -175,47 +52,66 @@ fn build(recipe: &Recipe, tree: &Path, progress: &mut dyn FnMut(Progress)) -> Re
         image::make(arch, &partial, &image)?;
         image
     } else {
-        fit_for_namespaces(&partial)?;
+        if smaller.is_none() {
+            fit_for_namespaces(&partial)?;
+        }
         partial
     };
     remove(&inputs)?;
     at(fs::rename(&whole, tree), "rename", &whole)
 }
 
-/// The command that runs mmdebstrap in its own namespaces. The kernel ends them together with skep, so that a killed
-/// build leaves no process and no mount behind.
-fn builder(recipe: &Recipe, inputs: &Path, target: &Path) -> Result<std::process::Command, LabError> {
+/// Runs a program in its own namespaces. The kernel ends them together with skep, so that a killed build leaves no
+/// process and no mount behind.
+fn in_namespaces() -> Command {
     let mut command = tool("setpriv");
-    command.args([
-        "--pdeathsig",
-        "KILL",
-        "unshare",
-        "--mount",
-        "--pid",
-        "--fork",
-        "--kill-child",
-        "--mount-proc",
-    ]);
+    command.args(["--pdeathsig", "KILL", "unshare", "--mount", "--pid", "--fork", "--kill-child"]);
+    command.arg("--mount-proc");
+    command
+}
+
+/// The command that makes a tree from a copy of a smaller one.
+fn extender(recipe: &Recipe, smaller: &Path, target: &Path) -> Command {
+    let script = format!("{}set -- \"$tree\"\n{}", include_str!("extend.sh"), last_steps(recipe).join("\n"));
+    let mut command = in_namespaces();
+    command.args(["sh", "-c", &script, "extend.sh"]).args([smaller, target]).args(recipe.packages());
+    command
+}
+
+/// The command that makes a tree with mmdebstrap.
+fn builder(recipe: &Recipe, inputs: &Path, target: &Path) -> Result<Command, LabError> {
+    write(&inputs.join("sources.list"), &(recipe.sources.join("\n") + "\n"))?;
+    // As on Armbian, apt fetches no translations.
+    let options = recipe.apt_options.join("\n") + "\nAcquire::Languages \"none\";\n";
+    write(&inputs.join("apt.conf"), &options)?;
+    let mut command = in_namespaces();
     let scripts = recipe.machine.map(|arch| image::scripts(arch, inputs)).transpose()?;
     command.args(
         scripts.as_ref().and_then(|scripts| scripts.emulation.as_ref()).map(|emulation| &emulation.run),
     );
     command
         .args(["mmdebstrap", "--variant=minbase", "--mode=root", "--format=directory"])
-        .arg("--skip=cleanup/apt/lists")
+        .arg("--skip=cleanup/apt/lists,cleanup/apt/cache")
+        .arg("--dpkgopt=force-unsafe-io")
         .arg(format!("--aptopt={}", inputs.join("apt.conf").display()))
         .arg(format!("--include={}", recipe.packages().join(",")))
         .arg(r#"--customize-hook=chroot "$1" useradd --create-home --shell /bin/bash --groups sudo pi"#)
-        .args(recipe.more.iter().map(|package| disable_services(package)))
         .args(machine_options(recipe.machine, scripts.as_ref()))
+        .args(last_steps(recipe).iter().map(|step| format!("--customize-hook={step}")))
         .args([recipe.release.as_str()])
         .args([target, &inputs.join("sources.list")]);
     Ok(command)
 }
 
-fn disable_services(package: &str) -> String {
-    let units = format!(r#"chroot "$1" dpkg -L {package} | grep -o '[^/]*\.service$'"#);
-    format!(r#"--customize-hook={units} | xargs -r chroot "$1" systemctl disable"#)
+/// Shell commands that complete the tree `$1`. Without apt's index, each node would make its own, for seconds.
+fn last_steps(recipe: &Recipe) -> Vec<String> {
+    let disable = |package: &&str| {
+        let units = format!(r#"chroot "$1" dpkg -L {package} | grep -o '[^/]*\.service$'"#);
+        format!(r#"{units} | xargs -r chroot "$1" systemctl disable"#)
+    };
+    let index =
+        r#"rm -f "$1"/var/cache/apt/archives/*.deb; env -u APT_CONFIG chroot "$1" apt-cache gencaches"#;
+    recipe.more.iter().map(disable).chain([index.to_owned()]).collect()
 }
 
 /// The options of mmdebstrap for a machine. They skip its check for an emulator, because `emulate.sh` provides one.
@@ -224,8 +120,8 @@ fn machine_options(machine: Option<Arch>, scripts: Option<&image::Scripts>) -> V
     let mut options = vec![
         format!("--architectures={arch}"),
         "--skip=check/qemu".into(),
-        "--dpkgopt=force-unsafe-io".into(),
         format!("--customize-hook={}", scripts.kernel.display()),
+        format!("--customize-hook={}", scripts.trim.display()),
     ];
     if let Some(emulation) = &scripts.emulation {
         options.push(format!("--extract-hook={}", emulation.native.display()));
@@ -262,42 +158,6 @@ fn fit_for_namespaces(tree: &Path) -> Result<(), LabError> {
     mode(&script, 0o755)
 }
 
-#[derive(Debug, PartialEq, Eq)]
-struct OwnSystem {
-    family: String,
-    code: String,
-}
-
-/// This computer's distribution and release, from os-release(5).
-fn own_system() -> Result<OwnSystem, LabError> {
-    let path = Path::new("/etc/os-release");
-    let text = at(fs::read_to_string(path), "read", path)?;
-    system(&text).ok_or_else(|| {
-        LabError::Unavailable(
-            "/etc/os-release has no VERSION_CODENAME, so the Debian release is unknown".into(),
-        )
-    })
-}
-
-fn system(os_release: &str) -> Option<OwnSystem> {
-    let value = |name: &str| {
-        let value = os_release.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('='))?;
-        let value = value.trim().trim_matches(['"', '\'']);
-        (!value.is_empty()).then(|| value.to_owned())
-    };
-    Some(OwnSystem { family: value("ID").unwrap_or_default(), code: value("VERSION_CODENAME")? })
-}
-
-/// The options of apt without which downloads from the archive may fail: proxies, the IP version, and tolerated dates.
-fn fetch_options(apt_config_dump: &str) -> Vec<String> {
-    let wanted = ["Acquire::http::Proxy", "Acquire::https::Proxy", "Acquire::Check-", "Acquire::ForceIPv"];
-    apt_config_dump
-        .lines()
-        .filter(|line| wanted.iter().any(|prefix| line.starts_with(prefix)) && !line.ends_with(" \"\";"))
-        .map(str::to_owned)
-        .collect()
-}
-
 fn write(path: &Path, text: &str) -> Result<(), LabError> {
     if let Some(parent) = path.parent() {
         at(fs::create_dir_all(parent), "make", parent)?;
@@ -317,80 +177,4 @@ fn remove(path: &Path) -> Result<(), LabError> {
         Err(_) => Ok(()),
     };
     at(result, "remove", path)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn recipe() -> Recipe {
-        Recipe {
-            more: &[],
-            release: "bookworm".into(),
-            engine: false,
-            machine: None,
-            sources: vec!["deb http://a/d bookworm main".into()],
-            apt_options: vec![],
-        }
-    }
-
-    #[test]
-    fn each_part_of_the_recipe_names_another_tree() {
-        let base = recipe();
-        let others = [
-            Recipe { release: "trixie".into(), ..base.clone() },
-            Recipe { engine: true, ..base.clone() },
-            base.clone().with(&["python3"]),
-            Recipe { machine: Some(Arch::Amd64), ..base.clone() },
-            Recipe { machine: Some(Arch::Arm64), ..base.clone() },
-            Recipe { sources: vec!["deb http://b/d bookworm main".into()], ..base.clone() },
-            Recipe { apt_options: vec!["Acquire::Check-Date \"false\";".into()], ..base.clone() },
-        ];
-        for other in others {
-            assert_ne!(other.hash(), base.hash(), "{other:?}");
-        }
-        assert_eq!(base.hash(), recipe().hash());
-        assert_eq!(base.hash().len(), 16);
-    }
-
-    #[test]
-    fn only_the_engine_recipe_has_an_engine() {
-        assert!(!recipe().packages().contains(&"docker.io"));
-        let with_engine = Recipe { engine: true, ..recipe() };
-        assert!(with_engine.packages().contains(&"docker.io") && !with_engine.packages().contains(&CLIENT));
-        assert!(Recipe { release: "forky".into(), ..with_engine }.packages().contains(&CLIENT));
-    }
-
-    #[test]
-    fn the_own_release_is_read() {
-        let own = |family: &str, code: &str| Some(OwnSystem { family: family.into(), code: code.into() });
-        let cases = [
-            ("ID=debian\nVERSION_CODENAME=bookworm\n", own("debian", "bookworm")),
-            ("VERSION_CODENAME=\"noble\"\nVERSION_ID=\"24.04\"\nID=ubuntu", own("ubuntu", "noble")),
-            ("ID=debian\nVERSION_CODENAME=\n", None),
-            ("ID=debian\n", None),
-        ];
-        for (text, expected) in cases {
-            assert_eq!(system(text), expected, "{text:?}");
-        }
-    }
-
-    #[test]
-    fn a_failed_build_names_the_release_and_each_mirror_once() {
-        let sources =
-            ["deb http://a/d bookworm main", "deb http://a/d bookworm-updates main", "deb http://s/d x y"];
-        let recipe = Recipe { sources: sources.map(str::to_owned).to_vec(), ..recipe() };
-        let told = recipe.failed(LabError::Unavailable("404".into())).to_string();
-        assert!(told.contains("bookworm from http://a/d and http://s/d;") && told.ends_with("404"), "{told}");
-    }
-
-    #[test]
-    fn only_options_for_fetching_reach_the_nodes() {
-        let dump = "APT::Architecture \"amd64\";\nAcquire::http::Proxy \"http://p:3142\";\n\
-                    Acquire::https::Proxy \"\";\nAcquire::Check-Valid-Until \"false\";\nDPkg::Post-Invoke \"\";\n";
-        assert_eq!(
-            fetch_options(dump),
-            ["Acquire::http::Proxy \"http://p:3142\";", "Acquire::Check-Valid-Until \"false\";"]
-        );
-    }
 }

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use super::Login;
+use super::LabUser;
 use super::network::node_address;
 use super::state::State;
 
@@ -11,8 +11,8 @@ use super::state::State;
 /// literally.
 pub(super) fn inventory(state: &State, key: &Path, known_hosts: &Path) -> String {
     let user = match state.login {
-        Login::Root => "root",
-        Login::Sudo => "pi",
+        LabUser::Root => "root",
+        LabUser::Sudo => "pi",
     };
     let mut text = format!(
         "name: {}\ndefaults:\n  user: {user}\n  key: {}\n  known_hosts: {}\nnodes:\n",
@@ -45,7 +45,7 @@ mod tests {
     use super::super::state::{Id, NodeState};
     use super::*;
 
-    fn state(nodes: u32, login: Login) -> State {
+    fn state(nodes: u32, login: LabUser) -> State {
         let mut state = State::new("dev", Id::from_number(5), "172.16.5.0/24".parse().unwrap(), login);
         state.nodes =
             (1..=nodes).map(|number| NodeState { number, base: "/base".into(), machine: None }).collect();
@@ -54,7 +54,7 @@ mod tests {
 
     #[test]
     fn the_inventory_names_key_hosts_and_nodes() {
-        insta::assert_snapshot!(inventory(&state(4, Login::Root), Path::new("/l/key"), Path::new("/l/known")), @"
+        insta::assert_snapshot!(inventory(&state(4, LabUser::Root), Path::new("/l/key"), Path::new("/l/known")), @"
         name: dev
         defaults:
           user: root
@@ -66,7 +66,7 @@ mod tests {
           n3: {address: 172.16.5.13, role: manager}
           n4: {address: 172.16.5.14, role: worker}
         ");
-        assert!(inventory(&state(1, Login::Sudo), Path::new("/k"), Path::new("/h")).contains("user: pi\n"));
+        assert!(inventory(&state(1, LabUser::Sudo), Path::new("/k"), Path::new("/h")).contains("user: pi\n"));
     }
 
     #[test]

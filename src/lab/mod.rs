@@ -21,6 +21,7 @@ mod node;
 mod parameters;
 mod prerequisites;
 mod process;
+mod recipe;
 mod release;
 mod sources;
 mod state;
@@ -62,7 +63,7 @@ pub struct Spec {
     /// Whether Docker is already installed on new nodes. It has no swarm and no images.
     pub engine: bool,
     /// The user in the inventory. An existing lab keeps its user.
-    pub login: Login,
+    pub login: LabUser,
     /// Release of new nodes, by code name or number: `trixie`, `13`. None means this computer's release.
     pub release: Option<String>,
     /// More packages for new nodes. They are installed once, in the shared tree, and their services stay off.
@@ -72,7 +73,7 @@ pub struct Spec {
 /// The user that skep logs in as. Every node accepts the lab's key for both users. The inventory names one of them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Login {
+pub enum LabUser {
     /// `root`.
     #[default]
     Root,
@@ -116,7 +117,7 @@ pub enum Progress {
 
 /// The current state of a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Node {
+pub struct NodeStatus {
     /// Its name in the inventory, and its hostname.
     pub name: String,
     /// Where its sshd listens.
@@ -209,12 +210,12 @@ impl Lab {
     }
 
     /// The nodes with their current state, by number.
-    pub fn nodes(&self) -> Vec<Node> {
+    pub fn nodes(&self) -> Vec<NodeStatus> {
         self.units()
             .map(|unit| {
                 let pid = unit.pid();
                 let (name, address, machine) = (unit.name(), unit.address(), unit.machine());
-                Node { name, address, machine, running: pid.is_some(), pid }
+                NodeStatus { name, address, machine, running: pid.is_some(), pid }
             })
             .collect()
     }
@@ -227,8 +228,8 @@ impl Lab {
     /// The command that logs in to the node with `ssh`.
     pub fn ssh_command(&self, node: &str) -> Result<Vec<String>, LabError> {
         let user = match self.state.login {
-            Login::Root => "root",
-            Login::Sudo => "pi",
+            LabUser::Root => "root",
+            LabUser::Sudo => "pi",
         };
         let mut command = self.ssh();
         command.push(format!("{user}@{}", self.unit(node)?.address()));

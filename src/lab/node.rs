@@ -379,12 +379,13 @@ pub(super) fn enter(init: u32, argv: &[&str], limit: Duration) -> Result<std::pr
 
 #[cfg(test)]
 mod tests {
-    use super::super::Login;
+    use super::super::LabUser;
     use super::super::state::Id;
     use super::*;
 
     fn state() -> State {
-        let mut state = State::new("dev", Id::from_number(5), "172.16.5.0/24".parse().unwrap(), Login::Root);
+        let mut state =
+            State::new("dev", Id::from_number(5), "172.16.5.0/24".parse().unwrap(), LabUser::Root);
         state.nodes.push(NodeState { number: 2, base: "/base".into(), machine: None });
         state
     }

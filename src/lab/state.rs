@@ -8,7 +8,7 @@ use ipnet::Ipv4Net;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::Login;
+use super::LabUser;
 use super::arch::Arch;
 use super::error::{LabError, at};
 use crate::atomic;
@@ -81,7 +81,7 @@ pub(super) struct State {
     pub(super) name: String,
     pub(super) id: Id,
     pub(super) subnet: Ipv4Net,
-    pub(super) login: Login,
+    pub(super) login: LabUser,
     pub(super) nodes: Vec<NodeState>,
 }
 
@@ -105,7 +105,7 @@ impl NodeState {
 }
 
 impl State {
-    pub(super) fn new(name: &str, id: Id, subnet: Ipv4Net, login: Login) -> Self {
+    pub(super) fn new(name: &str, id: Id, subnet: Ipv4Net, login: LabUser) -> Self {
         Self { version: VERSION, name: name.to_owned(), id, subnet, login, nodes: Vec::new() }
     }
 
@@ -226,7 +226,8 @@ mod tests {
     use super::*;
 
     fn state() -> State {
-        let mut state = State::new("dev", Id::from_number(5), "172.16.5.0/24".parse().unwrap(), Login::Sudo);
+        let mut state =
+            State::new("dev", Id::from_number(5), "172.16.5.0/24".parse().unwrap(), LabUser::Sudo);
         state.nodes.push(NodeState { number: 1, base: "/var/cache/skep/lab/0a".into(), machine: None });
         state
     }

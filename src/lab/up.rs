@@ -6,9 +6,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::arch::Arch;
-use super::base::{self, Recipe};
+use super::base;
 use super::error::{LabError, at};
 use super::node::{self, Unit};
+use super::recipe::Recipe;
 use super::state::{self, Id, NodeState, State, with_suffix, write_atomically};
 use super::{
     Lab, Progress, Spec, inventory, lab_lock, list, missing_for, network, network_lock, parameters,
@@ -223,7 +224,7 @@ pub(super) fn wait_for(
 
 #[cfg(test)]
 mod tests {
-    use super::super::Login;
+    use super::super::LabUser;
     use super::*;
 
     #[test]
@@ -241,7 +242,7 @@ mod tests {
         ];
         for (nodes, machines, present, expected) in cases {
             let name = "dev".to_owned();
-            let (machines, login) = (machines.to_vec(), Login::Root);
+            let (machines, login) = (machines.to_vec(), LabUser::Root);
             let spec = Spec { name, nodes, machines, engine: false, login, ..Spec::default() };
             let present: Vec<_> = present.iter().copied().map(node).collect();
             assert_eq!(lacking(&spec, &present), expected, "{spec:?}");

@@ -18,7 +18,7 @@ pub(in super::super) const PACKAGES: [&str; 1] = ["busybox-static"];
 pub(in super::super) const ENGINE: [&str; 3] = ["apparmor", "nfs-common", "nfs-kernel-server"];
 
 /// The version of the images. Increase it if images are made in another way, so that old ones are not used any more.
-pub(in super::super) const RECIPE: u32 = 4;
+pub(in super::super) const RECIPE: u32 = 5;
 /// The size of the disk in MiB. The file only takes the space of what is written to the disk.
 const DISK: u32 = 12 << 10;
 /// The free space before the only partition, in MiB. One MiB is usual.
@@ -46,6 +46,8 @@ pub(super) fn busybox(image: &Path) -> PathBuf {
 pub(in super::super) struct Scripts {
     /// Adds the kernel to the tree.
     pub(in super::super) kernel: PathBuf,
+    /// Switches off what costs time under emulation.
+    pub(in super::super) trim: PathBuf,
     /// Scripts for a tree with another processor than this computer's.
     pub(in super::super) emulation: Option<Emulation>,
 }
@@ -75,7 +77,8 @@ pub(in super::super) fn scripts(arch: Arch, inputs: &Path) -> Result<Scripts, La
         Ok(Emulation { run, native: write("native.sh", include_str!("native.sh"))? })
     };
     let emulation = (!arch.is_own()).then(emulation).transpose()?;
-    Ok(Scripts { kernel: write("kernel.sh", &text)?, emulation })
+    let trim = write("trim.sh", include_str!("trim.sh"))?;
+    Ok(Scripts { kernel: write("kernel.sh", &text)?, trim, emulation })
 }
 
 /// Turns a tree into an image in the folder `image`, and removes the tree.

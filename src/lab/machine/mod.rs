@@ -33,8 +33,8 @@ const DEVICE: &str = "eth0";
 /// Options of every machine's kernel. Protection against the processor's flaws would cost nine tenths of the speed.
 /// With random addresses, the emulator translates each program again whenever it starts, a third of all its work. The
 /// other options leave out self-tests and precautions that a throwaway machine does not need.
-const FOR_EMULATORS: &str =
-    "net.ifnames=0 mitigations=off norandmaps init_on_alloc=0 cryptomgr.notests nowatchdog";
+const FOR_EMULATORS: &str = "net.ifnames=0 mitigations=off norandmaps init_on_alloc=0 cryptomgr.notests \
+    nowatchdog preempt=none randomize_kstack_offset=off hardened_usercopy=off lsm=apparmor audit=0";
 
 /// Gives the control group of a lab four times the usual share of a busy processor, so that its machines boot
 /// within their own time limits. One of the files exists, depending on the version of cgroups.
@@ -199,7 +199,7 @@ pub(super) fn remote(ssh: &[String], address: Ipv4Addr, kept: &Path, argv: &[&st
     let mut words = ssh.to_vec();
     let options = ["ControlMaster=auto".to_owned(), format!("ControlPath={}", kept.display())];
     words.extend(
-        options.into_iter().chain(["ControlPersist=10".to_owned()]).map(|option| format!("-o{option}")),
+        options.into_iter().chain(["ControlPersist=60".to_owned()]).map(|option| format!("-o{option}")),
     );
     words.extend([format!("root@{address}"), "--".into(), command.join(" ")]);
     words
@@ -207,12 +207,13 @@ pub(super) fn remote(ssh: &[String], address: Ipv4Addr, kept: &Path, argv: &[&st
 
 #[cfg(test)]
 mod tests {
-    use super::super::Login;
+    use super::super::LabUser;
     use super::super::state::{Id, NodeState, State};
     use super::*;
 
     fn state(arch: Arch) -> State {
-        let mut state = State::new("dev", Id::from_number(5), "172.16.5.0/24".parse().unwrap(), Login::Root);
+        let mut state =
+            State::new("dev", Id::from_number(5), "172.16.5.0/24".parse().unwrap(), LabUser::Root);
         state.nodes.push(NodeState { number: 2, base: "/image".into(), machine: Some(arch) });
         state
     }
