@@ -67,6 +67,10 @@ impl Build {
         cargo.args(self.arguments()).envs(self.environment());
         // These variables would replace the target's own flags, and the agent would not be static.
         cargo.env_remove("RUSTFLAGS").env_remove("CARGO_ENCODED_RUSTFLAGS");
+        if !self.shares_with_tests() {
+            // Clippy as a wrapper would compile with its own rustc, not with the toolchain's.
+            cargo.env_remove("RUSTC_WORKSPACE_WRAPPER");
+        }
         run(&mut cargo, &format!("cargo build {}", self.arguments().join(" ")))?;
         Ok(self.binaries())
     }
