@@ -9,8 +9,8 @@ use serde::de::DeserializeOwned;
 use crate::facts::system::assignments;
 use crate::host::dpkg::Status;
 use crate::inventory::import::import_text;
-use crate::inventory::model::{Inventory, Place};
-use crate::inventory::show::Show;
+use crate::inventory::model::{Inventory, Position};
+use crate::inventory::show::show;
 use crate::inventory::{Diagnostics, Loaded, Surroundings, read};
 use crate::resource::exports::parse;
 use crate::ssh::known_hosts::{HostRecords, Names, Records, Verdict, line};
@@ -80,8 +80,7 @@ pub fn inventory(bytes: &[u8]) {
     match read(Path::new("cluster.yml"), &text, &surroundings()) {
         Ok(Loaded { inventory, file, warnings }) => {
             render(&warnings);
-            let show = Show { file: &file, inventory: &inventory, folder: Path::new("/inventory") };
-            let shown = show.all().yaml();
+            let shown = show(&file, &surroundings()).yaml();
             match read(Path::new("shown.yml"), &shown, &surroundings()) {
                 Ok(again) if !shown.contains("***") => {
                     assert_eq!(meaning(again.inventory), meaning(inventory))
@@ -99,7 +98,7 @@ pub fn inventory(bytes: &[u8]) {
 
 /// What an inventory means, as text: without its path, and without the lines and columns of its parts.
 pub fn meaning(mut inventory: Inventory) -> String {
-    let nowhere = Place { line: 0, column: 0 };
+    let nowhere = Position::default();
     inventory.path = "".into();
     inventory.nodes.iter_mut().for_each(|node| node.place = nowhere);
     inventory.shares.iter_mut().for_each(|share| share.place = nowhere);

@@ -10,8 +10,8 @@ use serde_json::json;
 use crate::cli::init;
 use crate::inventory::import::{self, Format, Imported};
 use crate::inventory::model::{Inventory, NodeName};
-use crate::inventory::show::Show;
-use crate::inventory::{Diagnostics, Loaded};
+use crate::inventory::show::{self, some_nodes};
+use crate::inventory::{Diagnostics, Loaded, Surroundings};
 use crate::run::failure::Failure;
 use crate::run::options::{Common, node_name};
 use crate::run::{candidates, exit, inputs, managers, stack};
@@ -102,27 +102,24 @@ fn check(common: &Common) -> Result<u8, Failure> {
 
 /// The result of the check, in one line.
 fn summary(inventory: &Inventory, warnings: &Diagnostics) -> String {
-    let managers = inventory.managers().count();
-    let mut parts =
-        vec![format!("{} ({})", count(inventory.nodes.len(), "node"), count(managers, "manager"))];
-    if !inventory.shares.is_empty() {
-        parts.push(count(inventory.shares.len(), "share"));
-    }
     let files = inventory.files.iter().filter(|placed| !placed.credentials).count();
-    if files > 0 {
-        parts.push(count(files, "placed path"));
-    }
-    if !inventory.stacks.is_empty() {
-        parts.push(count(inventory.stacks.len(), "stack"));
-    }
-    if !inventory.plugins.is_empty() {
-        parts.push(count(inventory.plugins.len(), "volume plugin"));
-    }
+    let sections = [
+        (inventory.shares.len(), "share"),
+        (files, "placed path"),
+        (inventory.stacks.len(), "stack"),
+        (inventory.plugins.len(), "volume plugin"),
+    ];
+    let mut parts = vec![nodes(inventory.nodes.len(), inventory.managers().count())];
+    parts.extend(sections.iter().filter(|(number, _)| *number > 0).map(|(number, noun)| count(number, noun)));
     let verdict = match warnings.len() {
         0 => "good".to_owned(),
         some => format!("usable, with {}", count(some, "warning")),
     };
     format!("{}: {}: {verdict}", inventory.path.display(), parts.join(", "))
+}
+
+fn nodes(all: usize, managers: usize) -> String {
+    format!("{} ({})", count(all, "node"), count(managers, "manager"))
 }
 
 fn show(common: &Common, names: &[NodeName]) -> Result<u8, Failure> {
@@ -137,8 +134,8 @@ fn show(common: &Common, names: &[NodeName]) -> Result<u8, Failure> {
     }
     printer.note(&warnings.render(colour));
     let folder = std::env::current_dir().map_err(|error| Failure::new(exit::FAILED, error))?;
-    let show = Show { file: &file, inventory: &inventory, folder: &folder };
-    let shown = if names.is_empty() { show.all() } else { show.nodes(names) };
+    let all = show::show(&file, &Surroundings::of(&folder.join(&common.inventory)));
+    let shown = if names.is_empty() { all } else { some_nodes(&all, names.iter().map(|name| &*name.0)) };
     if printer.json() {
         let json = serde_json::to_string(&shown).map_err(|error| Failure::new(exit::FAILED, error))?;
         printer.result(&json);
@@ -179,7 +176,7 @@ fn import(
         printer.result(&imported.text);
         return Ok(exit::OK);
     }
-    let nodes = format!("{} ({})", count(imported.nodes, "node"), count(imported.managers, "manager"));
+    let nodes = nodes(imported.nodes, imported.managers);
     let findings = match imported.findings.len() {
         0 => String::new(),
         some => format!("; {} above to check", count(some, "finding")),

@@ -22,6 +22,11 @@ fn is_wide(character: char) -> bool {
     ('\u{ff01}'..='\u{ff5e}').contains(&character)
 }
 
+/// What tells machines apart: address and port, in one spelling. The user's ssh configuration is not known here.
+pub(super) fn machine(address: &str, port: Option<u16>) -> (String, u16) {
+    (address.parse::<IpAddr>().map_or(address.to_lowercase(), |ip| ip.to_string()), port.unwrap_or(22))
+}
+
 /// What is wrong with an address, and the fix. None if the address is good.
 pub(super) fn address_trouble(address: &str) -> Option<(&'static str, &'static str)> {
     const WANTED: &str = "write an IP address (`192.168.2.1`, `fd00::1`) or a host name";

@@ -5,9 +5,8 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use super::check::read_key;
 use super::diagnostic::Diagnostic;
-use super::model::Inventory;
+use super::model::{Inventory, RepositoryKey};
 use crate::encoding;
 
 /// The maximum size of a template or a script. Far above any that a person writes.
@@ -41,18 +40,15 @@ impl Templates {
     ///
     /// # Errors
     /// Fails if the folder or a template cannot be read.
-    pub fn read(folder: &Path) -> Result<Self, Box<Diagnostic>> {
+    pub fn read(folder: &Path) -> Result<Self, Diagnostic> {
+        let about = |message: &str, help: &str| Diagnostic::about_file(folder, message, help);
+        let check = format!("check it with `ls -ld {}`", folder.display());
         let cannot = |cause: std::io::Error| match cause.kind() {
             ErrorKind::NotFound => about(
-                folder,
-                "there is no such folder of templates".into(),
-                "`skep templates eject NAME` creates it; or remove the key `templates`".into(),
+                "there is no such folder of templates",
+                "`skep templates eject NAME` creates it; or remove the key `templates`",
             ),
-            _ => about(
-                folder,
-                format!("cannot read the folder of templates: {cause}"),
-                format!("check it with `ls -ld {}`", folder.display()),
-            ),
+            _ => about(&format!("cannot read the folder of templates: {cause}"), &check),
         };
         let mut own = Vec::new();
         for entry in fs::read_dir(folder).map_err(cannot)? {
@@ -73,7 +69,7 @@ impl Templates {
 }
 
 /// Reads all other files that the inventory names.
-pub(super) fn attach(inventory: &mut Inventory) -> Result<(), Box<Diagnostic>> {
+pub(super) fn attach(inventory: &mut Inventory) -> Result<(), Diagnostic> {
     for hook in &mut inventory.hooks {
         if let Some(script) = &hook.script {
             hook.text = text(script, "script")?;
@@ -85,25 +81,23 @@ pub(super) fn attach(inventory: &mut Inventory) -> Result<(), Box<Diagnostic>> {
     if let Some(folder) = &inventory.templates.folder {
         inventory.templates = Templates::read(folder)?;
     }
-    match &mut inventory.engine.repository {
-        Some(repository) => read_key(repository).map_err(|(path, cause)| {
-            let message = format!("cannot read the key of `engine.repository`: {cause}");
-            let path = path.as_path();
-            let check = format!(
-                "check it with `gpg --show-keys {}`, or correct `key` in the inventory",
-                path.display()
-            );
-            about(path, message, check)
-        }),
-        None => Ok(()),
+    if let Some(repository) = &mut inventory.engine.repository
+        && let RepositoryKey::File(path) = &repository.key
+    {
+        let help =
+            format!("check it with `gpg --show-keys {}`, or correct `key` in the inventory", path.display());
+        let cannot = |cause| format!("cannot read the key of `engine.repository`: {cause}");
+        let key = fs::read(path).map_err(|cause| Diagnostic::about_file(path, cannot(cause), help))?;
+        repository.key = RepositoryKey::Text(crate::resource::repository::armored(key));
     }
+    Ok(())
 }
 
-fn text(path: &Path, what: &str) -> Result<String, Box<Diagnostic>> {
+fn text(path: &Path, what: &str) -> Result<String, Diagnostic> {
     let refuse = |cause: String| {
         let help =
             format!("check it with `ls -l {}`; it must be a text file of at most 256 KiB", path.display());
-        about(path, format!("cannot read the {what}: {cause}"), help)
+        Diagnostic::about_file(path, format!("cannot read the {what}: {cause}"), help)
     };
     let found = fs::metadata(path).map_err(|cause| refuse(cause.to_string()))?;
     if !found.is_file() || found.len() > MAX_BYTES {
@@ -111,10 +105,6 @@ fn text(path: &Path, what: &str) -> Result<String, Box<Diagnostic>> {
     }
     let bytes = fs::read(path).map_err(|cause| refuse(cause.to_string()))?;
     encoding::decode(bytes).map_err(|byte| refuse(format!("it is not UTF-8 text, from byte {byte} on")))
-}
-
-fn about(path: &Path, message: String, help: String) -> Box<Diagnostic> {
-    Box::new(Diagnostic::about_file(path, message, help))
 }
 
 #[cfg(test)]

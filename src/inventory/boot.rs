@@ -1,18 +1,13 @@
 //! Section `boot`: as written, and with defaults filled in.
 
-use std::fmt;
-
 use schemars::JsonSchema;
-use serde::Deserialize;
-
-use super::document::{Entry, Value};
-use super::show::DEFAULT;
+use serde::{Deserialize, Serialize};
 
 /// Boot settings of boards that containers need: cgroup controllers on the kernel's command line.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Boot")]
-pub struct Section {
+pub struct BootKeys {
     /// Whether skep changes a node's boot file if its running kernel lacks the memory or cpuset controller. Default:
     /// true.
     pub manage: Option<bool>,
@@ -21,7 +16,7 @@ pub struct Section {
 }
 
 /// What skep does if a node needs a reboot.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum RebootPolicy {
     /// skep asks you on a terminal. Without a terminal, it needs `--reboot`.
@@ -33,18 +28,8 @@ pub enum RebootPolicy {
     Never,
 }
 
-impl fmt::Display for RebootPolicy {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::Ask => "ask",
-            Self::Auto => "auto",
-            Self::Never => "never",
-        })
-    }
-}
-
 /// What skep does about boot settings that containers need.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Boot {
     /// Whether skep changes the boot file if the running kernel lacks a cgroup controller.
     pub manage: bool,
@@ -54,28 +39,12 @@ pub struct Boot {
 
 impl Default for Boot {
     fn default() -> Self {
-        Self { manage: true, reboot: RebootPolicy::Ask }
+        Self::from(&BootKeys::default())
     }
 }
 
-impl From<&Section> for Boot {
-    fn from(section: &Section) -> Self {
-        let otherwise = Self::default();
-        Self {
-            manage: section.manage.unwrap_or(otherwise.manage),
-            reboot: section.reboot.unwrap_or(otherwise.reboot),
-        }
-    }
-}
-
-impl Section {
-    /// The section with its defaults, for `skep inventory show`.
-    pub(super) fn show(&self, boot: Boot) -> Value {
-        let manage = Entry::new("manage", Value::Plain(boot.manage.into()));
-        let reboot = Entry::new("reboot", Value::text(boot.reboot.to_string()));
-        Value::Map(vec![
-            manage.beside(self.manage.is_none().then_some(DEFAULT)),
-            reboot.beside(self.reboot.is_none().then_some(DEFAULT)),
-        ])
+impl From<&BootKeys> for Boot {
+    fn from(section: &BootKeys) -> Self {
+        Self { manage: section.manage.unwrap_or(true), reboot: section.reboot.unwrap_or_default() }
     }
 }

@@ -1,8 +1,8 @@
-//! What is wrong with an inventory, and where. A diagnostic can be shown on one line, or with the lines of the file.
+//! What is wrong with a file, and where. A diagnostic can be shown on one line, or with the lines of the file.
 
 use std::fmt;
 use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
 use serde::Serialize;
@@ -13,9 +13,9 @@ use super::mask::mask;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Severity {
-    /// The inventory cannot be used.
+    /// The file cannot be used.
     Error,
-    /// The inventory can be used, but likely does not do what its writer thinks.
+    /// The file can be used, but likely does not do what its writer thinks.
     Warning,
 }
 
@@ -28,15 +28,42 @@ impl fmt::Display for Severity {
     }
 }
 
-/// One thing that is wrong, and where.
+/// A range of bytes in one of the files that are read together.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Location {
+    /// The number of the file. 0 if there is only one.
+    pub file: usize,
+    /// The range of bytes.
+    pub span: Range<usize>,
+}
+
+/// What a diagnostic can point at.
+pub trait Located {
+    /// Where it is written.
+    fn location(&self) -> Location;
+}
+
+impl Located for Location {
+    fn location(&self) -> Location {
+        self.clone()
+    }
+}
+
+impl Located for Range<usize> {
+    fn location(&self) -> Location {
+        Location { file: 0, span: self.clone() }
+    }
+}
+
+/// One thing that is wrong, and where. Code that finds it only knows the bytes; [`Self::in_file`] adds path and line.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Diagnostic {
     /// How bad it is.
     pub severity: Severity,
     /// What is wrong and why, in one sentence.
     pub message: String,
-    /// The inventory file.
-    pub file: PathBuf,
+    /// The path of the file.
+    pub file: Box<Path>,
     /// Line, from 1. 0 if the diagnostic is about the whole file.
     pub line: usize,
     /// Column in characters, from 1. 0 if the diagnostic is about the whole file.
@@ -46,36 +73,65 @@ pub struct Diagnostic {
     /// Text to show beside these bytes.
     pub label: Option<String>,
     /// The fix.
-    pub help: Option<String>,
+    pub help: Option<Box<str>>,
+    /// The number of the file, as in [`Location`].
+    #[serde(skip)]
+    pub source: usize,
     /// The bytes are a secret and are never shown.
     #[serde(skip)]
     pub secret: bool,
+    /// Only a swarm has this problem; Compose would accept the file.
+    #[serde(skip)]
+    pub of_swarm: bool,
 }
 
 impl Diagnostic {
-    /// An error about the whole file.
-    pub(crate) fn about_file(file: &Path, message: String, help: String) -> Self {
+    /// A mistake that makes the file unusable. `help` may be empty.
+    pub(crate) fn error(at: &impl Located, message: impl Into<String>, help: impl Into<String>) -> Self {
+        let Location { file: source, span } = at.location();
         Self {
             severity: Severity::Error,
-            message,
-            file: file.to_owned(),
+            message: message.into(),
+            file: Path::new("").into(),
             line: 0,
             column: 0,
-            span: 0..0,
+            span,
             label: None,
-            help: Some(help),
+            help: Some(help.into().into_boxed_str()).filter(|help| !help.is_empty()),
+            source,
             secret: false,
+            of_swarm: false,
         }
     }
 
-    /// A warning about the whole file.
-    pub(super) fn warning_about_file(file: &Path, message: String, help: String) -> Self {
-        Self { severity: Severity::Warning, ..Self::about_file(file, message, help) }
+    /// A likely mistake.
+    pub(crate) fn warning(at: &impl Located, message: impl Into<String>, help: impl Into<String>) -> Self {
+        Self { severity: Severity::Warning, ..Self::error(at, message, help) }
+    }
+
+    /// An error for what Compose accepts, but a swarm does not.
+    pub(crate) fn refused(at: &impl Located, message: impl Into<String>, help: impl Into<String>) -> Self {
+        Self { of_swarm: true, ..Self::error(at, message, help) }
+    }
+
+    /// An error about the whole file.
+    pub(crate) fn about_file(file: &Path, message: impl Into<String>, help: impl Into<String>) -> Self {
+        Self { file: file.into(), ..Self::error(&(0..0), message, help) }
+    }
+
+    /// The same diagnostic with the path of its file, and with its line and column in `text`.
+    pub(crate) fn in_file(self, file: &Path, text: &str) -> Self {
+        let (line, column) = line_and_column(text, self.span.start);
+        Self { file: file.into(), line, column, ..self }
+    }
+
+    pub(crate) fn is_error(&self) -> bool {
+        self.severity == Severity::Error
     }
 
     /// The message with the lines of `source` that it is about, in the style of rustc.
     ///
-    /// `source` is the text that the inventory was read from. Passwords in it are blacked out.
+    /// `source` is the text of the file. Passwords in it are blacked out.
     pub fn render(&self, source: &str, color: bool) -> String {
         self.draw(&mask(source, self.secret.then(|| self.span.clone())), color)
     }
@@ -96,7 +152,7 @@ impl Diagnostic {
             group = group.element(annotate_snippets::Origin::path(&path));
         }
         if let Some(help) = &self.help {
-            group = group.element(Level::HELP.message(help));
+            group = group.element(Level::HELP.message(&**help));
         }
         let renderer = if color { Renderer::styled() } else { Renderer::plain() };
         renderer.render(&[group])
@@ -105,20 +161,18 @@ impl Diagnostic {
 
 /// The nearest range that is inside `text` and cuts no character in two.
 fn on_characters(text: &str, span: &Range<usize>) -> Range<usize> {
-    let mut start = span.start.min(text.len());
-    while !text.is_char_boundary(start) {
-        start -= 1;
-    }
-    let mut end = span.end.clamp(start, text.len());
-    while !text.is_char_boundary(end) {
-        end += 1;
-    }
-    start..end
+    let start = floor(text, span.start);
+    start..(span.end.max(start)..text.len()).find(|end| text.is_char_boundary(*end)).unwrap_or(text.len())
+}
+
+/// The nearest place at or before `at` that cuts no character in two.
+pub(crate) fn floor(text: &str, at: usize) -> usize {
+    (0..=at.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0)
 }
 
 /// Line and column, from 1, of a byte of `text`; columns count characters.
 pub(crate) fn line_and_column(text: &str, byte: usize) -> (usize, usize) {
-    let before = &text[..on_characters(text, &(byte..byte)).start];
+    let before = &text[..floor(text, byte)];
     let line_start = before.rfind('\n').map_or(0, |at| at + 1);
     let line = before.matches('\n').count() + 1;
     (line, before[line_start..].chars().count() + 1)
@@ -141,9 +195,11 @@ impl fmt::Display for Diagnostic {
 }
 
 /// Everything that is wrong with one inventory, in the order of the file.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, Serialize)]
+#[serde(transparent)]
 pub struct Diagnostics {
     list: Vec<Diagnostic>,
+    #[serde(skip)]
     source: String,
 }
 
@@ -154,6 +210,18 @@ impl Diagnostics {
         Self { list, source: source.to_owned() }
     }
 
+    /// Diagnostics about bytes of `text`, which was read from `file`.
+    pub(super) fn in_file(file: &Path, text: &str, found: Vec<Diagnostic>) -> Self {
+        let locate = |mut one: Diagnostic| {
+            // A block scalar ends with its line end. Leave that out, or the next line is marked too.
+            if let Some(marked) = text.get(one.span.clone()) {
+                one.span.end = one.span.start + marked.trim_end().len();
+            }
+            one.in_file(file, text)
+        };
+        Self::new(found.into_iter().map(locate).collect(), text)
+    }
+
     /// The diagnostics in the order of the file.
     pub fn iter(&self) -> impl Iterator<Item = &Diagnostic> {
         self.list.iter()
@@ -162,6 +230,12 @@ impl Diagnostics {
     /// Adds more diagnostics about the same text.
     pub(super) fn and(self, more: Vec<Diagnostic>) -> Self {
         Self::new(self.list.into_iter().chain(more).collect(), &self.source)
+    }
+
+    /// Adds a diagnostic about bytes of the same text, which was read from `file`.
+    pub(super) fn and_at(self, file: &Path, one: Diagnostic) -> Self {
+        let one = one.in_file(file, &self.source);
+        self.and(vec![one])
     }
 
     /// How many there are.
@@ -176,7 +250,7 @@ impl Diagnostics {
 
     /// Whether any is an error.
     pub fn has_errors(&self) -> bool {
-        self.iter().any(|diagnostic| diagnostic.severity == Severity::Error)
+        self.iter().any(Diagnostic::is_error)
     }
 
     /// All diagnostics, each with the lines that it is about. Ends with a newline unless empty.
@@ -207,9 +281,9 @@ impl fmt::Debug for Diagnostics {
 
 impl std::error::Error for Diagnostics {}
 
-impl Serialize for Diagnostics {
-    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.list.serialize(serializer)
+impl From<Diagnostic> for Diagnostics {
+    fn from(about_file: Diagnostic) -> Self {
+        Self::new(vec![about_file], "")
     }
 }
 
@@ -233,7 +307,7 @@ mod tests {
                 let diagnostic = Diagnostic {
                     line: 1,
                     span: start..end,
-                    ..Diagnostic::about_file(Path::new("x.yml"), "odd".into(), "look".into())
+                    ..Diagnostic::about_file(Path::new("x.yml"), "odd", "look")
                 };
                 assert!(diagnostic.render(text, false).starts_with("error: odd"));
             }

@@ -2,22 +2,21 @@
 //! it: comments, order, style.
 
 mod change;
+mod outline;
 
-use std::net::IpAddr;
 use std::path::Path;
 
+use self::outline::{Form, Outline, WrittenNode, outline};
+use super::address::machine;
 use super::diagnostic::Diagnostics;
 use super::file::{self, File};
-use super::load::{Surroundings, read};
+use super::load::{Loaded, Surroundings, read};
 use super::model::{Inventory, Role};
-use super::outline::{Entry, Form, Outline, outline};
 use super::parse::parse;
-use super::scalar::scalar;
 use super::spot::Spot;
+use super::yaml::scalar;
 
 pub use change::{remove_node, set_host, set_role};
-
-const SSH_PORT: u16 = 22;
 
 /// A node to add. Missing values come from the inventory's defaults.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -78,10 +77,7 @@ pub enum EditError {
 /// See [`EditError`]. skep reads the new text again before returning it: it must contain the old inventory and the new
 /// node, and nothing else.
 pub fn add_node(path: &Path, text: &str, node: &NewNode) -> Result<String, EditError> {
-    let old = read(path, text, &here()).map_err(EditError::Invalid)?.inventory;
-    let file = parse(text).map_err(|problem| {
-        EditError::Invalid(Diagnostics::new(vec![problem.into_diagnostic(path, text)], text))
-    })?;
+    let Loaded { inventory: old, file, .. } = load(path, text)?;
     refuse_taken(&old, &file, node)?;
     let outline = outline(text);
     let no_place = || {
@@ -95,9 +91,9 @@ pub fn add_node(path: &Path, text: &str, node: &NewNode) -> Result<String, EditE
     confirm(path, new, &with(file, node), no_place)
 }
 
-/// Surroundings for reading a text. Paths in it do not matter here.
-fn here() -> Surroundings {
-    Surroundings { folder: Default::default(), home: Some("/".into()), user: "root".into() }
+/// Checks a text. Paths in it do not matter here.
+fn load(path: &Path, text: &str) -> Result<Loaded, EditError> {
+    read(path, text, &Surroundings::any()).map_err(EditError::Invalid)
 }
 
 /// Returns the new text if it says what is wanted and has no errors. `no_place` is the error if it says anything else.
@@ -109,10 +105,7 @@ fn confirm(
 ) -> Result<String, EditError> {
     let new = new.ok_or_else(&no_place)?;
     match parse(&new) {
-        Ok(written) if written == *wanted => {
-            read(path, &new, &here()).map_err(EditError::Invalid)?;
-            Ok(new)
-        }
+        Ok(written) if written == *wanted => load(path, &new).map(|_| new),
         _ => Err(no_place()),
     }
 }
@@ -121,29 +114,22 @@ fn refuse_taken(old: &Inventory, file: &File, node: &NewNode) -> Result<(), Edit
     if old.nodes.iter().any(|other| other.name.0 == node.name) {
         return Err(EditError::NameTaken(node.name.clone()));
     }
-    let port = node.port.or(file.defaults.port.as_ref().map(|port| port.value)).unwrap_or(SSH_PORT);
-    let same = |other: &str| match (other.parse::<IpAddr>(), node.address.parse::<IpAddr>()) {
-        (Ok(one), Ok(other)) => one == other,
-        _ => other.eq_ignore_ascii_case(&node.address),
-    };
-    match old.nodes.iter().find(|other| same(&other.address) && other.login.port.unwrap_or(SSH_PORT) == port)
-    {
-        Some(other) => {
-            Err(EditError::AddressTaken { address: node.address.clone(), node: other.name.0.clone() })
-        }
-        None => Ok(()),
-    }
+    let new = machine(&node.address, node.port.or(file.defaults.port.as_deref().copied()));
+    let same = old.nodes.iter().find(|other| machine(&other.address, other.login.port) == new);
+    same.map_or(Ok(()), |other| {
+        Err(EditError::AddressTaken { address: node.address.clone(), node: other.name.0.clone() })
+    })
 }
 
 /// What the file must contain afterwards.
 fn with(mut file: File, node: &NewNode) -> File {
-    let spot = |text: &String| Spot::nowhere(text.clone());
-    let added = file::Node {
+    let spot = |text: &String| Spot::new(text.clone(), 0..0);
+    let added = file::NodeKeys {
         address: Some(spot(&node.address)),
         role: node.role,
         user: node.user.as_ref().map(spot),
-        port: node.port.map(Spot::nowhere),
-        ..file::Node::default()
+        port: node.port.map(|port| Spot::new(port, 0..0)),
+        ..file::NodeKeys::default()
     };
     if let Some(nodes) = &mut file.nodes {
         nodes.value.0.push((spot(&node.name), added));
@@ -162,7 +148,7 @@ fn insert(text: &str, outline: &Outline, node: &NewNode) -> Option<String> {
     }
 }
 
-fn insert_in_block(text: &str, outline: &Outline, last: &Entry, node: &NewNode) -> Option<String> {
+fn insert_in_block(text: &str, outline: &Outline, last: &WrittenNode, node: &NewNode) -> Option<String> {
     let eol = line_end_of(text);
     let before = before(text, last.start);
     // In a list, `- ` stands before each node.
@@ -170,11 +156,14 @@ fn insert_in_block(text: &str, outline: &Outline, last: &Entry, node: &NewNode) 
     if !is_blank(indent) {
         return None;
     }
-    let mut at = text[last.end..].find('\n').map_or(text.len(), |newline| last.end + newline + 1);
+    let mut at = next_line(text, last.end);
     at += deeper_comments(&text[at..], indent.len());
-    let written = match last.block {
-        Some(_) if outline.form == Form::List => listed_block_entry(node, &" ".repeat(before.len()), eol),
-        Some(inner) => block_entry(node, indent_at(text, inner)?, eol),
+    let name = scalar(&node.name);
+    let written = match last.block(text) {
+        Some(_) if outline.form == Form::List => {
+            format!("name: {name}{}", lines(node, &" ".repeat(before.len()), eol))
+        }
+        Some(inner) => format!("{name}:{}", lines(node, indent_at(text, inner)?, eol)),
         None => flow_entry(node, padding(&text[last.start..last.end]), outline.form),
     };
     let gap = if blank_line_before(text, &outline.entries) { eol } else { "" };
@@ -185,7 +174,7 @@ fn insert_in_block(text: &str, outline: &Outline, last: &Entry, node: &NewNode) 
     })
 }
 
-fn insert_in_flow(text: &str, outline: &Outline, last: &Entry, node: &NewNode) -> Option<String> {
+fn insert_in_flow(text: &str, outline: &Outline, last: &WrittenNode, node: &NewNode) -> Option<String> {
     let closing = outline.braces.end.checked_sub(1)?;
     let written = flow_entry(node, padding(&text[last.start..last.end]), outline.form);
     // Ignore a comma in a comment.
@@ -207,6 +196,11 @@ fn insert_in_flow(text: &str, outline: &Outline, last: &Entry, node: &NewNode) -
 
 fn line_end_of(text: &str) -> &'static str {
     if text.contains("\r\n") { "\r\n" } else { "\n" }
+}
+
+/// Where the line after `at` begins.
+fn next_line(text: &str, at: usize) -> usize {
+    text[at..].find('\n').map_or(text.len(), |newline| at + newline + 1)
 }
 
 /// The part of the line before `at`.
@@ -233,7 +227,7 @@ fn deeper_comments(text: &str, indent: usize) -> usize {
     text.split_inclusive('\n').take_while(deeper).map(str::len).sum()
 }
 
-fn blank_line_before(text: &str, entries: &[Entry]) -> bool {
+fn blank_line_before(text: &str, entries: &[WrittenNode]) -> bool {
     let [.., before, last] = entries else { return false };
     text[before.end..last.start].replace("\r\n", "\n").contains("\n\n")
 }
@@ -259,14 +253,6 @@ fn flow_entry(node: &NewNode, padding: &str, form: Form) -> String {
         Form::List => format!("{{{padding}name: {name}, {fields}{padding}}}"),
         Form::Mapping => format!("{name}: {{{padding}{fields}{padding}}}"),
     }
-}
-
-fn block_entry(node: &NewNode, inner: &str, eol: &str) -> String {
-    format!("{}:{}", scalar(&node.name), lines(node, inner, eol))
-}
-
-fn listed_block_entry(node: &NewNode, inner: &str, eol: &str) -> String {
-    format!("name: {}{}", scalar(&node.name), lines(node, inner, eol))
 }
 
 fn lines(node: &NewNode, inner: &str, eol: &str) -> String {

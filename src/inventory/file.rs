@@ -7,7 +7,7 @@ use std::ops::Deref;
 use std::path::PathBuf;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator};
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use super::boot;
 use super::forms::{self, Paths};
@@ -16,7 +16,7 @@ use super::secret::Secret;
 use super::spot::{Entries, Spot};
 
 /// An inventory: the machines of one Docker Swarm, and what each should be.
-#[derive(Debug, Clone, PartialEq, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(
     title = "skep inventory",
@@ -35,7 +35,7 @@ pub struct File {
     /// The machines. Each key is a name of your choice.
     #[serde(default, deserialize_with = "forms::nodes")]
     #[schemars(schema_with = "forms::nodes_schema")]
-    pub nodes: Option<Spot<Entries<Node>>>,
+    pub nodes: Option<Spot<Entries<NodeKeys>>>,
     /// The Docker engine, the same on every node.
     #[serde(default)]
     pub engine: Engine,
@@ -56,13 +56,20 @@ pub struct File {
     pub swarm: Swarm,
     /// Boot settings of boards that containers need.
     #[serde(default)]
-    pub boot: boot::Section,
+    pub boot: boot::BootKeys,
     /// Folder with your own templates, relative to the inventory's folder. They replace skep's templates with the same
     /// name. `skep templates ls` lists them. Default: none.
     pub templates: Option<Spot<PathBuf>>,
     /// Your own commands, which run before or after a phase that has something to do.
     #[serde(default)]
     pub hooks: Vec<Hook>,
+}
+
+impl File {
+    /// The nodes with their names, in the order of the file.
+    pub(super) fn nodes(&self) -> impl Iterator<Item = (&Spot<String>, &NodeKeys)> {
+        self.nodes.iter().flat_map(|nodes| nodes.iter())
+    }
 }
 
 /// A file or folder of your computer that nodes get. If it changes, or is taken out of the inventory, so it does on the
@@ -138,12 +145,12 @@ pub struct Download {
 /// Values for all nodes that do not set a key themselves: a node without the keys that only one machine can have.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize)]
 #[serde(transparent)]
-pub struct Defaults(Node);
+pub struct Defaults(NodeKeys);
 
 impl Deref for Defaults {
-    type Target = Node;
+    type Target = NodeKeys;
 
-    fn deref(&self) -> &Node {
+    fn deref(&self) -> &NodeKeys {
         &self.0
     }
 }
@@ -154,7 +161,7 @@ const KEYS_OF_ONE_MACHINE: [&str; 4] = ["address", "mac", "advertise", "host_key
 impl Defaults {
     /// The keys that only one machine can have, if they are written here.
     pub(super) fn keys_of_one_machine(&self) -> impl Iterator<Item = (&'static str, &Spot<String>)> {
-        let Node { address, mac, advertise, host_key, .. } = &self.0;
+        let NodeKeys { address, mac, advertise, host_key, .. } = &self.0;
         let values = [address, mac, advertise, host_key];
         KEYS_OF_ONE_MACHINE.into_iter().zip(values).filter_map(|(key, value)| Some((key, value.as_ref()?)))
     }
@@ -166,7 +173,7 @@ impl JsonSchema for Defaults {
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let mut schema = Node::json_schema(generator);
+        let mut schema = NodeKeys::json_schema(generator);
         schema.insert("description".into(), "Values for all nodes that do not set a key themselves.".into());
         schema.remove("required");
         if let Some(keys) = schema.get_mut("properties").and_then(|keys| keys.as_object_mut()) {
@@ -177,9 +184,10 @@ impl JsonSchema for Defaults {
 }
 
 /// One machine.
-#[derive(Debug, Clone, Default, PartialEq, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Node {
+#[schemars(rename = "Node")]
+pub struct NodeKeys {
     /// Where SSH connects to: an IP address, a host name, or a name that your ssh configuration knows.
     #[schemars(required)]
     pub address: Option<Spot<String>>,
@@ -226,7 +234,7 @@ pub struct Node {
 }
 
 /// How to set up a freshly flashed machine. `first_login: {}` is enough for Armbian's images.
-#[derive(Debug, Clone, Default, PartialEq, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FirstLogin {
     /// The image's own user. Default: `root`.

@@ -12,7 +12,7 @@ use serde::de::{
     Unexpected, Visitor,
 };
 
-use super::file::{File, Node};
+use super::file::{File, NodeKeys};
 use super::spot::{Entries, Spot};
 
 /// Top-level keys that begin with this are the user's own, mostly for anchors.
@@ -78,12 +78,12 @@ where
 /// Reads `nodes`: a mapping by name, or a list in which each node has a `name`.
 pub(super) fn nodes<'de, D: Deserializer<'de>>(
     deserializer: D,
-) -> Result<Option<Spot<Entries<Node>>>, D::Error> {
+) -> Result<Option<Spot<Entries<NodeKeys>>>, D::Error> {
     let nodes = Option::<Spot<Nodes>>::deserialize(deserializer)?;
     Ok(nodes.map(|Spot { value, span, place }| Spot { value: value.0, span, place }))
 }
 
-struct Nodes(Entries<Node>);
+struct Nodes(Entries<NodeKeys>);
 
 impl<'de> Deserialize<'de> for Nodes {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
@@ -121,7 +121,7 @@ impl<'de> Visitor<'de> for NodesVisitor {
 
 /// The schema of `nodes`, in all its forms.
 pub(super) fn nodes_schema(generator: &mut SchemaGenerator) -> Schema {
-    let node = generator.subschema_for::<Node>();
+    let node = generator.subschema_for::<NodeKeys>();
     let listed = generator.subschema_for::<Listed>();
     json_schema!({"anyOf": [
         {
@@ -137,10 +137,10 @@ pub(super) fn nodes_schema(generator: &mut SchemaGenerator) -> Schema {
 /// A node in a mapping.
 enum NodeForm {
     Address(String),
-    Full(Box<Node>),
+    Full(Box<NodeKeys>),
 }
 
-impl From<Spot<NodeForm>> for Node {
+impl From<Spot<NodeForm>> for NodeKeys {
     fn from(Spot { value, span, place }: Spot<NodeForm>) -> Self {
         match value {
             NodeForm::Address(address) => Self {
@@ -177,14 +177,14 @@ impl<'de> Visitor<'de> for NodeVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<NodeForm, A::Error> {
-        Node::deserialize(MapAccessDeserializer::new(map)).map(|node| NodeForm::Full(Box::new(node)))
+        NodeKeys::deserialize(MapAccessDeserializer::new(map)).map(|node| NodeForm::Full(Box::new(node)))
     }
 }
 
 /// A node in a list.
 struct Listed {
     name: Option<Spot<String>>,
-    node: Node,
+    node: NodeKeys,
 }
 
 impl<'de> Deserialize<'de> for Listed {
@@ -211,7 +211,7 @@ impl<'de> Visitor<'de> for ListedVisitor {
             }
             Ok(is_name)
         };
-        let node = Node::deserialize(MapAccessDeserializer::new(Picked { map, pick: take_name }))?;
+        let node = NodeKeys::deserialize(MapAccessDeserializer::new(Picked { map, pick: take_name }))?;
         Ok(Listed { name, node })
     }
 }
@@ -222,7 +222,7 @@ impl JsonSchema for Listed {
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let mut schema = Node::json_schema(generator);
+        let mut schema = NodeKeys::json_schema(generator);
         let node = schema.ensure_object();
         let name = serde_json::json!({"type": "string", "description": "A name of your choice."});
         if let Some(properties) = node.get_mut("properties").and_then(|properties| properties.as_object_mut())
@@ -239,6 +239,12 @@ impl JsonSchema for Listed {
 /// One path or a list of paths.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Paths(pub Vec<Spot<PathBuf>>);
+
+impl serde::Serialize for Paths {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if let [one] = &self.0[..] { one.serialize(serializer) } else { self.0.serialize(serializer) }
+    }
+}
 
 impl<'de> Deserialize<'de> for Paths {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {

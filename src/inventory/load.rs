@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 
 use super::attached;
-use super::check::{Problem, check};
+use super::check::check;
 use super::diagnostic::{Diagnostic, Diagnostics};
 use super::file::File;
 use super::model::Inventory;
@@ -54,6 +54,11 @@ impl Surroundings {
         }
     }
 
+    /// Surroundings for checking a text whose paths do not matter.
+    pub(super) fn any() -> Self {
+        Self { folder: PathBuf::new(), home: Some("/".into()), user: "root".into() }
+    }
+
     /// Resolves a path from the inventory. None for another user's `~name/`, or if the user's home is not known.
     pub(super) fn expand(&self, path: &Path) -> Option<PathBuf> {
         match HOME.iter().find_map(|home| path.strip_prefix(home).ok()) {
@@ -79,7 +84,7 @@ pub fn load(path: &Path) -> Result<Loaded, Diagnostics> {
 /// # Errors
 /// As with [`load`].
 pub fn load_alone(path: &Path) -> Result<Loaded, Diagnostics> {
-    let text = text_of(path).map_err(|diagnostic| alone(*diagnostic))?;
+    let text = text_of(path)?;
     read(path, &text, &Surroundings::of(path))
 }
 
@@ -88,46 +93,32 @@ pub fn load_alone(path: &Path) -> Result<Loaded, Diagnostics> {
 /// # Errors
 /// Fails at the first file that cannot be read.
 pub fn attach(inventory: &mut Inventory) -> Result<(), Diagnostics> {
-    attached::attach(inventory).map_err(|diagnostic| alone(*diagnostic))
+    Ok(attached::attach(inventory)?)
 }
 
-fn alone(diagnostic: Diagnostic) -> Diagnostics {
-    Diagnostics::new(vec![diagnostic], "")
+fn text_of(path: &Path) -> Result<String, Diagnostic> {
+    if path.try_exists().is_ok_and(|exists| !exists) {
+        let help = "`skep init USER@HOST HOST HOST` writes one; `--inventory FILE` names another";
+        return Err(Diagnostic::about_file(path, "there is no such inventory", help));
+    }
+    read_text(path, "inventory")
 }
 
-fn text_of(path: &Path) -> Result<String, Box<Diagnostic>> {
-    let about = |message: String, help: String| Box::new(Diagnostic::about_file(path, message, help));
-    let cannot = |cause: std::io::Error| match cause.kind() {
-        std::io::ErrorKind::NotFound => about(
-            "there is no such inventory".into(),
-            "`skep init USER@HOST HOST HOST` writes one; `--inventory FILE` names another".into(),
-        ),
-        _ => about(
-            format!("cannot read the inventory: {cause}"),
-            format!("check it with `ls -l {}`", path.display()),
-        ),
-    };
+/// Reads a file of at most [`MAX_BYTES`]. A byte-order mark in UTF-8 stays, so that the places of diagnostics count the
+/// bytes of the file.
+pub(super) fn read_text(path: &Path, what: &str) -> Result<String, Diagnostic> {
+    let about = |message: String, help: &str| Diagnostic::about_file(path, message, help);
+    let check = format!("check it with `ls -l {}`", path.display());
+    let cannot = |cause| about(format!("cannot read the {what}: {cause}"), &check);
     let length = std::fs::metadata(path).map_err(cannot)?.len();
     if length > MAX_BYTES as u64 {
         let help = format!("an inventory has at most {MAX_BYTES} bytes; is this the right file?");
-        return Err(about(format!("the file has {length} bytes"), help));
+        return Err(about(format!("the file has {length} bytes"), &help));
     }
-    let bytes = std::fs::read(path).map_err(cannot)?;
-    decode(bytes).map_err(|at| {
-        about(
-            format!("the file is not UTF-8 text (from byte {at} on)"),
-            "save it as UTF-8 in your editor".into(),
-        )
+    let text = String::from_utf8(std::fs::read(path).map_err(cannot)?);
+    text.or_else(|other| encoding::decode(other.into_bytes())).map_err(|at| {
+        about(format!("the file is not UTF-8 text (from byte {at} on)"), "save it as UTF-8 in your editor")
     })
-}
-
-/// Decodes UTF-8, and UTF-16 as Windows writes it. A byte-order mark in UTF-8 stays, so that the places of diagnostics
-/// count the bytes of the file.
-fn decode(bytes: Vec<u8>) -> Result<String, usize> {
-    match bytes.as_slice() {
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => encoding::decode(bytes),
-        _ => String::from_utf8(bytes).map_err(|cause| cause.utf8_error().valid_up_to()),
-    }
 }
 
 /// Checks `text` as if it were read from `path`. Reads no files, so templates, scripts of hooks and keys are missing.
@@ -135,21 +126,16 @@ fn decode(bytes: Vec<u8>) -> Result<String, usize> {
 /// # Errors
 /// Everything that is wrong with it, including warnings, in the order of the file.
 pub fn read(path: &Path, text: &str, surroundings: &Surroundings) -> Result<Loaded, Diagnostics> {
-    let diagnostics = |problems: Vec<Problem>| {
-        Diagnostics::new(
-            problems.into_iter().map(|problem| problem.into_diagnostic(path, text)).collect(),
-            text,
-        )
-    };
+    let diagnostics = |problems| Diagnostics::in_file(path, text, problems);
     let copied = lookalikes(text);
     // They lead to other errors, which would only distract from the cause.
-    if copied.iter().any(Problem::is_error) {
+    if copied.iter().any(Diagnostic::is_error) {
         return Err(diagnostics(copied));
     }
     let file = parse(text).map_err(|problem| diagnostics(vec![problem]))?;
     let (inventory, mut problems) = check(&file, path, surroundings);
     problems.extend(copied);
-    if problems.iter().any(Problem::is_error) {
+    if problems.iter().any(Diagnostic::is_error) {
         return Err(diagnostics(problems));
     }
     Ok(Loaded { inventory, file, warnings: diagnostics(problems) })

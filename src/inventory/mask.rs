@@ -80,7 +80,7 @@ fn values_in_line(text: &str) -> Vec<Range<usize>> {
         let start = text.len() - text[colon + 1..].trim_start().len();
         let value = &text[start..];
         let refers = value.starts_with('*') || value.strip_prefix('{').is_some_and(names_a_source);
-        let key = word_before(text, colon);
+        let key = &text[word_before(text, colon)];
         // The section `secrets` of a compose file says where secrets come from. Only `content` may be a secret itself.
         let is_section = key == "secrets" && (value.is_empty() || value.starts_with(['{', '[']));
         if refers || is_section || !(is_secret_key(key) || key == "content") {
@@ -97,12 +97,10 @@ fn values_in_line(text: &str) -> Vec<Range<usize>> {
     ranges
 }
 
-fn word_before(text: &str, colon: usize) -> &str {
-    let before = text[..colon].trim_end().trim_end_matches(['"', '\'']);
-    let start = before
-        .rfind(|c: char| !(c.is_alphanumeric() || c == '_' || c == '-'))
-        .map_or(0, |at| at + before[at..].chars().next().map_or(1, char::len_utf8));
-    &before[start..]
+/// The place of the name before the sign at `sign`.
+pub(super) fn word_before(text: &str, sign: usize) -> Range<usize> {
+    let before = text[..sign].trim_end().trim_end_matches(['"', '\'']);
+    before.trim_end_matches(|c: char| c.is_alphanumeric() || c == '_' || c == '-').len()..before.len()
 }
 
 #[cfg(test)]

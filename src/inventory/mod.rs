@@ -7,7 +7,6 @@
 //! changes nothing else. [`show`] prints an inventory with all defaults.
 
 pub mod diagnostic;
-pub mod document;
 pub mod edit;
 pub mod file;
 pub mod import;
@@ -15,6 +14,7 @@ pub mod scaffold;
 pub mod schema;
 pub mod secret;
 pub mod show;
+pub mod yaml;
 
 mod address;
 mod attached;
@@ -28,11 +28,9 @@ mod mask;
 pub mod model;
 mod nearest;
 pub(crate) mod nfs_options;
-mod outline;
 mod parse;
 pub(crate) mod placed;
 pub mod plugins;
-mod scalar;
 pub(crate) mod sharing;
 mod spot;
 mod typing;
@@ -41,11 +39,11 @@ pub use crate::atomic::replace as write_atomically;
 pub use attached::TEMPLATE_SUFFIX;
 pub(crate) use check::clients::{is_everyone, network};
 pub(crate) use check::nfs4_path;
-pub use diagnostic::{Diagnostic, Diagnostics, Severity};
+pub use diagnostic::{Diagnostic, Diagnostics, Located, Location, Severity};
 pub use host_arg::{HostArg, HostArgError};
 pub use load::{DEFAULT_PATH, Loaded, Surroundings, attach, load, load_alone, read};
 pub use model::Inventory;
 pub use nearest::nearest;
-pub(crate) use parse::suggestion;
+pub(crate) use parse::{did_you_mean, suggestion};
 pub use secret::{SecretError, SecretSource};
 pub use spot::{Entries, Spot};

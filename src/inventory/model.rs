@@ -2,6 +2,10 @@
 //!
 //! Nothing here depends on YAML. [`super::load`] creates these types and refuses an inventory that contradicts itself.
 //! So the planner can rely on every reference to a node, share or stack.
+//!
+//! The parts serialize as they are written in a file, for [`super::show`].
+
+mod login;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,13 +17,12 @@ use ipnet::{IpNet, Ipv4Net};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub use self::login::{FirstLogin, Jump, Login, Sudo};
 pub use super::attached::{OwnTemplate, Templates};
 pub use super::boot::{Boot, RebootPolicy};
 use super::elsewhere::OtherServer;
-use super::host_arg::HostArg;
 pub use super::placed::{LocalFile, Placed};
 pub use super::plugins::{Plugin, PluginKind};
-use super::secret::SecretSource;
 
 /// Everything that one inventory file asks for.
 #[derive(Debug, Clone)]
@@ -51,9 +54,10 @@ pub struct Inventory {
 }
 
 /// A stack of compose files.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Stack {
     /// Its name.
+    #[serde(skip)]
     pub name: String,
     /// Its compose files.
     pub files: Vec<PathBuf>,
@@ -92,36 +96,43 @@ impl From<&str> for NodeName {
 }
 
 /// A place in the inventory file; lines and columns count from 1.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Place {
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Position {
     /// Line.
     pub line: u64,
     /// Column.
     pub column: u64,
 }
 
+/// The former name of [`Position`].
+pub type Place = Position;
+
 /// One machine.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize)]
 pub struct Node {
     /// Its name.
+    #[serde(skip)]
     pub name: NodeName,
     /// The place of the name in the file.
-    pub place: Place,
+    #[serde(skip)]
+    pub place: Position,
     /// Where SSH connects to: an IP address, a host name, or a name that the ssh configuration knows.
     pub address: String,
     /// The `HostName` in the ssh configuration, if `address` is an alias there. Only looked up for servers of shares.
+    #[serde(skip)]
     pub host_name: Option<String>,
+    /// Its role in the swarm.
+    pub role: Role,
     /// The hardware address of its network card, `aa:bb:cc:dd:ee:ff`. With it, skep finds the node after its IP address
     /// has changed.
     pub mac: Option<String>,
-    /// Its role in the swarm.
-    pub role: Role,
+    /// The address at which other nodes reach it. None: found on the host.
+    pub advertise: Option<IpAddr>,
     /// How to log in.
+    #[serde(flatten)]
     pub login: Login,
     /// How to set up the node if it is freshly flashed. None: skep does not.
     pub first_login: Option<FirstLogin>,
-    /// The address at which other nodes reach it. None: found on the host.
-    pub advertise: Option<IpAddr>,
     /// Labels of the swarm node.
     pub labels: BTreeMap<String, String>,
 }
@@ -145,87 +156,14 @@ impl fmt::Display for Role {
     }
 }
 
-/// How to log in to a node. Missing values come from the user's ssh configuration, then from the defaults named here.
-#[derive(Debug, Clone, Default)]
-pub struct Login {
-    /// Remote user. Default: the local user's name.
-    pub user: Option<String>,
-    /// TCP port of sshd. Default: 22.
-    pub port: Option<u16>,
-    /// Private key files to try. Default: `~/.ssh/id_*`.
-    pub keys: Vec<PathBuf>,
-    /// Where the password comes from. None: the user is asked if one is needed.
-    pub password: Option<SecretSource>,
-    /// Where the passphrase of encrypted key files comes from. None: the user is asked.
-    pub key_passphrase: Option<SecretSource>,
-    /// Fingerprint (`SHA256:…`) that the host's key must have.
-    pub host_key: Option<String>,
-    /// The known_hosts file to read and to add to. Default: `~/.ssh/known_hosts`.
-    pub known_hosts: Option<PathBuf>,
-    /// The jump hosts to go through.
-    pub jump: Option<Jump>,
-    /// A command whose standard streams lead to sshd, instead of a jump host.
-    pub proxy_command: Option<String>,
-    /// How commands run as root.
-    pub sudo: Sudo,
-    /// Where the password for sudo comes from. None: the user is asked.
-    pub sudo_password: Option<SecretSource>,
-}
-
-/// How to set up a freshly flashed machine.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct FirstLogin {
-    /// The image's own user.
-    pub user: String,
-    /// Where the image's password comes from. None: the password of Armbian's images.
-    pub password: Option<SecretSource>,
-    /// Files with public keys to install. If empty: the public halves of the login's key files.
-    pub keys: Vec<PathBuf>,
-    /// Where the password comes from that replaces the image's password. None: a random password.
-    pub new_password: Option<SecretSource>,
-    /// User to create, with sudo and the same keys.
-    pub account: Option<String>,
-    /// Time zone, by its name below `/usr/share/zoneinfo`. None: unchanged.
-    pub time_zone: Option<String>,
-    /// Locale, as in `LANG`. None: unchanged.
-    pub locale: Option<String>,
-    /// Host name. None: unchanged.
-    pub hostname: Option<String>,
-    /// Whether the SSH server then accepts only keys, no passwords.
-    pub keys_only: bool,
-}
-
-/// The jump hosts on the way to a node.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub enum Jump {
-    /// None, whatever the ssh configuration says.
-    None,
-    /// These hosts, the first one first. Never empty.
-    Via(Vec<HostArg>),
-}
-
-/// How commands run as root.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, JsonSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum Sudo {
-    /// With sudo, or with doas if sudo is missing. Neither if the user is root.
-    #[default]
-    Auto,
-    /// With sudo, even if the user is root.
-    Always,
-    /// As the user who logs in.
-    Never,
-    /// With doas.
-    Doas,
-}
-
 /// The Docker engine.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize)]
 pub struct Engine {
     /// Where it comes from.
     pub source: EngineSource,
     /// Whether the inventory names the source. If it does, skep refuses an engine from another source. If not, any
     /// installed engine stays.
+    #[serde(skip)]
     pub source_is_named: bool,
     /// Wanted version, with `*` for any characters: `28.*`. None: any version.
     pub version: Option<String>,
@@ -254,7 +192,7 @@ pub enum EngineSource {
 }
 
 /// An apt repository with Docker's packages that is not Docker's own.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Repository {
     /// Its address.
     pub url: String,
@@ -263,11 +201,13 @@ pub struct Repository {
     /// The key that signs it.
     pub key: RepositoryKey,
     /// The OpenPGP fingerprint of the key, in capitals. None: the fingerprint of Docker's own key.
+    #[serde(rename = "key_fingerprint")]
     pub fingerprint: Option<String>,
 }
 
 /// Where the key of a repository comes from.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(untagged)]
 pub enum RepositoryKey {
     /// Hosts fetch the key from this address.
     Url(String),
@@ -278,7 +218,7 @@ pub enum RepositoryKey {
 }
 
 /// Proxies for apt and for the engine. They may contain a login, which skep masks wherever it shows them.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Proxy {
     /// For `http://`.
     pub http: Option<String>,
@@ -294,7 +234,7 @@ pub struct Share {
     /// Its name in the inventory.
     pub name: String,
     /// The place of the name in the file.
-    pub place: Place,
+    pub place: Position,
     /// The node that shares it.
     pub server: NodeName,
     /// The directory on the server.
@@ -325,7 +265,7 @@ impl Share {
 }
 
 /// Where and how a share is mounted.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize)]
 pub struct ShareMount {
     /// Mount point on each node.
     pub at: PathBuf,
@@ -338,7 +278,8 @@ pub struct ShareMount {
 }
 
 /// Numeric owner of a file.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(into = "String")]
 pub struct Owner {
     /// User.
     pub uid: u32,
@@ -346,8 +287,14 @@ pub struct Owner {
     pub gid: u32,
 }
 
+impl From<Owner> for String {
+    fn from(owner: Owner) -> Self {
+        format!("{}:{}", owner.uid, owner.gid)
+    }
+}
+
 /// Options of the swarm itself.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize)]
 pub struct Swarm {
     /// Networks from which Docker takes overlay networks. If empty: Docker's default, 10.0.0.0/8. Fixed when the swarm
     /// is created.
@@ -400,7 +347,7 @@ pub enum HookPlace {
 }
 
 /// Before or after a phase.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum When {
     /// Before the phase. If the hook fails, its node does nothing more in this run.
@@ -419,7 +366,7 @@ impl fmt::Display for When {
 }
 
 /// The phase that a hook belongs to.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum HookPhase {
     /// Packages of the distribution.

@@ -4,41 +4,45 @@ use std::ops::Range;
 
 use serde_saphyr::{Error, Location};
 
-use super::check::Problem;
+use super::diagnostic::Diagnostic;
 use super::file::File;
 use super::forms::Whole;
 use super::mask::is_secret_key;
 use super::spot::byte_range;
 use super::typing::slip;
+use super::yaml;
 
 /// The maximum size of an inventory. Far above any real one, and small enough to parse quickly.
 pub(super) const MAX_BYTES: usize = 1024 * 1024;
 
 /// Reads one YAML document. The parser stops at the first thing it cannot read.
-pub(super) fn parse(text: &str) -> Result<File, Problem> {
+pub(super) fn parse(text: &str) -> Result<File, Diagnostic> {
     if text.len() > MAX_BYTES {
         let message = format!("the file is longer than {MAX_BYTES} bytes");
-        return Err(
-            Problem::error(0..0, message).help("an inventory of a hundred nodes takes a tenth of that")
-        );
+        return Err(Diagnostic::error(
+            &(0..0),
+            message,
+            "an inventory of a hundred nodes takes a tenth of that",
+        ));
     }
     read_yaml(text).map_err(|error| {
         let failure = |text: &str| read_yaml(text).err().map(|error| place(&error, text).start);
-        let slip = match is_clear(&error) {
-            true => None,
-            false => slip(text, place(&error, text).start, &failure),
-        };
-        slip.unwrap_or_else(|| explain(&error, text))
+        let span = place(&error, text);
+        let slip = if is_clear(error.without_snippet()) { None } else { slip(text, span.start, &failure) };
+        slip.unwrap_or_else(|| explain(&error, span))
     })
 }
 
 /// Whether the error itself says what is wrong.
 fn is_clear(error: &Error) -> bool {
+    is_over_limit(error)
+        || matches!(error, Error::DuplicateMappingKey { .. } | Error::MultipleDocuments { .. })
+}
+
+fn is_over_limit(error: &Error) -> bool {
     matches!(
-        error.without_snippet(),
-        Error::DuplicateMappingKey { .. }
-            | Error::MultipleDocuments { .. }
-            | Error::Budget { .. }
+        error,
+        Error::Budget { .. }
             | Error::AliasReplayLimitExceeded { .. }
             | Error::AliasReplayStackDepthExceeded { .. }
             | Error::AliasExpansionLimitExceeded { .. }
@@ -73,14 +77,6 @@ fn options() -> serde_saphyr::Options {
     }
 }
 
-fn explain(error: &Error, text: &str) -> Problem {
-    let span = place(error, text);
-    match error.without_snippet() {
-        Error::AliasError { error, .. } => describe(error, span),
-        error => describe(error, span),
-    }
-}
-
 fn place(error: &Error, text: &str) -> Range<usize> {
     error.location().map_or(0..0, |location| pointed_at(&location, text))
 }
@@ -106,46 +102,43 @@ fn byte_at(text: &str, line: u64, column: u64) -> Range<usize> {
     before + at..before + at
 }
 
-fn describe(error: &Error, span: Range<usize>) -> Problem {
-    match error {
-        Error::SerdeUnknownField { field, expected, .. } => unknown_key(field, expected, span),
-        Error::SerdeUnknownVariant { variant, expected, .. } => unknown_value(variant, expected, span),
-        Error::SerdeMissingField { field, .. } => Problem::error(span, format!("`{field}` is missing here")),
-        Error::DuplicateMappingKey { key, .. } => {
-            let key = key.as_deref().unwrap_or("?");
-            Problem::error(span, format!("`{key}` appears here for the second time"))
-                .help("keep one of the two, or give one another name")
+fn explain(error: &Error, span: Range<usize>) -> Diagnostic {
+    let at = |message: &str, help: &str| Diagnostic::error(&span, message, help);
+    match error.without_snippet() {
+        Error::AliasError { error, .. } => explain(error, span),
+        Error::SerdeUnknownField { field, expected, .. } => {
+            let known = || format!("known keys: {}", listed(expected));
+            at(&format!("unknown key `{field}`"), &did_you_mean(field, expected).unwrap_or_else(known))
         }
-        Error::NullIntoString { .. } => {
-            Problem::error(span, "a value is missing here".into()).help("write the value, or remove the key")
+        Error::SerdeUnknownVariant { variant, expected, .. } => {
+            let help = did_you_mean(&variant.to_lowercase(), expected).unwrap_or_default();
+            at(&format!("`{variant}` is not one of {}", listed(expected)), &help)
         }
-        Error::InvalidBooleanStrict { .. } => Problem::error(span, "this is not `true` or `false`".into())
-            .help("write one of the two, without quotes"),
+        Error::SerdeMissingField { field, .. } => at(&format!("`{field}` is missing here"), ""),
+        Error::DuplicateMappingKey { key, .. } => yaml::repeated_key(&span, key.as_deref().unwrap_or("?")),
+        Error::NullIntoString { .. } => at("a value is missing here", "write the value, or remove the key"),
+        Error::InvalidBooleanStrict { .. } => {
+            at("this is not `true` or `false`", "write one of the two, without quotes")
+        }
         Error::SerdeInvalidType { expected, .. } => wrong_shape(expected, span),
-        Error::InvalidScalar { ty, .. } => Problem::error(span, format!("this is not {}", number(ty))),
+        Error::InvalidScalar { ty, .. } => at(&format!("this is not {}", number(ty)), ""),
         Error::Unexpected { expected, .. } => wrong_shape(expected, span),
         Error::ExternallyTaggedEnumExpectedScalarOrMapping { .. } => {
-            Problem::error(span, "this is not a single word".into()).help("write one word, without brackets")
+            at("this is not a single word", "write one word, without brackets")
         }
-        Error::Eof { .. } => Problem::error(span, "the file is empty".into())
-            .help("`skep init USER@HOST HOST HOST` writes an inventory to start from"),
-        Error::MultipleDocuments { .. } => Problem::error(span, "a second YAML document begins here".into())
-            .help("a file is one inventory: remove the `---`, or use a second file with `--inventory`"),
-        Error::UnknownAnchor { .. } => {
-            Problem::error(span, "this alias (`*name`) has no anchor (`&name`) above it".into())
+        Error::Eof { .. } => {
+            at("the file is empty", "`skep init USER@HOST HOST HOST` writes an inventory to start from")
         }
-        Error::Budget { .. }
-        | Error::AliasReplayLimitExceeded { .. }
-        | Error::AliasReplayStackDepthExceeded { .. }
-        | Error::AliasExpansionLimitExceeded { .. } => Problem::error(
-            span,
-            "from here on, the file is too long, too deep or has too many aliases for an inventory".into(),
-        )
-        .help(LIMITS),
-        other => {
-            Problem::error(span, format!("this is not YAML that skep can read: {}", without_place(other)))
-                .help("indent with spaces, close each bracket and quote, and put a space after each colon")
-        }
+        Error::MultipleDocuments { .. } => at(
+            "a second YAML document begins here",
+            "a file is one inventory: remove the `---`, or use a second file with `--inventory`",
+        ),
+        Error::UnknownAnchor { .. } => at("this alias (`*name`) has no anchor (`&name`) above it", ""),
+        error if is_over_limit(error) => at(
+            "from here on, the file is too long, too deep or has too many aliases for an inventory",
+            LIMITS,
+        ),
+        other => at(&format!("this is not YAML that skep can read: {}", without_place(other)), yaml::SYNTAX),
     }
 }
 
@@ -165,7 +158,7 @@ fn number(ty: &str) -> &'static str {
     }
 }
 
-fn wrong_shape(expected: &str, span: Range<usize>) -> Problem {
+fn wrong_shape(expected: &str, span: Range<usize>) -> Diagnostic {
     let (what, help) = match expected {
         "mapping start" => (
             "a mapping",
@@ -175,23 +168,7 @@ fn wrong_shape(expected: &str, span: Range<usize>) -> Problem {
         "string scalar" => ("one piece of text", "write a single value, in quotes if it contains brackets"),
         other => (other, "docs/inventory.md shows each key with an example"),
     };
-    Problem::error(span, format!("wrong type: expected {what}")).help(help)
-}
-
-fn unknown_key(field: &str, expected: &[&str], span: Range<usize>) -> Problem {
-    let problem = Problem::error(span, format!("unknown key `{field}`"));
-    match suggestion(field, expected) {
-        Some(key) => problem.help(format!("did you mean `{key}`?")),
-        None => problem.help(format!("known keys: {}", listed(expected))),
-    }
-}
-
-fn unknown_value(value: &str, expected: &[&str], span: Range<usize>) -> Problem {
-    let problem = Problem::error(span, format!("`{value}` is not one of {}", listed(expected)));
-    match suggestion(&value.to_lowercase(), expected) {
-        Some(word) => problem.help(format!("did you mean `{word}`?")),
-        None => problem,
-    }
+    Diagnostic::error(&span, format!("wrong type: expected {what}"), help)
 }
 
 fn listed(words: &[&str]) -> String {
@@ -219,19 +196,17 @@ const SYNONYMS: [(&str, &str); 15] = [
     ("fingerprint", "host_key"),
 ];
 
+/// Help for an unknown word. None if no word in `known` is close to it.
+pub(crate) fn did_you_mean(word: &str, known: &[&str]) -> Option<String> {
+    suggestion(word, known).map(|meant| format!("did you mean `{meant}`?"))
+}
+
 /// The word in `known` that the user likely meant.
 pub(crate) fn suggestion<'a>(word: &str, known: &[&'a str]) -> Option<&'a str> {
     let synonym = SYNONYMS.iter().find(|(other, _)| *other == word).map(|(_, ours)| *ours);
     let meant = synonym.or_else(|| is_secret_key(word).then_some("password"));
-    known
-        .iter()
-        .find(|key| Some(**key) == meant)
-        .or_else(|| {
-            similar::get_close_matches(word, known, 1, 0.6)
-                .first()
-                .and_then(|close| known.iter().find(|key| *key == close))
-        })
-        .copied()
+    let closest = || similar::get_close_matches(word, known, 1, 0.6).first().copied();
+    meant.filter(|meant| known.contains(meant)).or_else(closest)
 }
 
 #[cfg(test)]

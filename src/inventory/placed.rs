@@ -4,9 +4,11 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
+use serde::Serialize;
+
 use super::diagnostic::Diagnostic;
 use super::elsewhere;
-use super::model::{NodeName, Owner, Place};
+use super::model::{NodeName, Owner, Position};
 use crate::encoding;
 use crate::resource::file::sha256;
 
@@ -23,12 +25,14 @@ const LARGEST: u64 = 256 << 20;
 const LARGEST_TEXT: u64 = 64 << 10;
 
 /// Files and folders of this computer that nodes get.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Placed {
     /// Their name in the inventory.
+    #[serde(skip)]
     pub name: String,
     /// The place of the name in the file.
-    pub place: Place,
+    #[serde(skip)]
+    pub place: Position,
     /// The file or folder on this computer.
     pub from: PathBuf,
     /// Where it is on the nodes.
@@ -42,10 +46,12 @@ pub struct Placed {
     /// Whether the files are templates.
     pub template: bool,
     /// Whether it is a login for the SMB share of this name. Its text is in no plan.
+    #[serde(skip)]
     pub credentials: bool,
     /// Whether services that bind them restart after a change.
     pub restart: bool,
     /// What is in it. Read together with the inventory.
+    #[serde(skip)]
     pub files: Vec<LocalFile>,
 }
 
@@ -68,14 +74,14 @@ pub struct LocalFile {
 
 impl Placed {
     /// Reads what is in it. Links are followed as long as they stay inside.
-    pub(super) fn read(&mut self) -> Result<(), Box<Diagnostic>> {
+    pub(super) fn read(&mut self) -> Result<(), Diagnostic> {
         let about = |path: &Path, cause: String| {
             let key = match self.credentials {
                 true => format!("shares.{}.credentials", self.name),
                 false => format!("files.{}", self.name),
             };
             let help = format!("check it with `ls -l {}`, or correct `{key}`", path.display());
-            Box::new(Diagnostic::about_file(path, cause, help))
+            Diagnostic::about_file(path, cause, help)
         };
         let top = fs::canonicalize(&self.from).unwrap_or_default();
         let mut files = Vec::new();
@@ -86,7 +92,7 @@ impl Placed {
             if path.is_symlink() && !fs::canonicalize(&path).is_ok_and(|real| real.starts_with(&top)) {
                 let cause = format!("is a link that leaves {}", self.from.display());
                 let help = "replace the link by a copy, or give its target an entry of its own in `files`";
-                return Err(Box::new(Diagnostic::about_file(&path, cause, help.to_owned())));
+                return Err(Diagnostic::about_file(&path, cause, help));
             }
             let mode = mode_on_nodes(found.permissions().mode());
             // The folder itself does not count.
@@ -167,7 +173,7 @@ mod tests {
     fn placed(from: &Path, template: bool) -> Placed {
         Placed {
             name: "site".to_owned(),
-            place: Place { line: 1, column: 1 },
+            place: Position { line: 1, column: 1 },
             from: from.to_owned(),
             to: "/srv/site".into(),
             on: Vec::new(),

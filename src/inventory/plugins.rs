@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::document::{Entry, Value};
-use crate::mask::{masked, masked_arguments};
+use serde::{Serialize, Serializer};
+
+use crate::mask::masked_arguments;
 
 /// A volume plugin.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -15,26 +16,30 @@ pub struct Plugin {
 }
 
 /// The two kinds of plugins.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(untagged)]
 pub enum PluginKind {
     /// The engine runs it.
     Image {
         /// Its image.
         image: String,
         /// Its settings, as `NAME=VALUE`.
+        #[serde(serialize_with = "without_secrets")]
         settings: Vec<String>,
     },
     /// It runs beside the engine.
     Program {
         /// The program for each architecture, by dpkg's name for it.
+        #[serde(rename = "program")]
         downloads: BTreeMap<String, Download>,
         /// Its arguments.
+        #[serde(serialize_with = "without_secrets")]
         arguments: Vec<String>,
     },
 }
 
 /// Where nodes get a program from.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Download {
     /// Its address.
     pub url: String,
@@ -42,28 +47,6 @@ pub struct Download {
     pub sha256: String,
 }
 
-impl Plugin {
-    /// The plugin as it is written in an inventory.
-    pub(super) fn show(&self) -> Entry {
-        let list = |name: &str, texts: &[String]| {
-            let shown = || Value::texts(masked_arguments(texts));
-            (!texts.is_empty()).then(|| Entry::new(name, shown()))
-        };
-        let keys: Vec<Entry> = match &self.kind {
-            PluginKind::Image { image, settings } => [Entry::new("image", Value::text(image))]
-                .into_iter()
-                .chain(list("settings", settings))
-                .collect(),
-            PluginKind::Program { downloads, arguments } => {
-                let download = |(architecture, download): (&String, &Download)| {
-                    let keys = [("url", &download.url), ("sha256", &download.sha256)];
-                    let keys = keys.map(|(key, text)| Entry::new(key, Value::text(masked(text))));
-                    Entry::new(architecture, Value::Map(keys.into()))
-                };
-                let program = Value::Map(downloads.iter().map(download).collect());
-                [Entry::new("program", program)].into_iter().chain(list("arguments", arguments)).collect()
-            }
-        };
-        Entry::new(&self.name, Value::Map(keys))
-    }
+fn without_secrets<S: Serializer>(arguments: &[String], serializer: S) -> Result<S::Ok, S::Error> {
+    masked_arguments(arguments).serialize(serializer)
 }

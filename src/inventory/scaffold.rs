@@ -1,10 +1,11 @@
 //! Writes the first inventory: YAML with comments, for the hosts from the command line. It loads without changes.
 
 use std::collections::HashSet;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::Ipv4Addr;
 
+use super::address::machine;
 use super::host_arg::HostArg;
-use super::scalar::scalar;
+use super::yaml::scalar;
 
 /// Why no inventory can be written for these hosts.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -24,9 +25,7 @@ pub enum ScaffoldError {
 pub fn scaffold(name: &str, hosts: &[HostArg]) -> Result<String, ScaffoldError> {
     let first = hosts.first().ok_or(ScaffoldError::NoHosts)?;
     let mut seen = HashSet::new();
-    if let Some(twice) =
-        hosts.iter().find(|host| !seen.insert((host.host.to_lowercase(), host.port.unwrap_or(22))))
-    {
+    if let Some(twice) = hosts.iter().find(|host| !seen.insert(machine(&host.host, host.port))) {
         return Err(ScaffoldError::Twice(twice.clone()));
     }
     let user = first.user.as_deref();
@@ -97,10 +96,7 @@ fn nodes(hosts: &[HostArg], default_user: Option<&str>) -> String {
 }
 
 fn addresses(hosts: &[HostArg]) -> impl Iterator<Item = Ipv4Addr> {
-    hosts.iter().filter_map(|host| match host.host.parse() {
-        Ok(IpAddr::V4(address)) => Some(address),
-        _ => None,
-    })
+    hosts.iter().filter_map(|host| host.host.parse().ok())
 }
 
 /// Docker takes overlay networks from 10.0.0.0/8. If hosts have addresses there, the swarm needs a free part of it.

@@ -3,21 +3,31 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
+use schemars::Schema;
 use schemars::generate::SchemaSettings;
+use schemars::transform::RecursiveTransform;
 use serde_json::Value;
 
 use super::file::File;
 
 /// The schema as pretty JSON, draft 2020-12; `inventory/schema.json` is a copy of it.
 pub fn schema() -> String {
-    let schema = SchemaSettings::draft2020_12().into_generator().into_root_schema_for::<File>();
-    format!("{:#}\n", schema.as_value())
+    format!("{:#}\n", generated().as_value())
+}
+
+fn generated() -> Schema {
+    // The descriptions name the defaults. An empty list in the file's types only means that the key is missing.
+    let without_default = RecursiveTransform(|schema: &mut Schema| drop(schema.remove("default")));
+    SchemaSettings::draft2020_12()
+        .with_transform(without_default)
+        .into_generator()
+        .into_root_schema_for::<File>()
 }
 
 /// All keys that skep knows, by the section where they belong: `Node`, `Share`. `File` has the top-level keys.
 pub(super) fn keys() -> &'static BTreeMap<String, BTreeSet<String>> {
     static KEYS: LazyLock<BTreeMap<String, BTreeSet<String>>> = LazyLock::new(|| {
-        let schema = SchemaSettings::draft2020_12().into_generator().into_root_schema_for::<File>();
+        let schema = generated();
         let sections = schema.get("$defs").and_then(Value::as_object).into_iter().flatten();
         let sections =
             sections.map(|(name, section)| (name.as_str(), section)).chain([("File", schema.as_value())]);

@@ -7,12 +7,12 @@ use std::process::Stdio;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use secrecy::SecretString;
-use serde::Deserialize;
 use serde::de::{Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::{Deserialize, Serialize};
 
 /// Where a secret comes from. Use exactly one of these keys.
-#[derive(Debug, Clone, PartialEq, Eq, JsonSchema)]
-#[schemars(rename_all = "lowercase")]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
 pub enum SecretSource {
     /// An environment variable of the user's shell.
     Env(String),
@@ -55,7 +55,7 @@ pub enum SecretError {
         status: std::process::ExitStatus,
     },
     /// The first line from the source is empty or not text.
-    #[error("{0} gives no secret: its first line is empty or is not UTF-8 text")]
+    #[error("cannot read a secret from {0}: its first line is empty or is not UTF-8 text")]
     Empty(SecretSource),
 }
 
@@ -121,7 +121,8 @@ fn first_line(bytes: Vec<u8>) -> Option<SecretString> {
 
 /// What the file has in the place of a secret's source. A plain value is dropped while it is read, so that no error can
 /// show it.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(untagged)]
 pub enum Secret {
     /// A source.
     Source(SecretSource),

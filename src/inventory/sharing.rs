@@ -2,7 +2,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use super::model::{Inventory, Node, NodeName, Share, ShareMount};
+use super::model::{Inventory, Node, NodeName, Placed, Share, ShareMount};
 use super::nfs_options::address;
 use super::nfs4_path;
 use crate::resource::exports;
@@ -44,21 +44,28 @@ pub(crate) fn entries(share: &Share) -> impl Iterator<Item = exports::Entry> {
 
 /// The mount options of a share, in the form that mount(8) takes.
 pub(crate) fn mount_options(inventory: &Inventory, share: &Share, mount: &ShareMount) -> String {
-    if share.is_smb() {
-        let login = inventory.files.iter().find(|placed| placed.credentials && placed.name == share.name);
-        let login = login.map_or("guest".to_owned(), |login| format!("credentials={}", login.to.display()));
-        let options = MOUNT_OPTIONS.iter().copied().chain([login.as_str()]);
-        return options.chain(mount.options.iter().map(String::as_str)).collect::<Vec<_>>().join(",");
-    }
-    let version = nfs_version(&mount.options);
-    let vers = format!("vers={}", wanted_version(mount));
-    let options = MOUNT_OPTIONS.iter().copied().chain(version.is_none().then_some(vers.as_str()));
-    options.chain(mount.options.iter().map(String::as_str)).collect::<Vec<_>>().join(",")
+    let own = match credentials(inventory, share) {
+        Some(login) => Some(format!("credentials={}", login.to.display())),
+        None if share.is_smb() => Some("guest".to_owned()),
+        None => nfs_version(&mount.options).is_none().then(|| format!("vers={NFS_VERSION}")),
+    };
+    let more = own.iter().chain(&mount.options).map(String::as_str);
+    MOUNT_OPTIONS.iter().copied().chain(more).collect::<Vec<_>>().join(",")
+}
+
+/// The file with the login for an SMB share.
+pub(super) fn credentials<'i>(inventory: &'i Inventory, share: &Share) -> Option<&'i Placed> {
+    inventory.files.iter().find(|placed| share.is_smb() && placed.credentials && placed.name == share.name)
 }
 
 /// The source of a mount, such as `192.168.2.1:/var/shared/folder`.
 pub(crate) fn source(inventory: &Inventory, share: &Share, mount: &ShareMount) -> String {
-    let (server, path) = (server_address(inventory, share), mount.remote.display());
+    source_of(inventory, share, &mount.remote)
+}
+
+/// A path on the server of a share, in the form that mount(8) takes.
+pub(super) fn source_of(inventory: &Inventory, share: &Share, path: &Path) -> String {
+    let (server, path) = (server_address(inventory, share), path.display());
     if share.is_smb() { format!("//{server}{path}") } else { format!("{server}:{path}") }
 }
 
@@ -74,11 +81,8 @@ pub(crate) fn server_address(inventory: &Inventory, share: &Share) -> String {
 /// Options that the finished mount must show.
 pub(crate) fn required(mount: &ShareMount) -> Vec<String> {
     // For `vers=4`, the kernel shows the minor version that client and server agreed on.
-    Some(wanted_version(mount))
-        .filter(|version| *version != "4")
-        .map(|version| format!("vers={version}"))
-        .into_iter()
-        .collect()
+    let version = wanted_version(mount);
+    if version == "4" { Vec::new() } else { vec![format!("vers={version}")] }
 }
 
 /// The NFS version that a mount asks for, such as `4.2`.

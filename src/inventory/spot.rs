@@ -7,26 +7,47 @@ use std::ops::{Deref, Range};
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
-use serde_saphyr::{Location, Spanned};
+use serde::{Serialize, Serializer};
+use serde_saphyr::Spanned;
 
-use super::model::Place;
+use super::diagnostic::{Located, Location};
+use super::model::Position;
 
 /// A value and its place in the inventory file. Two are equal if their values are equal; the places do not matter.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default, Serialize)]
+#[serde(transparent)]
 pub struct Spot<T> {
     /// The value.
     pub value: T,
     /// The bytes of the file that it was read from. For an alias, the bytes of the anchored text.
+    #[serde(skip)]
     pub span: Range<usize>,
     /// Where it begins.
-    pub place: Place,
+    #[serde(skip)]
+    pub place: Position,
 }
 
 impl<T> Spot<T> {
-    /// A value that is in no file.
-    pub(super) fn nowhere(value: T) -> Self {
-        Self { value, span: 0..0, place: Place { line: 0, column: 0 } }
+    /// A value at these bytes, whose line is not known.
+    pub(super) fn new(value: T, span: Range<usize>) -> Self {
+        Self { value, span, place: Position::default() }
     }
+
+    /// Another value at the same place.
+    pub(super) fn with<U>(&self, value: impl Into<U>) -> Spot<U> {
+        Spot { value: value.into(), span: self.span.clone(), place: self.place }
+    }
+}
+
+impl<T> Located for Spot<T> {
+    fn location(&self) -> Location {
+        self.span.location()
+    }
+}
+
+/// The value without its place.
+pub(super) fn value<T: Clone>(spot: &Spot<T>) -> T {
+    spot.value.clone()
 }
 
 impl<T> Deref for Spot<T> {
@@ -48,14 +69,14 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for Spot<T> {
         let spanned = Spanned::<T>::deserialize(deserializer)?;
         Ok(Self {
             span: byte_range(&spanned.defined),
-            place: Place { line: spanned.defined.line(), column: spanned.defined.column() },
+            place: Position { line: spanned.defined.line(), column: spanned.defined.column() },
             value: spanned.value,
         })
     }
 }
 
 /// The bytes that a parser location covers. If the parser does not know them, an empty range at the start of the file.
-pub(super) fn byte_range(location: &Location) -> Range<usize> {
+pub(super) fn byte_range(location: &serde_saphyr::Location) -> Range<usize> {
     let span = location.span();
     let index = |number: Option<u64>| usize::try_from(number.unwrap_or(0)).unwrap_or(0);
     let start = index(span.byte_offset());
@@ -82,7 +103,7 @@ impl<T: JsonSchema> JsonSchema for Spot<T> {
 
 /// A mapping whose keys are the user's own names, in the order of the file.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Entries<T>(pub Vec<(Spot<String>, T)>);
+pub struct Entries<T, K = Spot<String>>(pub Vec<(K, T)>);
 
 impl<T> Default for Entries<T> {
     fn default() -> Self {
@@ -96,33 +117,40 @@ impl<T> Entries<T> {
         self.0.iter().map(|(name, value)| (name, value))
     }
 
+    /// Where this name is written.
+    pub(super) fn span_of(&self, name: &str) -> Range<usize> {
+        self.iter().find(|(key, _)| key.value == name).map_or(0..0, |(key, _)| key.span.clone())
+    }
+
     /// The value with this name.
     pub fn get(&self, name: &str) -> Option<&T> {
         self.iter().find(|(key, _)| key.value == name).map(|(_, value)| value)
     }
 }
 
-impl<'de, T: Deserialize<'de>> Deserialize<'de> for Entries<T> {
+impl<T: Serialize> Serialize for Entries<T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.iter())
+    }
+}
+
+impl<'de, T: Deserialize<'de>, K: Deserialize<'de>> Deserialize<'de> for Entries<T, K> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_map(EntriesVisitor(PhantomData))
     }
 }
 
-struct EntriesVisitor<T>(PhantomData<T>);
+struct EntriesVisitor<T, K>(PhantomData<(T, K)>);
 
-impl<'de, T: Deserialize<'de>> Visitor<'de> for EntriesVisitor<T> {
-    type Value = Entries<T>;
+impl<'de, T: Deserialize<'de>, K: Deserialize<'de>> Visitor<'de> for EntriesVisitor<T, K> {
+    type Value = Entries<T, K>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a mapping")
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-        let mut entries = Vec::new();
-        while let Some(entry) = map.next_entry()? {
-            entries.push(entry);
-        }
-        Ok(Entries(entries))
+        std::iter::from_fn(|| map.next_entry().transpose()).collect::<Result<_, _>>().map(Entries)
     }
 }
 

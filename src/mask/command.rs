@@ -17,7 +17,7 @@ const SHORT: [(&str, &str); 9] = [
 
 /// The arguments with `***` for values that look secret. An argument with blanks may be a script, and is read as one.
 pub(crate) fn masked_arguments<T: AsRef<str>>(arguments: &[T]) -> Vec<String> {
-    let mut reader = Reader::default();
+    let mut reader = ArgumentReader::default();
     let argument = |text: &str| match reader.secret_follows || text.starts_with('-') {
         true => reader.word(text),
         false => words(text).map(|word| reader.word(word)).collect::<Vec<_>>().join(" "),
@@ -40,13 +40,13 @@ fn words(script: &str) -> impl Iterator<Item = &str> {
 }
 
 #[derive(Default)]
-struct Reader {
+struct ArgumentReader {
     secret_follows: bool,
     /// The options for passwords of the programs so far.
     short: Vec<&'static str>,
 }
 
-impl Reader {
+impl ArgumentReader {
     fn word(&mut self, word: &str) -> String {
         if std::mem::take(&mut self.secret_follows) && !word.starts_with("--") {
             return MASK.to_owned();

@@ -4,8 +4,9 @@ use serde_json::{Map, Value, json};
 
 use super::load::Project;
 use super::long_form::{SHORT, UNUSED_OPTION};
-use super::tree::{self, Node, below};
+use super::merge::below;
 use super::{scalar, units};
+use crate::inventory::yaml::{self, Yaml};
 
 /// The project without inactive services and what no service uses. A dollar sign is `$$`, so it can be read again.
 pub fn config(project: &Project) -> Value {
@@ -66,18 +67,18 @@ fn resource(project: &Project, section: &str, key: &str, declared: Option<&Value
     resource.into()
 }
 
-fn value(project: &Project, path: &str, node: &Node) -> Value {
+fn value(project: &Project, path: &str, node: &Yaml) -> Value {
     match &node.value {
-        tree::Value::Null if path.ends_with("labels.*") || path.ends_with("sysctls.*") => "".into(),
-        tree::Value::Null => Value::Null,
-        tree::Value::List(items) => {
+        yaml::Value::Null if path.ends_with("labels.*") || path.ends_with("sysctls.*") => "".into(),
+        yaml::Value::Null => Value::Null,
+        yaml::Value::List(items) => {
             let mut items: Vec<_> = items.iter().map(|item| value(project, path, item)).collect();
             if path == "services.*.extra_hosts" {
                 items.sort_by_key(Value::to_string);
             }
             items.into()
         }
-        tree::Value::Map(map) => {
+        yaml::Value::Map(map) => {
             let entries = map.iter().filter_map(|entry| {
                 let path = below(path, &entry.key);
                 let value = value(project, &path, &entry.value);
@@ -88,10 +89,10 @@ fn value(project: &Project, path: &str, node: &Node) -> Value {
             map.into()
         }
         // The variables of extensions are not replaced.
-        tree::Value::Plain(text) if path.starts_with("x-") => {
+        yaml::Value::Plain(text) if path.starts_with("x-") => {
             serde_json::from_str(text).unwrap_or_else(|_| text.clone().into())
         }
-        tree::Value::Text(text) if path.starts_with("x-") => text.clone().into(),
+        yaml::Value::Text(text) if path.starts_with("x-") => text.clone().into(),
         _ => typed(project, path, node).unwrap_or_else(|| escaped(&scalar::text(node).unwrap_or_default())),
     }
 }
@@ -100,7 +101,7 @@ fn escaped(text: &str) -> Value {
     text.replace('$', "$$").into()
 }
 
-fn full_path(project: &Project, node: &Node) -> Value {
+fn full_path(project: &Project, node: &Yaml) -> Value {
     escaped(&project.path(node).to_string_lossy())
 }
 
@@ -135,7 +136,7 @@ fn is_shown(path: &str, value: &Value) -> bool {
 }
 
 /// Adds what Compose fills in.
-fn complete(project: &Project, path: &str, node: &Node, map: &mut Map<String, Value>) {
+fn complete(project: &Project, path: &str, node: &Yaml, map: &mut Map<String, Value>) {
     let text = |key: &str| node.get(key).and_then(scalar::text).unwrap_or_default();
     let defaults = match path {
         "services.*" if !map.contains_key("network_mode") => vec![("networks", json!({ "default": null }))],
@@ -160,7 +161,7 @@ fn complete(project: &Project, path: &str, node: &Node, map: &mut Map<String, Va
 }
 
 /// The value of a key that is not plain text.
-fn typed(project: &Project, path: &str, node: &Node) -> Option<Value> {
+fn typed(project: &Project, path: &str, node: &Yaml) -> Option<Value> {
     let text = scalar::text(node)?;
     let mut keys = path.rsplit('.');
     Some(match (keys.next()?, keys.next()?) {

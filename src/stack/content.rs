@@ -7,7 +7,7 @@ use secrecy::{ExposeSecret, SecretSlice};
 
 use super::convert::{Content, FileObject};
 use super::load::Project;
-use super::source::Problem;
+use crate::inventory::Diagnostic;
 
 /// The largest config that engines accept, in bytes.
 const LARGEST_CONFIG: usize = 1_023_999;
@@ -26,8 +26,8 @@ pub async fn read(
     project: &Project,
     object: &FileObject,
     is_secret: bool,
-) -> Result<SecretSlice<u8>, Problem> {
-    let odd = |message: String, help: &str| Problem::error(&object.place, message, help);
+) -> Result<SecretSlice<u8>, Diagnostic> {
+    let odd = |message: String, help: &str| Diagnostic::error(&object.place, message, help);
     let bytes = match object.content.as_ref() {
         None | Some(Content::Driver) => return Ok(Vec::new().into()),
         Some(Content::Text(text)) => text.clone().into_bytes(),

@@ -3,9 +3,8 @@
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
-use super::source::Problem;
-use super::tree::Place;
 use super::variables::{Lookup, VariableProblem, expand};
+use crate::inventory::{Diagnostic, Location};
 use crate::mask::is_secret_name;
 
 /// Values by their names.
@@ -25,7 +24,7 @@ pub(crate) struct EnvFile<'a> {
 
 impl EnvFile<'_> {
     /// Adds the variables to `found`. Ends at the first line that cannot be read.
-    pub(crate) fn read(&self, found: &mut Variables, problems: &mut Vec<Problem>) {
+    pub(crate) fn read(&self, found: &mut Variables, problems: &mut Vec<Diagnostic>) {
         let inserted = Cell::new(0);
         let mut rest = skip_comments(self.text);
         while !rest.is_empty() {
@@ -34,13 +33,13 @@ impl EnvFile<'_> {
                 Ok(read) => read,
                 Err(message) => {
                     let help = "write `NAME=value`, with quotes around a value of several lines, and `#` before a comment";
-                    return problems.push(Problem::error(&place, message, help));
+                    return problems.push(Diagnostic::error(&place, message, help));
                 }
             };
             if rest[..rest.len() - after.len()].lines().any(|line| line.trim_end().contains('\r')) {
                 let message =
                     "a carriage return alone does not end a line, so what follows it is part of this value";
-                problems.push(Problem::warning(
+                problems.push(Diagnostic::warning(
                     &place,
                     message,
                     "save the file with the line ends of Linux or Windows",
@@ -55,7 +54,7 @@ impl EnvFile<'_> {
             let (value, faults) = value.map(|value| expand(&value, &known)).unzip();
             if inserted.get() > MAX_INSERTED {
                 let message = "up to here, variables have inserted more than 64 MiB";
-                return problems.push(Problem::error(&place, message, "put large values into configs"));
+                return problems.push(Diagnostic::error(&place, message, "put large values into configs"));
             }
             problems.extend(faults.into_iter().flatten().map(|fault| problem(fault, name, &place)));
             found.extend(value.or_else(|| (self.lookup)(name)).map(|value| (name.to_owned(), value)));
@@ -73,9 +72,9 @@ impl EnvFile<'_> {
     }
 
     /// The place of the name at the start of `rest`.
-    fn place(&self, rest: &str) -> Place {
+    fn place(&self, rest: &str) -> Location {
         let start = self.text.len() - rest.len();
-        Place { file: self.file, span: start..start + name_end(rest) }
+        Location { file: self.file, span: start..start + name_end(rest) }
     }
 }
 
@@ -88,17 +87,23 @@ pub(super) fn without_values(text: &str) -> String {
     text.split('\n').map(hide).collect::<Vec<_>>().join("\n")
 }
 
-fn problem(fault: VariableProblem, of: &str, place: &Place) -> Problem {
+fn problem(fault: VariableProblem, of: &str, place: &Location) -> Diagnostic {
     let help = "put the value in single quotes if its `$` is text";
     match fault {
         VariableProblem::Unset { name, .. } => {
             // In `PASSWORD=pa$word`, the name is a part of the secret.
             let name = if is_secret_name(of) { "a variable".to_owned() } else { format!("`{name}`") };
-            Problem::warning(place, format!("{name} in the value of `{of}` is not set, so it is empty"), help)
+            Diagnostic::warning(
+                place,
+                format!("{name} in the value of `{of}` is not set, so it is empty"),
+                help,
+            )
         }
-        VariableProblem::Invalid { .. } => {
-            Problem::error(place, format!("a `${{` in the value of `{of}` does not begin a variable"), help)
-        }
+        VariableProblem::Invalid { .. } => Diagnostic::error(
+            place,
+            format!("a `${{` in the value of `{of}` does not begin a variable"),
+            help,
+        ),
         required @ VariableProblem::Required { .. } => required.at(place),
     }
 }
@@ -183,7 +188,7 @@ mod tests {
 
     use super::*;
 
-    fn read(text: &str) -> (Variables, Vec<Problem>) {
+    fn read(text: &str) -> (Variables, Vec<Diagnostic>) {
         let (mut found, mut problems) = Default::default();
         EnvFile { text, file: 0, lookup: &|_| None }.read(&mut found, &mut problems);
         (found, problems)
@@ -206,7 +211,7 @@ mod tests {
         fn every_problem_has_a_place_in_the_shown_text(text in "[Aé0=:#$\\\\{}\"' \n]{0,40}") {
             let shown = without_values(&text);
             for problem in read(&text).1 {
-                prop_assert!(shown.get(problem.place.span).is_some());
+                prop_assert!(shown.get(problem.span).is_some());
             }
         }
     }

@@ -33,7 +33,7 @@ pub(super) fn fit(spec: &mut Value, running: Option<&Value>, nodes: &[Value]) ->
             let mut names: Vec<_> = old.into_iter().map(node_name).collect();
             names.sort_unstable();
             let message = format!(
-                "{}: `{key}` needs engine {needed}, so it has no effect with that of {}",
+                "{}: `{key}` needs engine {needed}, so it has no effect with the engine of {}",
                 text(&spec["Name"]),
                 list(&names)
             );

@@ -164,7 +164,7 @@ fn taken_ports(spec: &Value, nodes: &[Value], seen: &BTreeMap<NodeName, Seen>) -
     findings
 }
 
-const OTHER_PORT: &str = "publish another port, or let that program give it up";
+const OTHER_PORT: &str = "publish another port, or move that program to another port";
 
 /// The nodes on which a service may publish ports.
 fn publishers(spec: &Value, nodes: &[Value]) -> Vec<NodeName> {

@@ -47,12 +47,12 @@ pub fn missing(plugin: &Plugin, seen: &Seen) -> Result<Option<VolumeAction>, Str
         PluginKind::Program { downloads, arguments } => {
             let download = downloads.get(&seen.architecture).ok_or_else(|| seen.architecture.clone())?;
             let state = program::state(&seen.programs, &name, &download.sha256, arguments);
-            Ok((state != program::State::Current).then(|| VolumeAction::Program {
+            Ok((state != program::Installation::Current).then(|| VolumeAction::Program {
                 name,
                 url: download.url.clone(),
                 sha256: download.sha256.clone(),
                 arguments: arguments.clone(),
-                update: state == program::State::Other,
+                update: state == program::Installation::Other,
             }))
         }
     }

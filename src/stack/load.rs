@@ -10,11 +10,11 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use super::env_file::Variables;
-use super::source::{Problem, Source, Sources};
-use super::tree::{Node, Place};
-use super::{long_form, merge, scalar, variables, yaml};
+use super::source::{Source, Sources};
+use super::{long_form, merge, scalar, variables};
 use crate::encoding;
-use crate::inventory::Severity;
+use crate::inventory::yaml::{self, Dialect, Yaml};
+use crate::inventory::{Diagnostic, Location};
 
 /// The largest file, in bytes. The largest real ones have a tenth of this.
 const MAX_BYTES: u64 = 4 << 20;
@@ -41,11 +41,11 @@ pub struct Project {
     /// The name of the stack.
     pub name: String,
     /// The merged content of all files.
-    pub root: Node,
+    pub root: Yaml,
     /// The files that were read.
     pub sources: Sources,
     /// Errors and warnings about the files.
-    pub problems: Vec<Problem>,
+    pub problems: Vec<Diagnostic>,
     /// The variables of the caller and of files.
     pub variables: BTreeMap<String, String>,
 }
@@ -60,29 +60,29 @@ impl Project {
 
     /// Whether the files have no errors. They may have warnings.
     pub fn is_usable(&self) -> bool {
-        !self.problems.iter().any(|problem| problem.severity == Severity::Error)
+        !self.problems.iter().any(Diagnostic::is_error)
     }
 
     /// Whether a service belongs to the stack. If it has `profiles`, `COMPOSE_PROFILES` must name one of them.
-    pub(super) fn is_active(&self, service: &Node) -> bool {
+    pub(super) fn is_active(&self, service: &Yaml) -> bool {
         is_active(service, &self.variables)
     }
 
     /// The path that a value names. A relative one starts from the folder of its file.
-    pub(super) fn path(&self, written: &Node) -> PathBuf {
+    pub(super) fn path(&self, written: &Yaml) -> PathBuf {
         path(written, &self.sources, &self.variables)
     }
 }
 
-fn is_active(service: &Node, variables: &Variables) -> bool {
-    let own = service.get("profiles").map_or(&[][..], Node::items);
+fn is_active(service: &Yaml, variables: &Variables) -> bool {
+    let own = service.get("profiles").map_or(&[][..], Yaml::items);
     let mut wanted =
         variables.get("COMPOSE_PROFILES").into_iter().flat_map(|wanted| wanted.split(',')).map(str::trim);
     own.is_empty()
         || wanted.any(|wanted| wanted == "*" || own.iter().filter_map(scalar::text).any(|own| own == wanted))
 }
 
-fn path(written: &Node, sources: &Sources, variables: &Variables) -> PathBuf {
+fn path(written: &Yaml, sources: &Sources, variables: &Variables) -> PathBuf {
     let text = scalar::text(written).unwrap_or_default();
     let home = text.strip_prefix('~').zip(variables.get("HOME").filter(|home| !home.is_empty()));
     let at_home = home.map(|(rest, home)| format!("{home}{rest}"));
@@ -109,21 +109,21 @@ pub fn load(request: &Request) -> Project {
 #[derive(Default)]
 struct Loader {
     sources: Sources,
-    problems: Vec<Problem>,
+    problems: Vec<Diagnostic>,
     variables: Rc<Variables>,
     /// The variables of each compose file, by its number. An included project has its own.
     scopes: BTreeMap<usize, Rc<Variables>>,
     /// The files that are being included, each by the one before it.
     chain: Vec<PathBuf>,
     /// The files that `extends` has named.
-    bases: BTreeMap<PathBuf, Rc<Node>>,
+    bases: BTreeMap<PathBuf, Rc<Yaml>>,
 }
 
 impl Loader {
-    fn project(mut self, documents: Vec<Node>, name: Option<String>) -> Project {
+    fn project(mut self, documents: Vec<Yaml>, name: Option<String>) -> Project {
         let mut root = self.merged(documents);
         merge::settle("", &mut root);
-        for service in root.get_mut("services").into_iter().flat_map(Node::entries_mut) {
+        for service in root.get_mut("services").into_iter().flat_map(Yaml::entries_mut) {
             if is_active(&service.value, &self.variables) {
                 self.environment(&mut service.value);
             }
@@ -139,19 +139,19 @@ impl Loader {
     }
 
     /// Follows the references of each document, and merges the documents.
-    fn merged(&mut self, documents: Vec<Node>) -> Node {
-        documents.into_iter().fold(Node::map(&Place::default()), |base, mut document| {
+    fn merged(&mut self, documents: Vec<Yaml>) -> Yaml {
+        documents.into_iter().fold(Yaml::map(&Location::default()), |base, mut document| {
             self.extend_services(&mut document);
             merge::merge("", base, self.include(document))
         })
     }
 
-    fn path(&self, written: &Node) -> PathBuf {
+    fn path(&self, written: &Yaml) -> PathBuf {
         path(written, &self.sources, &self.variables)
     }
 
     /// Reads a text file. If that fails, reports a problem at `named`, the place that names the file.
-    fn text(&mut self, path: &Path, named: Option<&Place>) -> Option<String> {
+    fn text(&mut self, path: &Path, named: Option<&Location>) -> Option<String> {
         let mut bytes = Vec::new();
         let read = match path.as_os_str() == "-" {
             true => std::io::stdin().take(MAX_BYTES + 1).read_to_end(&mut bytes),
@@ -175,40 +175,39 @@ impl Loader {
         };
         let place = named.cloned().unwrap_or_else(|| {
             let source = Source { path: path.to_owned(), text: String::new(), folder: PathBuf::new() };
-            Place { file: self.sources.add(source), span: 0..0 }
+            Location { file: self.sources.add(source), span: 0..0 }
         });
-        self.problems.push(Problem::error(&place, message, help));
+        self.problems.push(Diagnostic::error(&place, message, help));
         None
     }
 
     /// The documents of a compose file, whose relative paths start from `folder`.
-    fn file(&mut self, path: &Path, folder: &Path, named: Option<&Place>) -> Vec<Node> {
+    fn file(&mut self, path: &Path, folder: &Path, named: Option<&Location>) -> Vec<Yaml> {
         self.text(path, named).map(|text| self.parse(&text, path, folder)).unwrap_or_default()
     }
 
     /// The documents of a text, without variables and short forms.
-    fn parse(&mut self, text: &str, path: &Path, folder: &Path) -> Vec<Node> {
+    fn parse(&mut self, text: &str, path: &Path, folder: &Path) -> Vec<Yaml> {
         let file = self.sources.add(Source {
             path: path.to_owned(),
             text: text.to_owned(),
             folder: folder.to_owned(),
         });
-        let mut documents =
-            yaml::documents(text, file).map_err(|problem| self.problems.push(problem)).unwrap_or_default();
+        let mut documents = yaml::documents(text, Dialect::Compose(file))
+            .map_err(|problem| self.problems.push(problem))
+            .unwrap_or_default();
         for root in &mut documents {
             if root.as_map().is_none() {
                 let help = "a compose file begins with `services:`";
-                self.problems.push(Problem::error(&root.place, "this is not a compose file", help));
+                self.problems.push(Diagnostic::error(root, "this is not a compose file", help));
             }
             self.choose_name(root, folder);
             variables::substitute(root, text, &|name| self.variables.get(name).cloned(), &mut self.problems);
             for section in root.entries_mut().iter_mut().filter(|section| !section.key.starts_with("x-")) {
                 let expand = if section.key == "services" { long_form::service } else { long_form::resource };
-                section
-                    .value
-                    .entries_mut()
-                    .iter_mut()
-                    .for_each(|entry| expand(&mut entry.value, &mut self.problems));
+                for entry in section.value.entries_mut() {
+                    expand(&mut entry.value, &mut self.problems);
+                }
             }
         }
         self.scopes.insert(file, Rc::clone(&self.variables));
@@ -216,7 +215,7 @@ impl Loader {
     }
 
     /// Names the project after `name` or after its folder, unless it has a name.
-    fn choose_name(&mut self, root: &Node, folder: &Path) {
+    fn choose_name(&mut self, root: &Yaml, folder: &Path) {
         if self.variables.contains_key(NAME) {
             return;
         }

@@ -30,7 +30,7 @@ pub struct Logins {
 impl Logins {
     /// Warns of the logins that could not be read.
     pub fn warnings(&self) -> Vec<Finding> {
-        let help = "skep goes on without this login; check it with `docker login`";
+        let help = "skep continues without this login; check it with `docker login`";
         self.faults().into_iter().map(|fault| Finding::new(&[], fault, help)).collect()
     }
 

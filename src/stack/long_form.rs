@@ -3,9 +3,9 @@
 
 use super::ports;
 use super::scalar;
-use super::source::Problem;
-use super::tree::{Mark, Node, Place, Value};
 use super::units;
+use crate::inventory::yaml::{Mark, Value, Yaml};
+use crate::inventory::{Diagnostic, Location};
 
 /// Keys that take a mapping, or a list of `NAME=value` with the same meaning.
 const PAIRS: [&str; 5] = ["environment", "labels", "sysctls", "annotations", "driver_opts"];
@@ -20,14 +20,14 @@ pub(super) const UNUSED_OPTION: &str = "x-skep-unused-option";
 pub(super) const SHORT: &str = "x-skep-short";
 
 /// Expands the short forms of a service. Adds a problem for each value that cannot be read.
-pub(super) fn service(service: &mut Node, problems: &mut Vec<Problem>) {
+pub(super) fn service(service: &mut Yaml, problems: &mut Vec<Diagnostic>) {
     resource(service, problems);
     for key in LISTS {
         change(service, key, as_list);
     }
     change(service, "extra_hosts", |node| list_of(hosts(node), problems, host));
     change(service, "networks", |node| {
-        mapping(node, problems, |name, place| (name, Node::new(Value::Null, place)))
+        mapping(node, problems, |name, place| (name, Yaml::new(Value::Null, place)))
     });
     change(service, "depends_on", |node| mapping(node, problems, dependency));
     for key in ["command", "entrypoint"] {
@@ -39,126 +39,114 @@ pub(super) fn service(service: &mut Node, problems: &mut Vec<Problem>) {
         change(service, key, |node| list_of(node, problems, file));
     }
 
-    change(service, "healthcheck", |mut node| {
-        change(&mut node, "test", health_test);
-        node
-    });
-    change(service, "deploy", |mut node| {
-        resource(&mut node, problems);
-        node
-    });
+    if let Some(check) = service.get_mut("healthcheck") {
+        change(check, "test", health_test);
+    }
+    if let Some(deploy) = service.get_mut("deploy") {
+        resource(deploy, problems);
+    }
 }
 
 /// Expands the short forms of a network, volume, config or secret.
-pub(super) fn resource(resource: &mut Node, problems: &mut Vec<Problem>) {
+pub(super) fn resource(resource: &mut Yaml, problems: &mut Vec<Diagnostic>) {
     for key in PAIRS {
         change(resource, key, |node| mapping(node, problems, pair));
     }
 }
 
-fn change(node: &mut Node, key: &str, with: impl FnOnce(Node) -> Node) {
-    if let Value::Map(map) = &mut node.value
-        && let Some(entry) = map.0.iter_mut().find(|entry| entry.key == key)
-    {
-        let empty = Node::new(Value::Null, &entry.value.place);
-        let old = std::mem::replace(&mut entry.value, empty);
-        let mark = old.mark;
-        entry.value = with(old);
-        entry.value.mark = mark;
+fn change(node: &mut Yaml, key: &str, with: impl FnOnce(Yaml) -> Yaml) {
+    if let Some(value) = node.get_mut(key) {
+        *value = Yaml { mark: value.mark, ..with(std::mem::take(value)) };
     }
 }
 
-fn as_list(node: Node) -> Node {
-    match node.value {
-        Value::Plain(_) | Value::Text(_) => {
-            let place = node.place.clone();
-            Node::new(Value::List(vec![node]), &place)
-        }
-        _ => node,
-    }
+fn as_list(node: Yaml) -> Yaml {
+    if scalar::text(&node).is_some() { Yaml::new(Value::List(vec![node.clone()]), &node) } else { node }
+}
+
+/// A mapping of texts.
+fn texts<const N: usize>(pairs: [(&str, Option<&str>); N], place: &Location) -> Yaml {
+    Yaml::of_pairs(pairs.into_iter().filter_map(|(key, text)| Some((key, Yaml::text(text?, place)))), place)
 }
 
 /// Turns a list of texts into a mapping.
-fn mapping(node: Node, problems: &mut Vec<Problem>, read: impl Fn(String, &Place) -> (String, Node)) -> Node {
+fn mapping(
+    node: Yaml,
+    problems: &mut Vec<Diagnostic>,
+    read: impl Fn(String, &Location) -> (String, Yaml),
+) -> Yaml {
     let Value::List(items) = &node.value else { return node };
     let pairs = items.iter().filter(|item| item.mark != Some(Mark::Reset)).filter_map(|item| {
         let text = scalar::text(item);
         if text.is_none() {
             let help =
                 "remove the `- ` before each name to get a mapping, or put quotes around the whole item";
-            problems.push(Problem::error(
-                &item.place,
-                "an item of this list must be one piece of text",
-                help,
-            ));
+            problems.push(Diagnostic::error(item, "an item of this list must be one piece of text", help));
         }
         Some(read(text?, &item.place))
     });
-    Node::of_pairs(pairs, &node.place)
+    Yaml::of_pairs(pairs, &node.place)
 }
 
 /// Reads `A=1`, or `B` without a value.
-fn pair(text: String, place: &Place) -> (String, Node) {
+fn pair(text: String, place: &Location) -> (String, Yaml) {
     match text.split_once('=') {
-        Some((name, value)) => (name.to_owned(), Node::text(value, place)),
-        None => (text, Node::new(Value::Null, place)),
+        Some((name, value)) => (name.to_owned(), Yaml::text(value, place)),
+        None => (text, Yaml::new(Value::Null, place)),
     }
 }
 
-fn dependency(name: String, place: &Place) -> (String, Node) {
-    let pairs = [("condition", "service_started"), ("required", "true")];
-    (name, Node::of_pairs(pairs.map(|(key, value)| (key.to_owned(), Node::text(value, place))), place))
+fn dependency(name: String, place: &Location) -> (String, Yaml) {
+    (name, texts([("condition", Some("service_started")), ("required", Some("true"))], place))
 }
 
 /// Turns a mapping of `extra_hosts` into a sorted list.
-fn hosts(node: Node) -> Node {
+fn hosts(node: Yaml) -> Yaml {
     let Value::Map(map) = &node.value else { return node };
     let mut hosts = Vec::new();
     for entry in map.iter() {
         for address in entry.value.as_list().unwrap_or(std::slice::from_ref(&entry.value)) {
-            hosts.push(Node::text(
-                format!("{}:{}", entry.key, scalar::text(address).unwrap_or_default()),
-                &entry.place,
-            ));
+            let address = scalar::text(address).unwrap_or_default();
+            hosts.push(Yaml::text(format!("{}:{address}", entry.key), entry));
         }
     }
     hosts.sort_by_key(scalar::text);
-    Node::new(Value::List(hosts), &node.place)
+    Yaml::new(Value::List(hosts), &node.place)
 }
 
 /// Writes a host as `NAME:ADDRESS`.
-fn host(item: &Node, text: &str) -> Result<Vec<Node>, Problem> {
+fn host(item: &Yaml, text: &str) -> Result<Vec<Yaml>, Diagnostic> {
     let (name, address) = text.split_once('=').or_else(|| text.split_once(':')).unwrap_or((text, ""));
     if name.is_empty() || address.is_empty() {
         let lacks = if name.is_empty() { "name" } else { "address" };
-        return Err(Problem::error(&item.place, format!("`{text}` has no {lacks}"), "write `NAME=ADDRESS`"));
+        return Err(Diagnostic::error(item, format!("`{text}` has no {lacks}"), "write `NAME=ADDRESS`"));
     }
-    Ok(vec![Node::text(format!("{name}:{}", address.trim_matches(['[', ']'])), &item.place)])
+    Ok(vec![Yaml::text(format!("{name}:{}", address.trim_matches(['[', ']'])), &item.place)])
 }
 
-fn command(node: Node, problems: &mut Vec<Problem>) -> Node {
+fn command(node: Yaml, problems: &mut Vec<Diagnostic>) -> Yaml {
     let Some(text) = scalar::text(&node) else { return node };
     let Some(words) = units::words(&text) else {
         let help = "close each quote, or write the command as a list: `[\"sh\", \"-c\", \"…\"]`";
-        problems.push(Problem::error(&node.place, "a quote in this command is not closed", help));
+        problems.push(Diagnostic::error(&node, "a quote in this command is not closed", help));
         return node;
     };
-    let words = words.into_iter().map(|word| Node::text(word, &node.place)).collect();
-    Node::new(Value::List(words), &node.place)
+    let words = words.into_iter().map(|word| Yaml::text(word, &node.place)).collect();
+    Yaml::new(Value::List(words), &node.place)
 }
 
-fn health_test(node: Node) -> Node {
+fn health_test(node: Yaml) -> Yaml {
     let Some(text) = scalar::text(&node) else { return node };
-    let words = ["CMD-SHELL", &text].map(|word| Node::text(word, &node.place));
-    Node::new(Value::List(words.into()), &node.place)
+    let words = ["CMD-SHELL", &text].map(|word| Yaml::text(word, &node.place));
+    Yaml::new(Value::List(words.into()), &node.place)
 }
 
-fn with_port_defaults(mut node: Node) -> Node {
+fn with_port_defaults(mut node: Yaml) -> Yaml {
     let Value::List(ports) = &mut node.value else { return node };
     for port in ports {
         for (key, value) in [("protocol", "tcp"), ("mode", "ingress")] {
             if port.get(key).is_none() {
-                port.set(key, Node::text(value, &port.place));
+                port.set(key, Yaml::text(value, &port.place));
             }
         }
     }
@@ -166,10 +154,10 @@ fn with_port_defaults(mut node: Node) -> Node {
 }
 
 fn list_of(
-    node: Node,
-    problems: &mut Vec<Problem>,
-    read: impl Fn(&Node, &str) -> Result<Vec<Node>, Problem>,
-) -> Node {
+    node: Yaml,
+    problems: &mut Vec<Diagnostic>,
+    read: impl Fn(&Yaml, &str) -> Result<Vec<Yaml>, Diagnostic>,
+) -> Yaml {
     let Value::List(items) = node.value else { return node };
     let mut written_out = Vec::new();
     for item in items.into_iter().filter(|item| item.mark != Some(Mark::Reset)) {
@@ -181,35 +169,34 @@ fn list_of(
             },
         }
     }
-    Node::new(Value::List(written_out), &node.place)
+    Yaml::new(Value::List(written_out), &node.place)
 }
 
-fn port(item: &Node, text: &str) -> Result<Vec<Node>, Problem> {
+fn port(item: &Yaml, text: &str) -> Result<Vec<Yaml>, Diagnostic> {
     let Some(short) = ports::read(text) else {
         let help = "write `PUBLISHED:TARGET`, such as `8080:80`; add `/udp` for UDP";
-        return Err(Problem::error(&item.place, format!("`{text}` is not a port"), help));
+        return Err(Diagnostic::error(item, format!("`{text}` is not a port"), help));
     };
-    let port = |port: ports::Port| {
-        let mut node = Node::map(&item.place);
-        let mut set = |key: &str, value: String| node.set(key, Node::text(value, &item.place));
-        set("target", port.target.to_string());
-        if let Some(published) = port.published {
-            set("published", published);
-        }
-        set("protocol", port.protocol);
-
-        if let Some(address) = &short.address {
-            set("host_ip", address.clone());
-        }
-        node
+    let port = |port: ports::ShortPort| {
+        let (target, published) = (port.target.to_string(), port.published.as_deref());
+        let (protocol, address) = (Some(&*port.protocol), short.address.as_deref());
+        texts(
+            [
+                ("target", Some(&target)),
+                ("published", published),
+                ("protocol", protocol),
+                ("host_ip", address),
+            ],
+            &item.place,
+        )
     };
     Ok(short.ports.into_iter().map(port).collect())
 }
 
-fn volume(item: &Node, text: &str) -> Result<Vec<Node>, Problem> {
+fn volume(item: &Yaml, text: &str) -> Result<Vec<Yaml>, Diagnostic> {
     let odd = |why: &str| {
         let help = "write `SOURCE:TARGET`; add `:ro` to mount it read-only";
-        Problem::error(&item.place, format!("`{text}` is not a volume: {why}"), help)
+        Diagnostic::error(item, format!("`{text}` is not a volume: {why}"), help)
     };
     let parts: Vec<&str> = text.split(':').collect();
     if parts.iter().any(|part| part.is_empty()) {
@@ -222,14 +209,10 @@ fn volume(item: &Node, text: &str) -> Result<Vec<Node>, Problem> {
         _ => return Err(odd("it has too many colons")),
     };
     let is_path = source.is_some_and(|source| source.starts_with(['.', '/', '~']));
-    let mut node = Node::map(&item.place);
-    let word = |word: &str| Node::text(word, &item.place);
-    node.set("type", word(if is_path { "bind" } else { "volume" }));
-    if let Some(source) = source {
-        node.set("source", word(source));
-    }
-    node.set("target", word(target));
-    let mut inner = Node::map(&item.place);
+    let kind = if is_path { "bind" } else { "volume" };
+    let mut node = texts([("type", Some(kind)), ("source", source), ("target", Some(target))], &item.place);
+    let word = |word: &str| Yaml::text(word, item);
+    let mut inner = Yaml::map(&item.place);
     for option in options.split(',') {
         match option {
             "ro" => node.set("read_only", word("true")),
@@ -244,16 +227,14 @@ fn volume(item: &Node, text: &str) -> Result<Vec<Node>, Problem> {
         }
     }
     if !inner.entries().is_empty() {
-        node.set(if is_path { "bind" } else { "volume" }, inner);
+        node.set(kind, inner);
     }
     node.set(SHORT, word("true"));
     Ok(vec![node])
 }
 
-fn file(item: &Node, text: &str) -> Result<Vec<Node>, Problem> {
-    let mut node = Node::map(&item.place);
-    node.set("source", Node::text(text, &item.place));
-    Ok(vec![node])
+fn file(item: &Yaml, text: &str) -> Result<Vec<Yaml>, Diagnostic> {
+    Ok(vec![texts([("source", Some(text))], &item.place)])
 }
 
 #[cfg(test)]
@@ -261,8 +242,10 @@ mod tests {
     use super::*;
 
     /// The service with expanded short forms, and the problems.
-    fn written_out(text: &str) -> (Node, Vec<Problem>) {
-        let mut node = crate::stack::yaml::read(text, 0).expect(text);
+    fn written_out(text: &str) -> (Yaml, Vec<Diagnostic>) {
+        let mut node = crate::inventory::yaml::documents(text, crate::inventory::yaml::Dialect::Compose(0))
+            .expect(text)
+            .remove(0);
         let mut problems = Vec::new();
         service(&mut node, &mut problems);
         (node, problems)

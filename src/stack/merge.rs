@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use std::path::Path;
 
 use super::scalar;
-use super::tree::{Entry, Map, Mark, Node, Value, below, joined};
+use crate::inventory::yaml::{Mark, Pair, Value, Yaml, joined};
 
 /// The path of a service.
 pub(super) const SERVICE: &str = "services.*";
@@ -41,12 +41,36 @@ const SETS: [&str; 14] = [
     "tmpfs",
 ];
 
+/// The path of a key in a compose file, with `*` for names that users choose: `services.*.ulimits.*.soft`.
+pub(super) fn below(path: &str, key: &str) -> String {
+    const NAMED: [&str; 11] = [
+        "services",
+        "networks",
+        "depends_on",
+        "ulimits",
+        "environment",
+        "labels",
+        "sysctls",
+        "annotations",
+        "options",
+        "driver_opts",
+        "args",
+    ];
+    let last = path.rsplit('.').next().unwrap_or(path);
+    match path {
+        "" => key.to_owned(),
+        "volumes" | "configs" | "secrets" => format!("{path}.*"),
+        _ if NAMED.contains(&last) => format!("{path}.*"),
+        _ => format!("{path}.{key}"),
+    }
+}
+
 fn in_service(path: &str) -> &str {
     path.strip_prefix("services.*.").unwrap_or_default()
 }
 
 /// The name that identifies an item of a list. A later item with the same name replaces it.
-fn name(path: &str, item: &Node) -> Option<String> {
+fn name(path: &str, item: &Yaml) -> Option<String> {
     let part = |key: &str| item.get(key).and_then(scalar::text);
     let file = |folder: &str| {
         Some(Path::new(folder).join(part("target").or_else(|| part("source"))?).display().to_string())
@@ -65,13 +89,13 @@ fn name(path: &str, item: &Node) -> Option<String> {
 }
 
 /// Merges `over` into `base`, which both stand at `path`. The tags of `over` stay, for the files before `base`.
-pub(super) fn merge(path: &str, mut base: Node, over: Node) -> Node {
+pub(super) fn merge(path: &str, mut base: Yaml, over: Yaml) -> Yaml {
     settle(path, &mut base);
     merge_into(path, &mut base, over);
     base
 }
 
-fn merge_into(path: &str, base: &mut Node, over: Node) {
+fn merge_into(path: &str, base: &mut Yaml, over: Yaml) {
     let key = in_service(path);
     if over.mark.is_some() || REPLACED.contains(&key) || (key == "logging" && different_drivers(base, &over))
     {
@@ -80,13 +104,13 @@ fn merge_into(path: &str, base: &mut Node, over: Node) {
     }
     match (&mut base.value, over.value) {
         (_, Value::Null) => return,
-        (Value::Map(Map(old)), Value::Map(Map(new))) => {
+        (Value::Map(old), Value::Map(new)) => {
             let join =
-                |old: &mut Entry, new: Entry| merge_into(&below(path, &new.key), &mut old.value, new.value);
+                |old: &mut Pair, new: Pair| merge_into(&below(path, &new.key), &mut old.value, new.value);
             *old = joined(old.drain(..).chain(new), |entry| Some(entry.key.clone()), join);
         }
         (Value::List(old), Value::List(new)) if path == "networks.*.ipam.config" => {
-            let subnet = |pool: &Node| scalar::text(pool.get("subnet")?);
+            let subnet = |pool: &Yaml| scalar::text(pool.get("subnet")?);
             old.retain(|pool| new.iter().any(|other| subnet(other) == subnet(pool)));
             *old = joined(old.drain(..).chain(new), subnet, |old, new| merge_into(path, old, new));
         }
@@ -99,24 +123,24 @@ fn merge_into(path: &str, base: &mut Node, over: Node) {
     base.place = over.place;
 }
 
-fn mark_taken_ports(old: &mut [Node], new: &[Node]) {
+fn mark_taken_ports(old: &mut [Yaml], new: &[Yaml]) {
     let published =
-        |port: &Node| scalar::text(port.get("published")?).zip(scalar::text(port.get("protocol")?));
+        |port: &Yaml| scalar::text(port.get("published")?).zip(scalar::text(port.get("protocol")?));
     let taken: HashSet<_> = new.iter().filter_map(published).collect();
     for port in old.iter_mut().filter(|port| published(port).is_some_and(|port| taken.contains(&port))) {
         port.mark = Some(Mark::PortTaken);
     }
 }
 
-fn different_drivers(base: &Node, over: &Node) -> bool {
-    let driver = |node: &Node| node.get("driver").and_then(scalar::text);
+fn different_drivers(base: &Yaml, over: &Yaml) -> bool {
+    let driver = |node: &Yaml| node.get("driver").and_then(scalar::text);
     matches!((driver(base), driver(over)), (Some(base), Some(over)) if base != over)
 }
 
 /// Ends merging: removes the tags, the values with `!reset`, and the items that later ones replace.
-pub(super) fn settle(path: &str, node: &mut Node) {
+pub(super) fn settle(path: &str, node: &mut Yaml) {
     match &mut node.value {
-        Value::Map(Map(entries)) => {
+        Value::Map(entries) => {
             entries.retain(|entry| entry.value.mark != Some(Mark::Reset));
             entries.iter_mut().for_each(|entry| settle(&below(path, &entry.key), &mut entry.value));
         }
@@ -135,17 +159,19 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::stack::{long_form, yaml};
+    use crate::stack::long_form;
 
-    fn service(text: &str) -> Node {
-        let mut node = yaml::read(text, 0).expect(text);
+    fn service(text: &str) -> Yaml {
+        let mut node = crate::inventory::yaml::documents(text, crate::inventory::yaml::Dialect::Compose(0))
+            .expect(text)
+            .remove(0);
         let mut problems = Vec::new();
         long_form::service(&mut node, &mut problems);
         assert_eq!(problems, [], "{text}");
         node
     }
 
-    fn merge(base: Node, over: Node) -> Node {
+    fn merge(base: Yaml, over: Yaml) -> Yaml {
         let mut merged = super::merge(SERVICE, base, over);
         settle(SERVICE, &mut merged);
         merged

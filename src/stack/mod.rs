@@ -25,7 +25,6 @@ pub mod program;
 pub mod source;
 pub mod spread;
 pub mod tasks;
-pub mod tree;
 pub mod trial;
 pub mod volumes;
 
@@ -42,4 +41,3 @@ mod scalar;
 mod units;
 mod variables;
 mod volume_faults;
-mod yaml;

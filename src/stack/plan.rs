@@ -16,10 +16,10 @@ pub use super::observed::Observed;
 use super::plugins::Plugin;
 use super::published::{Port, ports};
 use super::tasks::{is_job, text};
-use super::tree::joined;
 use super::{check, features, placement};
 use crate::cluster::Finding;
 use crate::inventory::model::NodeName;
+use crate::inventory::yaml::joined;
 use crate::resource::TextChange;
 
 /// What a registry reports about an image.

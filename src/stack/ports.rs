@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 /// A port of a service.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Port {
+pub(super) struct ShortPort {
     /// The port in the container.
     pub target: u16,
     /// The port on the nodes, or a range of them. None if the swarm chooses it.
@@ -19,7 +19,7 @@ pub(super) struct Short {
     /// The address, if there is one. A swarm publishes on all addresses anyway.
     pub address: Option<String>,
     /// The ports.
-    pub ports: Vec<Port>,
+    pub ports: Vec<ShortPort>,
 }
 
 /// Reads a short form. None if the text is not one.
@@ -39,7 +39,7 @@ pub(super) fn read(text: &str) -> Option<Short> {
         },
     };
     let target = range(target)?;
-    let port = |target, published| Port { target, published, protocol: protocol.clone() };
+    let port = |target, published| ShortPort { target, published, protocol: protocol.clone() };
     let ports = match published.filter(|published| !published.is_empty()) {
         None => target.map(|target| port(target, None)).collect(),
         Some(text) if target.len() == 1 && (text == "0" || range(text)?.len() > 1) => {
@@ -73,7 +73,7 @@ mod tests {
 
     fn show(text: &str) -> Option<String> {
         let Short { address, ports } = read(text)?;
-        let ports = ports.iter().map(|Port { target, published, protocol }| {
+        let ports = ports.iter().map(|ShortPort { target, published, protocol }| {
             format!("{}>{target}/{protocol}", published.as_deref().unwrap_or("?"))
         });
         let ports = ports.collect::<Vec<_>>().join(" ");

@@ -68,7 +68,7 @@ pub fn script(names: &[&str]) -> String {
 
 /// What a host has of a program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum State {
+pub enum Installation {
     /// Nothing, or an incomplete installation.
     Absent,
     /// Another version, or other arguments.
@@ -78,15 +78,15 @@ pub enum State {
 }
 
 /// Reads what the script printed about a program.
-pub fn state(printed: &str, name: &str, program: &str, arguments: &[String]) -> State {
+pub fn state(printed: &str, name: &str, program: &str, arguments: &[String]) -> Installation {
     let line = printed.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
     let words: Vec<_> = line.unwrap_or_default().split(' ').collect();
     match words[..] {
         [own, unit, "active"] if own == program && unit == sha256(units(name, arguments)[0].as_bytes()) => {
-            State::Current
+            Installation::Current
         }
-        [_, _, "active"] => State::Other,
-        _ => State::Absent,
+        [_, _, "active"] => Installation::Other,
+        _ => Installation::Absent,
     }
 }
 
@@ -162,10 +162,10 @@ mod tests {
         let arguments = ["cifs".to_owned()];
         let unit = sha256(units("x", &arguments)[0].as_bytes());
         let seen = |line: &str| state(&format!("xy a b active\n{line}\n"), "x", "abc", &arguments);
-        assert_eq!(seen(&format!("x abc {unit} active")), State::Current);
-        assert_eq!(seen(&format!("x abd {unit} active")), State::Other);
-        assert_eq!(seen("x abc 1 active"), State::Other);
-        assert_eq!(seen(&format!("x abc {unit} failed")), State::Absent);
-        assert_eq!(seen("x   inactive"), State::Absent);
+        assert_eq!(seen(&format!("x abc {unit} active")), Installation::Current);
+        assert_eq!(seen(&format!("x abd {unit} active")), Installation::Other);
+        assert_eq!(seen("x abc 1 active"), Installation::Other);
+        assert_eq!(seen(&format!("x abc {unit} failed")), Installation::Absent);
+        assert_eq!(seen("x   inactive"), Installation::Absent);
     }
 }

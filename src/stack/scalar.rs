@@ -1,9 +1,9 @@
 //! Reads scalars like Docker. Without quotes, `0440` is an octal number and `1.10` is 1.1.
 
-use super::tree::{Node, Value};
+use crate::inventory::yaml::{Value, Yaml};
 
 /// The value as text. None if the value is missing, or if it is a list or mapping.
-pub(super) fn text(node: &Node) -> Option<String> {
+pub(super) fn text(node: &Yaml) -> Option<String> {
     match &node.value {
         Value::Text(text) => Some(text.clone()),
         Value::Plain(text) => Some(plain(text)),
@@ -12,12 +12,12 @@ pub(super) fn text(node: &Node) -> Option<String> {
 }
 
 /// Whether Docker reads this unquoted text as a number and then writes it differently, such as `1.10` as `1.1`.
-pub(super) fn is_rewritten(node: &Node) -> bool {
+pub(super) fn is_rewritten(node: &Yaml) -> bool {
     matches!(&node.value, Value::Plain(text) if plain(text) != *text && boolean_word(text).is_none())
 }
 
 /// The value as a boolean. Text counts as well, because the values of variables are text.
-pub(super) fn boolean(node: &Node) -> Option<bool> {
+pub(super) fn boolean(node: &Yaml) -> Option<bool> {
     match &node.value {
         Value::Plain(text) | Value::Text(text) => match text.trim().to_ascii_lowercase().as_str() {
             "true" | "yes" | "y" | "on" | "1" => Some(true),
@@ -29,7 +29,7 @@ pub(super) fn boolean(node: &Node) -> Option<bool> {
 }
 
 /// The value as a whole number.
-pub(super) fn integer(node: &Node) -> Option<i64> {
+pub(super) fn integer(node: &Yaml) -> Option<i64> {
     match &node.value {
         Value::Plain(text) => whole(text).or_else(|| float(text).and_then(exact)),
         Value::Text(text) => text.trim().parse().ok(),
@@ -38,7 +38,7 @@ pub(super) fn integer(node: &Node) -> Option<i64> {
 }
 
 /// The value as a number with or without a fraction.
-pub(super) fn number(node: &Node) -> Option<f64> {
+pub(super) fn number(node: &Yaml) -> Option<f64> {
     match &node.value {
         Value::Plain(text) | Value::Text(text) => text.trim().parse().ok(),
         _ => None,
@@ -46,7 +46,7 @@ pub(super) fn number(node: &Node) -> Option<f64> {
 }
 
 /// The value as the mode of a file. `0440`, `0o440` and `"440"` are octal. 288 is the same mode in decimal.
-pub(super) fn file_mode(node: &Node) -> Option<u32> {
+pub(super) fn file_mode(node: &Yaml) -> Option<u32> {
     let number = match &node.value {
         Value::Text(text) => {
             i64::from_str_radix(text.trim_start_matches("0o"), 8).ok().or_else(|| integer(node))
@@ -124,10 +124,10 @@ fn shortest(number: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::stack::tree::Place;
+    use crate::inventory::Location;
 
-    fn node(text: &str) -> Node {
-        Node::new(Value::Plain(text.to_owned()), &Place::default())
+    fn node(text: &str) -> Yaml {
+        Yaml::new(Value::Plain(text.to_owned()), &Location::default())
     }
 
     #[test]
@@ -162,7 +162,7 @@ mod tests {
 
     #[test]
     fn modes_and_truth_values_have_several_spellings() {
-        let quoted = |text: &str| Node::text(text, &Place::default());
+        let quoted = |text: &str| Yaml::text(text, &Location::default());
         for mode in [node("0440"), node("0o440"), node("288"), quoted("0440"), quoted("288")] {
             assert_eq!(file_mode(&mode), Some(0o440), "{mode:?}");
         }

@@ -2,9 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
-use super::tree::{Place, joined};
-use crate::inventory::diagnostic::line_and_column;
-use crate::inventory::{Diagnostic, Severity};
+use crate::inventory::yaml::joined;
+use crate::inventory::{Diagnostic, Location};
+
+/// The former name of [`Diagnostic`].
+pub use crate::inventory::Diagnostic as Problem;
 use crate::words::list;
 
 /// How many messages are shown, and how many places of one message.
@@ -34,44 +36,6 @@ impl std::fmt::Debug for Source {
     }
 }
 
-/// An error or a warning about a project.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Problem {
-    /// Whether it is an error or a warning.
-    pub severity: Severity,
-    /// What is wrong, in one sentence.
-    pub message: String,
-    /// The place in the files.
-    pub place: Place,
-    /// How to fix it.
-    pub help: String,
-    /// Whether only a swarm has this problem, and Compose would accept the file.
-    pub of_swarm: bool,
-}
-
-impl Problem {
-    /// A problem that prevents the deployment.
-    pub fn error(place: &Place, message: impl Into<String>, help: impl Into<String>) -> Self {
-        Self {
-            severity: Severity::Error,
-            message: message.into(),
-            place: place.clone(),
-            help: help.into(),
-            of_swarm: false,
-        }
-    }
-
-    /// An error for what Compose accepts, but a swarm does not.
-    pub fn refused(place: &Place, message: impl Into<String>, help: impl Into<String>) -> Self {
-        Self { of_swarm: true, ..Self::error(place, message, help) }
-    }
-
-    /// A probable mistake. The stack can still be deployed.
-    pub fn warning(place: &Place, message: impl Into<String>, help: impl Into<String>) -> Self {
-        Self { severity: Severity::Warning, ..Self::error(place, message, help) }
-    }
-}
-
 impl Sources {
     /// Adds a file and returns its number.
     pub fn add(&mut self, source: Source) -> usize {
@@ -79,36 +43,25 @@ impl Sources {
         self.files.len() - 1
     }
 
-    /// The file that a place is in.
-    pub fn of(&self, place: &Place) -> Option<&Source> {
-        self.files.get(place.file)
+    /// The file that a problem is in.
+    pub fn of(&self, problem: &Diagnostic) -> Option<&Source> {
+        self.files.get(problem.source)
     }
 
     /// Resolves a path that is written at a place. A relative path starts from the file's folder.
-    pub fn resolve(&self, place: &Place, path: &Path) -> PathBuf {
-        match self.of(place) {
-            Some(source) => clean(&source.folder.join(path)),
-            None => path.to_owned(),
-        }
+    pub fn resolve(&self, place: &Location, path: &Path) -> PathBuf {
+        self.files.get(place.file).map_or_else(|| path.to_owned(), |source| clean(&source.folder.join(path)))
     }
 
-    /// The problem as a diagnostic with file, line and column.
-    pub fn diagnostic(&self, problem: &Problem) -> Diagnostic {
-        let Problem { severity, message, place, help, .. } = problem;
-        let (path, text) = self.of(place).map_or((Path::new("-"), ""), |file| (&*file.path, &*file.text));
-        let (line, column) = if text.is_empty() { (0, 0) } else { line_and_column(text, place.span.start) };
-        Diagnostic {
-            severity: *severity,
-            line,
-            column,
-            span: place.span.clone(),
-            help: (!help.is_empty()).then(|| help.clone()),
-            ..Diagnostic::about_file(path, message.clone(), String::new())
-        }
+    /// The problem with its file, line and column.
+    pub fn diagnostic(&self, problem: &Diagnostic) -> Diagnostic {
+        let (path, text) = self.of(problem).map_or((Path::new("-"), ""), |file| (&*file.path, &*file.text));
+        let problem = Diagnostic { file: path.into(), ..problem.clone() };
+        if text.is_empty() { problem } else { problem.in_file(path, text) }
     }
 
     /// The problems as text, with the lines that cause them. A message for several places is shown once.
-    pub fn render<'p>(&self, problems: impl Iterator<Item = &'p Problem>, colour: bool) -> String {
+    pub fn render<'p>(&self, problems: impl Iterator<Item = &'p Diagnostic>, colour: bool) -> String {
         let each = problems.map(|problem| vec![problem]);
         let groups = joined(each, |group| Some(group[0].message.clone()), Vec::extend);
         let mut blocks: Vec<_> =
@@ -119,9 +72,9 @@ impl Sources {
         blocks.join("\n")
     }
 
-    fn render_group(&self, group: &[&Problem], colour: bool) -> String {
-        let line = |problem: &&Problem| {
-            let file = self.of(&problem.place)?.path.file_name()?.display();
+    fn render_group(&self, group: &[&Diagnostic], colour: bool) -> String {
+        let line = |problem: &&Diagnostic| {
+            let file = self.of(problem)?.path.file_name()?.display();
             Some(format!("{file}:{}", self.diagnostic(problem).line))
         };
         let lines =
@@ -130,7 +83,7 @@ impl Sources {
         if lines.len() > 1 {
             first.message += &format!(" (also at {})", list(&lines[1..]));
         }
-        first.render(self.of(&group[0].place).map_or("", |file| &file.text), colour) + "\n"
+        first.render(self.of(group[0]).map_or("", |file| &file.text), colour) + "\n"
     }
 }
 
@@ -161,7 +114,7 @@ mod tests {
             |folder: &str| Source { path: "x.yml".into(), text: String::new(), folder: folder.into() };
         sources.add(source("/a/b"));
         sources.add(source("/c"));
-        let at = |file| Place { file, span: 0..0 };
+        let at = |file| Location { file, span: 0..0 };
         for (file, path, meant) in [
             (0, "./site", "/a/b/site"),
             (0, "../site/./x", "/a/site/x"),

@@ -82,7 +82,7 @@ mod tests {
 
     use super::*;
 
-    /// The uneven services. Each word of `places` is a service, and each digit the node of a task. Node 4 is drained.
+    /// The uneven services. Each word of `places` is a service, and each digit the node of a task. Yaml 4 is drained.
     fn found(places: &str, mounts: &Value) -> Vec<(String, bool)> {
         let node = |id, availability| json!({"ID": id, "Spec": {"Availability": availability}, "Status": {"State": "ready"}});
         let nodes = [node("1", "active"), node("2", "active"), node("3", "active"), node("4", "drain")];

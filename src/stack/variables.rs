@@ -1,8 +1,8 @@
 //! Replaces variables in values: `$NAME` and `${NAME}`, with defaults (`:-`, `-`), alternatives (`:+`, `+`) and errors
 //! for missing values (`:?`, `?`). These may contain variables, too. `$$` is a dollar sign.
 
-use super::source::Problem;
-use super::tree::{Map, Node, Place, Value};
+use crate::inventory::yaml::{Value, Yaml};
+use crate::inventory::{Diagnostic, Location};
 
 /// How deep variables may be nested in the defaults of others.
 const MAX_DEPTH: usize = 16;
@@ -15,10 +15,10 @@ pub(super) type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// Replaces the variables in all values of a file, except below top-level `x-` keys, which have no effect themselves.
 /// Adds problems to `problems`.
-pub(super) fn substitute(node: &mut Node, source: &str, lookup: Lookup<'_>, problems: &mut Vec<Problem>) {
+pub(super) fn substitute(node: &mut Yaml, source: &str, lookup: Lookup<'_>, problems: &mut Vec<Diagnostic>) {
     let mut substitution = Substitution { source, lookup, problems };
     match &mut node.value {
-        Value::Map(Map(entries)) => {
+        Value::Map(entries) => {
             let used = entries.iter_mut().filter(|entry| !entry.key.starts_with("x-"));
             used.for_each(|entry| substitution.node(&mut entry.value));
         }
@@ -29,11 +29,11 @@ pub(super) fn substitute(node: &mut Node, source: &str, lookup: Lookup<'_>, prob
 struct Substitution<'a> {
     source: &'a str,
     lookup: Lookup<'a>,
-    problems: &'a mut Vec<Problem>,
+    problems: &'a mut Vec<Diagnostic>,
 }
 
 impl Substitution<'_> {
-    fn node(&mut self, node: &mut Node) {
+    fn node(&mut self, node: &mut Yaml) {
         match &mut node.value {
             Value::Plain(text) | Value::Text(text) if text.contains('$') => {
                 let replaced = self.text(text, &node.place);
@@ -41,12 +41,12 @@ impl Substitution<'_> {
                 node.value = Value::Text(replaced);
             }
             Value::List(items) => items.iter_mut().for_each(|item| self.node(item)),
-            Value::Map(Map(entries)) => entries.iter_mut().for_each(|entry| self.node(&mut entry.value)),
+            Value::Map(entries) => entries.iter_mut().for_each(|entry| self.node(&mut entry.value)),
             _ => {}
         }
     }
 
-    fn text(&mut self, text: &str, place: &Place) -> String {
+    fn text(&mut self, text: &str, place: &Location) -> String {
         let (replaced, faults) = expand(text, self.lookup);
         for fault in faults.into_iter().take(MAX_PROBLEMS) {
             let place = self.find(fault.written(), place);
@@ -56,12 +56,12 @@ impl Substitution<'_> {
     }
 
     /// The place of a part of a value. If the file spells the part differently, the place of the whole value.
-    fn find(&self, part: &str, place: &Place) -> Place {
+    fn find(&self, part: &str, place: &Location) -> Location {
         let value = self.source.get(place.span.clone()).unwrap_or_default();
         match value.find(part) {
             Some(at) => {
                 let start = place.span.start + at;
-                Place { file: place.file, span: start..start + part.len() }
+                Location { file: place.file, span: start..start + part.len() }
             }
             None => place.clone(),
         }
@@ -95,9 +95,9 @@ pub(super) enum VariableProblem {
 }
 
 impl VariableProblem {
-    pub(super) fn at(self, place: &Place) -> Problem {
+    pub(super) fn at(self, place: &Location) -> Diagnostic {
         match self {
-            Self::Unset { name, .. } => Problem::warning(
+            Self::Unset { name, .. } => Diagnostic::warning(
                 place,
                 format!("the variable `{name}` is not set, so it is empty here"),
                 format!("set it in the environment or in `.env`, or write a default: `${{{name}:-value}}`"),
@@ -105,9 +105,9 @@ impl VariableProblem {
             Self::Required { name, message, .. } => {
                 let why = if message.is_empty() { String::new() } else { format!(": {message}") };
                 let help = "set it in the environment, in `.env` or in a file for `--env-file`";
-                Problem::error(place, format!("the variable `{name}` must be set{why}"), help)
+                Diagnostic::error(place, format!("the variable `{name}` must be set{why}"), help)
             }
-            Self::Invalid { written } => Problem::error(
+            Self::Invalid { written } => Diagnostic::error(
                 place,
                 format!("`{written}` is not a variable"),
                 "write `$$` for a dollar sign, and `${NAME}` for a variable",
@@ -305,11 +305,13 @@ mod tests {
     #[test]
     fn problems_point_at_the_variable() {
         let text = "services:\n  web:\n    image: \"nginx:$MISSING\"\nx-old: $(date)\n";
-        let mut node = crate::stack::yaml::read(text, 0).expect("YAML");
+        let mut node = crate::inventory::yaml::documents(text, crate::inventory::yaml::Dialect::Compose(0))
+            .expect("YAML")
+            .remove(0);
         let mut problems = Vec::new();
         substitute(&mut node, text, &lookup, &mut problems);
         assert_eq!(problems.len(), 1, "{problems:?}");
-        assert_eq!(&text[problems[0].place.span.clone()], "$MISSING");
+        assert_eq!(&text[problems[0].span.clone()], "$MISSING");
     }
 
     proptest! {

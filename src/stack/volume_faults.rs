@@ -1,12 +1,12 @@
 //! Finds options of network volumes that the kernel would refuse when a task starts.
 
 use super::scalar;
-use super::source::Problem;
-use super::tree::{Node, Place};
 use crate::inventory::nfs_options::{address, is_for_mount, is_ip, options, version};
+use crate::inventory::yaml::Yaml;
+use crate::inventory::{Diagnostic, Location};
 
 /// Checks the options of a volume that the engine mounts itself.
-pub(super) fn faults(volume: &Node) -> Vec<Problem> {
+pub(super) fn faults(volume: &Yaml) -> Vec<Diagnostic> {
     let Some(opts) = volume.get("driver_opts") else { return Vec::new() };
     let text = |key: &str| opts.get(key).and_then(scalar::text).unwrap_or_default();
     let is_local = volume.get("driver").and_then(scalar::text).is_none_or(|driver| driver == "local");
@@ -20,7 +20,7 @@ pub(super) fn faults(volume: &Node) -> Vec<Problem> {
     if kind == "cifs"
         && options(&o).any(|option| option.starts_with("password=") || option.starts_with("pass="))
     {
-        problems.push(Problem::warning(
+        problems.push(Diagnostic::warning(
             place,
             "everyone who may use Docker can read this password in the service's description",
             "add a share with `credentials` to the inventory, and bind its path",
@@ -32,15 +32,15 @@ pub(super) fn faults(volume: &Node) -> Vec<Problem> {
     problems
 }
 
-fn nfs_faults(kind: &str, o: &str, place: &Place) -> Vec<Problem> {
+fn nfs_faults(kind: &str, o: &str, place: &Location) -> Vec<Diagnostic> {
     let mut problems = Vec::new();
     match address(o) {
-        None => problems.push(Problem::refused(
+        None => problems.push(Diagnostic::refused(
             place,
             "the kernel refuses an NFS volume without `addr=` (\"invalid argument\")",
             "add `addr=` with the server's IP address, or use `share: NAME` for a share of the inventory",
         )),
-        Some(name) if kind == "nfs4" && !is_ip(name) => problems.push(Problem::refused(
+        Some(name) if kind == "nfs4" && !is_ip(name) => problems.push(Diagnostic::refused(
             place,
             format!("`type: nfs4` cannot use the name `{name}` (\"invalid argument\")"),
             "write `type: nfs` with `vers=4.2`, or an IP address",
@@ -49,14 +49,14 @@ fn nfs_faults(kind: &str, o: &str, place: &Place) -> Vec<Problem> {
     }
     if kind == "nfs" && version(o).is_none() {
         let message = "without `vers=`, this volume uses NFS version 3";
-        problems.push(Problem::warning(place, message, "add `vers=4.2`"));
+        problems.push(Diagnostic::warning(place, message, "add `vers=4.2`"));
     }
     if let Some(option) = options(o).find(|option| is_for_mount(option)) {
         let message = format!("`{option}` is for mount(8); the kernel refuses it");
-        problems.push(Problem::refused(place, message, "remove it"));
+        problems.push(Diagnostic::refused(place, message, "remove it"));
     }
     if let Some(option) = options(o).find(|option| ["intr", "nointr"].contains(option)) {
-        problems.push(Problem::warning(
+        problems.push(Diagnostic::warning(
             place,
             format!("`{option}` has no effect since Linux 2.6.25"),
             "remove it",
@@ -71,7 +71,7 @@ mod tests {
     use crate::inventory::Severity;
     use crate::stack::load::Project;
 
-    fn found(volume: &str) -> Vec<Problem> {
+    fn found(volume: &str) -> Vec<Diagnostic> {
         let project = Project::of_text(&format!("volumes: {{data: {{{volume}}}}}\n"), Default::default());
         faults(project.root.get("volumes").and_then(|volumes| volumes.get("data")).expect("a volume"))
     }

@@ -5,20 +5,18 @@ use std::path::{Component, Path, PathBuf};
 use super::load::Project;
 use super::plan::Folder;
 use super::scalar;
-use super::source::Problem;
-use super::tree::{Entry, Node, Value};
 use super::trial::Volume;
 use super::volume_faults::faults;
 use crate::inventory::model::{Inventory, Share};
 use crate::inventory::nfs_options::{is_for_mount, version};
-use crate::inventory::sharing::{NFS_VERSION, server_address};
-use crate::inventory::sharing::{asked_path, of_volume};
-use crate::inventory::suggestion;
+use crate::inventory::sharing::{NFS_VERSION, asked_path, of_volume, server_address};
+use crate::inventory::yaml::{Pair, Yaml};
+use crate::inventory::{Diagnostic, did_you_mean};
 use crate::resource::file::sha256;
 
 /// Replaces `share: NAME` by the options of a volume, and adds what is wrong with volumes to the project's problems.
 pub fn prepare(project: &mut Project, inventory: Option<&Inventory>) {
-    for volume in project.root.get_mut("volumes").into_iter().flat_map(Node::entries_mut) {
+    for volume in project.root.get_mut("volumes").into_iter().flat_map(Yaml::entries_mut) {
         if let Some(share) = volume.value.get("share").cloned() {
             project.problems.extend(
                 inventory.and_then(|inventory| on_share(volume, &share, &project.name, inventory).err()),
@@ -29,42 +27,38 @@ pub fn prepare(project: &mut Project, inventory: Option<&Inventory>) {
     }
 }
 
-fn on_share(volume: &mut Entry, named: &Node, stack: &str, inventory: &Inventory) -> Result<(), Problem> {
+fn on_share(volume: &mut Pair, named: &Yaml, stack: &str, inventory: &Inventory) -> Result<(), Diagnostic> {
     let other = ["driver", "driver_opts", "external"].into_iter().find(|key| volume.value.get(key).is_some());
     if let Some(other) = other {
         let message = format!("this volume has both `share` and `{other}`");
-        return Err(Problem::error(&named.place, message, "remove one of them"));
+        return Err(Diagnostic::error(named, message, "remove one of them"));
     }
     let (share, path) = named_path(named, inventory)?;
     let (o, device) = (volume_options(share, inventory), format!(":{}", path.display()));
     let place = &named.place;
-    let mut opts = Node::map(place);
-    for (key, value) in [("type", "nfs"), ("o", &o), ("device", &device)] {
-        opts.set(key, Node::text(value, place));
-    }
+    let opts =
+        [("type", "nfs"), ("o", &o), ("device", &device)].map(|(key, text)| (key, Yaml::text(text, place)));
     if volume.value.get("name").is_none() {
         // Nodes never change an existing volume, so other options need another name.
         let version = &sha256(format!("{o} {device}").as_bytes())[..8];
-        volume.value.set("name", Node::text(format!("{stack}_{}-{version}", volume.key), place));
+        volume.value.set("name", Yaml::text(format!("{stack}_{}-{version}", volume.key), place));
     }
-    volume.value.set("driver_opts", opts);
-    if let Value::Map(keys) = &mut volume.value.value {
-        keys.remove("share");
-    }
+    volume.value.set("driver_opts", Yaml::of_pairs(opts, place));
+    volume.value.take("share");
     Ok(())
 }
 
 /// The share that `NAME/FOLDER` names, and the path to ask its server for.
-fn named_path<'i>(named: &Node, inventory: &'i Inventory) -> Result<(&'i Share, PathBuf), Problem> {
-    let wrong = |message: String, help: &str| Problem::error(&named.place, message, help.to_owned());
+fn named_path<'i>(named: &Yaml, inventory: &'i Inventory) -> Result<(&'i Share, PathBuf), Diagnostic> {
+    let wrong = |message: String, help: &str| Diagnostic::error(named, message, help.to_owned());
     let text = scalar::text(named).unwrap_or_default();
     let (name, below) = text.split_once('/').unwrap_or((&text, ""));
     let Some(share) = inventory.shares.iter().find(|share| share.name == name) else {
         let names: Vec<_> = inventory.shares.iter().map(|share| share.name.as_str()).collect();
-        let help = match suggestion(name, &names) {
-            Some(meant) => format!("did you mean `{meant}`?"),
+        let help = match did_you_mean(name, &names) {
+            Some(help) => help,
             None if names.is_empty() => "add it to `shares` in the inventory".to_owned(),
-            None => format!("it has: {}", names.join(", ")),
+            None => format!("its shares are: {}", names.join(", ")),
         };
         return Err(wrong(format!("the inventory has no share `{name}`"), &help));
     };

@@ -4,11 +4,10 @@ use std::path::PathBuf;
 
 use super::Checker;
 use super::shares::DEFAULT_MODE;
-use crate::inventory::elsewhere;
-use crate::inventory::file;
 use crate::inventory::model::{NodeName, Owner, Share};
 use crate::inventory::placed::Placed;
 use crate::inventory::spot::Spot;
+use crate::inventory::{elsewhere, file};
 
 impl Checker<'_> {
     pub(super) fn elsewhere(
@@ -34,20 +33,23 @@ impl Checker<'_> {
             );
         }
         let (server, path) = elsewhere::read(from).unwrap_or_else(|| {
-            let message = format!("`{}` is not a share of a server", from.escape_debug());
-            self.error(from, message, "write `nas.lan:/volume1/media` for NFS, or `//nas.lan/films` for SMB");
+            self.refuse(
+                from,
+                "is not a share of a server",
+                "write `nas.lan:/volume1/media` for NFS, or `//nas.lan/films` for SMB",
+            );
             (elsewhere::OtherServer { address: String::new(), smb: false }, PathBuf::new())
         });
         let is_node = |(node, _): (&Spot<String>, _)| node.value == server.address;
-        if self.file.nodes.iter().flat_map(|nodes| nodes.iter()).any(is_node) {
+        if self.file.nodes().any(is_node) {
             let message = format!("`{}` is a node", server.address);
             self.error(from, message, format!("write `server: {}` and `path:`", server.address));
         }
         if server.smb && share.mount.is_none() {
-            self.error(name, "an SMB share must be mounted".into(), "add `mount: {at: /mnt/NAME}`");
+            self.error(name, "an SMB share must be mounted", "add `mount: {at: /mnt/NAME}`");
         }
         if let Some(credentials) = share.credentials.as_ref().filter(|_| !server.smb) {
-            self.error(credentials, "NFS has no credentials".into(), "remove them");
+            self.error(credentials, "NFS has no credentials", "remove them");
         }
         let address = NodeName(server.address.clone());
         Share {

@@ -2,9 +2,9 @@
 
 use serde_json::{Map, Value};
 
-use super::Checker;
+use super::{Checker, is_word};
 use crate::inventory::model::{Engine, EngineSource};
-use crate::inventory::spot::Spot;
+use crate::inventory::spot::{Spot, value};
 use crate::mask::masked;
 use crate::resource::daemon::swarm;
 
@@ -12,9 +12,10 @@ impl Checker<'_> {
     pub(super) fn engine(&mut self) -> Engine {
         let engine = &self.file.engine;
         if let Some(version) = &engine.version {
-            self.engine_version(version);
+            let help = "write it with `*` for any characters: `\"28.*\"`";
+            self.require(version, is_word(version, ".+~:-*"), "is not a version", help);
             if engine.source == Some(EngineSource::Keep) {
-                let message = "this version has no effect: `source: keep` installs nothing".to_owned();
+                let message = "this version has no effect: `source: keep` installs nothing";
                 self.warn(version, message, "remove it, or write `source: distro` or `source: docker`");
             }
         }
@@ -25,7 +26,7 @@ impl Checker<'_> {
         }
         options.extend(self.registry_mirrors());
         let source = engine.source.unwrap_or(EngineSource::Distro);
-        let version = engine.version.as_ref().map(|version| version.value.clone());
+        let version = engine.version.as_ref().map(value);
         let holds = source == EngineSource::Docker || (version.is_some() && source != EngineSource::Keep);
         Engine {
             source,
@@ -34,21 +35,8 @@ impl Checker<'_> {
             version,
             repository: self.repository(source),
             proxy: self.engine_proxy(),
-            group: engine.group.iter().map(|user| self.group_member(user)).collect(),
+            group: engine.group.iter().map(|user| self.user(user)).collect(),
             options,
-        }
-    }
-
-    fn group_member(&mut self, user: &Spot<String>) -> String {
-        self.user(user);
-        user.value.clone()
-    }
-
-    fn engine_version(&mut self, version: &Spot<String>) {
-        let fits = |c: char| c.is_ascii_alphanumeric() || ".+~:-*".contains(c);
-        if version.is_empty() || !version.chars().all(fits) {
-            let message = format!("`{}` is not a version", version.escape_debug());
-            self.error(version, message, "write it with `*` for any characters: `\"28.*\"`");
         }
     }
 
@@ -56,26 +44,29 @@ impl Checker<'_> {
     fn engine_option(&mut self, key: &Spot<String>, value: &Spot<Value>, options: &Map<String, Value>) {
         if holds_a_login(&value.value) {
             let message = format!("`{}` has a password that every user of a node can read", key.value);
-            self.warn(key, message, "let these hosts in without a password; skep only shows `***`");
+            self.warn(
+                key,
+                message,
+                "use a server that needs no password from these nodes; skep itself prints `***`",
+            );
         }
         let is_true = value.value == Value::Bool(true);
         match key.as_str() {
             "live-restore" if is_true => {
-                let message = "Swarm cannot run with `live-restore`".to_owned();
+                let message = "Swarm cannot run with `live-restore`";
                 self.error(key, message, "remove it; a swarm restarts services on other nodes instead");
             }
             "firewall-backend" if swarm::refuses_nftables(options) => {
-                let message = "Swarm cannot run with the nftables firewall backend".to_owned();
+                let message = "Swarm cannot run with the nftables firewall backend";
                 let help = "remove it; or, with engine 29.6 or newer, add `features: {swarm-nftables: true}`";
                 self.error(value, message, help);
             }
             "hosts" => {
-                let message =
-                    "with `hosts`, the engine does not start: its systemd unit already has `-H`".to_owned();
+                let message = "with `hosts`, the engine does not start: its systemd unit already has `-H`";
                 self.error(key, message, "remove it; skep reaches the engine through SSH");
             }
             "iptables" if value.value == Value::Bool(false) => {
-                let message = "without iptables, published ports and overlay networks do not work".to_owned();
+                let message = "without iptables, published ports and overlay networks do not work";
                 self.warn(key, message, "remove it, unless your own rules do the same");
             }
             "log-opts" => self.log_options(value),

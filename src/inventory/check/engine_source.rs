@@ -1,12 +1,11 @@
 //! Section `engine`: the repository, proxies and registry mirrors.
 
-use std::path::PathBuf;
-
 use serde_json::Value;
 
-use super::Checker;
+use super::nodes::either;
+use super::{Checker, is_word, texts};
 use crate::inventory::model::{EngineSource, Proxy, Repository, RepositoryKey};
-use crate::inventory::spot::Spot;
+use crate::inventory::spot::{Spot, value};
 use crate::mask::masked;
 
 /// The option of `daemon.json` for the mirrors.
@@ -17,12 +16,11 @@ impl Checker<'_> {
         let file = self.file;
         let repository = file.engine.repository.as_ref()?;
         if source != EngineSource::Docker {
-            let message =
-                "this repository has no effect: the engine does not come from Docker's packages".to_owned();
+            let message = "this repository has no effect: the engine does not come from Docker's packages";
             self.error(repository, message, "add `source: docker` under `engine`, or remove the repository");
         }
         let Some(url) = &repository.url else {
-            let message = "the repository has no address".to_owned();
+            let message = "the repository has no address";
             self.error(
                 repository,
                 message,
@@ -42,18 +40,9 @@ impl Checker<'_> {
                 self.url(key, &["https://", "http://", "file:/"]);
                 RepositoryKey::Url(key.value.clone())
             }
-            Some(key) => {
-                let path =
-                    Spot { value: PathBuf::from(&key.value), span: key.span.clone(), place: key.place };
-                RepositoryKey::File(self.local_path(&path))
-            }
+            Some(key) => RepositoryKey::File(self.local_path(&key.with(&key.value))),
         };
-        Some(Repository {
-            url,
-            suite: repository.suite.as_ref().map(|suite| suite.value.clone()),
-            key,
-            fingerprint,
-        })
+        Some(Repository { url, suite: repository.suite.as_ref().map(value), key, fingerprint })
     }
 
     pub(super) fn engine_proxy(&mut self) -> Proxy {
@@ -64,16 +53,15 @@ impl Checker<'_> {
         for host in &proxy.no_proxy {
             self.one_word(host, "host, domain or network");
             if host.contains(',') {
-                let message = format!("`{}` has more than one name", host.escape_debug());
-                self.error(host, message, "write a list: `no_proxy: [localhost, .example.net]`");
+                self.refuse(
+                    host,
+                    "has more than one name",
+                    "write a list: `no_proxy: [localhost, .example.net]`",
+                );
             }
         }
-        let value = |text: &Option<Spot<String>>| text.as_ref().map(|text| text.value.clone());
-        Proxy {
-            http: value(&proxy.http),
-            https: value(&proxy.https).or_else(|| value(&proxy.http)),
-            no_proxy: proxy.no_proxy.iter().map(|host| host.value.clone()).collect(),
-        }
+        let (http, https) = (proxy.http.as_ref().map(value), either(&proxy.https, &proxy.http).map(value));
+        Proxy { http, https, no_proxy: texts(&proxy.no_proxy) }
     }
 
     /// The mirrors as an option of `daemon.json`. None if there are no mirrors.
@@ -87,9 +75,7 @@ impl Checker<'_> {
             let message = format!("`options` also has `{MIRRORS}`");
             self.error(first, message, "name all mirrors here, and remove the option");
         }
-        let urls =
-            engine.registry_mirrors.iter().map(|url| Value::from(url.value.clone())).collect::<Vec<_>>();
-        Some((MIRRORS.to_owned(), Value::from(urls)))
+        Some((MIRRORS.to_owned(), texts(&engine.registry_mirrors).into()))
     }
 
     /// Refuses quotes, blanks and backslashes: URLs are written to files of apt and systemd, where these are special.
@@ -105,40 +91,32 @@ impl Checker<'_> {
             );
         }
         if masked(url) != url.value {
-            let message = "this address has a password that every user of a node can read".to_owned();
-            self.warn(url, message, "let these hosts in without a password; skep only shows `***`");
+            let message = "this address has a password that every user of a node can read";
+            self.warn(
+                url,
+                message,
+                "use a server that needs no password from these nodes; skep itself prints `***`",
+            );
         }
     }
 
     fn one_word(&mut self, text: &Spot<String>, what: &str) {
-        let fits = |c: char| c.is_ascii_alphanumeric() || ".-_/:*[],~+".contains(c);
-        if text.is_empty() || !text.chars().all(fits) {
-            let message = format!("`{}` is not a {what}", text.escape_debug());
-            self.error(text, message, "write only one, without blanks and quotes");
-        }
+        let help = "write only one, without blanks and quotes";
+        self.require(text, is_word(text, ".-_/:*[],~+"), &format!("is not a {what}"), help);
     }
 
     /// GnuPG prints fingerprints in groups of four digits. The user may copy them like this.
     fn key_fingerprint(&mut self, text: &Spot<String>) -> Option<String> {
-        let digits: String =
-            text.chars().filter(|c| !c.is_whitespace()).collect::<String>().to_ascii_uppercase();
+        let digits = text.replace(char::is_whitespace, "").to_ascii_uppercase();
         let digits = digits.strip_prefix("0X").unwrap_or(&digits).to_owned();
         if digits.len() == 40 && digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
             return Some(digits);
         }
-        let message = format!("`{}` is not the fingerprint of an OpenPGP key", text.escape_debug());
-        self.error(text, message, "it has 40 hexadecimal digits; `gpg --show-keys FILE` prints it");
+        self.refuse(
+            text,
+            "is not the fingerprint of an OpenPGP key",
+            "it has 40 hexadecimal digits; `gpg --show-keys FILE` prints it",
+        );
         None
     }
-}
-
-/// Reads the key of the repository, if it is a file on this computer.
-///
-/// # Errors
-/// Fails with the file and the system's error if the file cannot be read.
-pub(in crate::inventory) fn read_key(repository: &mut Repository) -> Result<(), (PathBuf, String)> {
-    let RepositoryKey::File(path) = &repository.key else { return Ok(()) };
-    let key = std::fs::read(path).map_err(|error| (path.clone(), error.to_string()))?;
-    repository.key = RepositoryKey::Text(crate::resource::repository::armored(key));
-    Ok(())
 }

@@ -1,17 +1,15 @@
 //! Checks export options against exports(5). After an unknown option, exportfs ignores all later lines of the file. So
 //! a typing error in one share would also stop others.
 
-use super::{Checker, Problem};
-use crate::inventory::parse::suggestion;
+use super::Checker;
+use crate::inventory::did_you_mean;
 use crate::inventory::spot::Spot;
 use crate::resource::exports::options::{Value, clash, value_of, words};
 
 impl Checker<'_> {
     pub(super) fn export_options(&mut self, options: &[Spot<String>]) {
         for option in options {
-            if let Some(problem) = option_trouble(option) {
-                self.report(problem);
-            }
+            self.export_option(option);
         }
         let reexport = options.iter().position(|option| option.starts_with("reexport="));
         let late = reexport.and_then(|at| options[at..].iter().find(|option| option.starts_with("fsid=")));
@@ -37,28 +35,30 @@ impl Checker<'_> {
             }
         }
     }
-}
 
-fn option_trouble(option: &Spot<String>) -> Option<Problem> {
-    let problem = |message| Problem::error(option.span.clone(), message);
-    if option.contains(|c: char| c.is_whitespace() || c.is_control() || "(),\"#\\".contains(c)) {
-        let message = format!("`{}` is not one export option", option.escape_debug());
-        return Some(problem(message).help("write each option as a separate item: `[rw, sync]`"));
+    fn export_option(&mut self, option: &Spot<String>) {
+        if option.contains(|c: char| c.is_whitespace() || c.is_control() || "(),\"#\\".contains(c)) {
+            return self.refuse(
+                option,
+                "is not one export option",
+                "write each option as a separate item: `[rw, sync]`",
+            );
+        }
+        let (word, value) =
+            option.split_once('=').map_or((option.as_str(), None), |(word, value)| (word, Some(value)));
+        let Some(kind) = value_of(word) else {
+            let help = did_you_mean(word, &words().collect::<Vec<_>>());
+            let help = help.as_deref().unwrap_or("`man 5 exports` lists all options");
+            return self.error(option, format!("unknown export option `{word}`"), help);
+        };
+        if !kind.fits(value) {
+            self.refuse(
+                option,
+                "is not a valid export option",
+                format!("`{word}` takes {}", described(kind)),
+            );
+        }
     }
-    let (word, value) =
-        option.split_once('=').map_or((option.as_str(), None), |(word, value)| (word, Some(value)));
-    let Some(kind) = value_of(word) else {
-        let known: Vec<_> = words().collect();
-        let help = suggestion(word, &known).map_or_else(
-            || "`man 5 exports` lists all options".to_owned(),
-            |meant| format!("did you mean `{meant}`?"),
-        );
-        return Some(problem(format!("unknown export option `{word}`")).help(help));
-    };
-    (!kind.fits(value)).then(|| {
-        problem(format!("`{}` is not a valid export option", option.value))
-            .help(format!("`{word}` takes {}", described(kind)))
-    })
 }
 
 fn described(value: Value) -> String {
@@ -76,10 +76,14 @@ fn described(value: Value) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::inventory::model::Place;
+    use crate::inventory::Surroundings;
+    use crate::inventory::file::File;
 
-    fn spot(text: &str) -> Spot<String> {
-        Spot { value: text.to_owned(), span: 0..0, place: Place { line: 1, column: 1 } }
+    fn passes(option: &str) -> bool {
+        let mut checker =
+            Checker { file: &File::default(), surroundings: &Surroundings::any(), problems: Vec::new() };
+        checker.export_option(&Spot::new(option.to_owned(), 0..0));
+        checker.problems.is_empty()
     }
 
     #[test]
@@ -103,7 +107,7 @@ mod tests {
             "xprtsec=mtls",
             "crossmnt",
         ] {
-            assert!(option_trouble(&spot(option)).is_none(), "{option}");
+            assert!(passes(option), "{option}");
         }
     }
 
@@ -126,7 +130,7 @@ mod tests {
             "a\nb",
             "rw#",
         ] {
-            assert!(option_trouble(&spot(option)).is_some(), "{option}");
+            assert!(!passes(option), "{option}");
         }
     }
 }

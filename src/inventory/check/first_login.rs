@@ -1,9 +1,10 @@
 //! Key `first_login` of nodes. Missing values come from `first_login` in `defaults`.
 
-use super::Checker;
+use super::nodes::either;
+use super::{Checker, is_word};
 use crate::inventory::file;
 use crate::inventory::model::{FirstLogin, Login};
-use crate::inventory::spot::Spot;
+use crate::inventory::spot::{Spot, value};
 
 /// The user of images that have only one.
 const IMAGE_USER: &str = "root";
@@ -15,7 +16,7 @@ impl Checker<'_> {
     pub(super) fn first_login(
         &mut self,
         name: &Spot<String>,
-        node: &file::Node,
+        node: &file::NodeKeys,
         login: &Login,
     ) -> Option<FirstLogin> {
         let defaults = &self.file.defaults;
@@ -25,31 +26,11 @@ impl Checker<'_> {
         let nothing = file::FirstLogin::default();
         let own = node.first_login.as_ref().unwrap_or(&nothing);
         let shared = defaults.first_login.as_ref().unwrap_or(&nothing);
-        let user = own.user.as_ref().or(shared.user.as_ref());
-        let account = own.account.as_ref().or(shared.account.as_ref());
-        for user in user.into_iter().chain(account) {
-            self.user(user);
-        }
-        if let Some(account) = account.or(node.user.as_ref().or(defaults.user.as_ref())) {
-            self.account(account);
-        }
-        let user = user.map_or_else(|| IMAGE_USER.to_owned(), |user| user.value.clone());
-        let account = account
-            .or(node.user.as_ref().or(defaults.user.as_ref()))
-            .map(|name| name.value.clone())
-            .filter(|name| *name != user);
-        let password = own.password.as_ref().or(shared.password.as_ref());
-        let new_password = own.new_password.as_ref().or(shared.new_password.as_ref());
-        let keys = own.keys.as_ref().or(shared.keys.as_ref());
-        let time_zone = own.time_zone.as_ref().or(shared.time_zone.as_ref());
-        let locale = own.locale.as_ref().or(shared.locale.as_ref());
-        if let Some(zone) = time_zone {
-            self.time_zone(zone);
-        }
-        if let Some(locale) = locale {
-            self.locale(locale);
-        }
-        let new = new_password.and_then(|secret| self.secret(secret));
+        let user =
+            either(&own.user, &shared.user).map_or_else(|| IMAGE_USER.to_owned(), |user| self.user(user));
+        let account = either(&own.account, &shared.account).or(either(&node.user, &defaults.user));
+        let new_password = either(&own.new_password, &shared.new_password);
+        let new = self.secret(new_password);
         let same_user = user != "root" && login.user.as_ref().is_none_or(|login| *login == user);
         if let (Some(at), Some(new), Some(sudo), true) = (new_password, &new, &login.sudo_password, same_user)
             && new != sudo
@@ -60,13 +41,13 @@ impl Checker<'_> {
             self.error(at, message, help);
         }
         Some(FirstLogin {
+            account: account.map(|name| self.account(name)).filter(|name| *name != user),
             user,
-            password: password.and_then(|secret| self.secret(secret)),
-            keys: keys.iter().flat_map(|paths| &paths.0).map(|path| self.local_path(path)).collect(),
+            password: self.secret(either(&own.password, &shared.password)),
+            keys: self.local_paths(either(&own.keys, &shared.keys).into_iter().flat_map(|paths| &paths.0)),
             new_password: new,
-            account,
-            time_zone: time_zone.map(|zone| zone.value.clone()),
-            locale: locale.map(|locale| locale.value.clone()),
+            time_zone: either(&own.time_zone, &shared.time_zone).map(|zone| self.time_zone(zone)),
+            locale: either(&own.locale, &shared.locale).map(|locale| self.locale(locale)),
             hostname: self.hostname(name, own, shared),
             keys_only: own.keys_only.or(shared.keys_only).unwrap_or(true),
         })
@@ -86,47 +67,34 @@ impl Checker<'_> {
                 "remove it, and each gets the name of its node; or write `hostname: keep`",
             );
         }
-        let Some(hostname) = own.hostname.as_ref().or(shared.hostname.as_ref()) else {
-            return Some(name.value.clone());
-        };
-        let label = |part: &str| {
-            let fits = |c: char| c.is_ascii_alphanumeric() || c == '-';
-            !part.is_empty() && part.chars().all(fits) && !part.starts_with('-') && !part.ends_with('-')
-        };
-        if hostname.len() > 64 || !hostname.split('.').all(label) {
-            let message = format!("`{}` cannot be a host name", hostname.escape_debug());
-            self.error(hostname, message, "use up to 64 letters, digits, `-` and `.`");
-        }
-        Some(hostname.value.clone()).filter(|hostname| hostname != KEEP)
+        let Some(hostname) = either(&own.hostname, &shared.hostname) else { return Some(value(name)) };
+        let is_label = |part: &str| is_word(part, "-") && part.trim_matches('-') == part;
+        let fits = hostname.len() <= 64 && hostname.split('.').all(is_label);
+        let help = "use up to 64 letters, digits, `-` and `.`";
+        Some(self.require(hostname, fits, "cannot be a host name", help)).filter(|hostname| hostname != KEEP)
     }
 
     /// Refuses names that `useradd` would refuse, or that sudo would not read as a user.
-    fn account(&mut self, name: &Spot<String>) {
-        let fits = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "_.-".contains(c);
-        let begins = name.starts_with(|c: char| c.is_ascii_lowercase() || c == '_');
-        if !begins || !name.chars().all(fits) || name.len() > 32 {
-            let message = format!("a user cannot have the name `{}`", name.escape_debug());
-            self.error(name, message, "use lower-case letters, digits, `_`, `.`, `-`; a letter first: `pi`");
-        }
-    }
-
-    fn time_zone(&mut self, zone: &Spot<String>) {
-        let fits = |c: char| c.is_ascii_alphanumeric() || "_+-".contains(c);
-        if !zone.split('/').all(|part| !part.is_empty() && part.chars().all(fits)) {
-            let message = format!("`{}` cannot be a time zone", zone.escape_debug());
-            self.error(
-                zone,
-                message,
-                "write a name such as `Europe/Berlin`; `timedatectl list-timezones` lists all",
+    fn account(&mut self, name: &Spot<String>) -> String {
+        let user = self.user(name);
+        let is_lower = is_word(name, "_.-") && name.to_ascii_lowercase() == name.value;
+        if !is_lower || !name.starts_with(|c: char| c.is_ascii_lowercase() || c == '_') || name.len() > 32 {
+            self.refuse(
+                name,
+                "cannot be the name of a new user",
+                "use lower-case letters, digits, `_`, `.`, `-`; a letter first: `pi`",
             );
         }
+        user
     }
 
-    fn locale(&mut self, locale: &Spot<String>) {
-        let fits = |c: char| c.is_ascii_alphanumeric() || "_.-@".contains(c);
-        if locale.is_empty() || !locale.chars().all(fits) {
-            let message = format!("`{}` cannot be a locale", locale.escape_debug());
-            self.error(locale, message, "write a name as in `LANG`: `en_GB.UTF-8`, `C.UTF-8`");
-        }
+    fn time_zone(&mut self, zone: &Spot<String>) -> String {
+        let help = "write a name such as `Europe/Berlin`; `timedatectl list-timezones` lists all";
+        self.require(zone, zone.split('/').all(|part| is_word(part, "_+-")), "cannot be a time zone", help)
+    }
+
+    fn locale(&mut self, locale: &Spot<String>) -> String {
+        let help = "write a name as in `LANG`: `en_GB.UTF-8`, `C.UTF-8`";
+        self.require(locale, is_word(locale, "_.-@"), "cannot be a locale", help)
     }
 }

@@ -19,102 +19,84 @@ mod shares;
 mod stacks;
 mod swarm;
 
-pub(super) use engine_source::read_key;
+pub(super) use first_login::KEEP;
 pub(crate) use shares::nfs4_path;
 
 use std::collections::HashSet;
-use std::ops::Range;
+
 use std::path::Path;
 
-use super::diagnostic::{Diagnostic, Severity, line_and_column};
-use super::file::File;
+use super::diagnostic::{Diagnostic, Located};
+use super::file::{self, File};
 use super::load::Surroundings;
 use super::model::{Boot, Inventory, Templates};
-use super::spot::Spot;
+use super::spot::{Spot, value};
 
 /// The name of a swarm whose inventory names none. It does not depend on the file's name, so the file can be renamed.
 const DEFAULT_NAME: &str = "swarm";
-
-/// Something wrong in the text. It does not know the file; [`Diagnostic`] does.
-#[derive(Debug)]
-pub(super) struct Problem {
-    severity: Severity,
-    span: Range<usize>,
-    message: String,
-    label: Option<String>,
-    help: Option<String>,
-    secret: bool,
-}
-
-impl Problem {
-    pub(super) fn error(span: Range<usize>, message: String) -> Self {
-        Self { severity: Severity::Error, span, message, label: None, help: None, secret: false }
-    }
-
-    pub(super) fn warning(span: Range<usize>, message: String) -> Self {
-        Self { severity: Severity::Warning, ..Self::error(span, message) }
-    }
-
-    pub(super) fn label(self, label: impl Into<String>) -> Self {
-        Self { label: Some(label.into()), ..self }
-    }
-
-    pub(super) fn help(self, help: impl Into<String>) -> Self {
-        Self { help: Some(help.into()), ..self }
-    }
-
-    /// Marks the text that the problem points at as a secret.
-    pub(super) fn secret(self) -> Self {
-        Self { secret: true, ..self }
-    }
-
-    pub(super) fn is_error(&self) -> bool {
-        self.severity == Severity::Error
-    }
-
-    pub(super) fn into_diagnostic(self, file: &Path, text: &str) -> Diagnostic {
-        let (line, column) = line_and_column(text, self.span.start);
-        // A block scalar ends with its line end. Leave that out, or the next line is marked too.
-        let end = text
-            .get(self.span.clone())
-            .map_or(self.span.end, |shown| self.span.start + shown.trim_end().len());
-        Diagnostic {
-            severity: self.severity,
-            message: self.message,
-            file: file.to_owned(),
-            line,
-            column,
-            span: self.span.start..end,
-            label: self.label,
-            help: self.help,
-            secret: self.secret,
-        }
-    }
-}
 
 /// Checks the sections and collects their problems.
 struct Checker<'a> {
     file: &'a File,
     surroundings: &'a Surroundings,
-    problems: Vec<Problem>,
+    problems: Vec<Diagnostic>,
 }
 
 impl Checker<'_> {
-    fn report(&mut self, problem: Problem) {
-        self.problems.push(problem);
+    fn error(&mut self, at: &impl Located, message: impl Into<String>, help: impl Into<String>) {
+        self.problems.push(Diagnostic::error(at, message, help));
     }
 
-    fn error(&mut self, at: &Spot<impl Sized>, message: String, help: impl Into<String>) {
-        self.report(Problem::error(at.span.clone(), message).help(help));
+    fn warn(&mut self, at: &impl Located, message: impl Into<String>, help: impl Into<String>) {
+        self.problems.push(Diagnostic::warning(at, message, help));
     }
 
-    fn warn(&mut self, at: &Spot<impl Sized>, message: String, help: impl Into<String>) {
-        self.report(Problem::warning(at.span.clone(), message).help(help));
+    /// Reports an error whose message is the text and then `trouble`.
+    fn refuse(&mut self, text: &Spot<String>, trouble: &str, help: impl Into<String>) {
+        self.error(text, format!("`{}` {trouble}", text.escape_debug()), help);
+    }
+
+    /// The text. Refuses it unless it `fits`.
+    fn require(&mut self, text: &Spot<String>, fits: bool, trouble: &str, help: &str) -> String {
+        if !fits {
+            self.refuse(text, trouble, help);
+        }
+        value(text)
     }
 }
 
+/// Whether the text is not empty, and has only ASCII letters, digits and these signs.
+fn is_word(text: &str, signs: &str) -> bool {
+    !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || signs.contains(c))
+}
+
+/// Whether the text is a word without capitals that begins with a letter or digit and has at most `longest` characters.
+fn is_lower_name(text: &str, signs: &str, longest: usize) -> bool {
+    let is_lower = !text.contains(|c: char| c.is_ascii_uppercase());
+    is_word(text, signs) && is_lower && text.len() <= longest && !text.starts_with(|c| signs.contains(c))
+}
+
+fn texts(list: &[Spot<String>]) -> Vec<String> {
+    list.iter().map(value).collect()
+}
+
+/// Each item with each one before it.
+fn pairs<T>(items: &[T]) -> impl Iterator<Item = (&T, &T)> {
+    items.iter().enumerate().flat_map(|(index, later)| items[..index].iter().map(move |first| (first, later)))
+}
+
+/// The first error in the keys of a node, checked without the rest of an inventory. Any key may be missing.
+pub(super) fn node_mistake(node: &file::NodeKeys) -> Option<Diagnostic> {
+    let mut checker =
+        Checker { file: &File::default(), surroundings: &Surroundings::any(), problems: Vec::new() };
+    checker.login(node);
+    checker.labels(&node.labels);
+    checker.advertise(node);
+    checker.problems.into_iter().find(Diagnostic::is_error)
+}
+
 /// Turns the file into an inventory, and reports everything that is wrong with it.
-pub(super) fn check(file: &File, path: &Path, surroundings: &Surroundings) -> (Inventory, Vec<Problem>) {
+pub(super) fn check(file: &File, path: &Path, surroundings: &Surroundings) -> (Inventory, Vec<Diagnostic>) {
     let mut checker = Checker { file, surroundings, problems: Vec::new() };
     let shares = checker.shares();
     let mut files = checker.placed();
@@ -133,27 +115,22 @@ pub(super) fn check(file: &File, path: &Path, surroundings: &Surroundings) -> (I
         templates: checker.templates(),
         hooks: checker.hooks(),
     };
-    (inventory, each_once(checker.problems))
-}
-
-/// A mistake in `defaults` is found again at each node, but should be reported once.
-fn each_once(problems: Vec<Problem>) -> Vec<Problem> {
+    // A mistake in `defaults` is found again at each node, but should be reported once.
     let mut seen = HashSet::new();
-    problems
-        .into_iter()
-        .filter(|problem| seen.insert((problem.span.start, problem.message.clone())))
-        .collect()
+    checker.problems.retain(|problem| seen.insert((problem.span.start, problem.message.clone())));
+    (inventory, checker.problems)
 }
 
 impl Checker<'_> {
     fn swarm_name(&mut self) -> String {
         let Some(name) = &self.file.name else { return DEFAULT_NAME.to_owned() };
-        let fits = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
-        if name.is_empty() || name.len() > 63 || !name.chars().all(fits) {
-            let message = format!("`{}` cannot be the name of a swarm", name.value);
-            self.error(name, message, "use 1 to 63 letters, digits, `.`, `_`, `-`");
-        }
-        name.value.clone()
+        let fits = is_word(name, "._-") && name.len() <= 63;
+        self.require(
+            name,
+            fits,
+            "cannot be the name of a swarm",
+            "use 1 to 63 letters, digits, `.`, `_`, `-`",
+        )
     }
 
     /// The folder of templates. The templates themselves are read later.

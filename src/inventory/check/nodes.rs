@@ -1,20 +1,17 @@
 //! Section `nodes`, with `defaults` filled in.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::HashMap;
+use std::hash::Hash;
 use std::net::IpAddr;
-use std::path::PathBuf;
 
-use super::{Checker, Problem};
-use crate::inventory::address::{address_trouble, is_user_name};
-use crate::inventory::file;
+use super::{Checker, is_lower_name, is_word};
+use crate::inventory::address::{address_trouble, is_user_name, machine};
 use crate::inventory::host_arg::HostArgError;
 use crate::inventory::model::{Jump, Login, Node, NodeName, Role};
-use crate::inventory::schema;
 use crate::inventory::secret::{Secret, SecretSource};
-use crate::inventory::spot::{Entries, Spot};
+use crate::inventory::spot::{Entries, Spot, value};
+use crate::inventory::{Diagnostic, file, schema};
 
-/// The port of nodes without a `port`. The inventory does not know the user's ssh configuration.
-const SSH_PORT: u16 = 22;
 /// In `on:`, this stands for every node, so no node can have this name.
 pub(super) const ALL: &str = "all";
 
@@ -24,23 +21,20 @@ impl Checker<'_> {
         let Some(entries) = file.nodes.as_ref().filter(|nodes| !nodes.0.is_empty()) else {
             let span = file.nodes.as_ref().map_or(0..0, |nodes| nodes.span.clone());
             let help = "add `nodes: {n1: {address: 192.168.2.1, role: manager}}`, or start from `skep init`";
-            self.report(Problem::error(span, "the inventory has no nodes".into()).help(help));
+            self.error(&span, "the inventory has no nodes", help);
             return Vec::new();
         };
         self.defaults();
         let nodes: Vec<_> = entries.iter().map(|(name, node)| self.node(name, node)).collect();
-        self.one_name_each(entries);
-        self.one_address_each(entries, &nodes);
-        self.one_advertise_each(entries);
-        self.one_mac_each(entries);
+        self.each_once(entries, &nodes);
         if entries.iter().all(|(_, node)| self.role_of(node) == Some(Role::Worker)) {
             let at = &entries.0[0].0;
-            self.error(at, "no node is a manager".into(), "give one node, or three, `role: manager`");
+            self.error(at, "no node is a manager", "give one node, or three, `role: manager`");
         }
         nodes
     }
 
-    fn node(&mut self, name: &Spot<String>, node: &file::Node) -> Node {
+    fn node(&mut self, name: &Spot<String>, node: &file::NodeKeys) -> Node {
         self.node_name(name);
         if node.only_address && schema::keys()["Node"].contains(&name.value) {
             let message = format!("`{}` is read as the name of a node here", name.value);
@@ -51,9 +45,8 @@ impl Checker<'_> {
             let message = format!("`{}` has no role", name.value);
             self.error(name, message, "add `role: manager` or `role: worker`, here or under `defaults`");
         }
-        let mut labels = text_labels(&self.file.defaults.labels);
         self.labels(&node.labels);
-        labels.extend(text_labels(&node.labels));
+        let labels = self.file.defaults.labels.iter().chain(node.labels.iter());
         let login = self.login(node);
         Node {
             name: NodeName(name.value.clone()),
@@ -64,56 +57,44 @@ impl Checker<'_> {
             role: self.role_of(node).unwrap_or(Role::Worker),
             first_login: self.first_login(name, node, &login),
             login,
-            advertise: node.advertise.as_ref().and_then(|text| self.advertise(text)),
-            labels,
+            advertise: self.advertise(node),
+            labels: labels.map(|(key, text)| (value(key), value(text))).collect(),
         }
     }
 
-    fn role_of(&self, node: &file::Node) -> Option<Role> {
+    fn role_of(&self, node: &file::NodeKeys) -> Option<Role> {
         node.role.or(self.file.defaults.role)
     }
 
     fn node_name(&mut self, name: &Spot<String>) {
         if name.is_empty() {
-            return self.error(
-                name,
-                "this node has no name".into(),
-                "add `name:` with a name of your choice: `name: n1`",
-            );
-        }
-        let first = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
-        let fits = name.starts_with(first) && name.chars().all(|c| first(c) || c == '.' || c == '-');
-        if !fits || name.len() > 63 {
-            let message = format!("`{}` cannot be the name of a node", name.escape_debug());
-            let help = "use up to 63 lower-case letters, digits, `.` and `-`; begin with a letter or digit";
-            self.error(name, message, help);
+            self.error(name, "this node has no name", "add `name:` with a name of your choice: `name: n1`");
         } else if name.value == ALL {
-            self.error(
-                name,
-                "no node can be called `all`: it stands for every node".into(),
-                "choose another name",
-            );
+            self.error(name, "no node can be called `all`: it stands for every node", "choose another name");
+        } else if !is_lower_name(name, ".-", 63) {
+            let help = "use up to 63 lower-case letters, digits, `.` and `-`; begin with a letter or digit";
+            self.refuse(name, "cannot be the name of a node", help);
         }
     }
 
-    fn address(&mut self, name: &Spot<String>, node: &file::Node) -> String {
+    fn address(&mut self, name: &Spot<String>, node: &file::NodeKeys) -> String {
         let Some(address) = &node.address else {
             let message = format!("`{}` has no address", name.value);
             self.error(name, message, "add `address:` with the IP address or host name for SSH");
             return String::new();
         };
         if let Some((trouble, help)) = address_trouble(address) {
-            self.error(address, format!("`{}` {trouble}", address.escape_debug()), help);
+            self.refuse(address, trouble, help);
         }
         address.value.clone()
     }
 
-    fn advertise(&mut self, text: &Spot<String>) -> Option<IpAddr> {
+    pub(super) fn advertise(&mut self, node: &file::NodeKeys) -> Option<IpAddr> {
+        let text = node.advertise.as_ref()?;
         let Ok(address) = text.parse::<IpAddr>() else {
-            let message = format!("`{}` is not an IP address", text.escape_debug());
-            self.error(
+            self.refuse(
                 text,
-                message,
+                "is not an IP address",
                 "write one of the node's IP addresses, without a port; a host name is not possible",
             );
             return None;
@@ -136,120 +117,86 @@ impl Checker<'_> {
         mac
     }
 
-    fn login(&mut self, node: &file::Node) -> Login {
+    pub(super) fn login(&mut self, node: &file::NodeKeys) -> Login {
         let defaults = &self.file.defaults;
-        let user = node.user.as_ref().or(defaults.user.as_ref());
-        let port = node.port.as_ref().or(defaults.port.as_ref());
-        let password = node.password.as_ref().or(defaults.password.as_ref());
-        let sudo_password = node.sudo_password.as_ref().or(defaults.sudo_password.as_ref());
-        let key_passphrase = node.key_passphrase.as_ref().or(defaults.key_passphrase.as_ref());
-        let known_hosts = node.known_hosts.as_ref().or(defaults.known_hosts.as_ref());
-        if let Some(user) = user {
-            self.user(user);
-        }
+        let port = either(&node.port, &defaults.port);
         if let Some(port) = port.filter(|port| port.value == 0) {
-            self.error(port, "0 is not a valid port".into(), "the SSH server usually listens on 22");
+            self.error(port, "0 is not a valid port", "the SSH server usually listens on 22");
         }
-        if let Some(fingerprint) = &node.host_key {
-            self.fingerprint(fingerprint);
-        }
-        let (jump, proxy_command) = self.proxy(node, defaults);
+        // A node's own keys replace those of `defaults`.
+        let keys = if node.key.is_some() || node.keys.is_some() { node } else { defaults };
+        let (jump, proxy_command) = self.proxy(node);
         Login {
-            user: user.map(|user| user.value.clone()),
-            port: port.map(|port| port.value),
-            keys: self.keys(node, defaults),
-            password: password.and_then(|secret| self.secret(secret)),
-            key_passphrase: key_passphrase.and_then(|secret| self.secret(secret)),
-            host_key: node.host_key.as_ref().map(|text| text.value.clone()),
-            known_hosts: known_hosts.map(|path| self.local_path(path)),
+            user: either(&node.user, &defaults.user).map(|user| self.user(user)),
+            port: port.map(value),
+            keys: self.local_paths(keys.key.iter().chain(&keys.keys).flat_map(|paths| &paths.0)),
+            password: self.secret(either(&node.password, &defaults.password)),
+            key_passphrase: self.secret(either(&node.key_passphrase, &defaults.key_passphrase)),
+            host_key: node.host_key.as_ref().map(|text| self.fingerprint(text)),
+            known_hosts: either(&node.known_hosts, &defaults.known_hosts).map(|path| self.local_path(path)),
             jump,
             proxy_command,
             sudo: node.sudo.or(defaults.sudo).unwrap_or_default(),
-            sudo_password: sudo_password.and_then(|secret| self.secret(secret)),
+            sudo_password: self.secret(either(&node.sudo_password, &defaults.sudo_password)),
         }
     }
 
-    /// A node's own keys replace those of `defaults`.
-    fn keys(&mut self, node: &file::Node, defaults: &file::Node) -> Vec<PathBuf> {
-        let own = node.key.is_some() || node.keys.is_some();
-        let (key, keys) = if own { (&node.key, &node.keys) } else { (&defaults.key, &defaults.keys) };
-        key.iter().chain(keys).flat_map(|paths| &paths.0).map(|path| self.local_path(path)).collect()
-    }
-
     /// A node's own `jump` or `proxy_command` replaces both of `defaults`.
-    fn proxy(&mut self, node: &file::Node, defaults: &file::Node) -> (Option<Jump>, Option<String>) {
+    fn proxy(&mut self, node: &file::NodeKeys) -> (Option<Jump>, Option<String>) {
         let own = node.jump.is_some() || node.proxy_command.is_some();
-        let (jump, command) = match own {
-            true => (&node.jump, &node.proxy_command),
-            false => (&defaults.jump, &defaults.proxy_command),
-        };
+        let file::NodeKeys { jump, proxy_command: command, .. } =
+            if own { node } else { &self.file.defaults };
         if let (Some(_), Some(command)) = (jump, command) {
-            let message = "`jump` and `proxy_command` cannot be used together".into();
+            let message = "`jump` and `proxy_command` cannot be used together";
             self.error(command, message, "remove one of them: each is a complete way to the host");
         }
         if let Some(command) = command.as_ref().filter(|command| command.trim().is_empty()) {
             let help = "write a command such as `nc -X 5 -x PROXY %h %p`, or remove the key";
-            self.error(command, "`proxy_command` is empty".into(), help);
+            self.error(command, "`proxy_command` is empty", help);
         }
-        let jump = jump.as_ref().and_then(|jump| self.jump(jump));
-        (jump, command.as_ref().map(|command| command.value.clone()))
+        (jump.as_ref().and_then(|jump| self.jump(jump)), command.as_ref().map(value))
     }
 
     fn jump(&mut self, text: &Spot<String>) -> Option<Jump> {
         if text.value == "none" {
             return Some(Jump::None);
         }
-        match text.split(',').map(|hop| hop.trim().parse()).collect::<Result<_, HostArgError>>() {
-            Ok(hops) => Some(Jump::Via(hops)),
-            Err(error) => {
-                let help = "write `jump: USER@HOST:PORT`, with commas between several hosts, or `jump: none`";
-                self.error(text, error.to_string(), help);
-                None
-            }
-        }
+        let hops: Result<_, HostArgError> = text.split(',').map(|hop| hop.trim().parse()).collect();
+        let help = "write `jump: USER@HOST:PORT`, with commas between several hosts, or `jump: none`";
+        hops.map(Jump::Via).map_err(|error| self.error(text, error.to_string(), help)).ok()
     }
 
-    pub(super) fn user(&mut self, user: &Spot<String>) {
-        if !is_user_name(user) {
-            let message = format!("`{}` cannot be a user name", user.escape_debug());
-            self.error(user, message, "write only the name: `user: pi`");
-        }
+    pub(super) fn user(&mut self, user: &Spot<String>) -> String {
+        self.require(user, is_user_name(user), "cannot be a user name", "write only the name: `user: pi`")
     }
 
-    pub(super) fn secret(&mut self, secret: &Spot<Secret>) -> Option<SecretSource> {
+    pub(super) fn secret(&mut self, secret: Option<&Spot<Secret>>) -> Option<SecretSource> {
         let forms =
             "write where it comes from: `{env: NAME}`, `{file: PATH}` or `{command: \"pass show pi\"}`";
+        let secret = secret?;
         match &secret.value {
             Secret::Source(SecretSource::File(path)) => {
-                let path = Spot { value: path.clone(), span: secret.span.clone(), place: secret.place };
-                Some(SecretSource::File(self.local_path(&path)))
+                return Some(SecretSource::File(self.local_path(&secret.with(path))));
             }
-            Secret::Source(source) => Some(source.clone()),
-            Secret::Plain => {
-                let problem = Problem::error(secret.span.clone(), "the inventory contains a password".into());
-                self.report(problem.label("anyone who can read this file knows it").help(forms).secret());
-                None
-            }
+            Secret::Source(source) => return Some(source.clone()),
+            Secret::Plain => self.problems.push(Diagnostic {
+                label: Some("anyone who can read this file knows it".to_owned()),
+                secret: true,
+                ..Diagnostic::error(secret, "the inventory contains a password", forms)
+            }),
             Secret::Unusable(why) => {
-                let problem =
-                    Problem::error(secret.span.clone(), format!("this is not a source of a password: {why}"));
-                self.report(problem.help(forms));
-                None
+                self.error(secret, format!("this is not a source of a password: {why}"), forms)
             }
         }
+        None
     }
 
-    fn fingerprint(&mut self, text: &Spot<String>) {
-        let base64 = |c: char| c.is_ascii_alphanumeric() || c == '+' || c == '/';
+    fn fingerprint(&mut self, text: &Spot<String>) -> String {
         // SHA-256 is 32 bytes, 43 characters of unpadded base64.
-        let fits =
-            text.strip_prefix("SHA256:").is_some_and(|hash| hash.len() == 43 && hash.chars().all(base64));
-        if !fits {
-            let message = format!("`{}` is not the fingerprint of a host key", text.escape_debug());
-            let help = "it looks like `SHA256:` and 43 characters; on the node, \
-                        `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` prints it";
-            self.error(text, message, help);
-        }
+        let fits = text.strip_prefix("SHA256:").is_some_and(|hash| hash.len() == 43 && is_word(hash, "+/"));
+        let help = "it looks like `SHA256:` and 43 characters; on the node, \
+                    `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` prints it";
+        self.require(text, fits, "is not the fingerprint of a host key", help)
     }
 
     fn defaults(&mut self) {
@@ -261,11 +208,10 @@ impl Checker<'_> {
         self.labels(&defaults.labels);
     }
 
-    fn labels(&mut self, labels: &Entries<Spot<String>>) {
+    pub(super) fn labels(&mut self, labels: &Entries<Spot<String>>) {
         for (key, value) in labels.iter() {
             if key.is_empty() || key.contains(|c: char| c.is_whitespace() || c.is_control() || c == '=') {
-                let message = format!("`{}` cannot be the name of a label", key.escape_debug());
-                self.error(key, message, "use letters, digits, `.`, `_`, `-`");
+                self.refuse(key, "cannot be the name of a label", "use letters, digits, `.`, `_`, `-`");
             } else if key.starts_with("skep.") {
                 let message = format!("the label `{}` is reserved for skep", key.value);
                 self.error(
@@ -280,66 +226,60 @@ impl Checker<'_> {
                     "`node.platform.arch == {real}` matches without any label; `{}` never does",
                     value.value
                 );
-                self.warn(key, "Swarm already knows each node's architecture".into(), help);
+                self.warn(key, "Swarm already knows each node's architecture", help);
             }
         }
     }
 
-    /// The YAML parser refuses a name that appears twice in a mapping, but not in a list.
-    fn one_name_each(&mut self, entries: &Entries<file::Node>) {
-        let mut seen = HashSet::new();
-        for (name, _) in entries.iter() {
-            if !name.is_empty() && !seen.insert(name.as_str()) {
-                let message = format!("`{}` appears here for the second time", name.value);
-                self.error(name, message, "each node needs its own name");
+    /// Refuses what two nodes cannot have in common.
+    fn each_once(&mut self, entries: &Entries<file::NodeKeys>, nodes: &[Node]) {
+        let (mut names, mut machines, mut advertised, mut cards) = Default::default();
+        for ((name, written), node) in entries.iter().zip(nodes) {
+            let (own, address) = (&node.name, &node.address);
+            // The YAML parser refuses a name that appears twice in a mapping, but not in a list.
+            if !name.is_empty() && first_with(&mut names, own, own).is_some() {
+                self.error(
+                    name,
+                    format!("`{own}` appears here for the second time"),
+                    "each node needs its own name",
+                );
+            }
+            if let Some(at) = written.address.as_ref().filter(|address| !address.is_empty())
+                && let Some(first) = first_with(&mut machines, machine(address, node.login.port), own)
+            {
+                let message = format!("`{own}` and `{first}` have the same address `{address}`");
+                self.error(at, message, "each node must be another machine; correct one address or port");
+            }
+            if let Some((at, address)) = written.advertise.as_ref().zip(node.advertise)
+                && let Some(first) = first_with(&mut advertised, address, own)
+            {
+                let message = format!("`{own}` and `{first}` advertise the same address `{address}`");
+                self.error(at, message, "each node needs its own address");
+            }
+            if let Some((at, mac)) = written.mac.as_ref().zip(node.mac.as_ref())
+                && let Some(first) = first_with(&mut cards, mac, own)
+            {
+                let message = format!("`{own}` and `{first}` have the same hardware address");
+                self.error(at, message, "each network card has its own; correct one of them");
             }
         }
     }
+}
 
-    fn one_address_each(&mut self, entries: &Entries<file::Node>, nodes: &[Node]) {
-        let mut seen: HashMap<(String, u16), &NodeName> = HashMap::new();
-        for ((name, raw), node) in entries.iter().zip(nodes).filter(|(_, node)| !node.address.is_empty()) {
-            let address =
-                node.address.parse::<IpAddr>().map_or(node.address.to_lowercase(), |ip| ip.to_string());
-            let at = (address, node.login.port.unwrap_or(SSH_PORT));
-            let Some(first) = seen.get(&at) else {
-                seen.insert(at, &node.name);
-                continue;
-            };
-            let at = raw.address.as_ref().unwrap_or(name);
-            let message = format!("`{}` and `{first}` have the same address `{}`", node.name, node.address);
-            self.error(at, message, "each node must be another machine; correct one address or port");
-        }
-    }
+/// A node's own value, or else that of `defaults`.
+pub(super) fn either<'f, T>(own: &'f Option<T>, default: &'f Option<T>) -> Option<&'f T> {
+    own.as_ref().or(default.as_ref())
+}
 
-    fn one_mac_each(&mut self, entries: &Entries<file::Node>) {
-        let mut seen: HashMap<String, &str> = HashMap::new();
-        for (name, node) in entries.iter() {
-            let Some((text, mac)) = node.mac.as_ref().and_then(|text| Some((text, mac(text)?))) else {
-                continue;
-            };
-            if let Some(first) = seen.insert(mac, name.as_str()) {
-                let message = format!("`{}` and `{first}` have the same hardware address", name.value);
-                self.error(text, message, "each network card has its own; correct one of them");
-            }
-        }
-    }
-
-    fn one_advertise_each(&mut self, entries: &Entries<file::Node>) {
-        let mut seen: HashMap<IpAddr, &str> = HashMap::new();
-        for (name, node) in entries.iter() {
-            let Some((text, address)) =
-                node.advertise.as_ref().and_then(|text| Some((text, text.parse().ok()?)))
-            else {
-                continue;
-            };
-            if let Some(first) = seen.insert(address, name.as_str()) {
-                let message =
-                    format!("`{}` and `{first}` advertise the same address `{address}`", name.value);
-                self.error(text, message, "each node needs its own address");
-            }
-        }
-    }
+/// The earlier node with this key. If there is none, `node` is the first.
+fn first_with<'n, K: Eq + Hash>(
+    seen: &mut HashMap<K, &'n NodeName>,
+    key: K,
+    node: &'n NodeName,
+) -> Option<&'n NodeName> {
+    let first = seen.get(&key).copied();
+    seen.entry(key).or_insert(node);
+    first
 }
 
 /// Writes a hardware address in a fixed form. None if the text is not one, or not the address of a single card.
@@ -349,8 +289,4 @@ fn mac(text: &str) -> Option<String> {
     let bytes: Vec<u8> = bytes.collect::<Option<_>>().filter(|bytes: &Vec<u8>| bytes.len() == 6)?;
     let is_group = bytes[0] & 1 == 1 || bytes.iter().all(|byte| *byte == 0);
     (!is_group).then(|| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(":"))
-}
-
-fn text_labels(labels: &Entries<Spot<String>>) -> BTreeMap<String, String> {
-    labels.iter().map(|(key, value)| (key.value.clone(), value.value.clone())).collect()
 }

@@ -51,11 +51,9 @@ impl Checker<'_> {
             );
             return path.value.clone();
         };
-        if path.to_string_lossy().contains(char::is_control) {
-            let message = format!(
-                "the path `{}` contains a control character",
-                path.display().to_string().escape_debug()
-            );
+        let text = path.to_string_lossy();
+        if text.contains(char::is_control) {
+            let message = format!("the path `{}` contains a control character", text.escape_debug());
             self.error(
                 path,
                 message,
@@ -69,17 +67,20 @@ impl Checker<'_> {
         expanded
     }
 
+    pub(super) fn local_paths<'p>(
+        &mut self,
+        paths: impl IntoIterator<Item = &'p Spot<PathBuf>>,
+    ) -> Vec<PathBuf> {
+        paths.into_iter().map(|path| self.local_path(path)).collect()
+    }
+
     /// A directory on a node, without doubled or trailing slashes.
     pub(super) fn node_path(&mut self, path: &Spot<String>, what: &str) -> PathBuf {
         let written = Path::new(&path.value);
-        let trouble = if !path.starts_with('/') {
-            Some("is not absolute")
-        } else if written.components().any(|part| part == Component::ParentDir) {
-            Some("contains `..`")
-        } else if path.chars().any(char::is_control) {
-            Some("contains a control character")
-        } else {
-            None
+        let trouble = match () {
+            () if !path.starts_with('/') => Some("is not absolute"),
+            () if written.components().any(|part| part == Component::ParentDir) => Some("contains `..`"),
+            () => path.contains(char::is_control).then_some("contains a control character"),
         };
         if let Some(trouble) = trouble {
             let message = format!("the {what} `{}` {trouble}", path.escape_debug());

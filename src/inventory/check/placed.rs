@@ -3,9 +3,7 @@
 use std::path::PathBuf;
 
 use super::Checker;
-use super::nodes::ALL;
 use crate::inventory::file;
-use crate::inventory::model::NodeName;
 use crate::inventory::placed::Placed;
 use crate::inventory::spot::Spot;
 
@@ -24,10 +22,8 @@ impl Checker<'_> {
             };
             if let Some(other) = placed[..index].iter().find(overlaps) {
                 let message = format!("`{}` and `{}` are placed in the same folder", other.name, one.name);
-                let at = file.files.iter().find(|(name, _)| name.value == one.name);
-                if let Some((name, _)) = at {
-                    self.error(name, message, "place them in folders beside each other, or make them one");
-                }
+                let help = "use separate folders, or join the two entries";
+                self.error(&file.files.span_of(&one.name), message, help);
             }
         }
         placed
@@ -36,10 +32,9 @@ impl Checker<'_> {
     fn placed_one(&mut self, name: &Spot<String>, files: &file::Files) -> Placed {
         let from = files.from.as_ref().map(|from| self.local_path(from));
         if from.is_none() {
-            let message = format!("`{}` names no file", name.escape_debug());
-            self.error(
+            self.refuse(
                 name,
-                message,
+                "names no file",
                 "add `from:` with a file or folder, relative to the inventory's folder",
             );
         }
@@ -48,14 +43,13 @@ impl Checker<'_> {
                 let path = self.node_path(to, "path");
                 let is_managed = MANAGED.iter().any(|managed| path.starts_with(managed));
                 if path.components().count() < 3 || is_managed {
-                    let message = format!("skep places nothing at `{}`", to.escape_debug());
+                    let message = format!("files cannot be placed at `{}`", to.escape_debug());
                     self.error(to, message, "choose a folder of its own, for example `/srv/site`");
                 }
                 path
             }
             None => {
-                let message = format!("`{}` has no path on the nodes", name.escape_debug());
-                self.error(name, message, "add `to:`, for example `to: /srv/site`");
+                self.refuse(name, "has no path on the nodes", "add `to:`, for example `to: /srv/site`");
                 PathBuf::new()
             }
         };
@@ -64,22 +58,13 @@ impl Checker<'_> {
             place: name.place,
             from: from.unwrap_or_default(),
             to,
-            on: self.placed_on(files),
+            on: self.chosen_nodes(files.on.as_deref()),
             owner: files.owner.as_ref().map(|owner| self.numeric_owner(owner)),
             mode: files.mode.as_ref().map(|mode| self.mode(mode)),
             template: files.template.unwrap_or_default(),
             credentials: false,
             restart: files.restart.unwrap_or_default(),
             files: Vec::new(),
-        }
-    }
-
-    fn placed_on(&mut self, files: &file::Files) -> Vec<NodeName> {
-        match files.on.as_deref() {
-            Some(names) if names.iter().all(|name| name.value != ALL) => {
-                names.iter().map(|name| self.known_node(name)).collect()
-            }
-            _ => self.all_nodes(),
         }
     }
 }

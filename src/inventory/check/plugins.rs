@@ -1,6 +1,6 @@
 //! Section `plugins`.
 
-use super::Checker;
+use super::{Checker, is_lower_name, texts};
 use crate::inventory::file;
 use crate::inventory::plugins::{Download, Plugin, PluginKind};
 use crate::inventory::spot::Spot;
@@ -15,24 +15,19 @@ impl Checker<'_> {
     }
 
     fn plugin(&mut self, name: &Spot<String>, plugin: &file::Plugin) -> Option<Plugin> {
-        let fits = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "-_".contains(c);
-        if name.is_empty() || name.len() > 63 || name.starts_with(['-', '_']) || !name.chars().all(fits) {
-            let message = format!("`{}` cannot be the name of a plugin", name.escape_debug());
-            self.error(name, message, "use up to 63 small letters, digits, `-` and `_`");
-        }
-        let texts = |texts: &[Spot<String>]| texts.iter().map(|text| text.value.clone()).collect::<Vec<_>>();
+        let help = "use up to 63 lower-case letters, digits, `-` and `_`";
+        self.require(name, is_lower_name(name, "-_", 63), "cannot be the name of a plugin", help);
         let kind = match (&plugin.image, &plugin.program.0[..]) {
             (Some(image), []) => {
                 for setting in plugin.settings.iter().filter(|setting| !setting.contains('=')) {
-                    let message = format!("`{}` is not a setting", setting.escape_debug());
-                    self.error(setting, message, "write `NAME=VALUE`");
+                    self.refuse(setting, "is not a setting", "write `NAME=VALUE`");
                 }
                 PluginKind::Image { image: image.value.clone(), settings: texts(&plugin.settings) }
             }
             (None, [_, ..]) => {
                 for argument in plugin.arguments.iter().filter(|argument| argument.contains(char::is_control))
                 {
-                    let message = "this argument has a control character".to_owned();
+                    let message = "this argument has a control character";
                     self.error(argument, message, "write it on one line");
                 }
                 let downloads =
@@ -55,19 +50,17 @@ impl Checker<'_> {
 
     fn download(&mut self, key: &Spot<String>, program: &file::Download) -> Option<(String, Download)> {
         if !ARCHITECTURES.contains(&key.as_str()) {
-            let message = format!("`{}` is not an architecture of nodes", key.escape_debug());
-            self.error(key, message, format!("use {}", ARCHITECTURES.join(", ")));
+            self.refuse(key, "is not an architecture of nodes", format!("use {}", ARCHITECTURES.join(", ")));
         }
         let (Some(url), Some(sha256)) = (&program.url, &program.sha256) else {
             let message = format!("the program for {} needs `url` and `sha256`", key.escape_debug());
-            self.error(key, message, "`sha256sum FILE` prints the second");
+            self.error(key, message, "`sha256sum FILE` prints the checksum");
             return None;
         };
         self.url(url, &["https://", "http://"]);
         let sum = sha256.trim().to_lowercase();
         if sum.len() != 64 || !sum.chars().all(|c| c.is_ascii_hexdigit()) {
-            let message = format!("`{}` is not a SHA-256", sha256.escape_debug());
-            self.error(sha256, message, "write the 64 digits that `sha256sum FILE` prints");
+            self.refuse(sha256, "is not a SHA-256", "write the 64 digits that `sha256sum FILE` prints");
         }
         Some((key.value.clone(), Download { url: url.value.clone(), sha256: sum }))
     }

@@ -4,13 +4,12 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use super::clients::{client_trouble, is_everyone, is_one_word, network};
-use super::nodes::ALL;
-use super::{Checker, Problem};
-use crate::inventory::elsewhere;
+use super::nodes::{ALL, either};
+use super::{Checker, pairs, texts};
 use crate::inventory::file::{self, Mount};
 use crate::inventory::model::{NodeName, Owner, Share, ShareMount};
-use crate::inventory::parse::suggestion;
-use crate::inventory::spot::Spot;
+use crate::inventory::spot::{Spot, value};
+use crate::inventory::{did_you_mean, elsewhere};
 use crate::resource::exports::options::{effective, is_nfs4_root};
 
 const DEFAULT_OPTIONS: [&str; 3] = ["rw", "sync", "no_subtree_check"];
@@ -21,23 +20,20 @@ impl Checker<'_> {
         let file = self.file;
         let mut shares: Vec<Share> =
             file.shares.iter().map(|(name, share)| self.share(name, share)).collect();
-        self.one_export_each(&shares);
-        self.one_nfs4_root_each(&shares);
-        self.one_mount_each(&shares);
+        pairs(&shares).for_each(|(first, second)| self.conflicts(first, second));
         self.below_nfs4_roots(&mut shares);
         shares
     }
 
     fn share(&mut self, name: &Spot<String>, share: &file::Share) -> Share {
         if name.is_empty() || name.contains(|c: char| c.is_whitespace() || c.is_control() || c == '/') {
-            let message = format!("`{}` cannot be the name of a share", name.escape_debug());
-            self.error(name, message, "use one word");
+            self.refuse(name, "cannot be the name of a share", "use one word");
         }
         if let Some(from) = &share.from {
             return self.elsewhere(name, share, from);
         }
         if let Some(credentials) = &share.credentials {
-            self.error(credentials, "only SMB shares need credentials".into(), "remove it, or add `from:`");
+            self.error(credentials, "only SMB shares need credentials", "remove it, or add `from:`");
         }
         let options = self.options(share);
         let server = self.server(name, share);
@@ -59,24 +55,27 @@ impl Checker<'_> {
     }
 
     fn server(&mut self, name: &Spot<String>, share: &file::Share) -> NodeName {
-        match &share.server {
-            Some(server) => self.known_node(server),
-            None => {
-                let message = format!("the share `{}` has no server", name.value);
-                self.error(name, message, "add `server:` with the name of the node that has the directory");
-                NodeName(String::new())
-            }
+        let Some(server) = &share.server else {
+            let message = format!("the share `{}` has no server", name.value);
+            self.error(name, message, "add `server:` with the name of the node that has the directory");
+            return NodeName(String::new());
+        };
+        self.known_node(server)
+    }
+
+    /// The nodes that a key `on` names. Without the key, or with `all`, these are all nodes.
+    pub(super) fn chosen_nodes(&mut self, on: Option<&[Spot<String>]>) -> Vec<NodeName> {
+        match on.filter(|names| names.iter().all(|name| name.value != ALL)) {
+            Some(names) => names.iter().map(|name| self.known_node(name)).collect(),
+            None => self.file.nodes().map(|(name, _)| name.as_str().into()).collect(),
         }
     }
 
     pub(super) fn known_node(&mut self, name: &Spot<String>) -> NodeName {
-        let known: Vec<&str> =
-            self.file.nodes.iter().flat_map(|nodes| nodes.iter()).map(|(name, _)| name.as_str()).collect();
+        let known: Vec<&str> = self.file.nodes().map(|(name, _)| name.as_str()).collect();
         if !known.contains(&name.as_str()) {
-            let help = match suggestion(name, &known) {
-                Some(meant) => format!("did you mean `{meant}`?"),
-                None => format!("the nodes are: {}", known.join(", ")),
-            };
+            let help =
+                did_you_mean(name, &known).unwrap_or_else(|| format!("the nodes are: {}", known.join(", ")));
             self.error(name, format!("there is no node `{}`", name.escape_debug()), help);
         }
         NodeName(name.value.clone())
@@ -94,7 +93,7 @@ impl Checker<'_> {
         };
         let path = self.node_path(text, "path");
         if path == Path::new("/") {
-            let message = "sharing `/` would share the whole system, keys and passwords too".to_owned();
+            let message = "sharing `/` would share the whole system, keys and passwords too";
             self.error(text, message, "share a separate directory, for example `/var/shared/folder`");
         }
         path
@@ -116,7 +115,7 @@ impl Checker<'_> {
                 self.everyone(client, options);
             }
         }
-        clients.iter().map(|client| client.value.clone()).collect()
+        clients.iter().map(value).collect()
     }
 
     fn everyone(&mut self, client: &Spot<String>, options: &[String]) {
@@ -124,11 +123,10 @@ impl Checker<'_> {
         let help = "name a network instead: `192.168.2.0/24`";
         if has("no_root_squash") {
             let message =
-                "with `no_root_squash` for everyone, root on any computer has root rights in this directory"
-                    .to_owned();
+                "with `no_root_squash` for everyone, root on any computer has root rights in this directory";
             self.error(client, message, help);
         } else if has("rw") {
-            self.warn(client, "every computer that reaches the server may write here".into(), help);
+            self.warn(client, "every computer that reaches the server may write here", help);
         }
     }
 
@@ -137,7 +135,7 @@ impl Checker<'_> {
             return DEFAULT_OPTIONS.map(str::to_owned).to_vec();
         };
         self.export_options(options);
-        options.iter().map(|option| option.value.clone()).collect()
+        options.iter().map(value).collect()
     }
 
     /// With `all_squash`, all clients act as one user, so the directory must belong to this user.
@@ -156,10 +154,9 @@ impl Checker<'_> {
             .split_once(':')
             .and_then(|(uid, gid)| Some(Owner { uid: uid.parse().ok()?, gid: gid.parse().ok()? }));
         owner.unwrap_or_else(|| {
-            let message = format!("`{}` is not a numeric owner", text.escape_debug());
-            self.error(
+            self.refuse(
                 text,
-                message,
+                "is not a numeric owner",
                 "write user and group as numbers: `owner: \"1000:1000\"`; `id NAME` shows them",
             );
             Owner { uid: 0, gid: 0 }
@@ -169,8 +166,7 @@ impl Checker<'_> {
     pub(super) fn mode(&mut self, text: &Spot<String>) -> u32 {
         let octal = u32::from_str_radix(text, 8).ok().filter(|mode| text.len() >= 3 && *mode <= 0o7777);
         octal.unwrap_or_else(|| {
-            let message = format!("`{}` is not a mode", text.escape_debug());
-            self.error(text, message, "write it in octal: `mode: \"0775\"`");
+            self.refuse(text, "is not a mode", "write it in octal: `mode: \"0775\"`");
             DEFAULT_MODE
         })
     }
@@ -183,8 +179,11 @@ impl Checker<'_> {
         path: &Path,
     ) -> ShareMount {
         for option in mount.options.iter().filter(|option| option.is_empty() || !is_one_word(option)) {
-            let message = format!("`{}` is not one mount option", option.escape_debug());
-            self.error(option, message, "write each option as a separate item: `[noatime, soft]`");
+            self.refuse(
+                option,
+                "is not one mount option",
+                "write each option as a separate item: `[noatime, soft]`",
+            );
         }
         let smb =
             share.from.as_ref().and_then(|from| elsewhere::read(from)).is_some_and(|(server, _)| server.smb);
@@ -200,25 +199,15 @@ impl Checker<'_> {
         if share.from.is_none() {
             self.clients_cover(mount, share, &on);
         }
-        ShareMount {
-            at: self.mount_point(&mount.at),
-            on,
-            options: mount.options.iter().map(|option| option.value.clone()).collect(),
-            remote: mount
-                .remote
-                .as_ref()
-                .map_or_else(|| path.to_owned(), |remote| self.node_path(remote, "remote path")),
-        }
+        let remote =
+            mount.remote.as_ref().map_or(path.to_owned(), |remote| self.node_path(remote, "remote path"));
+        ShareMount { at: self.mount_point(&mount.at), on, options: texts(&mount.options), remote }
     }
 
     fn mounting_nodes(&mut self, mount: &Mount, server: &NodeName) -> Vec<NodeName> {
         let named = mount.on.as_deref().unwrap_or_default();
         if mount.on.is_none() || named.iter().any(|name| name.value == ALL) {
-            let nodes = self.file.nodes.iter().flat_map(|nodes| nodes.iter());
-            return nodes
-                .map(|(name, _)| NodeName(name.value.clone()))
-                .filter(|name| name != server)
-                .collect();
+            return self.chosen_nodes(None).into_iter().filter(|name| name != server).collect();
         }
         let mut on = Vec::new();
         for name in named {
@@ -242,13 +231,12 @@ impl Checker<'_> {
         let Some(networks) = clients.iter().map(|client| network(client)).collect::<Option<Vec<_>>>() else {
             return;
         };
-        let nodes = self.file.nodes.iter().flat_map(|nodes| nodes.iter());
+        let mounting = self.file.nodes().filter(|(name, _)| on.iter().any(|node| node.0 == name.value));
+        let mut addresses = mounting.filter_map(|(name, node)| {
+            Some((&name.value, either(&node.advertise, &node.address)?.parse::<IpAddr>().ok()?))
+        });
         let outside =
-            nodes.filter(|(name, _)| on.iter().any(|node| node.0 == name.value)).find_map(|(name, node)| {
-                let address = node.advertise.as_ref().or(node.address.as_ref())?.parse::<IpAddr>().ok()?;
-                (!networks.iter().any(|network| network.contains(&address)))
-                    .then_some((name.value.clone(), address))
-            });
+            addresses.find(|(_, address)| !networks.iter().any(|network| network.contains(address)));
         if let Some((name, address)) = outside.filter(|_| !networks.is_empty()) {
             let message = format!("`{name}` should mount this share, but {address} is not among its clients");
             self.warn(
@@ -259,58 +247,28 @@ impl Checker<'_> {
         }
     }
 
-    fn pairs<'a>(&self, shares: &'a [Share]) -> impl Iterator<Item = (&'a Share, &'a Share)> + use<'a> {
-        shares
-            .iter()
-            .enumerate()
-            .flat_map(move |(index, one)| shares[..index].iter().map(move |other| (other, one)))
-    }
-
-    fn at(&self, share: &Share) -> std::ops::Range<usize> {
-        let name = self.file.shares.iter().find(|(name, _)| name.value == share.name);
-        name.map_or(0..0, |(name, _)| name.span.clone())
-    }
-
-    fn one_export_each(&mut self, shares: &[Share]) {
-        for (first, second) in self
-            .pairs(shares)
-            .filter(|(a, b)| a.elsewhere.is_none() && a.server == b.server && a.path == b.path)
+    /// Refuses what two shares cannot have in common.
+    fn conflicts(&mut self, first: &Share, second: &Share) {
+        let mut both = |trouble: String, help: &str| {
+            let at = self.file.shares.span_of(&second.name);
+            self.error(&at, format!("`{}` and `{}` {trouble}", first.name, second.name), help);
+        };
+        let server = &first.server;
+        if *server == second.server && first.elsewhere.is_none() && first.path == second.path {
+            both(
+                format!("share the same directory on `{server}`"),
+                "make one share with the clients of both",
+            );
+        }
+        if *server == second.server && is_root(first) && is_root(second) {
+            let help = "a server can have only one NFSv4 root; remove `fsid=0` from one share, or from both";
+            both(format!("both have `fsid=0` on `{server}`"), help);
+        }
+        if let (Some(one), Some(other)) = (&first.mount, &second.mount)
+            && let Some(node) = one.on.iter().find(|node| one.at == other.at && other.on.contains(node))
         {
-            let message = format!(
-                "`{}` and `{}` share the same directory on `{}`",
-                first.name, second.name, first.server
-            );
-            let problem =
-                Problem::error(self.at(second), message).help("make one share with the clients of both");
-            self.report(problem);
-        }
-    }
-
-    fn one_nfs4_root_each(&mut self, shares: &[Share]) {
-        let roots: Vec<Share> = shares.iter().filter(|share| is_root(share)).cloned().collect();
-        for (first, second) in self.pairs(&roots).filter(|(a, b)| a.server == b.server) {
-            let message =
-                format!("`{}` and `{}` both have `fsid=0` on `{}`", first.name, second.name, first.server);
-            let problem = Problem::error(self.at(second), message)
-                .help("a server can have only one NFSv4 root; remove `fsid=0` from one share, or from both");
-            self.report(problem);
-        }
-    }
-
-    fn one_mount_each(&mut self, shares: &[Share]) {
-        for (first, second) in self.pairs(shares) {
-            let (Some(one), Some(other)) = (&first.mount, &second.mount) else { continue };
-            let Some(node) = one.on.iter().find(|node| one.at == other.at && other.on.contains(node)) else {
-                continue;
-            };
-            let message = format!(
-                "`{}` and `{}` are both mounted at `{}` on `{node}`",
-                first.name,
-                second.name,
-                one.at.display()
-            );
-            let problem = Problem::error(self.at(second), message).help("mount one of them somewhere else");
-            self.report(problem);
+            let at = one.at.display();
+            both(format!("are both mounted at `{at}` on `{node}`"), "mount one of them somewhere else");
         }
     }
 
@@ -324,16 +282,12 @@ impl Checker<'_> {
                 let message =
                     format!("`{}` is hidden from NFSv4 clients by `{root}`, which has `fsid=0`", share.name);
                 let help = format!("remove `fsid=0` from `{root}`, or move this directory below its path");
-                self.report(Problem::warning(self.at(share), message).help(help));
+                self.warn(&self.file.shares.span_of(&share.name), message, help);
                 continue;
             };
-            let chosen = self
-                .file
-                .shares
-                .get(&share.name)
-                .and_then(|raw| raw.mount.as_ref()?.remote.as_ref())
-                .is_some();
-            if let Some(mount) = share.mount.as_mut().filter(|_| !chosen) {
+            let chosen =
+                self.file.shares.get(&share.name).and_then(|raw| raw.mount.as_ref()?.remote.as_ref());
+            if let Some(mount) = share.mount.as_mut().filter(|_| chosen.is_none()) {
                 mount.remote = path;
             }
         }

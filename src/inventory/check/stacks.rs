@@ -1,6 +1,6 @@
 //! Section `stacks`.
 
-use super::Checker;
+use super::{Checker, is_word, texts};
 use crate::inventory::file;
 use crate::inventory::model::Stack;
 use crate::inventory::spot::Spot;
@@ -28,11 +28,9 @@ impl Checker<'_> {
                 stack.needs.iter().all(|needed| !stacks.iter().any(|other| other.name == *needed))
             };
             let Some(ready) = stacks.iter().position(is_ready) else {
-                let name = written.iter().map(|(name, _)| name).find(|name| name.value == stacks[0].name);
-                if let Some(name) = name {
-                    let message = format!("`{}` needs itself, through other stacks", name.value);
-                    self.error(name, message, "remove one `needs` from the circle");
-                }
+                let name = &stacks[0].name;
+                let message = format!("`{name}` needs itself, through other stacks");
+                self.error(&written.span_of(name), message, "remove one `needs` from the circle");
                 ordered.append(&mut stacks);
                 break;
             };
@@ -42,13 +40,12 @@ impl Checker<'_> {
     }
 
     fn stack(&mut self, name: &Spot<String>, stack: &file::Stack) -> Stack {
-        let fits = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
-        if name.len() > LONGEST
-            || !name.starts_with(|c: char| c.is_ascii_alphanumeric())
-            || !name.chars().all(fits)
-        {
-            let message = format!("`{}` cannot be the name of a stack", name.escape_debug());
-            self.error(name, message, format!("use 1 to {LONGEST} letters, digits, `-` and `_`"));
+        if !is_word(name, "-_") || name.len() > LONGEST || name.starts_with(['-', '_']) {
+            self.refuse(
+                name,
+                "cannot be the name of a stack",
+                format!("use 1 to {LONGEST} letters, digits, `-` and `_`"),
+            );
         }
         if stack.files.is_empty() {
             let message = format!("the stack `{}` has no compose file", name.value);
@@ -56,9 +53,9 @@ impl Checker<'_> {
         }
         Stack {
             name: name.value.clone(),
-            files: stack.files.iter().map(|path| self.local_path(path)).collect(),
-            env_files: stack.env_files.iter().map(|path| self.local_path(path)).collect(),
-            needs: stack.needs.iter().map(|needed| needed.value.clone()).collect(),
+            files: self.local_paths(&stack.files),
+            env_files: self.local_paths(&stack.env_files),
+            needs: texts(&stack.needs),
         }
     }
 }

@@ -4,28 +4,30 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 
-use super::{Checker, Problem};
+use super::Checker;
 use crate::inventory::model::Swarm;
 use crate::inventory::spot::Spot;
 use crate::subnets::{Purpose, Taken};
 
 const LARGEST_SUBNET_SIZE: u8 = 29;
 
-impl Checker<'_> {
+impl<'f> Checker<'f> {
     pub(super) fn swarm(&mut self) -> Swarm {
         let swarm = &self.file.swarm;
         let pools: Vec<_> =
             swarm.address_pool.iter().filter_map(|text| Some((text, self.pool(text)?))).collect();
-        for (index, (text, pool)) in pools.iter().enumerate() {
-            if let Some((_, other)) = pools[..index].iter().find(|(_, other)| overlap(pool, other)) {
+        for (index, &(text, pool)) in pools.iter().enumerate() {
+            if let Some((_, other)) =
+                pools[..index].iter().find(|(_, other)| pool.contains(other) || other.contains(&pool))
+            {
                 self.error(
                     text,
                     format!("`{pool}` and `{other}` overlap"),
                     "remove one, or make them smaller",
                 );
             }
-            self.pool_holds_no_node(text, pool);
-            self.subnets_fit(text, pool);
+            self.pool_holds_no_node(text, &pool);
+            self.subnets_fit(text, &pool);
         }
         if pools.is_empty() {
             self.default_pool_holds_no_node();
@@ -45,8 +47,7 @@ impl Checker<'_> {
 
     fn pool(&mut self, text: &Spot<String>) -> Option<IpNet> {
         let Ok(pool) = text.parse::<IpNet>() else {
-            let message = format!("`{}` is not a network", text.escape_debug());
-            self.error(text, message, "write it as address and prefix length: `10.200.0.0/16`");
+            self.refuse(text, "is not a network", "write it as address and prefix length: `10.200.0.0/16`");
             return None;
         };
         if pool.trunc() != pool {
@@ -57,12 +58,9 @@ impl Checker<'_> {
     }
 
     /// The addresses of nodes in the file, with their places.
-    fn node_addresses(&self) -> Vec<(&Spot<String>, IpAddr)> {
-        let nodes = self.file.nodes.iter().flat_map(|nodes| nodes.iter());
-        nodes
-            .flat_map(|(_, node)| node.address.iter().chain(&node.advertise))
-            .filter_map(|text| Some((text, text.parse().ok()?)))
-            .collect()
+    fn node_addresses(&self) -> Vec<(&'f Spot<String>, IpAddr)> {
+        let written = self.file.nodes().flat_map(|(_, node)| node.address.iter().chain(&node.advertise));
+        written.filter_map(|text| Some((text, text.parse().ok()?))).collect()
     }
 
     fn pool_holds_no_node(&mut self, text: &Spot<String>, pool: &IpNet) {
@@ -86,7 +84,7 @@ impl Checker<'_> {
         let free = taken.propose(Purpose::Overlays).map_or_else(|| "…".to_owned(), |free| free.to_string());
         let help =
             format!("set `swarm: {{address_pool: [{free}]}}` to a free network; it cannot be changed later");
-        self.report(Problem::warning(text.span.clone(), message).help(help));
+        self.warn(text, message, help);
     }
 
     fn subnets_fit(&mut self, text: &Spot<String>, pool: &IpNet) {
@@ -96,8 +94,4 @@ impl Checker<'_> {
             self.error(text, message, "enlarge the pool, or raise `subnet_size`");
         }
     }
-}
-
-fn overlap(one: &IpNet, other: &IpNet) -> bool {
-    one.contains(other) || other.contains(one)
 }

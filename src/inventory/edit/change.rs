@@ -1,16 +1,15 @@
 //! Changes the role and the host of a node in an inventory's text, and removes nodes from it.
 
+use std::ops::Range;
 use std::path::Path;
 
-use super::{EditError, before, confirm, deeper_comments, here, indent_at, line_end_of};
+use super::outline::{Outline, WrittenNode, outline};
+use super::{EditError, before, confirm, deeper_comments, indent_at, line_end_of, load, next_line};
 use crate::inventory::HostArg;
 use crate::inventory::file::File;
-use crate::inventory::load::read;
 use crate::inventory::model::Role;
-use crate::inventory::outline::{Entry, Outline, outline};
-use crate::inventory::parse::parse;
-use crate::inventory::scalar::scalar;
 use crate::inventory::spot::Spot;
+use crate::inventory::yaml::scalar;
 
 /// Returns the text with another role for the node `name`. `path` is for messages.
 ///
@@ -43,14 +42,14 @@ pub fn set_host(path: &Path, text: &str, name: &str, host: &HostArg) -> Result<S
     if !kept.is_empty() {
         return Err(by_hand(format!("remove {} of the old machine", kept.join(", "))));
     }
-    node.address = Some(Spot::nowhere(host.host.clone()));
+    node.address = Some(Spot::new(host.host.clone(), 0..0));
     let mut values = vec![("address", scalar(&host.host))];
     if let Some(user) = &host.user {
-        node.user = Some(Spot::nowhere(user.clone()));
+        node.user = Some(Spot::new(user.clone(), 0..0));
         values.push(("user", scalar(user)));
     }
     if let Some(port) = host.port {
-        node.port = Some(Spot::nowhere(port));
+        node.port = Some(Spot::new(port, 0..0));
         values.push(("port", port.to_string()));
     }
     if values.len() > 1 {
@@ -78,33 +77,28 @@ pub fn remove_node(path: &Path, text: &str, name: &str) -> Result<String, EditEr
 
 /// The file, and the place of a node in its `nodes`.
 fn find(path: &Path, text: &str, name: &str) -> Result<(File, usize), EditError> {
-    read(path, text, &here()).map_err(EditError::Invalid)?;
-    let file = parse(text).map_err(|_| EditError::Unknown(name.to_owned()))?;
-    let place = file.nodes.as_ref().and_then(|nodes| nodes.iter().position(|(other, _)| other.value == name));
+    let file = load(path, text)?.file;
+    let place = file.nodes().position(|(other, _)| other.value == name);
     place.map(|place| (file, place)).ok_or_else(|| EditError::Unknown(name.to_owned()))
 }
 
 /// The text with another value for a key of a node. Adds the key if the node does not have it.
-fn with_value(text: &str, entry: &Entry, key: &str, value: &str) -> Option<String> {
-    if let Some(field) = entry.fields.iter().find(|field| field.key == key) {
-        return Some(format!("{}{value}{}", &text[..field.value.start], &text[field.value.end..]));
+fn with_value(text: &str, entry: &WrittenNode, key: &str, value: &str) -> Option<String> {
+    let replace =
+        |old: &Range<usize>, new: &str| Some(format!("{}{new}{}", &text[..old.start], &text[old.end..]));
+    if let Some(old) = entry.value.get(key) {
+        return replace(&old.place.span, value);
     }
-    let Some(last) = entry.fields.last() else {
+    let Some(last) = entry.value.entries().last().map(|last| last.value.place.span.end) else {
         // The node is only its address.
-        let (start, address, end) =
-            (&text[..entry.value.start], &text[entry.value.clone()], &text[entry.value.end..]);
-        return Some(match key {
-            "address" => format!("{start}{value}{end}"),
-            _ => format!("{start}{{address: {address}, {key}: {value}}}{end}"),
-        });
+        let old = &entry.value.place.span;
+        let both = format!("{{address: {}, {key}: {value}}}", &text[old.clone()]);
+        return replace(old, if key == "address" { value } else { &both });
     };
-    let Some(first) = entry.block else {
-        return Some(format!("{}, {key}: {value}{}", &text[..last.value.end], &text[last.value.end..]));
-    };
+    let Some(first) = entry.block(text) else { return replace(&(last..last), &format!(", {key}: {value}")) };
     let eol = line_end_of(text);
     let indent = " ".repeat(before(text, first).chars().count());
-    let at = text[last.value.end..].find('\n').map_or(text.len(), |newline| last.value.end + newline + 1);
-    let (start, end) = text.split_at(at);
+    let (start, end) = text.split_at(next_line(text, last));
     Some(match start.ends_with('\n') {
         true => format!("{start}{indent}{key}: {value}{eol}{end}"),
         false => format!("{start}{eol}{indent}{key}: {value}"),
@@ -125,10 +119,10 @@ fn without(text: &str, outline: &Outline, place: usize) -> Option<String> {
 }
 
 /// The text without all lines of a node, and without the comments that belong to it.
-fn without_lines(text: &str, entry: &Entry) -> String {
+fn without_lines(text: &str, entry: &WrittenNode) -> String {
     let line = before(text, entry.start);
     let indent = line.len() - line.trim_start_matches(' ').len();
-    let mut end = text[entry.end..].find('\n').map_or(text.len(), |newline| entry.end + newline + 1);
+    let mut end = next_line(text, entry.end);
     end += deeper_comments(&text[end..], indent);
     format!("{}{}", &text[..entry.start - line.len()], &text[end..])
 }

@@ -1,63 +1,50 @@
 //! Collects what was not carried over, and what else the user should know. The same message is reported only once.
 
 use std::collections::{HashMap, HashSet};
-use std::ops::Range;
+use std::fmt::Display;
 
-use crate::inventory::check::Problem;
+use crate::inventory::{Diagnostic, Located};
 
 /// What was not carried over, and what else the user should know.
 #[derive(Debug, Default)]
 pub(super) struct Findings {
-    list: Vec<Remark>,
-    known: HashMap<String, usize>,
-}
-
-#[derive(Debug)]
-struct Remark {
-    first: Range<usize>,
-    /// All places where it was found. A group's variable is one place, even if many hosts have it.
-    places: HashSet<usize>,
-    message: String,
-    help: String,
-    secret: bool,
+    list: Vec<Diagnostic>,
+    /// All places of each message and help. A group's variable is one place, even if many hosts have it.
+    places: HashMap<(String, Option<Box<str>>), HashSet<usize>>,
 }
 
 impl Findings {
-    /// Adds a finding about `span`. Findings with the same message are reported once, with the number of places.
-    pub(super) fn note(&mut self, span: &Range<usize>, message: String, help: impl Into<String>) {
-        self.add(span, message, help.into(), false);
+    /// Adds a finding. Findings with the same message are reported once, with the number of places.
+    pub(super) fn note(&mut self, at: &impl Located, message: impl Into<String>, help: impl Into<String>) {
+        self.add(Diagnostic::warning(at, message, help));
     }
 
-    /// Like [`Self::note`], for a secret at `span`.
-    pub(super) fn secret(&mut self, span: &Range<usize>, message: String, help: impl Into<String>) {
-        self.add(span, message, help.into(), true);
+    /// Notes that the result does not have `what`.
+    pub(super) fn skipped(&mut self, at: &impl Located, what: impl Display, help: impl Into<String>) {
+        self.note(at, format!("{what} is not carried over"), help);
     }
 
-    fn add(&mut self, span: &Range<usize>, message: String, help: String, secret: bool) {
-        let key = format!("{message}\n{help}");
-        if let Some(finding) = self.known.get(&key).and_then(|index| self.list.get_mut(*index)) {
-            finding.places.insert(span.start);
-            return;
+    /// Like [`Self::note`], for a secret at this place.
+    pub(super) fn secret(&mut self, at: &impl Located, message: impl Into<String>, help: impl Into<String>) {
+        self.add(Diagnostic { secret: true, ..Diagnostic::warning(at, message, help) });
+    }
+
+    fn add(&mut self, finding: Diagnostic) {
+        let places = self.places.entry((finding.message.clone(), finding.help.clone())).or_default();
+        if places.insert(finding.span.start) && places.len() == 1 {
+            self.list.push(finding);
         }
-        self.known.insert(key, self.list.len());
-        let places = HashSet::from([span.start]);
-        self.list.push(Remark { first: span.clone(), places, message, help, secret });
     }
 
     /// The findings as warnings about the file.
-    pub(super) fn into_problems(self) -> Vec<Problem> {
-        self.list.into_iter().map(Remark::into_problem).collect()
-    }
-}
-
-impl Remark {
-    fn into_problem(self) -> Problem {
-        let message = match self.places.len() - 1 {
-            0 => self.message,
-            1 => format!("{} (here and at one more place)", self.message),
-            more => format!("{} (here and at {more} more places)", self.message),
-        };
-        let problem = Problem::warning(self.first, message).help(self.help);
-        if self.secret { problem.secret() } else { problem }
+    pub(super) fn into_problems(mut self) -> Vec<Diagnostic> {
+        for finding in &mut self.list {
+            match self.places[&(finding.message.clone(), finding.help.clone())].len() - 1 {
+                0 => {}
+                1 => finding.message += " (here and at one more place)",
+                more => finding.message += &format!(" (here and at {more} more places)"),
+            }
+        }
+        self.list
     }
 }

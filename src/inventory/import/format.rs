@@ -4,7 +4,11 @@ use std::fmt;
 use std::str::FromStr;
 
 use super::guess::{content, is_for_skep};
-use crate::inventory::check::Problem;
+use crate::inventory::Diagnostic;
+
+/// The help for hosts that only Ansible can find.
+pub(super) const LIST_HOSTS: &str =
+    "run `ansible-inventory -i FILE --list --yaml > hosts.yml`, then import hosts.yml";
 
 /// A format that can be imported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,18 +29,13 @@ pub enum Format {
 pub struct UnknownFormat(String);
 
 impl Format {
-    /// The names of the formats on the command line.
+    /// The names of the formats on the command line, in the order of the variants.
     pub const NAMES: [&str; 4] = ["ansible-ini", "ansible-yaml", "k0sctl", "launchpad"];
     const ALL: [Self; 4] = [Self::AnsibleIni, Self::AnsibleYaml, Self::K0sctl, Self::Launchpad];
 
     /// Its name on the command line.
     pub fn name(self) -> &'static str {
-        match self {
-            Self::AnsibleIni => "ansible-ini",
-            Self::AnsibleYaml => "ansible-yaml",
-            Self::K0sctl => "k0sctl",
-            Self::Launchpad => "launchpad",
-        }
+        Self::NAMES[self as usize]
     }
 
     pub(super) fn is_ansible(self) -> bool {
@@ -59,40 +58,32 @@ impl FromStr for Format {
     type Err = UnknownFormat;
 
     fn from_str(name: &str) -> Result<Self, UnknownFormat> {
-        Self::ALL
-            .into_iter()
-            .find(|format| format.name() == name)
-            .ok_or_else(|| UnknownFormat(name.to_owned()))
+        let known = Self::ALL.into_iter().find(|format| format.name() == name);
+        known.ok_or_else(|| UnknownFormat(name.to_owned()))
     }
 }
 
 /// Refuses files that have none of these formats, whatever their name is.
-pub(super) fn refused(text: &str) -> Option<Problem> {
+pub(super) fn refused(text: &str) -> Option<Diagnostic> {
     let first = 0..text.lines().next().map_or(0, str::len);
-    if is_for_skep(text) {
-        return Some(Problem::error(first, "this is already an inventory for skep".into()).help(
+    let (at, message, help) = match () {
+        () if is_for_skep(text) => (
+            first,
+            "this is already an inventory for skep",
             "`skep --inventory FILE plan` uses it; without `--inventory`, skep reads inventory/cluster.yml",
-        ));
-    }
-    if text.starts_with("$ANSIBLE_VAULT") {
-        return Some(
-            Problem::error(first, "the file is encrypted by ansible-vault".into())
-                .help("`ansible-vault view FILE` prints the text; import that text"),
-        );
-    }
-    if text.starts_with("#!") {
-        return Some(
-            Problem::error(first, "this is a program that prints an inventory, and not an inventory".into())
-                .help("run `ansible-inventory -i FILE --list --yaml > hosts.yml`, then import hosts.yml"),
-        );
-    }
-    if content(text).next().is_none() {
-        return Some(
-            Problem::error(0..0, "the file is empty".into())
-                .help("name the other tool's file with its hosts"),
-        );
-    }
-    None
+        ),
+        () if text.starts_with("$ANSIBLE_VAULT") => (
+            first,
+            "the file is encrypted by ansible-vault",
+            "`ansible-vault view FILE` prints the text; import that text",
+        ),
+        () if text.starts_with("#!") => (first, "this is a program that prints an inventory", LIST_HOSTS),
+        () if content(text).next().is_none() => {
+            (0..0, "the file is empty", "name the other tool's file with its hosts")
+        }
+        () => return None,
+    };
+    Some(Diagnostic::error(&at, message, help))
 }
 
 #[cfg(test)]

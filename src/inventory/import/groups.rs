@@ -5,8 +5,8 @@ use std::rc::Rc;
 
 use super::ranges::MAX_HOSTS;
 use super::word::Word;
-use super::yaml::Value;
-use crate::inventory::check::Problem;
+use crate::inventory::Diagnostic;
+use crate::inventory::yaml::Yaml;
 
 /// The group that every host is in.
 pub(super) const ALL: &str = "all";
@@ -18,7 +18,7 @@ const MAX_GROUPS: usize = 1000;
 #[derive(Debug, Clone)]
 pub(super) struct Var {
     pub(super) name: Word,
-    pub(super) value: Rc<Value>,
+    pub(super) value: Rc<Yaml>,
     /// The host or group that it is set for.
     pub(super) scope: Rc<str>,
 }
@@ -53,13 +53,13 @@ struct Group {
 
 /// A host with all groups that it belongs to.
 #[derive(Debug, Clone)]
-pub(super) struct Resolved<'a> {
+pub(super) struct ResolvedHost<'a> {
     host: &'a Host,
     /// Its groups and their parents, the most general first.
     groups: Vec<&'a Group>,
 }
 
-impl Resolved<'_> {
+impl ResolvedHost<'_> {
     /// Its name in the file.
     pub(super) fn name(&self) -> &Word {
         &self.host.name
@@ -79,29 +79,29 @@ impl Resolved<'_> {
 
 impl Groups {
     /// The group with this name. Adds it if it is new.
-    pub(super) fn group(&mut self, name: &Word) -> Result<usize, Problem> {
-        if let Some(index) = self.group_index.get(&name.text) {
+    pub(super) fn group(&mut self, name: &Word) -> Result<usize, Diagnostic> {
+        if let Some(index) = self.group_index.get(&name.value) {
             return Ok(*index);
         }
         if self.groups.len() >= MAX_GROUPS {
             let message = format!("there are more than {MAX_GROUPS} groups");
-            return Err(Problem::error(name.span.clone(), message));
+            return Err(Diagnostic::error(&name.span, message, ""));
         }
-        self.group_index.insert(name.text.clone(), self.groups.len());
+        self.group_index.insert(name.value.clone(), self.groups.len());
         self.groups.push(Group { name: name.clone(), vars: Vars::new(), parents: Vec::new() });
         Ok(self.groups.len() - 1)
     }
 
     /// The host with this name. Adds it if it is new, and adds it to the group.
-    pub(super) fn host(&mut self, name: &Word, group: usize) -> Result<usize, Problem> {
-        let index = match self.host_index.get(&name.text) {
+    pub(super) fn host(&mut self, name: &Word, group: usize) -> Result<usize, Diagnostic> {
+        let index = match self.host_index.get(&name.value) {
             Some(index) => *index,
             None if self.hosts.len() >= MAX_HOSTS => {
                 let message = format!("there are more than {MAX_HOSTS} hosts");
-                return Err(Problem::error(name.span.clone(), message));
+                return Err(Diagnostic::error(&name.span, message, ""));
             }
             None => {
-                self.host_index.insert(name.text.clone(), self.hosts.len());
+                self.host_index.insert(name.value.clone(), self.hosts.len());
                 self.hosts.push(Host { name: name.clone(), vars: Vars::new(), groups: Vec::new() });
                 self.hosts.len() - 1
             }
@@ -115,12 +115,12 @@ impl Groups {
 
     /// Sets a variable of a host. The last value wins.
     pub(super) fn host_var(&mut self, host: usize, var: Var) {
-        self.hosts[host].vars.insert(var.name.text.clone(), var);
+        self.hosts[host].vars.insert(var.name.value.clone(), var);
     }
 
     /// Sets a variable of a group. The last value wins.
     pub(super) fn group_var(&mut self, group: usize, var: Var) {
-        self.groups[group].vars.insert(var.name.text.clone(), var);
+        self.groups[group].vars.insert(var.name.value.clone(), var);
     }
 
     /// Makes one group the child of another.
@@ -133,17 +133,17 @@ impl Groups {
 
     /// The hosts in the order of the file, each with its groups. `all` comes first, then the other groups by depth,
     /// `ansible_group_priority` and name. Later groups override earlier ones, and the host overrides all.
-    pub(super) fn resolve(&self) -> Result<Vec<Resolved<'_>>, Problem> {
+    pub(super) fn resolve(&self) -> Result<Vec<ResolvedHost<'_>>, Diagnostic> {
         let depths = self.depths()?;
         let mut order: Vec<usize> = (0..self.groups.len()).collect();
         order.sort_by_key(|index| {
             let group = &self.groups[*index];
-            (group.name.text != ALL, depths[*index], group.priority(), &group.name.text)
+            (group.name.value != ALL, depths[*index], group.priority(), &group.name.value)
         });
         Ok(self.hosts.iter().map(|host| self.resolved(host, &order)).collect())
     }
 
-    fn resolved<'a>(&'a self, host: &'a Host, order: &[usize]) -> Resolved<'a> {
+    fn resolved<'a>(&'a self, host: &'a Host, order: &[usize]) -> ResolvedHost<'a> {
         let mut of = HashSet::new();
         let mut open = host.groups.clone();
         open.extend(self.group_index.get(ALL));
@@ -154,7 +154,7 @@ impl Groups {
         }
         let groups =
             order.iter().filter(|index| of.contains(index)).map(|index| &self.groups[*index]).collect();
-        Resolved { host, groups }
+        ResolvedHost { host, groups }
     }
 
     /// All variables of all groups and hosts.
@@ -169,7 +169,7 @@ impl Groups {
     }
 
     /// The greatest depth of each group below `all`. Fails if a group contains itself.
-    fn depths(&self) -> Result<Vec<usize>, Problem> {
+    fn depths(&self) -> Result<Vec<usize>, Diagnostic> {
         let mut depths = vec![1; self.groups.len()];
         // Every group is below `all`, whether the file says so or not.
         self.group_index.get(ALL).into_iter().for_each(|all| depths[*all] = 0);
@@ -193,7 +193,7 @@ impl Groups {
             Some(index) => {
                 let name = &self.groups[index].name;
                 let message = format!("the group `{}` contains itself, through its children", name.shown());
-                Err(Problem::error(name.span.clone(), message).help("remove one of its `children`"))
+                Err(Diagnostic::error(&name.span, message, "remove one of its `children`"))
             }
         }
     }
@@ -202,7 +202,7 @@ impl Groups {
 impl Group {
     fn priority(&self) -> i64 {
         let set = self.vars.get("ansible_group_priority");
-        set.and_then(|var| var.value.word()?.text.parse().ok()).unwrap_or(1)
+        set.and_then(|var| var.value.word()?.value.parse().ok()).unwrap_or(1)
     }
 }
 
@@ -215,11 +215,11 @@ mod tests {
     }
 
     fn var(name: &str, value: &str) -> Var {
-        Var { name: word(name), value: Value::text(value.into(), 0..1), scope: "x".into() }
+        Var { name: word(name), value: Yaml::text(value, &(0..1)).into(), scope: "x".into() }
     }
 
-    fn value(host: &Resolved<'_>, name: &str) -> String {
-        host.var(name).expect("set").value.word().expect("a word").text
+    fn value(host: &ResolvedHost<'_>, name: &str) -> String {
+        host.var(name).expect("set").value.word().expect("a word").value
     }
 
     #[test]
@@ -241,7 +241,7 @@ mod tests {
         let host = &resolved[0];
         assert_eq!(value(host, "a"), below.to_string());
         assert_eq!((value(host, "d"), value(host, "e")), ("host".into(), beside.to_string()));
-        let names: Vec<_> = host.groups().map(|group| group.text.as_str()).collect();
+        let names: Vec<_> = host.groups().map(|group| group.value.as_str()).collect();
         assert_eq!(names, [ALL, "beside", "top", "below"]);
     }
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::Format;
-use super::yaml::{self, Kind, Value};
+use crate::inventory::yaml::{Dialect, Pair, Yaml, documents};
 
 /// The format that a file most likely has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,31 +88,25 @@ pub(super) fn certain(text: &str) -> Option<Format> {
         return Some(Format::AnsibleIni);
     }
     let has_variables = content(text).any(|line| line.starts_with("ansible_"));
-    let are_groups =
-        || yaml::documents(text).is_ok_and(|list| list.first().is_some_and(|all| has_groups(all)));
+    let are_groups = || documents(text, Dialect::Imported).is_ok_and(|list| has_groups(&list[0]));
     (has_variables || are_groups()).then_some(Format::AnsibleYaml)
 }
 
 /// Whether the file is an inventory for skep, perhaps with mistakes.
 pub(super) fn is_for_skep(text: &str) -> bool {
-    let documents = yaml::documents(text).unwrap_or_default();
-    let Some(document) = documents.first().filter(|document| !has_groups(document)) else { return false };
-    let nodes = document.get("nodes").into_iter().flat_map(|nodes| nodes.entries());
-    nodes.into_iter().any(|(_, node)| node.get("address").is_some())
+    let Ok(documents) = documents(text, Dialect::Imported) else { return false };
+    let nodes = documents[0].get("nodes").map_or(&[][..], Yaml::entries);
+    !has_groups(&documents[0]) && nodes.iter().any(|node| node.value.get("address").is_some())
 }
 
 /// Whether every entry is a group of Ansible, and one of them names hosts or other groups.
-fn has_groups(document: &Value) -> bool {
-    let is_group = |value: &Value| match &value.kind {
-        Kind::Null => true,
-        Kind::Map(parts) => {
-            parts.iter().all(|(key, _)| ["hosts", "children", "vars"].contains(&key.text.as_str()))
-        }
-        _ => false,
-    };
-    let names_hosts = |value: &Value| value.get("hosts").or(value.get("children")).is_some();
-    let groups = || document.entries().iter().map(|(_, value)| value);
-    groups().all(|group| is_group(group)) && groups().any(|group| names_hosts(group))
+fn has_groups(document: &Yaml) -> bool {
+    let is_part = |part: &Pair| ["hosts", "children", "vars"].contains(&part.key.as_str());
+    let is_group =
+        |value: &Yaml| value.is_null() || value.as_map().is_some_and(|parts| parts.iter().all(is_part));
+    let names_hosts = |value: &Yaml| value.get("hosts").or(value.get("children")).is_some();
+    let groups = || document.entries().iter().map(|group| &group.value);
+    groups().all(is_group) && groups().any(names_hosts)
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use crate::inventory::mask::is_secret_key;
+use crate::inventory::mask::{is_secret_key, word_before};
 
 /// Blacks out secret values. The text keeps its length in bytes.
 pub(super) fn hide(text: &str) -> String {
@@ -22,12 +22,9 @@ pub(super) fn hide(text: &str) -> String {
 
 fn assigned(line: &str) -> impl Iterator<Item = Range<usize>> {
     line.match_indices('=').filter_map(|(at, _)| {
-        let before = line[..at].trim_end().trim_end_matches(['"', '\'']);
-        let start = before
-            .rfind(|c: char| !(c.is_alphanumeric() || c == '_' || c == '-'))
-            .map_or(0, |at| at + before[at..].chars().next().map_or(1, char::len_utf8));
+        let name = word_before(line, at);
         let value = line.len() - line[at + 1..].trim_start().len();
-        is_secret_key(&before[start..]).then(|| value..value_end(line, start, value))
+        is_secret_key(&line[name.clone()]).then(|| value..value_end(line, name.start, value))
     })
 }
 

@@ -9,20 +9,20 @@ use super::groups::{Groups, UNGROUPED, Var};
 use super::ranges::expand;
 use super::word::{Word, shown};
 use super::words::split;
-use super::yaml::Value;
-use crate::inventory::check::Problem;
+use crate::inventory::Diagnostic;
+use crate::inventory::yaml::Yaml;
 
 /// What the lines below a header contain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Section {
+enum IniSection {
     Hosts,
     Children,
     Vars,
 }
 
 /// Reads the groups of a file.
-pub(super) fn read(text: &str) -> Result<Groups, Problem> {
-    let mut reader = Reader::new()?;
+pub(super) fn read(text: &str) -> Result<Groups, Diagnostic> {
+    let mut reader = IniReader::new()?;
     let mut offset = 0;
     for line in text.split_inclusive(['\n', '\r']) {
         let trimmed = line.trim();
@@ -35,94 +35,101 @@ pub(super) fn read(text: &str) -> Result<Groups, Problem> {
     Ok(reader.groups)
 }
 
-struct Reader {
+struct IniReader {
     groups: Groups,
     group: usize,
     scope: Rc<str>,
-    section: Section,
+    section: IniSection,
 }
 
-impl Reader {
-    fn new() -> Result<Self, Problem> {
+impl IniReader {
+    fn new() -> Result<Self, Diagnostic> {
         let mut groups = Groups::default();
         let group = groups.group(&Word::new(UNGROUPED.into(), 0..0))?;
-        Ok(Self { groups, group, scope: UNGROUPED.into(), section: Section::Hosts })
+        Ok(Self { groups, group, scope: UNGROUPED.into(), section: IniSection::Hosts })
     }
 
-    fn line(&mut self, line: &Word) -> Result<(), Problem> {
+    fn line(&mut self, line: &Word) -> Result<(), Diagnostic> {
         if let Some((name, section)) = header(line)? {
             self.group = self.groups.group(&name)?;
-            self.scope = name.text.as_str().into();
+            self.scope = name.value.as_str().into();
             self.section = section;
             return Ok(());
         }
         match self.section {
-            Section::Hosts => self.host(line),
-            Section::Children => self.child(line),
-            Section::Vars => self.var(line),
+            IniSection::Hosts => self.host(line),
+            IniSection::Children => self.child(line),
+            IniSection::Vars => self.var(line),
         }
     }
 
-    fn child(&mut self, line: &Word) -> Result<(), Problem> {
+    fn child(&mut self, line: &Word) -> Result<(), Diagnostic> {
         let name = without_comment(line);
-        if name.text.contains(char::is_whitespace) {
-            let message = "below `:children`, each line has one group".to_owned();
-            return Err(Problem::error(name.span, message).help("write variables below `[GROUP:vars]`"));
+        if name.value.contains(char::is_whitespace) {
+            let message = "below `:children`, each line has one group";
+            return Err(Diagnostic::error(&name.span, message, "write variables below `[GROUP:vars]`"));
         }
         let child = self.groups.group(&name)?;
         self.groups.child(self.group, child);
         Ok(())
     }
 
-    fn var(&mut self, line: &Word) -> Result<(), Problem> {
-        let Some((name, value)) = line.text.split_once('=') else {
-            let message = format!("`{}` has no value", shown(&line.text));
-            return Err(Problem::error(line.span.clone(), message).help("below `:vars`, write `name=value`"));
+    fn var(&mut self, line: &Word) -> Result<(), Diagnostic> {
+        let Some((name, value)) = line.value.split_once('=') else {
+            let message = format!("`{}` has no value", shown(&line.value));
+            return Err(Diagnostic::error(&line.span, message, "below `:vars`, write `name=value`"));
         };
         let start = line.span.end - value.trim_start().len();
         let name = name.trim_end();
         let name = Word::new(name.to_owned(), line.span.start..line.span.start + name.len());
         let (value, length) = literal(value.trim());
-        let value = Value::text(value, start..start + length);
+        let value = Rc::new(Yaml::text(value, &(start..start + length)));
         self.groups.group_var(self.group, Var { name, value, scope: Rc::clone(&self.scope) });
         Ok(())
     }
 
-    fn host(&mut self, line: &Word) -> Result<(), Problem> {
-        let mut words = split(&line.text, line.span.start)?.into_iter();
+    fn host(&mut self, line: &Word) -> Result<(), Diagnostic> {
+        let mut words = split(&line.value, line.span.start)?.into_iter();
         let Some(pattern) = words.next() else { return Ok(()) };
         let mut vars = Vec::new();
         for word in words {
             let Some((name, value)) = word.assignment() else {
-                let message = format!("`{}` is not of the form `name=value`", shown(&word.text));
-                return Err(Problem::error(word.span, message)
-                    .help("after a host come its variables; put a value with blanks in quotes"));
+                let message = format!("`{}` is not of the form `name=value`", shown(&word.value));
+                return Err(Diagnostic::error(
+                    &word.span,
+                    message,
+                    "after a host come its variables; put a value with blanks in quotes",
+                ));
             };
-            vars.push((name, Value::text(literal(&value.text).0, value.span)));
+            vars.push((name, Rc::new(Yaml::text(literal(&value).0, &value))));
         }
-        let pattern = Word::new(pattern.text, pattern.span);
-        for (name, port) in hosts(&pattern)? {
-            let scope: Rc<str> = name.text.as_str().into();
-            let host = self.groups.host(&name, self.group)?;
-            // A variable with the port wins over the port in the name.
-            let port = port.map(|port| (port.with("ansible_port"), Value::text(port.text, port.span)));
-            for (name, value) in port.into_iter().chain(vars.iter().cloned()) {
-                self.groups.host_var(host, Var { name, value, scope: Rc::clone(&scope) });
-            }
-        }
-        Ok(())
+        add_hosts(&mut self.groups, self.group, &Word::new(pattern.value, pattern.span), &vars)
     }
 }
 
-/// The hosts of a pattern, each with the pattern's port: `n[1:3].lan:2222`, `[fd00::1]:22`.
-pub(super) fn hosts(pattern: &Word) -> Result<Vec<(Word, Option<Word>)>, Problem> {
-    let (name, port) = split_port(&pattern.text);
-    let port = port.map(|port| pattern.with(port));
+/// Adds the hosts of a pattern to a group, each with these variables and with the pattern's port: `n[1:3].lan:2222`,
+/// `[fd00::1]:22`.
+pub(super) fn add_hosts(
+    groups: &mut Groups,
+    group: usize,
+    pattern: &Word,
+    vars: &[(Word, Rc<Yaml>)],
+) -> Result<(), Diagnostic> {
+    let (name, port) = split_port(pattern);
+    let port = port.map(|port| (pattern.with("ansible_port"), Rc::new(Yaml::text(port, pattern))));
     let names = match bracketed_address(name) {
         Some(address) => vec![address.to_owned()],
-        None => expand(name).map_err(|message| Problem::error(pattern.span.clone(), message))?,
+        None => expand(name).map_err(|message| Diagnostic::error(pattern, message, ""))?,
     };
-    Ok(names.into_iter().map(|name| (pattern.with(name), port.clone())).collect())
+    for name in names {
+        let scope: Rc<str> = name.as_str().into();
+        let host = groups.host(&pattern.with(name), group)?;
+        // A variable with the port wins over the port in the name.
+        for (name, value) in port.iter().chain(vars).cloned() {
+            groups.host_var(host, Var { name, value, scope: Rc::clone(&scope) });
+        }
+    }
+    Ok(())
 }
 
 fn bracketed_address(name: &str) -> Option<&str> {
@@ -156,34 +163,36 @@ fn colons_are_in_brackets(name: &str) -> bool {
 }
 
 /// Reads `[group]`, `[group:children]` or `[group:vars]`. A comment may follow. None if the line is not a header.
-fn header(line: &Word) -> Result<Option<(Word, Section)>, Problem> {
+fn header(line: &Word) -> Result<Option<(Word, IniSection)>, Diagnostic> {
     let bare = without_comment(line);
-    let Some(inside) = bare.text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) else {
+    let Some(inside) = bare.value.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) else {
         return Ok(None);
     };
     // `[fd00::1]` or `[a:c]` could be a host, but Ansible also reads it as a wrong header.
     let (name, tag) = inside.split_once(':').unwrap_or((inside, ""));
     let section = match tag {
-        "" if !inside.ends_with(':') => Section::Hosts,
-        "children" => Section::Children,
-        "vars" => Section::Vars,
+        "" if !inside.ends_with(':') => IniSection::Hosts,
+        "children" => IniSection::Children,
+        "vars" => IniSection::Vars,
         _ => {
             let message = format!("`[{}]` is not the header of a section", shown(inside));
-            return Err(Problem::error(bare.span, message).help(
+            return Err(Diagnostic::error(
+                &bare.span,
+                message,
                 "write `[GROUP]`, `[GROUP:children]` or `[GROUP:vars]`; a host needs more than brackets",
             ));
         }
     };
     if name.is_empty() || name.contains(|c: char| c.is_whitespace() || c == ']' || c == '[') {
         let message = format!("`{}` is not the name of a group", shown(name));
-        return Err(Problem::error(bare.span, message).help("write one word: `[managers]`"));
+        return Err(Diagnostic::error(&bare.span, message, "write one word: `[managers]`"));
     }
     let start = line.span.start + 1;
     Ok(Some((Word::new(name.to_owned(), start..start + name.len()), section)))
 }
 
 fn without_comment(line: &Word) -> Word {
-    let text = line.text.split('#').next().unwrap_or_default().trim_end();
+    let text = line.value.split('#').next().unwrap_or_default().trim_end();
     Word::new(text.to_owned(), line.span.start..line.span.start + text.len())
 }
 

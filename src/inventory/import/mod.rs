@@ -1,7 +1,7 @@
 //! Turns the inventories of other tools into one for skep.
 //!
 //! `ini`, `ansible_yaml` and `cluster` read the hosts from a file. `ansible` and `roles` find out what their variables
-//! and groups mean. `fit` adapts them to skep's rules, and `write` writes the inventory. Everything that is not
+//! and groups mean. `fit` makes the nodes pass the inventory's checks, and `draft` writes them. Everything that is not
 //! carried over is reported with its place. Secrets are never copied and never shown.
 
 mod ansible;
@@ -17,12 +17,11 @@ mod hide;
 mod ini;
 mod ranges;
 mod roles;
+mod secrets;
 mod ssh_args;
 mod template;
 mod word;
 mod words;
-mod write;
-mod yaml;
 
 use std::path::Path;
 
@@ -31,11 +30,10 @@ pub use format::{Format, UnknownFormat};
 use self::draft::Draft;
 use self::findings::Findings;
 use self::guess::Guess;
-use super::check::Problem;
-use super::diagnostic::{Diagnostic, Diagnostics};
-use super::load::{DEFAULT_PATH, Surroundings, read};
-use super::parse::MAX_BYTES;
-use crate::encoding;
+use super::diagnostic::{Diagnostic, Diagnostics, Severity};
+use super::load::{DEFAULT_PATH, Surroundings, read, read_text};
+use super::model::Role;
+use super::yaml::{Dialect, documents};
 
 /// The result of an import.
 #[derive(Debug, Clone)]
@@ -59,54 +57,37 @@ pub struct Imported {
 /// # Errors
 /// Fails if the file cannot be read, or if none of its hosts can become a node.
 pub fn import(path: &Path, format: Option<Format>, name: &str) -> Result<Imported, Diagnostics> {
-    let text = text_of(path).map_err(|diagnostic| Diagnostics::new(vec![*diagnostic], ""))?;
-    let mut imported = import_text(path, &text, format, name)?;
-    let unread = unread_folders(path, imported.format)
-        .into_iter()
-        .chain(unread_settings(path, imported.format))
-        .collect();
-    imported.findings = imported.findings.and(unread);
+    let mut imported = import_text(path, &text_of(path)?, format, name)?;
+    if imported.format.is_ansible() {
+        let unread = unread_folders(path).into_iter().chain(unread_settings(path));
+        imported.findings = imported.findings.and(unread.collect());
+    }
     Ok(imported)
 }
 
-fn text_of(path: &Path) -> Result<String, Box<Diagnostic>> {
-    let about =
-        |message: String, help: &str| Box::new(Diagnostic::about_file(path, message, help.to_owned()));
-    let cannot = |cause: std::io::Error| {
-        about(format!("cannot read the file: {cause}"), "name the other tool's file with its hosts")
-    };
-    let length = std::fs::metadata(path).map_err(cannot)?.len();
-    if length > MAX_BYTES as u64 {
-        return Err(about(format!("the file has {length} bytes"), "that is too large for a list of hosts"));
-    }
-    let bytes = std::fs::read(path).map_err(cannot)?;
-    encoding::decode(bytes)
-        .map_err(|_| about("the file is not UTF-8 text".into(), "save it as UTF-8 in your editor"))
+fn text_of(path: &Path) -> Result<String, Diagnostic> {
+    Ok(read_text(path, "file")?.trim_start_matches('\u{feff}').to_owned())
+}
+
+fn warning(path: &Path, message: String, help: impl Into<String>) -> Diagnostic {
+    Diagnostic { severity: Severity::Warning, ..Diagnostic::about_file(path, message, help) }
 }
 
 /// Warns if there are folders beside the file from which Ansible also reads variables.
-fn unread_folders(path: &Path, format: Format) -> Option<Diagnostic> {
-    let folder = path.parent().unwrap_or(Path::new(""));
+fn unread_folders(path: &Path) -> Option<Diagnostic> {
     let there: Vec<_> =
-        ["group_vars", "host_vars"].into_iter().filter(|name| folder.join(name).exists()).collect();
-    if there.is_empty() || !format.is_ansible() {
-        return None;
-    }
+        ["group_vars", "host_vars"].into_iter().filter(|name| path.with_file_name(name).exists()).collect();
     let message = format!("{} beside the file was not read", there.join(" and "));
     let help = "`ansible-inventory -i FILE --list --yaml > hosts.yml` adds them; then import hosts.yml";
-    Some(Diagnostic::warning_about_file(path, message, help.to_owned()))
+    (!there.is_empty()).then(|| warning(path, message, help))
 }
 
 /// Warns if Ansible's own settings are beside the file, or one folder up. They may name the user and the key.
-fn unread_settings(path: &Path, format: Format) -> Option<Diagnostic> {
+fn unread_settings(path: &Path) -> Option<Diagnostic> {
     let mut places = path.ancestors().skip(1).take(2).map(|folder| folder.join("ansible.cfg"));
-    let settings = places.find(|place| format.is_ansible() && place.is_file())?;
+    let settings = places.find(|place| place.is_file())?;
     let help = "write its `remote_user`, `private_key_file` and `remote_port` as `user`, `key` and `port` under `defaults`";
-    Some(Diagnostic::warning_about_file(
-        path,
-        format!("{} was not read", settings.display()),
-        help.to_owned(),
-    ))
+    Some(warning(path, format!("{} was not read", settings.display()), help))
 }
 
 /// Like [`import`], but with the text of the file. Reads and writes no files.
@@ -120,41 +101,30 @@ pub fn import_text(
     name: &str,
 ) -> Result<Imported, Diagnostics> {
     let hidden = hide::hide(text);
-    let diagnostics = |problems: Vec<Problem>| {
-        let list = problems.into_iter().map(|problem| problem.into_diagnostic(path, &hidden)).collect();
-        Diagnostics::new(list, &hidden)
-    };
-    let mut findings = Findings::default();
+    let diagnostics = |problems| Diagnostics::in_file(path, &hidden, problems);
     if let Some(problem) = format::refused(text) {
         return Err(diagnostics(vec![problem]));
     }
-    let guess = guess::guess(path, text);
-    let named = format;
+    let (named, guess) = (format, guess::guess(path, text));
     let format = named.unwrap_or(guess.format);
-    let made = draft(text, format, &mut findings).and_then(|draft| {
+    let mut findings = Findings::default();
+    let made = draft(text, format, &mut findings).and_then(|mut draft| {
         let name = fit::swarm_name(&draft, name, &mut findings);
-        let engine = draft.engine.clone();
-        Ok((fit::nodes(draft, &mut findings)?, engine, name))
+        fit::nodes(&mut draft.hosts, &mut findings).map(|()| (draft, name))
     });
-    let (nodes, engine, name) = match made {
+    let mut problems = findings.into_problems();
+    let (draft, name) = match made {
         Ok(made) => made,
         Err(problem) => {
-            let mut problems = findings.into_problems();
             problems.push(problem);
             return Err(diagnostics(problems).and(vec![taken_for(path, named, guess)]));
         }
     };
-    let origin = origin(path, format);
-    let cluster = write::Cluster { name: &name, nodes: &nodes, origin: &origin, engine: engine.as_deref() };
-    let imported = Imported {
-        format,
-        text: write::write(&cluster),
-        nodes: nodes.len(),
-        managers: nodes.iter().filter(|node| node.manager).count(),
-        findings: diagnostics(findings.into_problems()),
-    };
-    loads(&imported.text).map_err(|problem| diagnostics(vec![problem]))?;
-    Ok(imported)
+    let file = path.file_name().unwrap_or_default().to_string_lossy();
+    let text = draft.write(&name, &format!("{} ({format})", file.escape_debug()));
+    loads(&text).map_err(|problem| diagnostics(vec![problem]))?;
+    let managers = draft.hosts.iter().filter(|host| host.node.role == Some(Role::Manager)).count();
+    Ok(Imported { format, text, nodes: draft.hosts.len(), managers, findings: diagnostics(problems) })
 }
 
 /// Says which format a file without usable hosts was taken for, why, and which other formats there are.
@@ -164,7 +134,7 @@ fn taken_for(path: &Path, named: Option<Format>, guess: Guess) -> Diagnostic {
     let others: Vec<_> = Format::NAMES.into_iter().filter(|name| *name != format.name()).collect();
     let message = format!("the file was read as {format}, because {reason}");
     let help = format!("if it has another format, name that with `--format`: {}", others.join(", "));
-    Diagnostic::warning_about_file(path, message, help)
+    warning(path, message, help)
 }
 
 /// An error that leads to the import, if the file certainly belongs to another tool. For files that skep cannot load.
@@ -175,40 +145,24 @@ pub fn refuse_other_tools(path: &Path) -> Option<Diagnostics> {
     let message = format!("this is {format}, and not an inventory for skep");
     let output = if path == Path::new(DEFAULT_PATH) { " -o FILE" } else { "" };
     let help = format!("`skep inventory import {}{output}` makes one from it", path.display());
-    Some(Diagnostics::new(vec![Diagnostic::about_file(path, message, help)], ""))
+    Some(Diagnostic::about_file(path, message, help).into())
 }
 
-fn draft(text: &str, format: Format, findings: &mut Findings) -> Result<Draft, Problem> {
+fn draft(text: &str, format: Format, findings: &mut Findings) -> Result<Draft, Diagnostic> {
+    let documents = || documents(text, Dialect::Imported);
     match format {
         Format::AnsibleIni => ansible::draft(&ini::read(text)?, findings),
-        Format::AnsibleYaml => {
-            let documents = yaml::documents(text)?;
-            let Some(first) = documents.first() else {
-                return Err(Problem::error(0..0, "the file is empty".into())
-                    .help("an Ansible inventory begins with `all:`"));
-            };
-            ansible::draft(&ansible_yaml::read(first, findings)?, findings)
-        }
-        Format::K0sctl | Format::Launchpad => cluster::draft(&yaml::documents(text)?, format, findings),
+        Format::AnsibleYaml => ansible::draft(&ansible_yaml::read(&documents()?[0], findings)?, findings),
+        Format::K0sctl | Format::Launchpad => cluster::draft(&documents()?, format, findings),
     }
 }
 
-/// The file and its format, for the first lines of the result.
-fn origin(path: &Path, format: Format) -> String {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    format!("{} ({format})", name.escape_debug())
-}
-
 /// Checks that skep can load the result.
-fn loads(text: &str) -> Result<(), Problem> {
-    let home = Some("/home".into());
-    let here = Surroundings { folder: "/".into(), home, user: "root".into() };
-    read(Path::new("result"), text, &here).map(drop).map_err(|wrong| {
-        let first = wrong.iter().find(|one| one.severity == super::Severity::Error);
-        let why = first.map(|one| one.message.clone()).unwrap_or_default();
-        Problem::error(0..0, format!("the result is not a valid inventory: {why}"))
-            .help("this is a mistake of skep; please report it")
-    })
+fn loads(text: &str) -> Result<(), Diagnostic> {
+    let Err(wrong) = read(Path::new("result"), text, &Surroundings::any()) else { return Ok(()) };
+    let why = wrong.iter().find(|one| one.is_error()).map_or("", |one| &one.message);
+    let message = format!("the result is not a valid inventory: {why}");
+    Err(Diagnostic::error(&(0..0), message, "this is a mistake of skep; please report it"))
 }
 
 #[cfg(test)]

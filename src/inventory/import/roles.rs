@@ -2,7 +2,7 @@
 
 use super::draft::Candidate;
 use super::findings::Findings;
-use super::groups::Resolved;
+use super::groups::ResolvedHost;
 use super::word::Word;
 use crate::inventory::model::Role;
 
@@ -14,7 +14,7 @@ const KUBERNETES: &[&str] = &["k3s", "k8s", "kube", "kubernetes", "rke2"];
 
 /// Whether the groups are those of a Kubernetes cluster: one is named after it, or there are servers and agents.
 pub(super) fn is_kubernetes<'a>(groups: impl Iterator<Item = &'a Word>) -> bool {
-    let names: Vec<String> = groups.map(|group| group.text.to_ascii_lowercase()).collect();
+    let names: Vec<String> = groups.map(|group| group.value.to_ascii_lowercase()).collect();
     let has = |wanted: &[&str]| names.iter().any(|name| parts(name).any(|part| wanted.contains(&part)));
     has(KUBERNETES) || (has(&["server", "servers"]) && has(&["agent", "agents"]))
 }
@@ -58,23 +58,22 @@ pub(super) fn of_group(name: &str, is_kubernetes: bool) -> Option<Role> {
 /// out. If it has only one of the two, other hosts get the other role.
 pub(super) fn from_groups(
     hosts: &mut Vec<Candidate>,
-    resolved: &[&Resolved<'_>],
+    resolved: &[&ResolvedHost<'_>],
     is_kubernetes: bool,
     findings: &mut Findings,
 ) {
     for (candidate, host) in hosts.iter_mut().zip(resolved) {
         let roles: Vec<Role> =
-            host.groups().filter_map(|group| of_group(&group.text, is_kubernetes)).collect();
+            host.groups().filter_map(|group| of_group(&group.value, is_kubernetes)).collect();
         if roles.contains(&Role::Manager) && roles.contains(&Role::Worker) {
             let message =
                 format!("`{}` is in a group of managers and in a group of workers", candidate.name.shown());
-            findings.note(&candidate.name.span, message, "it becomes a manager, and managers also run tasks");
+            findings.note(&candidate.name, message, "it becomes a manager, and managers also run tasks");
         }
-        let of_groups =
-            if roles.contains(&Role::Manager) { Some(Role::Manager) } else { roles.first().copied() };
-        candidate.role = candidate.role.or(of_groups);
+        // Managers sort first.
+        candidate.node.role = candidate.node.role.or(roles.into_iter().min());
     }
-    let has = |role| hosts.iter().any(|host| host.role == Some(role));
+    let has = |role| hosts.iter().any(|host| host.node.role == Some(role));
     match (has(Role::Manager), has(Role::Worker)) {
         (true, true) => leave_out_others(hosts, findings),
         (true, false) => others_become(Role::Worker, hosts, findings),
@@ -84,42 +83,36 @@ pub(super) fn from_groups(
 }
 
 fn leave_out_others(hosts: &mut Vec<Candidate>, findings: &mut Findings) {
-    for host in hosts.iter().filter(|host| host.role.is_none()) {
+    for host in hosts.iter().filter(|host| host.node.role.is_none()) {
         let message =
             format!("`{}` is left out: it is in no group of managers or workers", host.name.shown());
-        findings.note(&host.name.span, message, "`skep node add USER@HOST` adds it to the result");
+        findings.note(&host.name, message, "`skep node add USER@HOST` adds it to the result");
     }
-    hosts.retain(|host| host.role.is_some());
+    hosts.retain(|host| host.node.role.is_some());
 }
 
 fn others_become(role: Role, hosts: &mut [Candidate], findings: &mut Findings) {
-    let Some(first) = hosts.iter().find(|host| host.role.is_none()).map(|host| host.name.span.clone()) else {
+    let Some(first) = hosts.iter().find(|host| host.node.role.is_none()).map(|host| host.name.span.clone())
+    else {
         return;
     };
-    let (other, message) = match role {
-        Role::Worker => (
-            "managers",
-            "there is a group of managers but no group of workers: all other hosts become workers",
-        ),
-        Role::Manager => (
-            "workers",
-            "there is a group of workers but no group of managers: all other hosts become managers",
-        ),
-    };
+    let other = if role == Role::Worker { "managers" } else { "workers" };
+    let message =
+        format!("there is a group of {other} but no group of {role}s: all other hosts become {role}s");
     let help = format!("remove hosts that do not belong to the swarm; the {other} are as in the file");
-    findings.note(&first, message.to_owned(), help);
-    hosts.iter_mut().filter(|host| host.role.is_none()).for_each(|host| host.role = Some(role));
+    findings.note(&first, message, help);
+    hosts.iter_mut().filter(|host| host.node.role.is_none()).for_each(|host| host.node.role = Some(role));
 }
 
 /// If the file has no roles, the first host becomes a manager, or the first three, as with `skep init`. There is always
 /// at least one manager.
 pub(super) fn decide(hosts: &mut [Candidate], findings: &mut Findings) {
-    if hosts.iter().all(|host| host.role.is_none())
+    if hosts.iter().all(|host| host.node.role.is_none())
         && let Some(first) = hosts.first().map(|host| host.name.span.clone())
     {
         let managers = if hosts.len() < 3 { 1 } else { 3 };
         for (index, host) in hosts.iter_mut().enumerate() {
-            host.role = Some(if index < managers { Role::Manager } else { Role::Worker });
+            host.node.role = Some(if index < managers { Role::Manager } else { Role::Worker });
         }
         let who = if managers == 1 {
             "the first host becomes the manager"
@@ -129,23 +122,23 @@ pub(super) fn decide(hosts: &mut [Candidate], findings: &mut Findings) {
         let message = format!("the file does not say which hosts are managers: {who}");
         findings.note(&first, message, "change each `role` in the result to what you want");
     }
-    if hosts.iter().all(|host| host.role != Some(Role::Manager))
+    if hosts.iter().all(|host| host.node.role != Some(Role::Manager))
         && let Some(first) = hosts.first_mut()
     {
         let message = format!("no node is a manager: `{}` becomes one", first.name.shown());
-        findings.note(&first.name.span, message, "a swarm needs at least one; change `role` in the result");
-        first.role = Some(Role::Manager);
+        findings.note(&first.name, message, "a swarm needs at least one; change `role` in the result");
+        first.node.role = Some(Role::Manager);
     }
 }
 
 /// Warns if the number of managers is even.
 pub(super) fn quorum(hosts: &[Candidate], findings: &mut Findings) {
-    let managers: Vec<_> = hosts.iter().filter(|host| host.role == Some(Role::Manager)).collect();
+    let managers: Vec<_> = hosts.iter().filter(|host| host.node.role == Some(Role::Manager)).collect();
     if let Some(last) = managers.last().filter(|_| managers.len() % 2 == 0) {
         let count = managers.len();
         let message = crate::words::even_managers(count);
         findings.note(
-            &last.name.span,
+            &last.name,
             message,
             format!("use {} or {} managers: change one `role` in the result", count - 1, count + 1),
         );

@@ -5,6 +5,9 @@ use super::findings::Findings;
 use super::word::{Word, shown};
 use super::words::split;
 
+/// The help for an option of ssh that the inventory has no key for.
+pub(super) const IN_SSH_CONFIG: &str = "write it into ~/.ssh/config for these hosts";
+
 /// Options of ssh_config(5) that skep does not need. For example, it always keeps one connection per host.
 const NEEDLESS: &[&str] = &[
     "addkeystoagent",
@@ -26,28 +29,21 @@ const NEEDLESS: &[&str] = &[
 /// Adds the arguments to the candidate, and reports those that are not carried over. Does not replace values that the
 /// candidate already has.
 pub(super) fn apply(arguments: &Word, candidate: &mut Candidate, findings: &mut Findings) {
-    let Ok(words) = split(&arguments.text, 0) else {
-        findings.note(
-            &arguments.span,
-            "these arguments for ssh are not carried over".into(),
-            "a quote in them is not closed",
-        );
-        return;
+    let Ok(words) = split(arguments, 0) else {
+        let message = "these arguments for ssh are not carried over";
+        return findings.note(arguments, message, "a quote in them is not closed");
     };
-    let mut words = words.into_iter().map(|word| word.text);
+    let mut words = words.into_iter().map(|word| word.value);
     while let Some(word) = words.next() {
-        let Some((letter, joined)) = flag(&word) else {
-            rest(arguments, "an argument for ssh", findings);
-            continue;
-        };
-        if !"BbcDEeFIiJLlmOopQRSWw".contains(letter) {
-            if !"46ACkqTtvxXY".contains(letter) {
-                rest(arguments, &format!("`-{letter}`"), findings);
+        match flag(&word) {
+            None => findings.skipped(arguments, "an argument for ssh", IN_SSH_CONFIG),
+            Some((letter, _)) if "46ACkqTtvxXY".contains(letter) => {}
+            Some((letter, joined)) => {
+                let is_next = joined.is_empty() && "BbcDEeFIiJLlmOopQRSWw".contains(letter);
+                let value = if is_next { words.next().unwrap_or_default() } else { joined.to_owned() };
+                option(letter, &value, arguments, candidate, findings);
             }
-            continue;
         }
-        let value = if joined.is_empty() { words.next().unwrap_or_default() } else { joined.to_owned() };
-        option(letter, &value, arguments, candidate, findings);
     }
 }
 
@@ -59,59 +55,41 @@ fn flag(word: &str) -> Option<(char, &str)> {
 }
 
 fn option(letter: char, value: &str, at: &Word, candidate: &mut Candidate, findings: &mut Findings) {
-    match letter {
-        'J' => set(&mut candidate.jump, at.with(value)),
-        'i' => candidate.keys.push(at.with(value)),
-        'l' => set(&mut candidate.user, at.with(value)),
-        'p' => set(&mut candidate.port, at.with(value)),
-        'o' => {
-            let (name, value) = value.split_once(['=', ' ']).unwrap_or((value, ""));
-            named(name.trim(), value.trim(), at, candidate, findings);
-        }
-        other => rest(at, &format!("`-{other}`"), findings),
-    }
+    let (name, value) = match letter {
+        'J' => ("ProxyJump", value),
+        'i' => ("IdentityFile", value),
+        'l' => ("User", value),
+        'p' => ("Port", value),
+        'o' => value.split_once(['=', ' ']).map_or((value, ""), |(name, value)| (name.trim(), value.trim())),
+        other => return findings.skipped(at, format!("`-{other}`"), IN_SSH_CONFIG),
+    };
+    named(name, value, at, candidate, findings);
 }
 
 fn named(name: &str, value: &str, at: &Word, candidate: &mut Candidate, findings: &mut Findings) {
     match name.to_ascii_lowercase().as_str() {
-        "proxyjump" => set(&mut candidate.jump, at.with(value)),
+        "proxyjump" => set(&mut candidate.node.jump, at.with(value)),
         "proxycommand" => match jump_of(value) {
-            Some(jump) => set(&mut candidate.jump, at.with(jump)),
-            None if may_hold_a_secret(value) => findings.secret(
-                &at.span,
-                "this `ProxyCommand` may contain a password and is not carried over".into(),
-                "write `proxy_command` into the result, without the password in it",
-            ),
-            None => set(&mut candidate.proxy_command, at.with(value)),
+            Some(jump) => set(&mut candidate.node.jump, at.with(jump)),
+            None if may_hold_a_secret(value) => findings.secret(at, "this `ProxyCommand` may contain a password and is not carried over", "write `proxy_command` into the result, without the password in it"),
+            None => set(&mut candidate.node.proxy_command, at.with(value)),
         },
-        "user" => set(&mut candidate.user, at.with(value)),
+        "user" => set(&mut candidate.node.user, at.with(value)),
         "port" => set(&mut candidate.port, at.with(value)),
         "identityfile" => candidate.keys.push(at.with(value)),
         "userknownhostsfile" if value != "/dev/null" && !value.contains(' ') => {
             set(&mut candidate.known_hosts, at.with(value));
         }
-        "stricthostkeychecking" | "userknownhostsfile" => findings.note(
-            &at.span,
-            format!("`{}` is not carried over", shown(name)),
-            "skep always checks host keys: it asks about new ones once, or takes them with `--accept-new-host-keys`",
-        ),
+        "stricthostkeychecking" | "userknownhostsfile" => findings.skipped(at, format!("`{}`", shown(name)), "skep always checks host keys: it asks about new ones once, or takes them with `--accept-new-host-keys`"),
         needless if NEEDLESS.contains(&needless) => {}
-        _ => rest(at, &format!("the option `{}` of ssh", shown(name)), findings),
+        _ => findings.skipped(at, format!("the option `{}` of ssh", shown(name)), IN_SSH_CONFIG),
     }
 }
 
 fn set(place: &mut Option<Word>, value: Word) {
-    if place.is_none() && !value.text.is_empty() {
+    if place.is_none() && !value.value.is_empty() {
         *place = Some(value);
     }
-}
-
-fn rest(at: &Word, what: &str, findings: &mut Findings) {
-    findings.note(
-        &at.span,
-        format!("{what} is not carried over"),
-        "write it into ~/.ssh/config for these hosts",
-    );
 }
 
 /// Says yes rather too often, because an inventory is likely in git.
@@ -122,7 +100,7 @@ fn may_hold_a_secret(command: &str) -> bool {
 
 /// The host that a ProxyCommand of the usual form goes through: `ssh -W %h:%p -q -p 2222 user@bastion`.
 fn jump_of(command: &str) -> Option<String> {
-    let words: Vec<String> = split(command, 0).ok()?.into_iter().map(|word| word.text).collect();
+    let words: Vec<String> = split(command, 0).ok()?.into_iter().map(|word| word.value).collect();
     let (program, arguments) = words.split_first()?;
     if program != "ssh" && !program.ends_with("/ssh") {
         return None;
@@ -153,7 +131,7 @@ mod tests {
 
     fn applied(arguments: &str) -> (Candidate, usize) {
         let word = |text: &str| Word::new(text.into(), 0..1);
-        let mut candidate = Candidate::new(word("n"), word("n"));
+        let mut candidate = Candidate::default();
         let mut findings = Findings::default();
         apply(&word(arguments), &mut candidate, &mut findings);
         (candidate, findings.into_problems().len())
@@ -170,7 +148,7 @@ mod tests {
             ("-o ProxyCommand=\"ssh -p 2222 -l pi -W %h:%p bastion\"", "pi@bastion:2222"),
         ] {
             let (candidate, notes) = applied(arguments);
-            assert_eq!(candidate.jump.map(|jump| jump.text).as_deref(), Some(jump), "{arguments}");
+            assert_eq!(candidate.node.jump.map(|jump| jump.value).as_deref(), Some(jump), "{arguments}");
             assert_eq!(notes, 0, "{arguments}");
         }
     }
@@ -178,11 +156,14 @@ mod tests {
     #[test]
     fn what_has_a_key_is_taken_and_the_rest_is_told() {
         let (candidate, notes) = applied("-C -i ~/a -p 23 -l pi -o IdentityFile=~/b -o ControlMaster=auto");
-        let keys: Vec<_> = candidate.keys.iter().map(|key| key.text.as_str()).collect();
+        let keys: Vec<_> = candidate.keys.iter().map(|key| key.value.as_str()).collect();
         assert_eq!((keys, notes), (vec!["~/a", "~/b"], 0));
-        assert_eq!(candidate.port.map(|port| port.text).as_deref(), Some("23"));
+        assert_eq!(candidate.port.map(|port| port.value).as_deref(), Some("23"));
         let (candidate, notes) = applied("-o ProxyCommand='nc -x proxy %h %p'");
-        assert_eq!(candidate.proxy_command.map(|command| command.text).as_deref(), Some("nc -x proxy %h %p"));
+        assert_eq!(
+            candidate.node.proxy_command.map(|command| command.value).as_deref(),
+            Some("nc -x proxy %h %p")
+        );
         assert_eq!(notes, 0);
         for (arguments, count) in [
             ("-o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null", 2),
@@ -195,7 +176,7 @@ mod tests {
             ("-J", 0),
         ] {
             let (candidate, notes) = applied(arguments);
-            assert_eq!((notes, candidate.jump), (count, None), "{arguments}");
+            assert_eq!((notes, candidate.node.jump), (count, None), "{arguments}");
         }
     }
 }

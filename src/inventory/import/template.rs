@@ -1,6 +1,6 @@
 //! Fills in templates in Ansible's variables, if they only name other variables.
 
-use super::groups::Resolved;
+use super::groups::ResolvedHost;
 use crate::inventory::mask::is_secret_key;
 
 /// How many templates may be nested in each other.
@@ -9,11 +9,11 @@ const MAX_DEPTH: usize = 8;
 const LONGEST: usize = 4096;
 
 /// Fills in `{{ name }}` from the host's variables. None if the template has more than names, or names a secret.
-pub(super) fn fill(text: &str, host: &Resolved<'_>) -> Option<String> {
+pub(super) fn fill(text: &str, host: &ResolvedHost<'_>) -> Option<String> {
     filled(text, host, MAX_DEPTH)
 }
 
-fn filled(text: &str, host: &Resolved<'_>, depth: usize) -> Option<String> {
+fn filled(text: &str, host: &ResolvedHost<'_>, depth: usize) -> Option<String> {
     if text.contains("{%") || text.len() > LONGEST {
         return None;
     }
@@ -32,12 +32,12 @@ fn filled(text: &str, host: &Resolved<'_>, depth: usize) -> Option<String> {
     Some(done)
 }
 
-fn named(name: &str, host: &Resolved<'_>, depth: usize) -> Option<String> {
+fn named(name: &str, host: &ResolvedHost<'_>, depth: usize) -> Option<String> {
     match name {
-        "inventory_hostname" => Some(host.name().text.clone()),
-        "inventory_hostname_short" => host.name().text.split('.').next().map(str::to_owned),
+        "inventory_hostname" => Some(host.name().value.clone()),
+        "inventory_hostname_short" => host.name().value.split('.').next().map(str::to_owned),
         _ if is_secret_key(name) => None,
-        _ => filled(&host.var(name)?.value.word()?.text, host, depth),
+        _ => filled(&host.var(name)?.value.word()?.value, host, depth),
     }
 }
 

@@ -1,27 +1,46 @@
 //! Text with its place in the imported file.
 
-use std::ops::Range;
+use crate::inventory::Spot;
+use crate::inventory::yaml::{Mark, Pair, Value, Yaml};
 
 /// Text with its place in the imported file.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Word {
-    pub(super) text: String,
-    pub(super) span: Range<usize>,
-}
+pub(super) type Word = Spot<String>;
 
 impl Word {
-    pub(super) fn new(text: String, span: Range<usize>) -> Self {
-        Self { text, span }
-    }
-
-    /// Another text with the same place.
-    pub(super) fn with(&self, text: impl Into<String>) -> Self {
-        Self { text: text.into(), span: self.span.clone() }
-    }
-
     /// The text for a message: on one line, and shortened.
     pub(super) fn shown(&self) -> String {
-        shown(&self.text)
+        shown(&self.value)
+    }
+}
+
+impl Pair {
+    /// The key.
+    pub(super) fn name(&self) -> Word {
+        Word::new(self.key.clone(), self.place.span.clone())
+    }
+}
+
+impl Yaml {
+    /// The scalar. None if it is encrypted by ansible-vault, or if the value is not a scalar.
+    pub(super) fn word(&self) -> Option<Word> {
+        let (Value::Plain(text) | Value::Text(text)) = &self.value else { return None };
+        (!self.is_vault()).then(|| Word::new(text.clone(), self.place.span.clone()))
+    }
+
+    /// The scalar of a key.
+    pub(super) fn word_of(&self, key: &str) -> Option<Word> {
+        self.get(key)?.word()
+    }
+
+    /// Whether it is encrypted by ansible-vault.
+    pub(super) fn is_vault(&self) -> bool {
+        self.mark == Some(Mark::Vault)
+            || matches!(&self.value, Value::Plain(text) | Value::Text(text) if text.starts_with("$ANSIBLE_VAULT"))
+    }
+
+    /// The first character, to point at.
+    pub(super) fn start(&self) -> std::ops::Range<usize> {
+        self.place.span.start..self.place.span.start + 1
     }
 }
 
@@ -33,4 +52,17 @@ pub(super) fn shown(text: &str) -> String {
         short.push('…');
     }
     short.escape_debug().to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::inventory::yaml::{Dialect, documents};
+
+    #[test]
+    fn vaults_are_known_by_tag_and_by_text() {
+        let text = "a: !vault |\n  $ANSIBLE_VAULT;1.1;AES256\n  3132\nb: $ANSIBLE_VAULT;1.1\nc: !unsafe x\nd: !vault x\n";
+        let tree = documents(text, Dialect::Imported).expect("YAML").remove(0);
+        let vaults: Vec<_> = tree.entries().iter().map(|pair| pair.value.is_vault()).collect();
+        assert_eq!(vaults, [true, true, false, true]);
+    }
 }

@@ -3,14 +3,14 @@
 use std::ops::Range;
 
 use super::word::Word;
-use crate::inventory::check::Problem;
+use crate::inventory::Diagnostic;
 
 /// A word of a line, without its quotes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Split {
-    pub(super) text: String,
+    pub(super) value: String,
     pub(super) span: Range<usize>,
-    /// The first `=` that is not quoted or escaped: its place in `text`, and in the file.
+    /// The first `=` that is not quoted or escaped: its place in `value`, and in the file.
     equals: Option<(usize, usize)>,
 }
 
@@ -18,13 +18,13 @@ impl Split {
     /// The two sides of `name=value`.
     pub(super) fn assignment(&self) -> Option<(Word, Word)> {
         let (at, place) = self.equals.filter(|(at, _)| *at > 0)?;
-        let name = Word::new(self.text[..at].to_owned(), self.span.start..place);
-        Some((name, Word::new(self.text[at + 1..].to_owned(), place + 1..self.span.end)))
+        let name = Word::new(self.value[..at].to_owned(), self.span.start..place);
+        Some((name, Word::new(self.value[at + 1..].to_owned(), place + 1..self.span.end)))
     }
 }
 
 /// The words of `line`, which begins at byte `offset` of the file. A `#` outside quotes begins a comment.
-pub(super) fn split(line: &str, offset: usize) -> Result<Vec<Split>, Problem> {
+pub(super) fn split(line: &str, offset: usize) -> Result<Vec<Split>, Diagnostic> {
     let mut words = Vec::new();
     let mut word: Option<Split> = None;
     let mut chars = line.char_indices();
@@ -38,15 +38,15 @@ pub(super) fn split(line: &str, offset: usize) -> Result<Vec<Split>, Problem> {
             continue;
         }
         let word =
-            word.get_or_insert_with(|| Split { text: String::new(), span: place..place, equals: None });
+            word.get_or_insert_with(|| Split { value: String::new(), span: place..place, equals: None });
         match char {
             '\'' | '"' => quoted(&mut chars, char, word, place)?,
-            '\\' => word.text.extend(chars.next().map(|(_, next)| next)),
+            '\\' => word.value.extend(chars.next().map(|(_, next)| next)),
             _ => {
                 if char == '=' && word.equals.is_none() {
-                    word.equals = Some((word.text.len(), place));
+                    word.equals = Some((word.value.len(), place));
                 }
-                word.text.push(char);
+                word.value.push(char);
             }
         }
     }
@@ -64,20 +64,23 @@ fn quoted(
     quote: char,
     word: &mut Split,
     place: usize,
-) -> Result<(), Problem> {
+) -> Result<(), Diagnostic> {
     while let Some((_, char)) = chars.next() {
         match char {
             _ if char == quote => return Ok(()),
             '\\' if quote == '"' => match chars.next() {
-                Some((_, next @ ('"' | '\\'))) => word.text.push(next),
-                Some((_, next)) => word.text.extend(['\\', next]),
+                Some((_, next @ ('"' | '\\'))) => word.value.push(next),
+                Some((_, next)) => word.value.extend(['\\', next]),
                 None => break,
             },
-            _ => word.text.push(char),
+            _ => word.value.push(char),
         }
     }
-    Err(Problem::error(place..place + 1, "this quote is not closed".into())
-        .help("close it on the same line; write `\\` before a quote that is part of the text"))
+    Err(Diagnostic::error(
+        &(place..place + 1),
+        "this quote is not closed",
+        "close it on the same line; write `\\` before a quote that is part of the text",
+    ))
 }
 
 #[cfg(test)]
@@ -87,7 +90,7 @@ mod tests {
     use super::*;
 
     fn texts(line: &str) -> Vec<String> {
-        split(line, 0).expect("words").into_iter().map(|word| word.text).collect()
+        split(line, 0).expect("words").into_iter().map(|word| word.value).collect()
     }
 
     #[test]
@@ -110,8 +113,8 @@ mod tests {
     fn assignments_know_their_places() {
         let words = split("n1 key='a b' =x y \"q=1\"", 10).expect("words");
         let (name, value) = words[1].assignment().expect("an assignment");
-        assert_eq!((name.text.as_str(), name.span), ("key", 13..16));
-        assert_eq!((value.text.as_str(), value.span), ("a b", 17..22));
+        assert_eq!((name.value.as_str(), name.span), ("key", 13..16));
+        assert_eq!((value.value.as_str(), value.span), ("a b", 17..22));
         assert_eq!(words.iter().filter(|word| word.assignment().is_some()).count(), 1);
     }
 

@@ -1,18 +1,18 @@
-use std::path::PathBuf;
-
 use super::*;
 use crate::inventory::Loaded;
-use crate::inventory::load::{Surroundings, read};
+use crate::inventory::load::read;
+
+fn here() -> Surroundings {
+    Surroundings { folder: "/inv".into(), home: Some("/home/me".into()), user: "me".into() }
+}
 
 fn loaded(text: &str) -> Loaded {
-    let here = Surroundings { folder: "/inv".into(), home: Some("/home/me".into()), user: "me".into() };
-    read(Path::new("cluster.yml"), text, &here)
+    read(Path::new("cluster.yml"), text, &here())
         .unwrap_or_else(|wrong| panic!("{text}\n{}", wrong.render(false)))
 }
 
-fn shown(text: &str) -> Value {
-    let Loaded { inventory, file, .. } = loaded(text);
-    Show { file: &file, inventory: &inventory, folder: Path::new("/inv") }.all()
+fn shown(text: &str) -> Yaml {
+    show(&loaded(text).file, &here())
 }
 
 fn meaning(text: &str) -> String {
@@ -155,9 +155,7 @@ fn secrets_are_shown_by_their_source_alone() {
 
 #[test]
 fn some_nodes_alone() {
-    let Loaded { inventory, file, .. } = loaded(FULL);
-    let show = Show { file: &file, inventory: &inventory, folder: Path::new("/") };
-    let yaml = show.nodes(&["n3".into(), "n9".into()]).yaml();
+    let yaml = some_nodes(&shown(FULL), ["n3", "n9"].into_iter()).yaml();
     assert!(yaml.starts_with("n3:\n  address: 10.77.0.1\n") && !yaml.contains("n1:"), "{yaml}");
     assert!(yaml.contains("known_hosts: /inv/hosts  # from `defaults`"), "{yaml}");
     assert!(yaml.contains("labels: {board: \"1\"}  # some or all from `defaults`"), "{yaml}");

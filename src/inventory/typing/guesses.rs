@@ -63,7 +63,7 @@ fn copied(text: &str, line: &Range<usize>) -> Option<Slip> {
     let mark = line.start + at..line.start + at + character.len_utf8();
     Some(Slip {
         mark,
-        message: format!("{}, which YAML does not know", named(character, looks)),
+        message: format!("{}, which YAML does not accept here", named(character, looks)),
         advice: "type the line again on your keyboard",
         rewrite: Rewrite { span: line.clone(), with: straight(&text[line.clone()]) },
     })

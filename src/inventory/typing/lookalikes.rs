@@ -6,9 +6,9 @@ use serde_saphyr::granit_parser::{Event, Parser, ScalarStyle};
 
 use super::characters::{Looks, first, named};
 use super::rewrite::{Rewrite, line_at};
-use crate::inventory::check::Problem;
+use crate::inventory::Diagnostic;
 use crate::inventory::mask::is_secret_key;
-use crate::inventory::scalar::scalar;
+use crate::inventory::yaml::scalar;
 
 /// What a value is. This decides which characters can be meant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,7 +64,7 @@ struct Written<'a> {
 }
 
 /// Everything in the text that has such a character where it cannot be meant.
-pub(in crate::inventory) fn lookalikes(text: &str) -> Vec<Problem> {
+pub(in crate::inventory) fn lookalikes(text: &str) -> Vec<Diagnostic> {
     if first(text).is_none() {
         return Vec::new();
     }
@@ -141,7 +141,7 @@ impl Walk {
     }
 }
 
-fn problem(text: &str, written: &Written<'_>, kind: Kind, is_key: bool) -> Option<Problem> {
+fn problem(text: &str, written: &Written<'_>, kind: Kind, is_key: bool) -> Option<Diagnostic> {
     let found = match (kind, is_key) {
         (Kind::Own | Kind::Secret, true) | (Kind::Secret, false) => None,
         (Kind::Word, _) | (_, true) => in_word(written),
@@ -172,7 +172,7 @@ fn problem(text: &str, written: &Written<'_>, kind: Kind, is_key: bool) -> Optio
         Some(line) => format!("{advice}: `{line}`"),
         None => advice.to_owned(),
     };
-    Some(Problem::error(start..start + character.len_utf8(), message).help(help))
+    Some(Diagnostic::error(&(start..start + character.len_utf8()), message, help))
 }
 
 fn span_of(written: &Written<'_>) -> Range<usize> {
@@ -219,7 +219,7 @@ fn around(written: &Written<'_>) -> Option<(usize, char, Looks)> {
 }
 
 /// A shell takes such characters for letters, unless they are in quotes.
-fn in_command(written: &Written<'_>) -> Option<Problem> {
+fn in_command(written: &Written<'_>) -> Option<Diagnostic> {
     let mut open = None;
     let mut after_backslash = false;
     let found = written.value.chars().find(|character| {
@@ -233,9 +233,9 @@ fn in_command(written: &Written<'_>) -> Option<Problem> {
         }
         false
     })?;
-    let message = format!("{}, which a shell takes for a letter", named(found, Looks::of(found)?));
+    let message = format!("{}, which a shell reads as a letter", named(found, Looks::of(found)?));
     let help = "type it again on your keyboard; if it is meant, put it in quotes of the shell";
-    Some(Problem::warning(span_of(written), message).help(help))
+    Some(Diagnostic::warning(&span_of(written), message, help))
 }
 
 /// The key or value as it was likely meant, as YAML.

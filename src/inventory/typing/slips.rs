@@ -8,7 +8,8 @@ use std::ops::Range;
 
 use super::guesses::guesses;
 use super::rewrite::{Rewrite, line_at};
-use crate::inventory::check::Problem;
+use crate::inventory::Diagnostic;
+use crate::inventory::diagnostic::floor;
 
 /// The most corrections to try. Each costs as much as reading the file.
 const TRIES: usize = 40;
@@ -33,7 +34,7 @@ pub(in crate::inventory) fn slip(
     text: &str,
     at: usize,
     failure: &dyn Fn(&str) -> Option<usize>,
-) -> Option<Problem> {
+) -> Option<Diagnostic> {
     if text.len() > LONGEST {
         return None;
     }
@@ -51,7 +52,7 @@ pub(in crate::inventory) fn slip(
         Some(line) => format!("{}: `{line}`", found.advice),
         None => found.advice.to_owned(),
     };
-    Some(Problem::error(found.mark, found.message).help(help))
+    Some(Diagnostic::error(&found.mark, found.message, help))
 }
 
 /// The line at `at`, then those before it, then those after it. Without empty lines.
@@ -64,9 +65,4 @@ fn lines_near(text: &str, at: usize) -> Vec<Range<usize>> {
         lines.filter(|line| !text[line.clone()].trim().is_empty()).take(NEAR).collect::<Vec<_>>()
     };
     [vec![here.clone()], near(&above), near(&below)].concat()
-}
-
-/// The nearest place at or before `at` that cuts no character in two.
-fn floor(text: &str, at: usize) -> usize {
-    (0..=at.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0)
 }

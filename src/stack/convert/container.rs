@@ -2,80 +2,73 @@
 
 use serde_json::{Value, json};
 
-use super::read::{Problems, Section};
-use super::{Context, entries, templates};
+use super::read::Section;
+use super::{Context, templates};
+use crate::inventory::yaml::Pair;
 use crate::stack::scalar;
-use crate::stack::source::Problem;
-use crate::stack::tree::Entry;
 
 /// Stands for all capabilities.
 const ALL: &str = "ALL";
 
 impl Context<'_> {
     /// The part of the specification whose change restarts the service's tasks.
-    pub(super) fn task(
-        &self,
-        entry: &Entry,
-        service: Section<'_>,
-        image: &str,
-        problems: &mut Problems,
-    ) -> Value {
-        let (added, dropped) = capabilities(service, problems);
-        let dns = ["dns", "dns_search", "dns_opt"].map(|key| service.list(key, problems));
+    pub(super) fn task(&self, entry: &Pair, service: Section<'_>, image: &str) -> Value {
+        let (added, dropped) = capabilities(service);
+        let dns = ["dns", "dns_search", "dns_opt"].map(|key| service.list(key));
         let dns = dns.iter().any(|list| !list.is_empty()).then(|| {
             let [servers, search, options] = &dns;
             json!({ "Nameservers": servers, "Search": search, "Options": options })
         });
         let container = json!({
             "Image": image,
-            "Command": service.list("entrypoint", problems),
-            "Args": service.list("command", problems),
-            "Hostname": service.text("hostname", problems),
-            "Hosts": hosts(service, problems),
+            "Command": service.list("entrypoint"),
+            "Args": service.list("command"),
+            "Hostname": service.text("hostname"),
+            "Hosts": hosts(service),
             "DNSConfig": dns,
-            "Healthcheck": health(service, problems),
-            "Env": environment(service, problems),
-            "Labels": self.labels(service.pairs("labels", problems)),
-            "Dir": service.text("working_dir", problems),
-            "User": service.text("user", problems),
-            "Groups": service.list("group_add", problems),
-            "Mounts": self.mounts(service, problems),
-            "StopGracePeriod": service.duration("stop_grace_period", problems),
-            "StopSignal": service.text("stop_signal", problems),
-            "TTY": service.boolean("tty", problems),
-            "OpenStdin": service.boolean("stdin_open", problems),
-            "ReadOnly": service.boolean("read_only", problems),
-            "Isolation": service.text("isolation", problems),
-            "Init": service.boolean("init", problems),
-            "Sysctls": service.options("sysctls", problems),
+            "Healthcheck": health(service),
+            "Env": environment(service),
+            "Labels": self.labels(service),
+            "Dir": service.text("working_dir"),
+            "User": service.text("user"),
+            "Groups": service.list("group_add"),
+            "Mounts": self.mounts(service),
+            "StopGracePeriod": service.duration("stop_grace_period"),
+            "StopSignal": service.text("stop_signal"),
+            "TTY": service.boolean("tty"),
+            "OpenStdin": service.boolean("stdin_open"),
+            "ReadOnly": service.boolean("read_only"),
+            "Isolation": service.text("isolation"),
+            "Init": service.boolean("init"),
+            "Sysctls": service.options("sysctls"),
             "CapabilityAdd": added,
             "CapabilityDrop": dropped,
-            "Ulimits": limits(service, problems),
-            "OomScoreAdj": service.integer("oom_score_adj", problems),
+            "Ulimits": limits(service),
+            "OomScoreAdj": service.integer("oom_score_adj"),
             // Docker's own command sends this empty value. Without it, a later `docker stack deploy` would restart all
             // tasks.
             "Privileges": {},
-            "Configs": self.references("configs", service, problems),
-            "Secrets": self.references("secrets", service, problems),
+            "Configs": self.references("configs", service),
+            "Secrets": self.references("secrets", service),
         });
         if let Some(credentials) = service.get("credential_spec") {
             let message = format!("`credential_spec` of `{}` is for Windows containers", entry.key);
-            problems.push(Problem::warning(&credentials.place, message, "remove it"));
+            service.warn(credentials, message, "remove it");
         }
-        json!({ "ContainerSpec": container, "LogDriver": logging(service, problems) })
+        json!({ "ContainerSpec": container, "LogDriver": logging(service) })
     }
 }
 
 /// The environment as `NAME=value`, sorted. For a name without a value, the engine removes the variable of the image.
-fn environment(service: Section<'_>, problems: &mut Problems) -> Vec<String> {
-    let pairs = service.pairs("environment", problems).into_iter();
+fn environment(service: Section<'_>) -> Vec<String> {
+    let pairs = service.pairs("environment").into_iter();
     let variable = |(name, value): (String, Option<String>)| match value {
         Some(value) if templates::is_refused(&value) => {
             let all = service.node.nearest("environment");
             let message =
-                format!("engines cannot read `{name}` as a template, so its value is passed on as it stands");
+                format!("engines cannot read `{name}` as a template, so its value is passed on unchanged");
             let help = "write `{{\"{{\"}}` for two braces, or a template such as `{{.Node.Hostname}}`";
-            problems.push(Problem::warning(&all.get(&name).unwrap_or(all).place, message, help));
+            service.warn(all.get(&name).unwrap_or(all), message, help);
             format!("{name}={}", templates::literal(&value))
         }
         Some(value) => format!("{name}={value}"),
@@ -87,20 +80,20 @@ fn environment(service: Section<'_>, problems: &mut Problems) -> Vec<String> {
 }
 
 /// The hosts in the engine's form, `ADDRESS NAME`.
-fn hosts(service: Section<'_>, problems: &mut Problems) -> Vec<String> {
-    let hosts = service.list("extra_hosts", problems);
+fn hosts(service: Section<'_>) -> Vec<String> {
+    let hosts = service.list("extra_hosts");
     let turned = hosts.iter().filter_map(|host| host.split_once(':'));
     turned.map(|(name, address)| format!("{address} {name}")).collect()
 }
 
 /// The added and the dropped capabilities, sorted and with full names. A capability in both lists is only added.
-fn capabilities(service: Section<'_>, problems: &mut Problems) -> (Vec<String>, Vec<String>) {
-    let mut named = |key: &str| {
+fn capabilities(service: Section<'_>) -> (Vec<String>, Vec<String>) {
+    let named = |key: &str| {
         let full = |name: &String| match name.trim().to_ascii_uppercase() {
             name if name == ALL || name.starts_with("CAP_") => name,
             name => format!("CAP_{name}"),
         };
-        let mut names: Vec<String> = service.list(key, problems).iter().map(full).collect();
+        let mut names: Vec<String> = service.list(key).iter().map(full).collect();
         if names.iter().any(|name| name == ALL) {
             names = vec![ALL.to_owned()];
         }
@@ -113,15 +106,14 @@ fn capabilities(service: Section<'_>, problems: &mut Problems) -> (Vec<String>, 
     (added, dropped)
 }
 
-fn limits(service: Section<'_>, problems: &mut Problems) -> Vec<Value> {
-    let Some(node) = service.get("ulimits") else { return Vec::new() };
+fn limits(service: Section<'_>) -> Vec<Value> {
     let mut limits = Vec::new();
-    for entry in entries(node, problems) {
+    for entry in service.entries("ulimits") {
         let [soft, hard] = match scalar::integer(&entry.value) {
             Some(both) => [Some(both); 2],
             None => {
-                let limit = Section::new(&entry.value, &["soft", "hard"], problems);
-                ["soft", "hard"].map(|key| limit.integer(key, problems))
+                let limit = service.open(&entry.value, &["soft", "hard"]);
+                ["soft", "hard"].map(|key| limit.integer(key))
             }
         };
         limits.push(json!({ "Name": entry.key, "Soft": soft, "Hard": hard }));
@@ -130,36 +122,30 @@ fn limits(service: Section<'_>, problems: &mut Problems) -> Vec<Value> {
     limits
 }
 
-fn health(service: Section<'_>, problems: &mut Problems) -> Value {
+fn health(service: Section<'_>) -> Value {
     const KNOWN: [&str; 7] =
         ["disable", "test", "interval", "timeout", "retries", "start_period", "start_interval"];
-    let Some(node) = service.get("healthcheck") else { return Value::Null };
-    let check = Section::new(node, &KNOWN, problems);
-    if check.boolean("disable", problems) == Some(true) {
+    let Some(check) = service.section("healthcheck", &KNOWN) else { return Value::Null };
+    if check.boolean("disable") == Some(true) {
         return json!({ "Test": ["NONE"] });
     }
-    let test = check.list("test", problems);
+    let test = check.list("test");
     if test.first().is_some_and(|first| !["CMD", "CMD-SHELL", "NONE"].contains(&first.as_str())) {
         let help = "begin the list with `CMD`, or write the command as text without a list";
-        problems.push(Problem::error(
-            &node.place,
-            format!("a health check cannot begin with `{}`", test[0]),
-            help,
-        ));
+        check.error(check.node, format!("a health check cannot begin with `{}`", test[0]), help);
     }
     json!({
         "Test": test,
-        "Interval": check.duration("interval", problems),
-        "Timeout": check.duration("timeout", problems),
-        "Retries": check.integer("retries", problems),
-        "StartPeriod": check.duration("start_period", problems),
-        "StartInterval": check.duration("start_interval", problems),
+        "Interval": check.duration("interval"),
+        "Timeout": check.duration("timeout"),
+        "Retries": check.integer("retries"),
+        "StartPeriod": check.duration("start_period"),
+        "StartInterval": check.duration("start_interval"),
     })
 }
 
-fn logging(service: Section<'_>, problems: &mut Problems) -> Value {
-    let Some(node) = service.get("logging") else { return Value::Null };
-    let logging = Section::new(node, &["driver", "options"], problems);
-    let options = logging.options("options", problems);
-    json!({ "Name": logging.text("driver", problems), "Options": options })
+fn logging(service: Section<'_>) -> Value {
+    let Some(logging) = service.section("logging", &["driver", "options"]) else { return Value::Null };
+    let options = logging.options("options");
+    json!({ "Name": logging.text("driver"), "Options": options })
 }

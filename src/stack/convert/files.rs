@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use serde_json::{Value, json};
 
-use super::read::{Problems, Section};
-use super::{Context, Stack, check_name, entries, external};
-use crate::stack::source::Problem;
-use crate::stack::tree::{Entry, Place};
+use super::read::Section;
+use super::{Context, Stack};
+use crate::inventory::Location;
+use crate::inventory::yaml::Pair;
 
 /// A config or secret of a stack.
 #[derive(Debug, Clone)]
@@ -21,7 +21,7 @@ pub struct FileObject {
     /// The driver for its templates, and the driver that stores it outside the swarm, if there are any.
     pub driver: Value,
     /// Its place in the file.
-    pub place: Place,
+    pub place: Location,
 }
 
 /// The source of the content of a config or secret.
@@ -54,69 +54,40 @@ impl std::fmt::Debug for Content {
 
 impl Context<'_> {
     /// The configs or secrets of a service, and their files in its containers.
-    pub(super) fn references(
-        &self,
-        section: &str,
-        service: Section<'_>,
-        problems: &mut Problems,
-    ) -> Vec<Value> {
+    pub(super) fn references(&self, section: &str, service: Section<'_>) -> Vec<Value> {
         let name_key = name_key(section);
         let mut references = Vec::new();
-        for item in service.items(section, problems) {
-            let file = Section::new(item, &["source", "target", "uid", "gid", "mode"], problems);
-            let Some(source) = file.text("source", problems) else {
+        for file in service.sections(section, &["source", "target", "uid", "gid", "mode"]) {
+            let Some(source) = file.text("source") else {
                 let help = "write `source: NAME`";
-                problems.push(Problem::error(
-                    &item.place,
-                    format!("this entry of `{section}` has no `source`"),
-                    help,
-                ));
+                file.error(file.node, format!("this entry of `{section}` has no `source`"), help);
                 continue;
             };
-            let declared = self.top.get(section).and_then(|section| section.as_map()?.entry(&source));
-            let Some(declared) = declared else {
+            let Some(declared) = self.declared(section, &source) else {
                 let message = format!("`{source}` is not declared");
                 let help = format!("add `{source}:` under `{section}:` at the top, with its `file`");
-                problems.push(Problem::error(&item.place, message, help));
+                file.error(file.node, message, help);
                 continue;
             };
-            let mode = file.file_mode(problems).unwrap_or(0o444);
+            let mode = file.file_mode().unwrap_or(0o444);
             let file = json!({
-                "Name": file.text("target", problems).filter(|target| !target.is_empty()).unwrap_or_else(|| source.clone()),
-                "UID": file.text("uid", problems).unwrap_or_else(|| "0".to_owned()),
-                "GID": file.text("gid", problems).unwrap_or_else(|| "0".to_owned()),
+                "Name": file.text("target").filter(|target| !target.is_empty()).unwrap_or_else(|| source.clone()),
+                "UID": file.text("uid").unwrap_or_else(|| "0".to_owned()),
+                "GID": file.text("gid").unwrap_or_else(|| "0".to_owned()),
                 "Mode": mode,
             });
-            references.push(json!({ "File": file, name_key: self.file_name(declared) }));
+            references.push(json!({ "File": file, name_key: self.known_name(&source, declared) }));
         }
         references.sort_by_key(|reference| reference[name_key].as_str().unwrap_or_default().to_owned());
         references
     }
 
-    fn file_name(&self, declared: &Entry) -> String {
-        let file = Section { node: &declared.value };
-        let quiet = &mut Vec::new();
-        let named = file.text("name", quiet);
-        match external(file, quiet) {
-            Some(name) => named.or(name).unwrap_or_else(|| declared.key.clone()),
-            None => named.unwrap_or_else(|| self.scope(&declared.key)),
-        }
-    }
-
     /// The stack's own configs or secrets, and the external ones that its services use.
-    pub(super) fn files(&self, section: &str, stack: &Stack, problems: &mut Problems) -> Vec<FileObject> {
-        let Some(node) = self.top.get(section) else { return Vec::new() };
-        let files = entries(node, problems);
-        files.iter().filter_map(|entry| self.file(section, entry, stack, problems)).collect()
+    pub(super) fn files(&self, section: &str, stack: &Stack) -> Vec<FileObject> {
+        self.top.entries(section).iter().filter_map(|entry| self.file(section, entry, stack)).collect()
     }
 
-    fn file(
-        &self,
-        section: &str,
-        entry: &Entry,
-        stack: &Stack,
-        problems: &mut Problems,
-    ) -> Option<FileObject> {
+    fn file(&self, section: &str, entry: &Pair, stack: &Stack) -> Option<FileObject> {
         const KNOWN: [&str; 11] = [
             "name",
             "file",
@@ -130,42 +101,36 @@ impl Context<'_> {
             "driver_opts",
             "template_driver",
         ];
-        let file = Section::new(&entry.value, &KNOWN, problems);
-        let name = self.file_name(entry);
+        let file = self.top.open(&entry.value, &KNOWN);
+        let (name, is_external) = self.name(&entry.key, file);
         let place = entry.place.clone();
-        if external(file, problems).is_some() {
+        if is_external {
             let object = FileObject { name, content: None, labels: Value::Null, driver: Value::Null, place };
             return uses(stack, section, &object.name).then_some(object);
         }
         let what = section.trim_end_matches('s');
-        check_name(&name, what, &place, problems);
-        let content = self.content(file, entry, problems)?;
+        self.check_name(&name, what, &place);
+        let content = self.content(file, entry)?;
         let mut driver = json!({});
-        if let Some(name) = file.text("template_driver", problems) {
+        if let Some(name) = file.text("template_driver") {
             driver["Templating"] = json!({ "Name": name });
         }
-        if let Some(name) = file.text("driver", problems) {
-            let options = file.options("driver_opts", problems);
+        if let Some(name) = file.text("driver") {
+            let options = file.options("driver_opts");
             driver["Driver"] = json!({ "Name": name, "Options": options });
         }
-        Some(FileObject {
-            name,
-            content: Some(content),
-            labels: self.labels(file.pairs("labels", problems)),
-            driver,
-            place,
-        })
+        Some(FileObject { name, content: Some(content), labels: self.labels(file), driver, place })
     }
 
-    fn content(&self, file: Section<'_>, entry: &Entry, problems: &mut Problems) -> Option<Content> {
+    fn content(&self, file: Section<'_>, entry: &Pair) -> Option<Content> {
         let path = |_| Content::File(self.project.path(file.node.nearest("file")));
         let mut found = [
-            file.text("file", problems).map(path),
-            file.text("environment", problems).map(Content::Variable),
-            file.text("env", problems).map(Content::Variable),
-            file.text("command", problems).map(Content::Command),
-            file.text("content", problems).map(Content::Text),
-            file.text("driver", problems).map(|_| Content::Driver),
+            file.text("file").map(path),
+            file.text("environment").map(Content::Variable),
+            file.text("env").map(Content::Variable),
+            file.text("command").map(Content::Command),
+            file.text("content").map(Content::Text),
+            file.text("driver").map(|_| Content::Driver),
         ]
         .into_iter()
         .flatten();
@@ -174,7 +139,7 @@ impl Context<'_> {
             let message = format!("`{}` must have exactly one source of its content", entry.key);
             let help = "write one of `file`, `environment`, `command` and `content`, \
                         or `external: true` if it exists already";
-            problems.push(Problem::error(&entry.place, message, help));
+            file.error(entry, message, help);
             return None;
         }
         content

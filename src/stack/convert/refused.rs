@@ -4,14 +4,12 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::read::Problems;
+use super::read::Section;
 use super::templates;
 use crate::stack::image::Image;
 use crate::stack::local_files::mounts;
 use crate::stack::placement;
 use crate::stack::published::ports;
-use crate::stack::source::Problem;
-use crate::stack::tree::Node;
 
 /// The smallest values other than 0: the key in the file, the place in the specification, the value and its text.
 const SMALLEST: [(&str, &str, i64, &str); 19] = [
@@ -46,50 +44,51 @@ const SMALLEST: [(&str, &str, i64, &str); 19] = [
     ("healthcheck.retries", "/TaskTemplate/ContainerSpec/Healthcheck/Retries", 0, "0"),
 ];
 
-/// Takes the key in the file, a message and its help.
-type Report<'a> = &'a mut dyn FnMut(&str, &str, &str);
-
-pub(super) fn check(service: &Node, spec: &Value, problems: &mut Problems) {
-    let mut report = |key: &str, message: &str, help: &str| {
-        problems.push(Problem::refused(&service.nearest(key).place, message, help))
-    };
+pub(super) fn check(service: Section<'_>, spec: &Value) {
     for rule in [image, numbers, deployment, published, placeholders] {
-        rule(spec, &mut report);
+        rule(spec, service);
     }
 }
 
+/// Refuses the value below keys with dots between them.
+fn refuse(service: Section<'_>, key: &str, message: &str, help: &str) {
+    service.refuse(service.node.nearest(key), message, help);
+}
+
 /// Reports ports that two services of the stack publish.
-pub(super) fn shared_ports(services: &[super::Service], problems: &mut Problems) {
+pub(super) fn shared_ports(services: &[super::Service], top: Section<'_>) {
     for (position, service) in services.iter().enumerate() {
         for port in ports(&service.spec) {
             if let Some(owner) = services[..position].iter().find(|other| port.conflicts_with(&other.spec)) {
                 let message = format!("port {port} is used by {}", owner.name);
-                problems.push(Problem::refused(
-                    &service.place,
-                    message,
-                    "publish another port, such as `8081:80`",
-                ));
+                top.refuse(&service.place, message, "publish another port, such as `8081:80`");
             }
         }
     }
 }
 
-fn image(spec: &Value, report: Report<'_>) {
+fn image(spec: &Value, service: Section<'_>) {
     let name = spec["TaskTemplate"]["ContainerSpec"]["Image"].as_str().unwrap_or_default();
     if let Some(why) = Image::read(name).mistake() {
         let help = "write a name such as `nginx:1.29`, and set the variables in it";
-        report("image", &format!("`{name}` is not the name of an image: {why}"), help);
+        refuse(service, "image", &format!("`{name}` is not the name of an image: {why}"), help);
     }
 }
 
-fn numbers(spec: &Value, report: Report<'_>) {
+fn numbers(spec: &Value, service: Section<'_>) {
     for (key, pointer, smallest, text) in SMALLEST {
         if spec.pointer(pointer).and_then(Value::as_i64).is_some_and(|value| value != 0 && value < smallest) {
-            report(key, &format!("`{key}` must be at least {text}"), "check the number and its unit");
+            refuse(
+                service,
+                key,
+                &format!("`{key}` must be at least {text}"),
+                "check the number and its unit",
+            );
         }
     }
     if spec["UpdateConfig"]["MaxFailureRatio"].as_f64().is_some_and(|ratio| !(0.0..=1.0).contains(&ratio)) {
-        report(
+        refuse(
+            service,
             "deploy.update_config.max_failure_ratio",
             "a ratio must be between 0 and 1",
             "write `0.2` for 20 %",
@@ -97,25 +96,26 @@ fn numbers(spec: &Value, report: Report<'_>) {
     }
 }
 
-fn deployment(spec: &Value, report: Report<'_>) {
+fn deployment(spec: &Value, service: Section<'_>) {
     if crate::stack::tasks::is_job(spec) && !spec["UpdateConfig"].is_null() {
-        report("deploy.update_config", "a job cannot have `update_config`", "remove it");
+        refuse(service, "deploy.update_config", "a job cannot have `update_config`", "remove it");
     }
     for text in placement::invalid_constraints(spec) {
         let help = "write `node.role == manager`, with `==` or `!=`, and without quotes around the value";
-        report("deploy.placement.constraints", &format!("`{text}` is not a constraint"), help);
+        refuse(service, "deploy.placement.constraints", &format!("`{text}` is not a constraint"), help);
     }
 }
 
-fn published(spec: &Value, report: Report<'_>) {
+fn published(spec: &Value, service: Section<'_>) {
     if spec["EndpointSpec"]["Mode"] == "dnsrr" && ports(spec).any(|port| !port.on_host) {
         let help =
             "write each port as `{target: 80, published: 8080, mode: host}`, or remove `endpoint_mode`";
-        report("deploy.endpoint_mode", "with `dnsrr`, ports cannot be published on all nodes", help);
+        refuse(service, "deploy.endpoint_mode", "with `dnsrr`, ports cannot be published on all nodes", help);
     }
     let mut seen = BTreeSet::new();
     for port in ports(spec).filter(|port| port.is_fixed() && !seen.insert(port.to_string())) {
-        report(
+        refuse(
+            service,
             "ports",
             &format!("port {port} is published twice"),
             "a swarm publishes on all addresses, so keep one of the two",
@@ -123,7 +123,7 @@ fn published(spec: &Value, report: Report<'_>) {
     }
 }
 
-fn placeholders(spec: &Value, report: Report<'_>) {
+fn placeholders(spec: &Value, service: Section<'_>) {
     let in_mounts = mounts(spec).flat_map(|mount| {
         let volume = &mount["VolumeOptions"];
         let maps =
@@ -133,8 +133,9 @@ fn placeholders(spec: &Value, report: Report<'_>) {
     let hostname = ("hostname", &spec["TaskTemplate"]["ContainerSpec"]["Hostname"]);
     for (key, text) in in_mounts.map(|text| ("volumes", text)).chain([hostname]) {
         if text.as_str().is_some_and(templates::is_refused) {
-            let help = "they know `{{.Node.Hostname}}`, `{{.Service.Name}}`, `{{.Task.Slot}}` and a few more";
-            report(key, &format!("engines cannot fill in the template in `{key}`"), help);
+            let help =
+                "engines know `{{.Node.Hostname}}`, `{{.Service.Name}}`, `{{.Task.Slot}}` and a few more";
+            refuse(service, key, &format!("engines cannot fill in the template in `{key}`"), help);
         }
     }
 }

@@ -3,9 +3,8 @@
 use serde_json::{Value, json};
 
 use super::{Stack, convert};
-use crate::inventory::Severity;
+use crate::inventory::{Diagnostic, Severity};
 use crate::stack::load::{Project, Request, load};
-use crate::stack::source::Problem;
 
 /// Reads a project whose only compose file is this text.
 fn project(text: &str) -> Project {
@@ -17,7 +16,7 @@ fn project(text: &str) -> Project {
     load(&Request { files: vec![file], environment, ..Request::default() })
 }
 
-fn stack(text: &str) -> (Stack, Vec<Problem>) {
+fn stack(text: &str) -> (Stack, Vec<Diagnostic>) {
     let project = project(text);
     assert_eq!(project.problems, [], "{text}");
     convert(&project, "demo")
@@ -179,7 +178,7 @@ fn complaints_name_the_thing_its_line_and_what_helps() {
         let found = problems.iter().find(|problem| problem.message.contains(part));
         let found = found.unwrap_or_else(|| panic!("{text}: {problems:?}"));
         assert_eq!(project.sources.diagnostic(found).line, line, "{text}");
-        assert!(found.help.contains(help), "{text}: {}", found.help);
+        assert!(found.help.as_deref().unwrap_or_default().contains(help), "{text}: {:?}", found.help);
     }
 }
 

@@ -1,30 +1,30 @@
 //! Warns about settings that Traefik does not see in a swarm, or that only its older versions know.
 
-use super::read::Problems;
+use super::read::Section;
+use crate::inventory::Diagnostic;
+use crate::inventory::yaml::Yaml;
 use crate::stack::image::Image;
 use crate::stack::scalar;
-use crate::stack::source::Problem;
-use crate::stack::tree::Node;
 
-pub(super) fn check(service: &Node, image: &str, problems: &mut Problems) {
-    let label = |of: &Node| {
+pub(super) fn check(service: Section<'_>, image: &str) {
+    let label = |of: &Yaml| {
         let entry = of.get("labels")?.entries().iter().find(|entry| entry.key.starts_with("traefik."))?;
         Some(entry.place.clone())
     };
-    if let (Some(place), None) = (label(service), service.get("deploy").and_then(label)) {
+    if let (Some(place), None) = (label(service.node), service.get("deploy").and_then(label)) {
         let message = "in a swarm, Traefik reads the labels of services, not those of containers";
-        problems.push(Problem::warning(&place, message, "move them to `deploy.labels`"));
+        service.warn(&place, message, "move them to `deploy.labels`");
     }
     let Some(version) = version(&Image::read(image)) else { return };
-    let outdated = service.get("command").into_iter().flat_map(Node::items).find_map(|argument| {
+    let outdated = service.get("command").into_iter().flat_map(Yaml::items).find_map(|argument| {
         let option = scalar::text(argument)?.split('=').next()?.to_lowercase();
         let last = last_version(&option).filter(|last| *last < version)?;
         let message =
             format!("`{option}` is an option of Traefik {last}, and `{image}` does not start with it");
         let help = "Traefik 3 needs `--providers.swarm`, and labels such as `traefik.http.routers.NAME.rule`";
-        Some(Problem::warning(&argument.place, message, help))
+        Some(Diagnostic::warning(argument, message, help))
     });
-    problems.extend(outdated);
+    outdated.into_iter().for_each(|problem| service.report(problem));
 }
 
 /// The major version, if this is Traefik and its tag shows it.

@@ -4,10 +4,11 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use super::Loader;
+use crate::inventory::yaml::{Value, Yaml};
+use crate::inventory::{Diagnostic, Location};
 use crate::stack::env_file::{EnvFile, Variables, without_values};
 use crate::stack::scalar;
-use crate::stack::source::{Problem, Source};
-use crate::stack::tree::{Node, Place, Value};
+use crate::stack::source::Source;
 use crate::stack::variables::Lookup;
 
 impl Loader {
@@ -24,8 +25,8 @@ impl Loader {
     }
 
     /// Completes `environment` with the caller's variables and `env_file`, and `labels` with `label_file`.
-    pub(super) fn environment(&mut self, service: &mut Node) {
-        for entry in service.get_mut("environment").into_iter().flat_map(Node::entries_mut) {
+    pub(super) fn environment(&mut self, service: &mut Yaml) {
+        for entry in service.get_mut("environment").into_iter().flat_map(Yaml::entries_mut) {
             if entry.value.is_null()
                 && let Some(value) = self.scope(&entry.place).get(&entry.key)
             {
@@ -36,17 +37,17 @@ impl Loader {
         self.add_files(service, "label_file", "labels");
     }
 
-    fn scope(&self, place: &Place) -> Rc<Variables> {
+    fn scope(&self, place: &Location) -> Rc<Variables> {
         Rc::clone(self.scopes.get(&place.file).unwrap_or(&self.variables))
     }
 
     /// Adds the variables of the files in `files` to the mapping `key`, whose own values win.
-    fn add_files(&mut self, service: &mut Node, files: &str, key: &str) {
+    fn add_files(&mut self, service: &mut Yaml, files: &str, key: &str) {
         let Some(files) = service.take(files) else { return };
         let own = match service.get(key).filter(|own| !own.is_null()) {
             // The conversion reports this.
             Some(own) if own.as_map().is_none() => return,
-            own => own.map_or(&[][..], Node::entries),
+            own => own.map_or(&[][..], Yaml::entries),
         };
         let texts: Variables =
             own.iter().filter_map(|entry| Some((entry.key.clone(), scalar::text(&entry.value)?))).collect();
@@ -61,18 +62,18 @@ impl Loader {
                 &mut found,
             );
         }
-        let found = found.into_iter().map(|(name, value)| (name, Node::text(value, &files.place)));
+        let found = found.into_iter().map(|(name, value)| (name, Yaml::text(value, &files.place)));
         let own = own.iter().map(|entry| (entry.key.clone(), entry.value.clone()));
-        service.set(key, Node::of_pairs(found.chain(own), &files.place));
+        service.set(key, Yaml::of_pairs(found.chain(own), &files.place));
     }
 
     /// The path in an item of `env_file`. None if the file is optional and missing.
-    fn named_file(&mut self, item: &Node) -> Option<PathBuf> {
+    fn named_file(&mut self, item: &Yaml) -> Option<PathBuf> {
         let is_known = |key: &str| ["path", "required", "format"].contains(&key) || key.starts_with("x-");
         let written = item.nearest("path");
         if scalar::text(written).is_none() || !item.entries().iter().all(|entry| is_known(&entry.key)) {
             let help = "write a path, or a mapping with `path` and perhaps `required` and `format`";
-            self.problems.push(Problem::error(&item.place, "this does not name a file", help));
+            self.problems.push(Diagnostic::error(item, "this does not name a file", help));
             return None;
         }
         Some(self.path(written))
@@ -82,7 +83,7 @@ impl Loader {
     fn read_variables(
         &mut self,
         path: &Path,
-        item: Option<&Node>,
+        item: Option<&Yaml>,
         lookup: Lookup<'_>,
         found: &mut Variables,
     ) {
@@ -92,8 +93,8 @@ impl Loader {
         match item.and_then(|item| item.get("format")) {
             None => file.read(found, &mut self.problems),
             Some(format) if scalar::text(format).as_deref() == Some("raw") => file.read_raw(found),
-            Some(format) => self.problems.push(Problem::error(
-                &format.place,
+            Some(format) => self.problems.push(Diagnostic::error(
+                format,
                 "unknown format",
                 "write `raw`, or remove `format`",
             )),

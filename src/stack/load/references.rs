@@ -3,10 +3,10 @@
 use std::rc::Rc;
 
 use super::{Loader, parent};
+use crate::inventory::yaml::Yaml;
+use crate::inventory::{Diagnostic, Location};
 use crate::stack::merge::{SERVICE, merge};
 use crate::stack::scalar;
-use crate::stack::source::Problem;
-use crate::stack::tree::{Node, Place};
 
 /// The longest chain of services that extend each other, or of files that include each other.
 const MAX_CHAIN: usize = 100;
@@ -14,9 +14,9 @@ const MAX_CHAIN: usize = 100;
 const REMOVE_ONE: &str = "remove one of the references";
 
 impl Loader {
-    pub(super) fn extend_services(&mut self, root: &mut Node) {
+    pub(super) fn extend_services(&mut self, root: &mut Yaml) {
         let written = root.clone();
-        for service in root.get_mut("services").into_iter().flat_map(Node::entries_mut) {
+        for service in root.get_mut("services").into_iter().flat_map(Yaml::entries_mut) {
             match self.extended(service.value.clone(), &written, &mut Vec::new()) {
                 Ok(extended) => service.value = extended,
                 Err(problem) => self.problems.push(problem),
@@ -25,9 +25,14 @@ impl Loader {
     }
 
     /// Merges a service of the file `root` with the one that it extends. `seen` are the services that extend it.
-    fn extended(&mut self, mut service: Node, root: &Node, seen: &mut Vec<Place>) -> Result<Node, Problem> {
+    fn extended(
+        &mut self,
+        mut service: Yaml,
+        root: &Yaml,
+        seen: &mut Vec<Location>,
+    ) -> Result<Yaml, Diagnostic> {
         let Some(extends) = service.take("extends") else { return Ok(service) };
-        let wrong = |message: String, help: &str| Problem::error(&extends.place, message, help);
+        let wrong = |message: String, help: &str| Diagnostic::error(&extends.place, message, help);
         let name = scalar::text(extends.nearest("service"));
         let name = name.ok_or_else(|| {
             wrong("`extends` names no service".to_owned(), "write `extends: {service: NAME, file: FILE}`")
@@ -47,24 +52,24 @@ impl Loader {
         }
         // A tag of the whole service is for the files before this one.
         let mark = service.mark.take();
-        Ok(Node { mark, ..merge(SERVICE, self.extended(base.clone(), root, seen)?, service) })
+        Ok(Yaml { mark, ..merge(SERVICE, self.extended(base.clone(), root, seen)?, service) })
     }
 
     /// The file that `extends` names. It is read once.
-    fn base(&mut self, file: &Node) -> Rc<Node> {
+    fn base(&mut self, file: &Yaml) -> Rc<Yaml> {
         let path = self.path(file);
         if !self.bases.contains_key(&path) {
             let documents = self.file(&path, &parent(&path), Some(&file.place)).into_iter();
-            let root = documents.fold(Node::map(&file.place), |base, over| merge("", base, over));
+            let root = documents.fold(Yaml::map(&file.place), |base, over| merge("", base, over));
             self.bases.insert(path.clone(), Rc::new(root));
         }
         Rc::clone(&self.bases[&path])
     }
 
     /// Merges the files that `include` names into this file. The values of this file win.
-    pub(super) fn include(&mut self, mut root: Node) -> Node {
+    pub(super) fn include(&mut self, mut root: Yaml) -> Yaml {
         let Some(include) = root.take("include") else { return root };
-        let mut base = Node::map(&root.place);
+        let mut base = Yaml::map(&root.place);
         for item in include.items() {
             match self.included(item) {
                 Ok(included) => base = merge("", base, included),
@@ -74,23 +79,19 @@ impl Loader {
         merge("", base, root)
     }
 
-    fn included(&mut self, item: &Node) -> Result<Node, Problem> {
+    fn included(&mut self, item: &Yaml) -> Result<Yaml, Diagnostic> {
         let files = item.nearest("path").items();
         let Some(first) = files.first().filter(|first| scalar::text(first).is_some()) else {
             let help = "write `include: [FILE]` or `include: [{path: FILE}]`";
-            return Err(Problem::error(&item.place, "this `include` names no file", help));
+            return Err(Diagnostic::error(item, "this `include` names no file", help));
         };
         let path = self.path(first);
         if self.chain.contains(&path) || self.chain.len() > MAX_CHAIN {
-            return Err(Problem::error(
-                &first.place,
-                format!("{} includes itself", path.display()),
-                REMOVE_ONE,
-            ));
+            return Err(Diagnostic::error(first, format!("{} includes itself", path.display()), REMOVE_ONE));
         }
         let folder = item.get("project_directory").map_or_else(|| parent(&path), |own| self.path(own));
         let env_files: Vec<_> =
-            item.get("env_file").into_iter().flat_map(Node::items).map(|file| self.path(file)).collect();
+            item.get("env_file").into_iter().flat_map(Yaml::items).map(|file| self.path(file)).collect();
         // Variables from the included project's own files are valid only in that project.
         let outer = (Rc::clone(&self.variables), std::mem::take(&mut self.bases));
         self.variable_files(&env_files, &folder);

@@ -127,8 +127,8 @@ fn what_cannot_be_followed_is_named_where_it_is_asked_for() {
         let project = load(&request(&folder, &["a.yml"]));
         let problem = project.problems.iter().find(|problem| problem.message.contains(part));
         let problem = problem.unwrap_or_else(|| panic!("{text}: {:?}", project.problems));
-        let file = &project.sources.of(&problem.place).expect("a file").text;
-        assert_eq!(&file[problem.place.span.clone()], place, "{text}");
+        let file = &project.sources.of(problem).expect("a file").text;
+        assert_eq!(&file[problem.span.clone()], place, "{text}");
         assert!(!project.is_usable());
     }
 }

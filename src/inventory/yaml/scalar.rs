@@ -1,13 +1,13 @@
 //! Writes one value as YAML.
 
-use super::typing::is_unseen;
+use crate::inventory::typing::is_unseen;
 
 /// Words that some YAML parsers do not read as text.
 const NOT_TEXT: [&str; 9] = ["null", "true", "false", "yes", "no", "on", "off", "y", "n"];
 
 /// Writes the text as a YAML scalar that is read back as the same text, in block and in flow style. Only adds quotes if
 /// they are needed.
-pub(super) fn scalar(text: &str) -> String {
+pub(in crate::inventory) fn scalar(text: &str) -> String {
     let safe = |c: char| c.is_ascii_alphanumeric() || "._-/@".contains(c);
     // A text that begins like a number may be one. An address with three dots is not.
     let number = text.starts_with(|c: char| c.is_ascii_digit() || c == '.' || c == '-')
@@ -24,14 +24,8 @@ pub(super) fn scalar(text: &str) -> String {
 
 /// Writes unusual spaces as escapes. They are invisible in an editor, and skep refuses them in the names of files.
 fn visible(quoted: &str) -> String {
-    let mut text = String::with_capacity(quoted.len());
-    for character in quoted.chars() {
-        match is_unseen(character) {
-            true => text.push_str(&format!("\\u{:04x}", u32::from(character))),
-            false => text.push(character),
-        }
-    }
-    text
+    let shown = |c: char| if is_unseen(c) { format!("\\u{:04x}", u32::from(c)) } else { c.to_string() };
+    quoted.chars().map(shown).collect()
 }
 
 #[cfg(test)]
