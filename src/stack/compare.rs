@@ -374,9 +374,9 @@ fn show(key: &str, value: &str) -> String {
         return masked_arguments(&serde_json::from_str::<Vec<String>>(value).unwrap_or_default()).join(" ");
     }
     let last = key.rsplit('.').next().unwrap_or(key);
-    if (key.starts_with("environment.") || key.contains("labels.") || key.contains("options"))
-        && is_secret_name(key.split_once('.').map_or(key, |(_, name)| name))
-    {
+    let is_own_name =
+        ["environment.", "labels.", "options", "Options."].iter().any(|part| key.contains(part));
+    if is_own_name && is_secret_name(key.split_once('.').map_or(key, |(_, name)| name)) {
         return "***".to_owned();
     }
 

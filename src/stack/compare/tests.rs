@@ -150,3 +150,14 @@ fn passwords_in_commands_are_not_shown() {
     let shown: Vec<_> = changes.iter().map(|change| change.after.as_deref()).collect();
     assert_eq!(shown, [Some("--requirepass *** --port 2"); 3]);
 }
+
+#[test]
+fn secrets_of_log_drivers_are_hidden() {
+    let logging =
+        |options: Value| spec(&json!({"LogDriver": {"Name": "splunk", "Options": options}}), &json!({}));
+    let changes = compare(&logging(json!({})), &logging(json!({"splunk-token": "hunter2"}))).changes;
+    assert_eq!(
+        (&*changes[0].key, changes[0].after.as_deref()),
+        ("logging.Options.splunk-token", Some("***"))
+    );
+}
