@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::kernel_options::{CONTROLLERS, FILESYSTEMS, TRACES, makes, module_of};
 use crate::facts::gzip;
+use crate::facts::read::{those, value};
 use crate::host::lines::{lines, to_text};
 use crate::host::{Host, Support, cgroups, text};
 
@@ -51,7 +52,7 @@ pub const PLANNED: [&str; 15] = [
 impl Kernel {
     /// Reads the options in [`PLANNED`] and those in `more`. What cannot be read is empty or [`Support::Unknown`].
     pub fn read(host: &Host, more: &[String]) -> Self {
-        let release = text(host, "/proc/sys/kernel/osrelease").trim().to_owned();
+        let release = value(host, "/proc/sys/kernel/osrelease");
         let (cgroup, controllers) = cgroups::controllers(host);
         let names: BTreeSet<&str> = PLANNED.into_iter().chain(more.iter().map(String::as_str)).collect();
         let modules = Modules::read(host, &release, &names, &controllers);
@@ -106,7 +107,7 @@ impl Modules {
         let (dep, builtin) = (list("modules.dep"), list("modules.builtin"));
         let filesystems = text(host, "/proc/filesystems");
         let there = |path: &str| host.path(path).exists();
-        let is_loaded = |module: &&str| there(&format!("/sys/module/{module}"));
+
         let asked: BTreeSet<&str> = options.iter().filter_map(|option| module_of(option)).collect();
         let shown = |option: &str| {
             let of = |table: &[(&str, &'static str)], is: &dyn Fn(&str) -> bool| {
@@ -117,12 +118,8 @@ impl Modules {
                 || of(CONTROLLERS, &|name| controllers.iter().any(|controller| controller == name))
         };
         Self {
-            loaded: asked.iter().copied().filter(is_loaded).map(str::to_owned).collect(),
-            visible: options
-                .iter()
-                .filter(|option| shown(option))
-                .map(|option| (*option).to_owned())
-                .collect(),
+            loaded: those(asked.iter().copied(), |module| there(&format!("/sys/module/{module}"))),
+            visible: those(options.iter().copied(), shown),
             installed: named_in(&asked, &dep),
             builtin: named_in(&asked, &builtin),
             listed: !dep.is_empty() && !builtin.is_empty(),

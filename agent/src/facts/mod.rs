@@ -9,6 +9,7 @@ pub mod kernel_options;
 pub mod network;
 pub mod own_mounts;
 pub mod port_holders;
+mod read;
 pub mod storage;
 pub mod surroundings;
 pub mod system;
@@ -121,9 +122,7 @@ impl Facts {
             }
         })
     }
-}
 
-impl Facts {
     /// Exports and mounts. None if they were not read.
     pub fn nfs(&self) -> Option<&inspection::Nfs> {
         self.inspection.as_deref().map(|inspection| &inspection.nfs).or(self.shares.as_deref())

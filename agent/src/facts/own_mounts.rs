@@ -5,11 +5,10 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use crate::facts::read::names_in;
+use crate::host::systemd::UNITS;
 use crate::host::{Host, mounts, text};
 use crate::resource::mount::setting;
-
-/// The directory of the administrator's units.
-const UNITS: &str = "/etc/systemd/system";
 
 /// The first words of skep's mount units.
 const OURS: &str = "# Written by skep from its inventory";
@@ -49,11 +48,8 @@ impl OwnMounts {
 
     /// Reads the mount units and the drop-in.
     pub(super) fn read(host: &Host) -> Self {
-        let entries = std::fs::read_dir(host.path(UNITS)).into_iter().flatten().flatten();
-        let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
-        let mut names: Vec<_> = names.filter(|name| name.ends_with(".mount")).collect();
-        names.sort_unstable();
-        let mut units: Vec<OwnMount> = names.into_iter().filter_map(|unit| own(host, unit)).collect();
+        let names = names_in(host, UNITS).into_iter().filter(|name| name.ends_with(".mount"));
+        let mut units: Vec<OwnMount> = names.filter_map(|unit| own(host, unit)).collect();
         if !units.is_empty() {
             let table = text(host, "/proc/self/mountinfo");
             units.iter_mut().for_each(|own| own.mounted = mounts::at(&table, &own.at).is_some());

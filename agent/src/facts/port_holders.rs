@@ -5,6 +5,7 @@ use std::fs;
 
 use serde::{Deserialize, Serialize};
 
+use crate::facts::read::value;
 use crate::host::{Host, processes, text};
 
 /// The programs that listen on a port, on any address.
@@ -103,7 +104,7 @@ fn program(host: &Host, pid: u32) -> Program {
     let groups = text(host, &format!("/proc/{pid}/cgroup"));
     let mut units = groups.lines().filter_map(|line| line.rsplit('/').next());
     Program {
-        name: text(host, &format!("/proc/{pid}/comm")).trim().to_owned(),
+        name: value(host, &format!("/proc/{pid}/comm")),
         pid,
         service: units.find(|unit| unit.ends_with(".service")).map(str::to_owned),
     }

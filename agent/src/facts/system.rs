@@ -1,12 +1,12 @@
 //! Distribution, architecture, identity.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::fs;
 
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 
+use super::inspection::space_and_memory::kib;
+use crate::facts::read::value;
 use crate::host::dpkg::Status;
 use crate::host::{Host, text};
 
@@ -58,11 +58,7 @@ impl System {
         if self.machine_id.is_empty() {
             return String::new();
         }
-        let hash = Sha256::digest(format!("skep {}", self.machine_id));
-        hash[..8].iter().fold(String::new(), |mut hex, byte| {
-            let _ = write!(hex, "{byte:02x}");
-            hex
-        })
+        crate::resource::file::sha256(format!("skep {}", self.machine_id).as_bytes())[..16].to_owned()
     }
 
     /// Reads the system's facts. What cannot be read is empty or 0.
@@ -76,7 +72,7 @@ impl System {
                 .or_else(|| hostname(&text(host, "/proc/sys/kernel/hostname")))
                 .unwrap_or_default(),
             machine_id: machine_id(&text(host, "/etc/machine-id")),
-            boot_id: text(host, "/proc/sys/kernel/random/boot_id").trim().to_owned(),
+            boot_id: value(host, "/proc/sys/kernel/random/boot_id"),
             id: of("ID"),
             id_like: of("ID_LIKE").split_whitespace().map(str::to_owned).collect(),
             codename: of("VERSION_CODENAME"),
@@ -88,7 +84,7 @@ impl System {
             architecture: Status::seen(host).map(|status| status.architecture.clone()).unwrap_or_default(),
             // The test of sd_booted(3).
             systemd: host.path("/run/systemd/system").is_dir(),
-            memory: memory(&text(host, "/proc/meminfo")),
+            memory: kib(&text(host, "/proc/meminfo"), "MemTotal:"),
             processors: processors(&text(host, "/sys/devices/system/cpu/online")),
             free_disk: free_disk(host),
         }
@@ -160,16 +156,6 @@ fn machine_id(text: &str) -> String {
     }
 }
 
-/// `MemTotal` of proc_meminfo(5), in bytes.
-fn memory(meminfo: &str) -> u64 {
-    meminfo
-        .lines()
-        .find_map(|line| line.strip_prefix("MemTotal:"))
-        .and_then(|rest| rest.split_whitespace().next())
-        .and_then(|kib| kib.parse::<u64>().ok())
-        .map_or(0, |kib| kib.saturating_mul(1024))
-}
-
 /// The number of processors in a kernel list: `0-3,5` are five.
 fn processors(list: &str) -> u32 {
     list.trim()
@@ -225,8 +211,6 @@ mod tests {
 
     #[test]
     fn memory_and_processors() {
-        assert_eq!(memory("MemTotal:        3884376 kB\nMemFree: 1 kB\n"), 3_884_376 * 1024);
-        assert_eq!(memory(""), 0);
         for (list, count) in [("0\n", 1), ("0-3\n", 4), ("0-3,5\n", 5), ("0,2,4-5", 4), ("", 0), ("3-0", 0)] {
             assert_eq!(processors(list), count, "{list:?}");
         }

@@ -6,8 +6,9 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::inspection::nfs::declared::{self, Declared};
-use crate::host::mounts::{Row, rows};
-use crate::host::{Host, text};
+use crate::facts::read::mount_table;
+use crate::host::Host;
+use crate::host::mounts::Row;
 
 /// A mount point whose file system is not mounted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,7 +27,7 @@ pub(super) fn read(host: &Host) -> Vec<Unmounted> {
     if declared.is_empty() {
         return Vec::new();
     }
-    let table: Vec<Row> = rows(&text(host, "/proc/self/mountinfo")).collect();
+    let table = mount_table(host, "self");
     let missing = declared.into_iter().filter(|declared| is_missing(host, declared, &table));
     missing.map(|Declared { at, source, by, .. }| Unmounted { at, source, by }).collect()
 }

@@ -56,10 +56,7 @@ fn cluster(cluster: &Value) -> Cluster {
         task_history: cluster
             .pointer("/Spec/Orchestration/TaskHistoryRetentionLimit")
             .and_then(Value::as_i64),
-        address_pool: list(&cluster["DefaultAddrPool"])
-            .filter_map(Value::as_str)
-            .map(str::to_owned)
-            .collect(),
+        address_pool: texts(&cluster["DefaultAddrPool"]),
         subnet_size: cluster["SubnetSize"].as_u64().and_then(|size| u32::try_from(size).ok()).unwrap_or(0),
         data_path_port: data_path_port(cluster),
         autolock: cluster.pointer("/Spec/EncryptionConfig/AutoLockManagers") == Some(&Value::Bool(true)),
@@ -122,6 +119,10 @@ pub(super) fn string(value: &Value, pointer: &str) -> String {
 
 pub(super) fn list(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
+}
+
+pub(super) fn texts(value: &Value) -> Vec<String> {
+    list(value).filter_map(Value::as_str).map(str::to_owned).collect()
 }
 
 fn labels(labels: Option<&Value>) -> BTreeMap<String, String> {

@@ -12,14 +12,14 @@ use serde_json::Value;
 /// Limit for an answer, in bytes. A swarm of a thousand nodes needs far less.
 const MAX_ANSWER: usize = 32 << 20;
 
-/// Requests `path` and parses the JSON answer. Waits at most `patience`.
+/// Requests `path` and parses the JSON answer. Waits at most `limit`.
 ///
 /// # Errors
 /// Fails with the error message of the system or of the engine.
-pub(super) fn get(socket: &Path, path: &str, patience: Duration) -> Result<Value, String> {
-    let answer = ask(socket, path, Instant::now() + patience).map_err(|error| match error.kind() {
+pub(super) fn get(socket: &Path, path: &str, limit: Duration) -> Result<Value, String> {
+    let answer = ask(socket, path, Instant::now() + limit).map_err(|error| match error.kind() {
         ErrorKind::WouldBlock | ErrorKind::TimedOut => {
-            format!("GET {path}: no answer within {} s", patience.as_secs())
+            format!("GET {path}: no answer within {} s", limit.as_secs())
         }
         _ => format!("GET {path} over {}: {error}", socket.display()),
     })?;

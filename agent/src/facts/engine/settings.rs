@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::answers::{list, string};
+use super::answers::{list, string, texts};
 
 /// How an engine runs, from `GET /info`. What the engine does not report is empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,8 +32,6 @@ const LOOPBACK: [&str; 2] = ["127.0.0.0/8", "::1/128"];
 
 /// Reads the settings from the answer to `/info`.
 pub(super) fn settings(info: &Value) -> Settings {
-    let texts =
-        |values: &Value| list(values).filter_map(Value::as_str).map(str::to_owned).collect::<Vec<_>>();
     Settings {
         root: string(info, "/DockerRootDir"),
         storage: list(&info["DriverStatus"])

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::inspection::engine::{Line, flags, order};
 use super::super::inspection::units;
+use crate::facts::read::those;
 use crate::host::{Host, text};
 
 /// What decides whether the system's engine starts, and which other engines may be in its place.
@@ -70,11 +71,7 @@ impl Setup {
         Self {
             snap: snap(host),
             rootless: crate::host::processes::rootless(host),
-            masked: UNITS
-                .iter()
-                .filter(|unit| is_masked(host, unit))
-                .map(|unit| (*unit).to_owned())
-                .collect(),
+            masked: those(UNITS, |unit| is_masked(host, unit)),
             command: command(host, &order::lines(host)),
             options_link: fs::read_link(host.path(crate::resource::daemon::FILE)).ok(),
         }

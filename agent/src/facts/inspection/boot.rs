@@ -1,10 +1,9 @@
 //! What earlier boots left unfinished, what waits for the next boot, and the host's names.
 
-use std::fs;
-
 use serde::{Deserialize, Serialize};
 
 use super::units;
+use crate::facts::read::{names_in, those, value};
 use crate::host::{Host, consoles, text};
 use crate::resource::wizard::{MARKER, autologins, preset_users};
 
@@ -74,22 +73,14 @@ impl Boot {
             first_login: exists(MARKER),
             first_run: units::wanted_by(host, "multi-user.target").iter().any(|unit| unit == FIRST_RUN),
             resize: exists(RESIZE),
-            autologin: autologins(host)
-                .unwrap_or_default()
-                .iter()
-                .map(|path| path.display().to_string())
-                .collect(),
+            autologin: autologins(host).iter().flatten().map(|path| path.display().to_string()).collect(),
             consoles: consoles::open(host),
             preset_users: preset_users(host),
             reboot: exists(REBOOT),
             reboot_for: text(host, "/run/reboot-required.pkgs").lines().map(str::to_owned).collect(),
             kernels: names_in(host, "/lib/modules"),
             modular: exists("/proc/modules"),
-            networks: NETWORKS
-                .iter()
-                .filter(|unit| units::runs(host, unit))
-                .map(|unit| (*unit).to_owned())
-                .collect(),
+            networks: those(NETWORKS.iter().copied(), |unit| units::runs(host, unit)),
             online: units::wanted_by(host, "network-online.target"),
             names: Names::read(host),
         }
@@ -98,19 +89,12 @@ impl Boot {
 
 impl Names {
     fn read(host: &Host) -> Self {
-        let kernel = text(host, "/proc/sys/kernel/hostname").trim().to_owned();
+        let kernel = value(host, "/proc/sys/kernel/hostname");
         let hosts = text(host, "/etc/hosts");
         let lookup = text(host, "/etc/nsswitch.conf");
-        Self {
-            hosts: line_with(&hosts, &kernel).unwrap_or_default().to_owned(),
-            lookup: lookup
-                .lines()
-                .find(|line| line.starts_with("hosts:"))
-                .unwrap_or_default()
-                .trim()
-                .to_owned(),
-            kernel,
-        }
+        let lookup =
+            lookup.lines().find(|line| line.starts_with("hosts:")).unwrap_or_default().trim().to_owned();
+        Self { hosts: line_with(&hosts, &kernel).unwrap_or_default().to_owned(), lookup, kernel }
     }
 }
 
@@ -120,16 +104,10 @@ fn line_with<'t>(hosts: &'t str, name: &str) -> Option<&'t str> {
     hosts.lines().find(|line| words(line).any(|word| word.eq_ignore_ascii_case(name)))
 }
 
-/// The names in a folder, sorted.
-fn names_in(host: &Host, folder: &str) -> Vec<String> {
-    let entries = fs::read_dir(host.path(folder)).into_iter().flatten().flatten();
-    let mut names: Vec<_> = entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
-    names.sort();
-    names
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     fn write(root: &tempfile::TempDir, files: &[(&str, &str)]) {

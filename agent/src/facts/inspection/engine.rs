@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::host::mounts::{Row, rows};
+use crate::facts::read::mount_table;
 use crate::host::{Host, engine_data, processes, text};
 
 pub use order::Line;
@@ -63,7 +63,7 @@ const MAX_LENGTH: u64 = 64 << 10;
 impl Engine {
     /// Reads the engine's settings. What cannot be read is empty, or an error in a [`Pem`].
     pub fn read(host: &Host) -> Self {
-        let table: Vec<Row> = rows(&text(host, "/proc/self/mountinfo")).collect();
+        let table = mount_table(host, "self");
         let roots = engine_data::roots(host).unwrap_or_else(|| vec![engine_data::DEFAULT_DATA_ROOT.into()]);
         let is_moved = |line: &str| line.starts_with("root") && !line.contains(CONTAINERD);
         let is_used = host.path(CONTAINERD).is_dir()

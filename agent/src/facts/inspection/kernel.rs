@@ -7,6 +7,7 @@ use std::fs;
 use serde::{Deserialize, Serialize};
 
 use super::super::kernel_options::module_of;
+use crate::facts::read::{those, value};
 use crate::host::{Host, text};
 
 /// What decides what the running kernel can do, apart from its configuration. The support of each option is in
@@ -83,33 +84,19 @@ const LINES: usize = 4;
 impl Kernel {
     /// Reads what decides what the kernel can do. What cannot be read is empty.
     pub fn read(host: &Host, options: &[String]) -> Self {
-        let release = text(host, "/proc/sys/kernel/osrelease").trim().to_owned();
+        let release = value(host, "/proc/sys/kernel/osrelease");
         let there = |path: &str| host.path(path).exists();
         let modules = options.iter().filter_map(|option| module_of(option));
-        let about = |word: &&str| ABOUT_CGROUPS.iter().any(|part| word.contains(part));
+        let configurations = ["/proc/config.gz".to_owned(), format!("/boot/config-{release}")];
+        let model = text(host, "/proc/device-tree/model").trim_end_matches('\0').trim().to_owned();
         Self {
-            configuration: ["/proc/config.gz".to_owned(), format!("/boot/config-{release}")]
-                .into_iter()
-                .find(|path| there(path)),
+            configuration: configurations.into_iter().find(|path| there(path)),
             modules_installed: there(&format!("/lib/modules/{release}")),
-            loaded: modules
-                .filter(|module| there(&format!("/sys/module/{module}")))
-                .map(str::to_owned)
-                .collect(),
+            loaded: those(modules, |module| there(&format!("/sys/module/{module}"))),
             parameters: PARAMETERS.into_iter().filter_map(|name| parameter(host, name)).collect(),
-            command_line: text(host, "/proc/cmdline")
-                .split_whitespace()
-                .filter(about)
-                .map(str::to_owned)
-                .collect(),
-            model: Some(text(host, "/proc/device-tree/model"))
-                .map(|model| model.trim_end_matches('\0').trim().to_owned())
-                .filter(|model| !model.is_empty()),
-            boot_files: BOOT_FILES
-                .into_iter()
-                .filter(|path| there(path))
-                .map(|path| boot_file(host, path))
-                .collect(),
+            command_line: cgroup_words(&text(host, "/proc/cmdline")),
+            model: (!model.is_empty()).then_some(model),
+            boot_files: BOOT_FILES.into_iter().filter_map(|path| boot_file(host, path)).collect(),
             iptables: iptables(host),
             apparmor_parser: there("/sbin/apparmor_parser") || there("/usr/sbin/apparmor_parser"),
             zfs: there("/dev/zfs"),
@@ -124,17 +111,16 @@ fn parameter(host: &Host, name: &str) -> Option<(String, String)> {
     Some((name.to_owned(), value.trim().to_owned()))
 }
 
-fn boot_file(host: &Host, path: &str) -> BootFile {
+fn boot_file(host: &Host, path: &str) -> Option<BootFile> {
     let content = text(host, path);
-    let lines = content.lines().map(str::trim).filter(|line| !line.starts_with('#'));
-    let about = lines.filter(|line| ABOUT_CGROUPS.iter().any(|part| line.contains(part)));
-    BootFile { path: path.to_owned(), lines: about.take(LINES).map(cgroup_words).collect() }
+    let lines = content.lines().filter(|line| !line.trim().starts_with('#'));
+    let lines = lines.map(|line| cgroup_words(line).join(" ")).filter(|words| !words.is_empty());
+    host.path(path).exists().then(|| BootFile { path: path.to_owned(), lines: lines.take(LINES).collect() })
 }
 
 /// The words of a line that matter for cgroups. The rest may be private.
-fn cgroup_words(line: &str) -> String {
-    let words = line.split_whitespace().filter(|word| ABOUT_CGROUPS.iter().any(|part| word.contains(part)));
-    words.collect::<Vec<_>>().join(" ")
+fn cgroup_words(line: &str) -> Vec<String> {
+    those(line.split_whitespace(), |word| ABOUT_CGROUPS.iter().any(|part| word.contains(part)))
 }
 
 /// The program that `iptables` finally links to, as a path on the host.

@@ -5,11 +5,12 @@ mod route;
 mod setting;
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use crate::host::{Host, systemd, text};
+use crate::facts::read::{names_in, value};
+use crate::host::{Host, files_in, systemd, text};
 use crate::resource::networkd;
 
 pub use filter::{Filter, FilterKind};
@@ -85,28 +86,18 @@ impl Network {
 }
 
 fn links(host: &Host) -> Vec<Link> {
-    let directory = fs::read_dir(host.path("/sys/class/net"));
-    let names = directory.into_iter().flatten().flatten().map(|entry| entry.file_name());
-    let mut names: Vec<String> = names.filter_map(|name| name.into_string().ok()).collect();
-    names.retain(|name| name != "lo");
-    names.sort_unstable();
-    names
-        .into_iter()
-        .filter_map(|name| {
-            let of = |file: &str| text(host, &format!("/sys/class/net/{name}/{file}"));
-            Some(Link {
-                // Entries that are not interfaces, such as `bonding_masters`, have no MTU.
-                mtu: of("mtu").trim().parse().ok()?,
-                up: matches!(of("operstate").trim(), "up" | "unknown"),
-                wireless: of("uevent").lines().any(|line| line == "DEVTYPE=wlan"),
-                accept_ra: text(host, &format!("/proc/sys/net/ipv6/conf/{name}/accept_ra"))
-                    .trim()
-                    .parse()
-                    .ok(),
-                name,
-            })
+    let link = |name: String| {
+        let of = |file: &str| value(host, &format!("/sys/class/net/{name}/{file}"));
+        Some(Link {
+            // Entries that are not interfaces, such as `bonding_masters`, have no MTU.
+            mtu: of("mtu").parse().ok()?,
+            up: matches!(of("operstate").as_str(), "up" | "unknown"),
+            wireless: of("uevent").lines().any(|line| line == "DEVTYPE=wlan"),
+            accept_ra: value(host, &format!("/proc/sys/net/ipv6/conf/{name}/accept_ra")).parse().ok(),
+            name,
         })
-        .collect()
+    };
+    names_in(host, "/sys/class/net").into_iter().filter(|name| name != "lo").filter_map(link).collect()
 }
 
 /// The name servers in `/etc/resolv.conf`, and those that a resolver on the host asks in turn.
@@ -130,18 +121,15 @@ fn flag(text: &str) -> Option<bool> {
 }
 
 fn managers(host: &Host) -> Vec<Manager> {
-    let known = [
-        (
-            "NetworkManager",
-            "NetworkManager.service",
-            &["/usr/lib/NetworkManager", "/run/NetworkManager", "/etc/NetworkManager"][..],
-        ),
-        ("connman", "connman.service", &["/etc/connman"][..]),
+    let known: [(&str, &[&str]); 2] = [
+        ("NetworkManager", &["/usr/lib/NetworkManager", "/run/NetworkManager", "/etc/NetworkManager"]),
+        ("connman", &["/etc/connman"]),
     ];
-    let running = known.into_iter().filter(|(_, unit, _)| systemd::has_processes(host, unit));
-    let running = running.map(|(name, _, places)| Manager {
+    let running =
+        known.into_iter().filter(|(name, _)| systemd::has_processes(host, &format!("{name}.service")));
+    let running = running.map(|(name, places)| Manager {
         name: name.to_owned(),
-        leaves_docker: places.iter().any(|place| leaves_docker(&host.path(place))),
+        leaves_docker: places.iter().any(|place| leaves_docker(host, place)),
         taken_by: None,
     });
     // systemd-networkd runs on most hosts, and only configures the interfaces that its files name.
@@ -155,20 +143,14 @@ fn managers(host: &Host) -> Vec<Manager> {
 }
 
 /// Whether a `*.conf` file in this directory or in its `conf.d` excludes devices of Docker.
-fn leaves_docker(place: &Path) -> bool {
-    let files = [place.to_owned(), place.join("conf.d")];
-    let files = files.iter().flat_map(|directory| fs::read_dir(directory).into_iter().flatten().flatten());
-    files.map(|entry| entry.path()).filter(|path| path.extension().is_some_and(|end| end == "conf")).any(
-        |path| {
-            let text = fs::read_to_string(path).unwrap_or_default();
-            text.lines().map(str::trim).any(|line| {
-                let names = ["unmanaged-devices", "NetworkInterfaceBlacklist"]
-                    .iter()
-                    .any(|key| line.starts_with(key));
-                names && (line.contains("docker") || line.contains("veth"))
-            })
-        },
-    )
+fn leaves_docker(host: &Host, place: &str) -> bool {
+    let excludes = |line: &str| {
+        let names =
+            ["unmanaged-devices", "NetworkInterfaceBlacklist"].iter().any(|key| line.starts_with(key));
+        names && (line.contains("docker") || line.contains("veth"))
+    };
+    let files = [files_in(host, place), files_in(host, &format!("{place}/conf.d"))].concat();
+    files.iter().any(|file| file.ends_with(".conf") && text(host, file).lines().map(str::trim).any(excludes))
 }
 
 #[cfg(test)]

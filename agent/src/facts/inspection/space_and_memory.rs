@@ -6,6 +6,7 @@ use nix::sys::statvfs::statvfs;
 use serde::{Deserialize, Serialize};
 
 use super::path::{self, End};
+use crate::facts::read::mount_table;
 use crate::facts::{Storage, storage};
 use crate::host::mounts::{self, Row, covering};
 use crate::host::{Host, engine_data, text};
@@ -62,7 +63,7 @@ pub struct Swap {
 impl Room {
     /// Reads how much space is left, also for the shared directories. What cannot be read is left out.
     pub fn read(host: &Host, shared: &[PathBuf]) -> Self {
-        let mounts: Vec<Row> = mounts::rows(&text(host, "/proc/self/mountinfo")).collect();
+        let mounts = mount_table(host, "self");
         let mut disks: Vec<Disk> = Vec::new();
         let engine = engine_data::roots(host).unwrap_or_default();
         for directory in DIRECTORIES.iter().map(PathBuf::from).chain(engine).chain(shared.iter().cloned()) {
@@ -105,7 +106,7 @@ fn disk(host: &Host, row: &Row, directory: PathBuf) -> Option<Disk> {
 }
 
 /// A value in proc_meminfo(5), in bytes.
-fn kib(meminfo: &str, name: &str) -> u64 {
+pub(in crate::facts) fn kib(meminfo: &str, name: &str) -> u64 {
     let value = meminfo.lines().find_map(|line| line.strip_prefix(name)?.split_whitespace().next());
     value.and_then(|kib| kib.parse::<u64>().ok()).map_or(0, |kib| kib.saturating_mul(1024))
 }

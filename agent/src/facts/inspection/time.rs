@@ -3,7 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::units;
-use crate::host::{Host, text};
+use crate::facts::read::{those, value};
+use crate::host::Host;
 
 /// The units of services that set the clock over the network.
 pub const SERVICES: &[&str] = &[
@@ -35,13 +36,10 @@ pub struct Time {
 impl Time {
     /// Reads what keeps the clock right. What cannot be read is empty or false.
     pub fn read(host: &Host) -> Self {
-        let those = |is_so: &dyn Fn(&str) -> bool| {
-            SERVICES.iter().filter(|unit| is_so(unit)).map(|unit| (*unit).to_owned()).collect()
-        };
         Self {
-            running: those(&|unit| units::runs(host, unit)),
-            installed: those(&|unit| units::is_there(host, unit)),
-            container: text(host, "/run/systemd/container").trim().to_owned(),
+            running: those(SERVICES.iter().copied(), |unit| units::runs(host, unit)),
+            installed: those(SERVICES.iter().copied(), |unit| units::is_there(host, unit)),
+            container: value(host, "/run/systemd/container"),
             rtc: host.path("/sys/class/rtc/rtc0").exists(),
             saved: host.path("/etc/fake-hwclock.data").exists(),
         }

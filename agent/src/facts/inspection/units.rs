@@ -1,7 +1,6 @@
 //! Reads the state of units from systemd's own folders. Running `systemctl` would take longer than everything else.
 
-use std::fs;
-
+use crate::facts::read::names_in;
 use crate::host::Host;
 
 /// The folders of the services' cgroups, by cgroup version.
@@ -27,10 +26,9 @@ pub(in crate::facts) fn is_there(host: &Host, unit: &str) -> bool {
 
 /// The units that are started together with this one, sorted by name.
 pub(in crate::facts) fn wanted_by(host: &Host, unit: &str) -> Vec<String> {
-    let folders = FOLDERS.iter().map(|folder| host.path(folder).join(format!("{unit}.wants")));
-    let entries = folders.flat_map(|folder| fs::read_dir(folder).into_iter().flatten().flatten());
-    let mut units: Vec<_> = entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
-    units.sort();
+    let mut units: Vec<_> =
+        FOLDERS.iter().flat_map(|folder| names_in(host, &format!("{folder}/{unit}.wants"))).collect();
+    units.sort_unstable();
     units.dedup();
     units
 }

@@ -1,12 +1,11 @@
 //! Reads the engine's unit: the command that it starts, and what it waits for. It reads files and does not ask systemd.
 
-use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
 use super::super::units::FOLDERS;
+use crate::facts::read::drop_ins;
 use crate::host::{Host, text};
 
 const UNIT: &str = "docker.service";
@@ -34,32 +33,19 @@ impl Line {
 
 /// All lines of the unit and its drop-ins that matter here, in systemd's order.
 pub(in crate::facts) fn lines(host: &Host) -> Vec<Line> {
-    let unit =
-        FOLDERS.iter().map(|folder| Path::new(folder).join(UNIT)).find(|path| host.path(path).is_file());
-    let mut dropins: BTreeMap<String, PathBuf> = BTreeMap::new();
-    for folder in FOLDERS.iter().rev().map(|folder| Path::new(folder).join(format!("{UNIT}.d"))) {
-        for entry in fs::read_dir(host.path(&folder)).into_iter().flatten().flatten() {
-            let name = entry.file_name().to_string_lossy().into_owned();
-            if name.ends_with(".conf") {
-                dropins.insert(name.clone(), folder.join(name));
-            }
-        }
-    }
-    let files = unit.into_iter().chain(dropins.into_values());
-    files.flat_map(|file| parse(&text(host, &file.to_string_lossy()), &file)).collect()
+    let unit = FOLDERS.iter().map(|folder| format!("{folder}/{UNIT}")).find(|path| host.path(path).is_file());
+    let folders: Vec<_> = FOLDERS.iter().map(|folder| format!("{folder}/{UNIT}.d")).collect();
+    let files = unit.into_iter().chain(drop_ins(host, &folders));
+    files.flat_map(|file| parse(&text(host, &file), Path::new(&file))).collect()
 }
 
 fn parse(unit: &str, file: &Path) -> Vec<Line> {
     let joined = unit.replace("\\\n", " ");
     let lines = joined.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';']));
-    let pairs = lines.filter_map(|line| line.split_once('='));
-    let known = pairs.filter(|(key, _)| ORDERS.contains(&key.trim()) || key.trim() == "ExecStart");
+    let pairs = lines.filter_map(|line| line.split_once('=')).map(|(key, value)| (key.trim(), value.trim()));
+    let known = pairs.filter(|(key, _)| ORDERS.contains(key) || *key == "ExecStart");
     known
-        .map(|(key, value)| Line {
-            file: file.to_owned(),
-            key: key.trim().to_owned(),
-            value: value.trim().to_owned(),
-        })
+        .map(|(key, value)| Line { file: file.to_owned(), key: key.to_owned(), value: value.to_owned() })
         .collect()
 }
 
@@ -72,6 +58,8 @@ pub(in crate::facts) fn started_with(lines: &[Line]) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

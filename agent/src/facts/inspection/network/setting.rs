@@ -1,11 +1,10 @@
 //! What sysctl files say about forwarding.
 
-use std::collections::BTreeMap;
 use std::fs;
-use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+use crate::facts::read::drop_ins;
 use crate::host::Host;
 
 /// A line of a sysctl file.
@@ -25,20 +24,11 @@ const PLACES: [&str; 4] = ["/etc/sysctl.d", "/run/sysctl.d", "/usr/local/lib/sys
 /// The lines about `net.ipv4.ip_forward`, in the order of sysctl(8): files by name, and `/etc/sysctl.conf` at the end. On
 /// Debian 12, `/etc/sysctl.d` has a link to that file, through which systemd reads it, too.
 pub(super) fn read(host: &Host) -> Vec<Setting> {
-    let mut files: BTreeMap<String, PathBuf> = BTreeMap::new();
-    for place in PLACES {
-        for entry in fs::read_dir(host.path(place)).into_iter().flatten().flatten() {
-            let name = entry.file_name().to_string_lossy().into_owned();
-            if name.ends_with(".conf") {
-                files.entry(name.clone()).or_insert_with(|| PathBuf::from(place).join(name));
-            }
-        }
-    }
-    let last = PathBuf::from("/etc/sysctl.conf");
-    files.into_values().chain([last]).flat_map(|file| lines(host, &file)).collect()
+    let files = drop_ins(host, &PLACES.map(str::to_owned)).chain(["/etc/sysctl.conf".to_owned()]);
+    files.flat_map(|file| lines(host, &file)).collect()
 }
 
-fn lines(host: &Host, file: &std::path::Path) -> Vec<Setting> {
+fn lines(host: &Host, file: &str) -> Vec<Setting> {
     let text = fs::read_to_string(host.path(file)).unwrap_or_default();
     let setting = |(place, line): (usize, &str)| {
         let (key, value) = line.trim_start_matches(['-', ' ', '\t']).split_once('=')?;
@@ -47,7 +37,7 @@ fn lines(host: &Host, file: &std::path::Path) -> Vec<Setting> {
             "net.ipv4.ip_forward" | "net.ipv4.conf.all.forwarding"
         );
         is_forwarding.then(|| Setting {
-            file: file.display().to_string(),
+            file: file.to_owned(),
             line: place + 1,
             value: value.trim().to_owned(),
         })

@@ -10,7 +10,8 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::docker::is_id;
-use crate::host::mounts::{Row, covering, rows};
+use crate::facts::read::{mount_table, names_in, value};
+use crate::host::mounts::{Row, covering};
 use crate::host::{Host, text};
 
 /// A container that uses the directory below a mount point.
@@ -42,13 +43,13 @@ pub(super) fn read(host: &Host, points: &[PathBuf], table: &[Row]) -> Vec<Bound>
         namespaces.remove(&own);
     }
     for pid in namespaces.into_values().filter_map(|pids| pids.into_iter().min()) {
-        for row in rows(&text(host, &format!("/proc/{pid}/mountinfo"))) {
+        for row in mount_table(host, &pid.to_string()) {
             let found = below.iter().find_map(|(point, (device, directory))| {
                 let rest = row.root.strip_prefix(directory).ok().filter(|_| row.device == *device)?;
                 Some(((*point).clone(), joined(point, rest)))
             });
             let Some((point, from)) = found else { continue };
-            let name = text(host, &format!("/proc/{pid}/comm")).trim().to_owned();
+            let name = value(host, &format!("/proc/{pid}/comm"));
             let container = container(&text(host, &format!("/proc/{pid}/cgroup")));
             bound.push(Bound { point, from, at: row.at, pid, name, container });
         }
@@ -71,8 +72,7 @@ pub(super) fn joined(path: &Path, rest: &Path) -> PathBuf {
 /// The processes of each mount namespace.
 pub(super) fn namespaces(host: &Host) -> BTreeMap<PathBuf, Vec<u32>> {
     let mut found: BTreeMap<PathBuf, Vec<u32>> = BTreeMap::new();
-    let entries = fs::read_dir(host.path("/proc")).into_iter().flatten();
-    for pid in entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse::<u32>().ok()) {
+    for pid in names_in(host, "/proc").iter().filter_map(|name| name.parse::<u32>().ok()) {
         if let Ok(namespace) = fs::read_link(host.path(format!("/proc/{pid}/ns/mnt"))) {
             found.entry(namespace).or_default().push(pid);
         }
@@ -91,6 +91,7 @@ pub(super) fn container(cgroup: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use crate::host::mounts::rows;
     use std::os::unix::fs::symlink;
 
     use super::*;

@@ -10,7 +10,8 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::{bound, docker, is_nfs};
-use crate::host::mounts::{Row, covering, rows};
+use crate::facts::read::{mount_table, value};
+use crate::host::mounts::{Row, covering};
 use crate::host::{Host, text};
 
 /// What SQLite appends to a database's name for the files beside it.
@@ -37,7 +38,7 @@ pub(super) fn read(host: &Host, table: &[Row], roots: &BTreeSet<PathBuf>) -> Vec
     let mut found: Vec<Database> = Vec::new();
     for mut pids in bound::namespaces(host).into_values() {
         pids.sort_unstable();
-        let own: Vec<Row> = rows(&text(host, &format!("/proc/{}/mountinfo", pids[0]))).collect();
+        let own = mount_table(host, &pids[0].to_string());
         if !own.iter().any(is_far) {
             continue;
         }
@@ -80,7 +81,7 @@ fn is_far(row: &Row) -> bool {
 fn name(host: &Host, table: &[Row], roots: &BTreeSet<PathBuf>, pid: u32) -> String {
     let container = bound::container(&text(host, &format!("/proc/{pid}/cgroup")));
     let name = container.and_then(|id| docker::name_of(host, table, roots, &id));
-    name.unwrap_or_else(|| text(host, &format!("/proc/{pid}/comm")).trim().to_owned())
+    name.unwrap_or_else(|| value(host, &format!("/proc/{pid}/comm")))
 }
 
 #[cfg(test)]

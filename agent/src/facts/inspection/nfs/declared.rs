@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+use crate::facts::read::names_in;
 use crate::host::Host;
 use crate::host::mounts::unescape;
 use crate::host::systemd::UNITS;
@@ -25,12 +26,24 @@ pub struct Declared {
     pub options: Vec<String>,
 }
 
+impl Declared {
+    /// Whether the mount has this option.
+    pub fn has(&self, option: &str) -> bool {
+        self.options.iter().any(|other| other == option)
+    }
+}
+
+/// As a line of fstab(5).
+impl std::fmt::Display for Declared {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} {} {} {}", self.source, self.at.display(), self.fstype, self.options.join(","))
+    }
+}
+
 /// Reads the declared mounts. What cannot be read is left out.
 pub(in crate::facts) fn read(host: &Host) -> Vec<Declared> {
     let mut declared = fstab(&crate::host::text(host, "/etc/fstab"));
-    let Ok(entries) = std::fs::read_dir(host.path(UNITS)) else { return declared };
-    let mut names: Vec<_> = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok()).collect();
-    names.sort();
+    let names = names_in(host, UNITS);
     for name in names.iter().filter(|name| name.ends_with(".mount") || name.ends_with(".automount")) {
         let path = format!("{UNITS}/{name}");
         declared.extend(unit(&path, &crate::host::text(host, &path)));

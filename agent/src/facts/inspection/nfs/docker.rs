@@ -2,7 +2,6 @@
 //! engine would start it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -10,6 +9,7 @@ use serde_json::Value;
 
 use super::super::path::{End, follow};
 use super::is_nfs;
+use crate::facts::read::names_in;
 use crate::host::mounts::Row;
 use crate::host::{Host, engine_data, text};
 
@@ -147,8 +147,7 @@ pub(super) fn folders(
     let own = |path: &Path| Some(follow(host, table, path)).filter(|(_, end)| *end == End::Directory);
     let mut found = Vec::new();
     for (folder, _) in roots.iter().filter_map(|root| own(&root.join(kind))) {
-        let entries = fs::read_dir(host.path(&folder)).into_iter().flatten().flatten();
-        let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
+        let names = names_in(host, &folder.to_string_lossy()).into_iter();
         found.extend(names.filter_map(|name| own(&folder.join(&name)).map(|(path, _)| (name, path))));
     }
     found.sort_unstable();
@@ -167,6 +166,8 @@ pub(super) fn is_id(name: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
     use crate::host::mounts::rows;
     use crate::host::tests::host;

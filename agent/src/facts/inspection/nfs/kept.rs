@@ -9,8 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use super::super::path::{End, follow};
 use super::{docker, is_nfs};
-use crate::host::mounts::{Row, covering, rows};
-use crate::host::{Host, text};
+use crate::facts::read::mount_table;
+use crate::host::Host;
+use crate::host::mounts::{Row, covering};
 
 /// How the kernel marks a bound file or directory that was deleted or replaced.
 const DELETED: &[u8] = b"//deleted";
@@ -53,7 +54,7 @@ pub(super) fn read(
         if bound.is_empty() {
             continue;
         }
-        let own: Vec<Row> = rows(&text(host, &format!("/proc/{pid}/mountinfo"))).collect();
+        let own = mount_table(host, &pid.to_string());
         for (at, from) in bound {
             let from = Path::new(from);
             let Some(row) = own.iter().rfind(|row| row.at == Path::new(at)) else { continue };
@@ -68,14 +69,8 @@ pub(super) fn read(
                 false => row.root.display().to_string(),
             };
             let gone = follow(host, table, from).1 == End::Absent;
-            found.push(Kept {
-                id: id.chars().take(12).collect(),
-                name,
-                service,
-                source,
-                from: from.into(),
-                gone,
-            });
+            let id = id.chars().take(12).collect();
+            found.push(Kept { id, name, service, source, from: from.into(), gone });
         }
     }
     (kept, replaced)
@@ -95,6 +90,7 @@ fn is_old(row: &Row, from: &Path, table: &[Row], points: &[PathBuf]) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use crate::host::mounts::rows;
     use std::fs;
 
     use serde_json::json;

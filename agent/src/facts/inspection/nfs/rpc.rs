@@ -150,10 +150,10 @@ impl Asked {
     }
 }
 
-/// Asks one server. This takes at most `patience`.
-fn ask(host: &Host, server: &Server, patience: Duration) -> Answer {
-    let until = Instant::now() + patience;
-    let addresses = match addresses(host, server, patience) {
+/// Asks one server. This takes at most `limit`.
+fn ask(host: &Host, server: &Server, limit: Duration) -> Answer {
+    let until = Instant::now() + limit;
+    let addresses = match addresses(host, server, limit) {
         Ok(addresses) => addresses,
         Err(cause) => return Answer::Unresolved(cause),
     };
@@ -162,9 +162,9 @@ fn ask(host: &Host, server: &Server, patience: Duration) -> Answer {
         answer = match left(until).map(|left| TcpStream::connect_timeout(&address, left)) {
             Some(Ok(stream)) => return versions(&stream, until),
             Some(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => Answer::Refused,
-            Some(Err(error)) if is_timeout(&error) => late(patience),
+            Some(Err(error)) if is_timeout(&error) => late(limit),
             Some(Err(error)) => Answer::Unreachable(in_words(&error)),
-            None => late(patience),
+            None => late(limit),
         };
     }
     answer
@@ -172,14 +172,13 @@ fn ask(host: &Host, server: &Server, patience: Duration) -> Answer {
 
 /// The addresses of a server, in the order to try. Names are looked up with the host's own getent, because a static
 /// program ignores what `/etc/nsswitch.conf` adds to DNS, such as mDNS names.
-fn addresses(host: &Host, server: &Server, patience: Duration) -> Result<Vec<SocketAddr>, String> {
+fn addresses(host: &Host, server: &Server, limit: Duration) -> Result<Vec<SocketAddr>, String> {
     /// The exit code of getent(1) for an unknown name.
     const UNKNOWN: i32 = 2;
     if let Some(address) = socket_address(&server.address, server.port) {
         return Ok(vec![address]);
     }
-    let told =
-        host.run_within(patience, "getent", &["ahosts", &server.address]).map_err(|fault| fault.cause)?;
+    let told = host.run_within(limit, "getent", &["ahosts", &server.address]).map_err(|fault| fault.cause)?;
     match told.status {
         0 | UNKNOWN => Ok(told.stdout.lines().filter_map(|line| of_line(line, server.port)).collect()),
         _ => Err(told.last_words()),
@@ -204,8 +203,8 @@ fn socket_address(text: &str, port: u16) -> Option<SocketAddr> {
     Some(address)
 }
 
-fn late(patience: Duration) -> Answer {
-    Answer::Unreachable(format!("no answer within {} s", patience.as_secs()))
+fn late(limit: Duration) -> Answer {
+    Answer::Unreachable(format!("no answer within {} s", limit.as_secs()))
 }
 
 /// Asks which versions the server at the other end serves.
