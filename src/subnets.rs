@@ -1,6 +1,6 @@
 //! Finds free networks for containers. IPv4 only: Docker has no pools of its own for IPv6.
 
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use ipnet::{IpNet, Ipv4Net};
 
@@ -51,10 +51,7 @@ pub(crate) struct Taken(Vec<Ipv4Net>);
 
 impl Extend<IpNet> for Taken {
     fn extend<I: IntoIterator<Item = IpNet>>(&mut self, nets: I) {
-        self.0.extend(nets.into_iter().filter_map(|net| match net {
-            IpNet::V4(v4) => Some(v4.trunc()),
-            IpNet::V6(_) => None,
-        }));
+        self.0.extend(nets.into_iter().filter_map(|net| v4(&net)));
     }
 }
 
@@ -111,6 +108,20 @@ pub(crate) fn overlap(one: &Ipv4Net, other: &Ipv4Net) -> bool {
     one.contains(other) || other.contains(one)
 }
 
+/// The network without its host bits. None for IPv6.
+pub(crate) fn v4(net: &IpNet) -> Option<Ipv4Net> {
+    if let IpNet::V4(v4) = net { Some(v4.trunc()) } else { None }
+}
+
+/// Whether the internet has routes to an address (IANA's registry of special-purpose addresses). Only IPv4 counts: IPv6
+/// addresses are always global, but usually behind the packet filter of a router.
+pub(crate) fn is_public(ip: IpAddr) -> bool {
+    let IpAddr::V4(ip) = ip else { return false };
+    let special =
+        [SHARED, net(198, 18, 15), net(0, 0, 8), net(224, 0, 3)].iter().any(|net| net.contains(&ip));
+    !(special || ip.is_private() || ip.is_loopback() || ip.is_link_local() || ip.is_documentation())
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -119,6 +130,22 @@ mod tests {
 
     fn taken(nets: &[&str]) -> Taken {
         nets.iter().map(|net| net.parse::<IpNet>().expect("a network")).collect()
+    }
+
+    #[test]
+    fn public_addresses() {
+        for (ip, public) in [
+            ("192.168.2.1", false),
+            ("10.1.2.3", false),
+            ("172.31.0.1", false),
+            ("172.32.0.1", true),
+            ("100.64.0.1", false),
+            ("100.128.0.1", true),
+            ("8.8.8.8", true),
+            ("2a00::1", false),
+        ] {
+            assert_eq!(is_public(ip.parse().expect("an address")), public, "{ip}");
+        }
     }
 
     #[test]

@@ -7,9 +7,9 @@ use tokio::time::timeout;
 use crate::fleet::HostSession;
 use crate::wire::{Answer, Body};
 
-/// Sends a request to an agent. Fails if the agent does not answer within `patience`.
-pub(super) async fn ask(agent: &HostSession, body: Body, patience: Duration) -> Result<Answer, String> {
-    match timeout(patience, agent.request(body, |_| ())).await {
+/// Sends a request to an agent. Fails if the agent does not answer within `limit`.
+pub(super) async fn ask(agent: &HostSession, body: Body, limit: Duration) -> Result<Answer, String> {
+    match timeout(limit, agent.request(body, |_| ())).await {
         Ok(answer) => answer.map_err(|error| error.to_string()),
         Err(_) => Err(format!("{} does not answer any more", agent.node())),
     }

@@ -1,10 +1,9 @@
 //! Checks of pending reboots, of the first start, and of what happens at each start.
 
-use super::{Check, Family};
-use crate::cluster::Finding;
+use super::{Check, Family, Finding, InspectedHost, Severity};
 use crate::facts::inspection::boot::{Boot, FIRST_RUN, REBOOT, RESIZE};
 use crate::resource::wizard::{MARKER, preset_password};
-use crate::rules::InspectedHost;
+use crate::rules::{joined_or, on_host, or_ok};
 
 /// The service that makes `network-online.target` wait, for each service that manages the network.
 const WAITING: &[(&str, &str)] = &[
@@ -68,83 +67,51 @@ pub(super) const WAIT_ONLINE: Check = Check {
 };
 
 fn reboot(subject: &InspectedHost<'_>) -> Vec<Finding> {
-    let boot = &subject.inspection.boot;
-    let release = &subject.facts().kernel.release;
-    let container = !subject.inspection.time.container.is_empty();
-    let reboot_help = if subject.is_manager() {
-        "run `systemctl reboot` on the host, one manager at a time"
-    } else {
-        "run `systemctl reboot` on the host"
-    };
-    let mut found = Vec::new();
+    let (boot, release) = (&subject.inspection.boot, &subject.facts().kernel.release);
     // A container has the kernel of another system, and no modules of its own.
-    if boot.modular && !container && !boot.kernels.contains(release) {
-        let others = if boot.kernels.is_empty() { "no kernel".to_owned() } else { boot.kernels.join(", ") };
-        found.push(
-            Finding::warning(format!(
-                "the modules of the running kernel {release} are gone: it can load no more modules"
-            ))
-            .seen("/lib/modules", format!("has {others}"))
-            .remedy(reboot_help),
-        );
-    }
-    if boot.reboot {
-        let packages = boot.reboot_for.join(", ");
-        let of = if packages.is_empty() { String::new() } else { format!(" of {packages}") };
-        found.push(
-            Finding::note(format!("updates{of} take effect only after a reboot"))
-                .seen(REBOOT, packages)
-                .remedy(reboot_help),
-        );
-    }
-    if found.is_empty() {
-        found.push(Finding::ok("no reboot is due").seen(REBOOT, "is not there"));
-    }
-    found
+    let is_gone =
+        boot.modular && subject.inspection.time.container.is_empty() && !boot.kernels.contains(release);
+    let gone = format!("the modules of the running kernel {release} are gone: it can load no more modules");
+    let gone =
+        Finding::warning(gone).seen("/lib/modules", format!("has {}", joined_or(&boot.kernels, "no kernel")));
+    let packages = boot.reboot_for.join(", ");
+    let of = if packages.is_empty() { String::new() } else { format!(" of {packages}") };
+    let due = Finding::note(format!("updates{of} take effect only after a reboot")).seen(REBOOT, packages);
+    let help =
+        on_host("systemctl reboot") + if subject.is_manager() { ", one manager at a time" } else { "" };
+    let found = is_gone.then_some(gone).into_iter().chain(boot.reboot.then_some(due));
+    or_ok(found.map(|finding| finding.remedy(&help)), || {
+        Finding::ok("no reboot is due").seen(REBOOT, "is not there")
+    })
 }
 
 fn first_boot(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let boot = &subject.inspection.boot;
-    let address = &subject.node.address;
-    let mut found = Vec::new();
-    if boot.first_login {
-        found.push(
-            Finding::warning(
-                "Armbian's first questions are not answered: the next login on a terminal will get them",
-            )
-            .seen(MARKER, "is there")
-            .remedy(format!("answer them: `ssh -t root@{address}`"))
-            .remedy(format!("or skip them: `passwd root` on the host, then `rm {MARKER}`")),
-        );
-    }
-    for user in &boot.preset_users {
-        let problem = preset_password(user);
-        let evidence = format!("the password of {user} is as at the first login");
-        found.push(Finding::warning(problem.message).seen("/etc/shadow", evidence).remedy(problem.help));
-    }
-    if boot.first_run {
-        found.push(
-            Finding::warning(
-                "Armbian's first start is not finished: host keys and addresses may still change",
-            )
+    let questions = Finding::warning(
+        "Armbian's first questions are not answered: the next login on a terminal will get them",
+    )
+    .seen(MARKER, "is there")
+    .remedy(format!("answer them: `ssh -t root@{}`", subject.node.address))
+    .remedy(format!("or skip them: `passwd root` on the host, then `rm {MARKER}`"));
+    let presets = boot.preset_users.iter().map(|user| {
+        let finding = Finding::refused(preset_password(user)).counted_as(Severity::Warning);
+        finding.seen("/etc/shadow", format!("the password of {user} is as at the first login"))
+    });
+    let running =
+        Finding::warning("Armbian's first start is not finished: host keys and addresses may still change")
             .seen(FIRST_RUN, "is enabled")
             .remedy(format!(
                 "wait until it is finished: `systemctl status {FIRST_RUN}` on the host shows its progress"
-            )),
-        );
+            ));
+    let small = Finding::warning("the file system grows to the whole card only after another reboot")
+        .seen(RESIZE, "is there")
+        .remedy(on_host("systemctl reboot"));
+    let found = boot.first_login.then_some(questions).into_iter().chain(presets);
+    let found = found.chain(boot.first_run.then_some(running)).chain(boot.resize.then_some(small));
+    match subject.facts().system.armbian_board {
+        Some(_) => or_ok(found, || Finding::ok("the first start is finished").seen(MARKER, "is not there")),
+        None => found.collect(),
     }
-    if boot.resize {
-        found.push(
-            Finding::warning("the file system grows to the whole card only after another reboot")
-                .seen(RESIZE, "is there")
-                .remedy("run `systemctl reboot` on the host"),
-        );
-    }
-    let armbian = subject.facts().system.armbian_board.is_some();
-    if found.is_empty() && armbian {
-        found.push(Finding::ok("the first start is finished").seen(MARKER, "is not there"));
-    }
-    found
 }
 
 fn autologin(subject: &InspectedHost<'_>) -> Finding {
@@ -157,10 +124,9 @@ fn autologin(subject: &InspectedHost<'_>) -> Finding {
         true => Finding::warning("consoles log a user in without a password"),
         false => Finding::warning(format!("anybody can type commands on {}", consoles.join(", "))),
     };
-    let finding = files.iter().fold(finding, |finding, file| finding.seen(file, "--autologin"));
-    let finding = consoles
-        .iter()
-        .fold(finding, |finding, console| finding.seen(console, "a login without a password is open"));
+    let finding = finding.seen_all(files.iter().map(|file| (file, "--autologin")));
+    let finding =
+        finding.seen_all(consoles.iter().map(|console| (console, "a login without a password is open")));
     let restart = "systemctl try-restart '*getty@*' 'kmsconvt@*'";
     finding.remedy(match files.is_empty() {
         true => format!("run `{restart}` on the host"),
@@ -169,7 +135,7 @@ fn autologin(subject: &InspectedHost<'_>) -> Finding {
 }
 
 fn wait_online(subject: &InspectedHost<'_>) -> Option<Finding> {
-    let share = subject.mounts().next()?;
+    let (_, mount) = subject.mounts().next()?;
     let boot = &subject.inspection.boot;
     let place = "network-online.target.wants";
     let waits = |unit: &&String| {
@@ -180,21 +146,17 @@ fn wait_online(subject: &InspectedHost<'_>) -> Option<Finding> {
     if let Some(unit) = boot.online.iter().find(waits) {
         return Some(Finding::ok("mounts wait for the network").seen(place, unit));
     }
-    let listed = if boot.online.is_empty() { "nothing".to_owned() } else { boot.online.join(", ") };
     let known = WAITING.iter().find(|(manager, _)| boot.networks.iter().any(|running| running == manager));
-    let Some((_, waiting)) = known else {
-        return Some(
-            Finding::unknown("it is not known whether mounts wait for the network")
-                .seen(place, listed)
-                .seen("/sys/fs/cgroup/system.slice", "neither NetworkManager nor systemd-networkd"),
-        );
+    let message =
+        format!("nothing waits for the network at boot, so {} may not be mounted", mount.at.display());
+    let finding = match known {
+        Some((_, waiting)) => {
+            Finding::warning(message).remedy(on_host(&format!("systemctl enable {waiting}")))
+        }
+        None => Finding::unknown("cannot tell whether mounts wait for the network")
+            .seen("/sys/fs/cgroup/system.slice", "neither NetworkManager nor systemd-networkd"),
     };
-    let at = share.mount.as_ref().map(|mount| mount.at.display().to_string()).unwrap_or_default();
-    Some(
-        Finding::warning(format!("nothing waits for the network at boot, so {at} may not be mounted"))
-            .seen(place, listed)
-            .remedy(format!("run `systemctl enable {waiting}` on the host")),
-    )
+    Some(finding.seen(place, joined_or(&boot.online, "nothing")))
 }
 
 #[cfg(test)]
@@ -320,7 +282,7 @@ mod tests {
         );
         assert_eq!(
             mounting(&["dhcpcd.service"], &[]).all(&WAIT_ONLINE),
-            ["unknown n2: it is not known whether mounts wait for the network"]
+            ["unknown n2: cannot tell whether mounts wait for the network"]
         );
         assert_eq!(cluster().all(&WAIT_ONLINE), [""; 0], "nothing is mounted");
     }

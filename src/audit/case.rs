@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use super::deep::Deep;
 use super::report::Reach;
 use super::services::Services;
-use crate::cluster::Finding;
-use crate::cluster::View;
+use crate::cluster::{Finding, View};
 use crate::host::Fault;
 use crate::inventory::model::{Inventory, NodeName};
-use crate::plan::Plan;
+use crate::plan::{Action, Plan};
+use crate::resource::Change;
 use crate::rules::InspectedHost;
 
 /// The input of the checks: what was read from the hosts, and what the inventory wants.
@@ -17,7 +17,7 @@ use crate::rules::InspectedHost;
 pub struct CheckInput<'a> {
     /// The inventory and the hosts, as a plan sees them.
     pub view: &'a View<'a>,
-    /// What `skep up` would do. `None` if no plan was made.
+    /// What `skep up` would do on all nodes, whatever `--limit` says. `None` if no plan was made.
     pub plan: Option<&'a Plan>,
     /// Nodes that did not answer, and why.
     pub unreachable: &'a BTreeMap<NodeName, Fault>,
@@ -44,15 +44,23 @@ impl<'a> CheckInput<'a> {
         })
     }
 
+    /// The changes that `skep up` would make on a node. Checks report these, instead of comparing the host again.
+    pub(super) fn changes(&self, subject: &InspectedHost<'_>) -> impl Iterator<Item = &Change> {
+        let steps =
+            self.plan.into_iter().flat_map(Plan::steps).filter(|(_, step)| step.node == subject.node.name);
+        steps.filter_map(
+            |(_, step)| if let Action::Change(change) = &step.action { Some(change) } else { None },
+        )
+    }
+
     /// Judges each node that answered. `judge` returns nothing for a node that its check does not apply to.
     pub fn each<J: IntoIterator<Item = Finding>>(
         &self,
         judge: impl Fn(&InspectedHost<'_>) -> J,
     ) -> Vec<Finding> {
-        self.subjects()
-            .flat_map(|subject| {
-                judge(&subject).into_iter().map(move |finding| finding.about([subject.node.name.clone()]))
-            })
-            .collect()
+        let judged = self.subjects().flat_map(|subject| {
+            judge(&subject).into_iter().map(move |finding| finding.about([subject.node.name.clone()]))
+        });
+        judged.collect()
     }
 }

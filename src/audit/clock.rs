@@ -1,9 +1,8 @@
 //! The hosts' clocks, and the services that set them.
 
-use super::{Check, CheckInput, Family};
-use crate::cluster::Finding;
-use crate::rules::InspectedHost;
+use super::{Check, CheckInput, Family, Finding, InspectedHost};
 use crate::rules::clocks::{self, CLOCKS_APART_MS};
+use crate::rules::joined_or;
 
 /// A larger difference does no harm yet, but shows that nothing sets one of the clocks.
 const WARNED_APART_MS: i64 = 2_000;
@@ -50,25 +49,19 @@ pub(super) const RTC: Check = Check {
 
 fn clocks(case: &CheckInput<'_>) -> Vec<Finding> {
     let leads = clocks::leads(case.view);
-    let mut verdicts = case.each(|subject| {
-        let name = &subject.node.name;
-        let lead = leads.get(name).copied().unwrap_or_default();
-        [clock(subject, lead, case.view.hosts.len() > 1)]
-    });
+    let lead = |subject: &InspectedHost<'_>| leads.get(&subject.node.name).copied().unwrap_or_default();
+    let mut verdicts = case.each(|subject| [clock(subject, lead(subject), leads.len() > 1)]);
     let all = clocks::offset(case.view).unwrap_or_default();
     if all.abs() > CLOCKS_APART_MS {
         let direction = if all > 0 { "ahead of" } else { "behind" };
-        let finding = Finding::warning(format!(
-            "the nodes' clocks are {} s {direction} this computer's clock: one of the two is wrong",
-            all.abs() / 1000
-        ));
-        let finding = finding
-            .seen("clock_gettime on each node", format!("{all} ms from this computer's clock (median)"))
-            .remedy(
-                "compare `timedatectl` here and on a node; `timedatectl set-ntp true` sets a clock from the \
-                 network",
-            );
-        verdicts.push(finding.about([]));
+        let seconds = all.abs() / 1000;
+        let message = format!(
+            "the nodes' clocks are {seconds} s {direction} this computer's clock: one of the two is wrong"
+        );
+        let median = format!("{all} ms from this computer's clock (median)");
+        let help = "compare `timedatectl` here and on a node; `timedatectl set-ntp true` sets a clock \
+            from the network";
+        verdicts.push(Finding::warning(message).seen("clock_gettime on each node", median).remedy(help));
     }
     verdicts
 }
@@ -119,7 +112,8 @@ fn source(subject: &InspectedHost<'_>) -> Finding {
                 .remedy(format!("keep one: `systemctl disable --now {}`", units[units.len() - 1]))
         }
     };
-    let finding = finding.seen("/sys/fs/cgroup/system.slice", listed(&time.running));
+    let finding =
+        finding.seen("/sys/fs/cgroup/system.slice", joined_or(&time.running, "no service for the clock"));
     // The kernel's flag says nothing about a container, which cannot set the clock.
     if time.container.is_empty() { finding.seen("adjtimex", flag) } else { finding }
 }
@@ -138,27 +132,16 @@ fn status_command(unit: &str) -> String {
     }
 }
 
-fn listed(units: &[String]) -> String {
-    if units.is_empty() { "no service for the clock".to_owned() } else { units.join(", ") }
-}
-
 fn rtc(subject: &InspectedHost<'_>) -> Option<Finding> {
-    let time = &subject.inspection.time;
-    if !time.container.is_empty() {
-        return None;
-    }
-    let place = "/sys/class/rtc/rtc0";
-    if time.rtc {
-        return Some(Finding::ok("a clock runs while the host is off").seen(place, "is there"));
-    }
+    let (time, place) = (&subject.inspection.time, "/sys/class/rtc/rtc0");
     let saved = if time.saved { "of its last shutdown" } else { "of its image" };
-    Some(
-        Finding::note(format!(
-            "no clock runs while the host is off: it starts with the time {saved}, until the network sets \
-             the clock"
-        ))
-        .seen(place, "is not there"),
-    )
+    let start = format!("it starts with the time {saved}, until the network sets the clock");
+    time.container.is_empty().then(|| match time.rtc {
+        true => Finding::ok("a clock runs while the host is off").seen(place, "is there"),
+        false => {
+            Finding::note(format!("no clock runs while the host is off: {start}")).seen(place, "is not there")
+        }
+    })
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::report::Report;
 use crate::cluster::{Finding, Severity};
 use crate::inventory::model::NodeName;
+use crate::rules::grouped;
 
 /// Version of the JSON format of [`Changes`]. Increase it if an old reader would misread new changes.
 pub const CHANGES_VERSION: u32 = 1;
@@ -148,42 +149,25 @@ fn changed_nodes(before: &Report, after: &Report) -> Vec<NodeChanged> {
     now.chain(gone.map(|node| NodeChanged { node: node.name.clone(), change: NodeChange::Removed })).collect()
 }
 
-/// One result of a check.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Statement<'a> {
-    severity: Severity,
-    message: &'a str,
-}
-
-fn by_place(report: &Report) -> BTreeMap<CheckOnNode<'_>, Vec<Statement<'_>>> {
-    let mut places: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for Finding { check, nodes, severity, message, .. } in &report.verdicts {
-        let statement = Statement { severity: *severity, message };
-        let mut add = |node| places.entry((check.as_str(), node)).or_default().push(statement);
-        match nodes.is_empty() {
-            true => add(None),
-            false => nodes.iter().map(Some).for_each(add),
-        }
-    }
-    places
+fn by_place(report: &Report) -> BTreeMap<CheckOnNode<'_>, Vec<&Finding>> {
+    grouped(report.verdicts.iter().flat_map(|finding| {
+        let nodes = finding.nodes.iter().map(Some).chain(finding.nodes.is_empty().then_some(None));
+        nodes.map(move |node| ((finding.check.as_str(), node), finding))
+    }))
 }
 
 /// Compares the results of one check on one node. A result that is still there, even with other quantities, is compared
 /// with itself. From the others, the worst earlier one is compared with the worst current one, then the next ones. If
 /// both are equally bad, the earlier one is gone and the current one is new.
-fn changes_in(
-    check: &str,
-    then: Option<&Vec<Statement<'_>>>,
-    now: Option<&Vec<Statement<'_>>>,
-) -> Vec<Change> {
+fn changes_in(check: &str, then: Option<&Vec<&Finding>>, now: Option<&Vec<&Finding>>) -> Vec<Change> {
     let judged = now.is_some();
     let (mut then, mut now) = (then.cloned().unwrap_or_default(), now.cloned().unwrap_or_default());
-    then.sort_by_key(|statement| statement.severity);
-    now.sort_by_key(|statement| statement.severity);
+    then.sort_by_key(|finding| finding.severity);
+    now.sort_by_key(|finding| finding.severity);
     let mut pairs = Vec::new();
     then.retain(|before| {
-        let message = without_quantities(before.message);
-        let again = now.iter().position(|after| without_quantities(after.message) == message);
+        let message = without_quantities(&before.message);
+        let again = now.iter().position(|after| without_quantities(&after.message) == message);
         pairs.extend(again.map(|at| (Some(*before), Some(now.remove(at)))));
         again.is_none()
     });
@@ -195,16 +179,13 @@ fn changes_in(
             pair => pairs.push(pair),
         }
     }
-    pairs
-        .into_iter()
-        .filter_map(|(before, after)| {
-            let severity = |statement: Option<Statement<'_>>| statement.map(|statement| statement.severity);
-            let kind = kind(severity(before), severity(after), judged)?;
-            let message = after.filter(|_| kind != ChangeKind::Gone).or(before)?.message.to_owned();
-            let (before, after) = (severity(before), severity(after));
-            Some(Change { kind, check: check.to_owned(), nodes: Vec::new(), before, after, message })
-        })
-        .collect()
+    let change = |(earlier, current): (Option<&Finding>, Option<&Finding>)| {
+        let [before, after] = [earlier, current].map(|finding| Some(finding?.severity));
+        let kind = kind(before, after, judged)?;
+        let message = current.filter(|_| kind != ChangeKind::Gone).or(earlier)?.message.clone();
+        Some(Change { kind, check: check.to_owned(), nodes: Vec::new(), before, after, message })
+    };
+    pairs.into_iter().filter_map(change).collect()
 }
 
 /// Units of quantities that change from day to day. A number without a unit is a port, a version or a size that

@@ -5,11 +5,11 @@ use jiff::civil::{Date, date as civil};
 
 use crate::rules::InspectedHost;
 
-const DAY_MS: i64 = 24 * 60 * 60 * 1000;
+pub(super) const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
 /// Today, by this computer's clock, because the host's own clock may be wrong.
 pub(super) fn today(subject: &InspectedHost<'_>) -> i64 {
-    (subject.facts().clock.unix_ms - subject.host.clock_offset_ms).div_euclid(DAY_MS)
+    subject.now_ms().div_euclid(DAY_MS)
 }
 
 /// The date of a day: `2028-06-30`. Returns `day NUMBER` if the number is too large for a date.

@@ -8,11 +8,9 @@ use futures_util::future::join_all;
 
 use super::CheckInput;
 use super::ask::{ask, why};
-use crate::facts::inspection::nfs::is_nfs;
 use crate::fleet::HostSession;
 use crate::inventory::model::{NodeName, Share, ShareMount};
 use crate::resource::exports::options::{effective, is_on};
-use crate::rules::InspectedHost;
 use crate::wire::exercise::{Exercise, Exercised};
 use crate::wire::{Answer, Body};
 
@@ -37,42 +35,33 @@ pub(crate) async fn drive(
     let used = nodes.map(|(subject, session)| async move {
         let mut results = Vec::new();
         // One after another, because an agent handles one request at a time anyway.
-        for (share, mount) in subject.mounting().filter(|(_, mount)| is_mounted(&subject, mount)) {
-            let exercise = exercise(&subject.node.name, share, mount, run);
-            let key = (subject.node.name.clone(), exercise.at.clone());
-            results.push((key, exercised(session, exercise).await));
+        for (share, mount) in subject.mounting().filter(|(_, mount)| subject.is_mounted(&mount.at)) {
+            // All nodes write to a share at the same time, so each has its own file.
+            let (name, at) = (&subject.node.name, &mount.at);
+            let exercise = Exercise {
+                at: at.clone(),
+                file: format!(".skep-audit-{run}-{name}"),
+                users: users(share, mount),
+            };
+            let result = match ask(session, Body::Exercise(exercise), EXERCISE_LIMIT).await {
+                Ok(Answer::Exercised(exercised)) => Ok(exercised),
+                other => Err(why(other)),
+            };
+            results.push(((name.clone(), at.clone()), result));
         }
         results
     });
     join_all(used).await.into_iter().flatten().collect()
 }
 
-fn is_mounted(subject: &InspectedHost<'_>, mount: &ShareMount) -> bool {
-    subject.nfs().mounts.iter().any(|row| row.at == mount.at && is_nfs(&row.info.fstype))
-}
-
-/// All nodes that mount a share write there at the same time, so each node has its own file.
-fn exercise(node: &NodeName, share: &Share, mount: &ShareMount, run: &str) -> Exercise {
-    Exercise { at: mount.at.clone(), file: format!(".skep-audit-{run}-{node}"), users: users(share, mount) }
-}
-
 /// The users as which to write to a share: none if it is read-only, and also [`STRANGER`] if its server maps all users
 /// to one.
 pub(super) fn users(share: &Share, mount: &ShareMount) -> Vec<u32> {
     let export = effective(&share.options);
-    match (
-        is_on(&export, "rw") && !mount.options.iter().any(|option| option == "ro"),
-        is_on(&export, "all_squash"),
-    ) {
+    let writes = is_on(&export, "rw") && !mount.options.iter().any(|option| option == "ro");
+    match (writes, is_on(&export, "all_squash")) {
         (false, _) => vec![],
         (true, false) => vec![0],
         (true, true) => vec![0, STRANGER],
-    }
-}
-
-async fn exercised(session: &HostSession, exercise: Exercise) -> Result<Vec<Exercised>, String> {
-    match ask(session, Body::Exercise(exercise), EXERCISE_LIMIT).await {
-        Ok(Answer::Exercised(exercised)) => Ok(exercised),
-        other => Err(why(other)),
     }
 }

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use super::{Check, CheckInput, Family};
-use crate::cluster::Finding;
+use super::{Check, CheckInput, Family, Finding, InspectedHost};
 use crate::cluster::Host;
 use crate::cluster::advertise::{self, Address};
 use crate::cluster::twins::Identity;
 use crate::inventory::model::NodeName;
-use crate::rules::InspectedHost;
+use crate::rules::grouped;
 
 pub(super) const MACHINE_ID: Check = Check {
     id: "machine-id",
@@ -86,36 +85,26 @@ pub(super) const LOOKUP: Check = Check {
 
 /// Nodes that share a value get one verdict together, each other node gets its own.
 fn unique(case: &CheckInput<'_>, identity: Identity) -> Vec<Finding> {
-    let name = identity.name();
-    let twins = identity.twins(case.view);
-    let mut verdicts: Vec<_> = twins
-        .iter()
-        .map(|twins| {
-            let shown = shown(identity, case, &twins.nodes, &twins.value);
-            let finding = Finding::error(format!("several nodes have the same {name}, {shown}"));
-            let finding = twins.nodes.iter().fold(finding, |finding, node| {
-                finding.seen(format!("{} on {node}", place(identity)), &shown)
-            });
-            finding.remedy(&twins.help).about(twins.nodes.clone())
-        })
-        .collect();
-    let alone = |node: &NodeName| !twins.iter().any(|twins| twins.nodes.contains(node));
-    let others = case.subjects().filter(|subject| alone(&subject.node.name));
-    verdicts.extend(others.filter_map(|subject| {
-        let value = identity.of(subject.host)?;
-        let finding = match (value.is_empty(), identity) {
-            (true, Identity::Machine) => Finding::warning("the host has no machine-id")
-                .seen(place(identity), "has none")
-                .remedy("run `systemd-machine-id-setup` on the host and reboot"),
-            (true, _) => {
-                Finding::warning(format!("the host has no {name}")).seen(place(identity), "has none")
+    let (name, place, twins) = (identity.name(), place(identity), identity.twins(case.view));
+    let together = twins.iter().map(|twins| {
+        let shown = shown(identity, &case.view.hosts[&twins.nodes[0]], &twins.value);
+        let finding = Finding::error(format!("several nodes have the same {name}, {shown}"));
+        let finding = finding.seen_all(twins.nodes.iter().map(|node| (format!("{place} on {node}"), &shown)));
+        finding.remedy(&twins.help).about(twins.nodes.clone())
+    });
+    let alone = case.each(|subject| {
+        let is_alone = !twins.iter().any(|twins| twins.nodes.contains(&subject.node.name));
+        let create = "run `systemd-machine-id-setup` on the host and reboot";
+        Some(match identity.of(subject.host).filter(|_| is_alone)?.as_str() {
+            "" => Finding::warning(format!("the host has no {name}"))
+                .seen(place, "has none")
+                .remedies(matches!(identity, Identity::Machine).then_some(create)),
+            value => {
+                Finding::ok(format!("the {name} is unique")).seen(place, shown(identity, subject.host, value))
             }
-            (false, _) => Finding::ok(format!("the {name} is unique"))
-                .seen(place(identity), shown_of(identity, subject.host, &value)),
-        };
-        Some(finding.about([subject.node.name.clone()]))
-    }));
-    verdicts
+        })
+    });
+    together.chain(alone).collect()
 }
 
 fn place(identity: Identity) -> &'static str {
@@ -128,16 +117,11 @@ fn place(identity: Identity) -> &'static str {
 }
 
 /// Shows a machine-id as a hash, because machine-id(5) asks to keep the ID itself confidential.
-fn shown_of(identity: Identity, host: &Host, value: &str) -> String {
+fn shown(identity: Identity, host: &Host, value: &str) -> String {
     match identity {
         Identity::Machine => format!("hash {}", host.facts.system.fingerprint()),
         _ => value.to_owned(),
     }
-}
-
-fn shown(identity: Identity, case: &CheckInput<'_>, nodes: &[NodeName], value: &str) -> String {
-    let host = nodes.first().and_then(|node| case.view.hosts.get(node));
-    host.map_or_else(|| value.to_owned(), |host| shown_of(identity, host, value))
 }
 
 fn hostnames(case: &CheckInput<'_>) -> Vec<Finding> {
@@ -155,64 +139,48 @@ fn hostnames(case: &CheckInput<'_>) -> Vec<Finding> {
 }
 
 fn addresses(case: &CheckInput<'_>) -> Vec<Finding> {
-    let subjects: Vec<_> = case.subjects().collect();
     // If no address can be chosen, another check reports that.
-    let chosen: BTreeMap<NodeName, Address> = subjects
-        .iter()
-        .filter_map(|subject| {
-            let address = advertise::choose(subject.node, &subject.facts().network).ok()?;
-            Some((subject.node.name.clone(), address))
-        })
-        .collect();
-    let mut verdicts: Vec<_> = advertise::duplicates(&chosen)
-        .into_iter()
-        .map(|finding| {
-            let ip = finding.nodes.first().and_then(|node| chosen.get(node)).map(Address::addr);
-            let ip = ip.map(|ip| ip.to_string()).unwrap_or_default();
-            Finding::error(format!("several nodes have the same address, {ip}"))
-                .seen("getifaddrs", ip)
-                .remedy(finding.help())
-                .about(finding.nodes)
-        })
-        .collect();
-    verdicts.extend(same_macs(&subjects, &chosen));
-    let reported: Vec<_> = verdicts.iter().flat_map(|verdict| verdict.nodes.clone()).collect();
-    let alone = chosen.iter().filter(|(node, _)| !reported.contains(node));
-    verdicts.extend(alone.map(|(node, address)| {
-        Finding::ok(format!("the address {} is unique", address.addr()))
-            .seen("getifaddrs", address.to_string())
-            .about([node.clone()])
-    }));
-    verdicts
+    let choose = |subject: InspectedHost<'_>| {
+        Some((subject.node.name.clone(), advertise::choose(subject.node, &subject.facts().network).ok()?))
+    };
+    let chosen: BTreeMap<NodeName, Address> = case.subjects().filter_map(choose).collect();
+    let same_ips = advertise::duplicates(&chosen).into_iter().map(|finding| {
+        let ip = chosen[&finding.nodes[0]].addr();
+        let message = format!("several nodes have the same address, {ip}");
+        Finding { message, ..finding }.seen("getifaddrs", ip.to_string())
+    });
+    let found: Vec<_> = same_ips.chain(same_macs(case, &chosen)).collect();
+    let alone = case.each(|InspectedHost { node, .. }| {
+        let address =
+            chosen.get(&node.name).filter(|_| !found.iter().any(|one| one.nodes.contains(&node.name)))?;
+        Some(
+            Finding::ok(format!("the address {} is unique", address.addr()))
+                .seen("getifaddrs", address.to_string()),
+        )
+    });
+    [found, alone].concat()
 }
 
 /// Nodes that have the same hardware address on the same network.
-fn same_macs(subjects: &[InspectedHost<'_>], chosen: &BTreeMap<NodeName, Address>) -> Vec<Finding> {
-    let mut holders: BTreeMap<(String, String), Vec<(NodeName, String)>> = BTreeMap::new();
-    for subject in subjects {
-        let Some(address) = chosen.get(&subject.node.name) else { continue };
-        let own = subject.facts().network.iter().find(|interface| interface.has(address.addr()));
-        if let Some(interface) = own.filter(|interface| !interface.mac.is_empty()) {
-            let key = (interface.mac.clone(), address.trunc().to_string());
-            holders.entry(key).or_default().push((subject.node.name.clone(), interface.name.clone()));
-        }
-    }
-    let shared = holders.into_iter().filter(|(_, nodes)| nodes.len() > 1);
-    shared
-        .map(|((mac, network), nodes)| {
-            let finding = Finding::error(format!("several nodes have the same MAC, {mac}, in {network}"));
-            let finding = nodes.iter().fold(finding, |finding, (node, interface)| {
-                finding.seen(format!("getifaddrs on {node}"), format!("{interface} {mac}"))
-            });
-            finding
-                .remedy(format!(
-                    "on all nodes but one, remove `{mac}` from the file that sets it, and reboot: `grep \
-                     -rniE \"{mac}|ethaddr\" /etc/netplan /etc/systemd/network /etc/network \
-                     /etc/NetworkManager /boot/armbianEnv.txt`"
-                ))
-                .about(nodes.into_iter().map(|(node, _)| node))
-        })
-        .collect()
+fn same_macs(case: &CheckInput<'_>, chosen: &BTreeMap<NodeName, Address>) -> Vec<Finding> {
+    let holders = grouped(case.subjects().filter_map(|subject| {
+        let address = chosen.get(&subject.node.name)?;
+        let own = subject.interface_with(address.addr()).filter(|own| !own.mac.is_empty())?;
+        Some(((&own.mac, address.trunc()), (&subject.node.name, &own.name)))
+    }));
+    let shared = holders.iter().filter(|(_, nodes)| nodes.len() > 1).map(|((mac, network), nodes)| {
+        Finding::error(format!("several nodes have the same MAC, {mac}, in {network}"))
+            .seen_all(
+                nodes.iter().map(|(node, link)| (format!("getifaddrs on {node}"), format!("{link} {mac}"))),
+            )
+            .remedy(format!(
+                "on all nodes but one, remove `{mac}` from the file that sets it, and reboot: `grep \
+                 -rniE \"{mac}|ethaddr\" /etc/netplan /etc/systemd/network /etc/network \
+                 /etc/NetworkManager /boot/armbianEnv.txt`"
+            ))
+            .about(nodes.iter().map(|(node, _)| (*node).clone()))
+    });
+    shared.collect()
 }
 
 fn lookup(subject: &InspectedHost<'_>) -> Finding {

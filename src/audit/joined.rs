@@ -2,18 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Check, CheckInput, Reach, engine, network, swarm};
-use crate::cluster::Severity;
-use crate::cluster::{Finding, Host, View};
+use super::{Check, CheckInput, Finding, Reach, Severity, engine, network, swarm};
+use crate::cluster::{Host, View};
 use crate::facts::inspection::Network;
 use crate::facts::{Inspection, Surroundings};
 use crate::inventory::model::NodeName;
 
 /// Checks of what separates the containers of two nodes.
-const BETWEEN: &[&Check] = &[&network::PORTS, &network::HOLDERS];
+const BETWEEN: &[&Check] = &[&network::ports::PORTS, &network::holders::HOLDERS];
 
 /// Checks of what separates the containers of a new node from all others.
-const OF_EACH: &[&Check] = &[&swarm::UNDERLAY, &engine::POOLS];
+const OF_EACH: &[&Check] = &[&swarm::underlay::UNDERLAY, &engine::pools::POOLS];
 
 /// Returns what stops containers on the nodes in `joined` and containers on other nodes from reaching each other.
 /// `reach` is about the same nodes.

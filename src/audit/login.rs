@@ -1,8 +1,7 @@
 //! Which user the agent runs as, and when the login expires.
 
-use super::{Check, Family, days};
-use crate::cluster::Finding;
-use crate::rules::InspectedHost;
+use super::{Check, Family, Finding, InspectedHost, days};
+use crate::rules::on_host;
 use crate::words::count;
 
 /// A password or an account that expires within this many days is a warning.
@@ -34,10 +33,7 @@ pub(super) const ACCOUNT: Check = Check {
 
 fn login(subject: &InspectedHost<'_>) -> Finding {
     let access = &subject.inspection.access;
-    let user = match access.account.user.as_str() {
-        "" => "an unknown user",
-        user => user,
-    };
+    let user = if access.account.user.is_empty() { "an unknown user" } else { &access.account.user };
     if !access.root {
         let file = subject.inventory.path.display();
         return Finding::error(format!(
@@ -82,20 +78,20 @@ fn through_sudo(subject: &InspectedHost<'_>, user: &str) -> Finding {
 
 /// A rule of sudo that lets a login run a shell as root.
 #[derive(Debug, PartialEq, Eq)]
-struct Rule {
+struct SudoRule {
     text: String,
     password: bool,
 }
 
 /// The rule that applies: the last one in the output of `sudo -l` that allows a shell as root. `None` if there is none.
-fn rule(listed: &str) -> Option<Rule> {
+fn rule(listed: &str) -> Option<SudoRule> {
     let exempt = listed.contains("!authenticate");
     let mut rules = listed.lines().map(str::trim).filter_map(|line| {
         let (run_as, commands) = line.strip_prefix('(')?.split_once(')')?;
         let as_root =
             run_as.split([':', ',']).next().is_some_and(|user| ["ALL", "root"].contains(&user.trim()));
         let password = asks(commands).filter(|_| as_root)?;
-        Some(Rule { text: line.to_owned(), password: password && !exempt })
+        Some(SudoRule { text: line.to_owned(), password: password && !exempt })
     });
     rules.next_back()
 }
@@ -135,15 +131,14 @@ fn account(subject: &InspectedHost<'_>) -> Option<Finding> {
         );
     };
     let left = day - days::today(subject);
+    let soon = format!("the {what} of {user} expires in {}", count(left, "day"));
     let finding = match left {
         ..=0 => Finding::error(format!("the {what} of {user} has expired: nobody can use it any more")),
-        1..=WARNING_DAYS => {
-            Finding::warning(format!("the {what} of {user} expires in {}", count(left, "day")))
-        }
-        _ => Finding::ok(format!("the {what} of {user} expires in {}", count(left, "day"))),
+        1..=WARNING_DAYS => Finding::warning(soon),
+        _ => Finding::ok(soon),
     };
     let finding = finding.seen("/etc/shadow", format!("expires on {}", days::date(day)));
-    Some(if left > WARNING_DAYS { finding } else { finding.remedy(format!("run `{remedy}` on the host")) })
+    Some(finding.remedies((left <= WARNING_DAYS).then(|| on_host(&remedy))))
 }
 
 #[cfg(test)]

@@ -1,29 +1,21 @@
 //! Exports and mounts: as the inventory wants them, as the hosts' files list them, and as they are now.
 
-mod answers;
-mod exports;
-mod mounts;
-mod server;
-mod shared_with_plans;
+pub(super) mod answers;
+pub(super) mod exports;
+pub(super) mod mounts;
+pub(super) mod server;
+pub(super) mod shared_with_plans;
 #[cfg(test)]
 mod tests;
-mod used;
-mod volumes;
+pub(super) mod used;
+pub(super) mod volumes;
 
 use crate::facts::inspection::nfs::Wanted;
 use crate::facts::inspection::nfs::rpc::{PORT, Server};
 use crate::inventory::model::{Inventory, NodeName, Share, ShareMount};
 use crate::inventory::sharing;
 use crate::plan::bound;
-use crate::rules::nfs::{SKEP_UP, or_ok, unseen};
-
-pub(super) use answers::ANSWERS;
-pub(super) use exports::EXPORTS;
-pub(super) use mounts::MOUNTS;
-pub(super) use server::SERVER;
-pub(super) use shared_with_plans::{ACCESS, CONTAINERS, DIRECTORIES, EXPORT_FILES, FILE_SYSTEMS, ROOT};
-pub(super) use used::USED;
-pub(super) use volumes::VOLUMES;
+use crate::rules::{SKEP_UP, or_ok};
 
 /// What an audit must read on a node because of its shares.
 pub(crate) fn wanted(inventory: &Inventory, node: &NodeName) -> Wanted {

@@ -1,9 +1,11 @@
-//! What `skep up` has left to do. The plan says this, so the audit does not compare it again.
+//! What `skep up` has left to do. The plan says this, so the audit does not compare it again. A check that is about
+//! one kind of step picks it from [`CheckInput::changes`], and reports it with [`open_step`].
 
-use super::{Check, CheckInput, Family};
-use crate::cluster::Finding;
+use super::{Check, CheckInput, Family, Finding};
 use crate::inventory::model::NodeName;
 use crate::plan::Plan;
+use crate::resource::Change;
+use crate::rules::SKEP_UP;
 use crate::words::count;
 
 pub(super) const OPEN_STEPS: Check = Check {
@@ -23,6 +25,14 @@ fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     })
 }
 
+/// Warns of a change that `skep up` has left to make. `state` says what is wrong until then.
+pub(super) fn open_step(change: &Change, state: impl Into<String>) -> Finding {
+    Finding::warning(state).seen("skep plan", change.describe().title).remedy(SKEP_UP)
+}
+
+/// The remedy if a host differs from the inventory, but the plan has no step for that.
+pub(super) const NO_STEP: &str = "`skep plan` shows why `skep up` cannot change this";
+
 fn judge(plan: &Plan, node: &NodeName) -> Finding {
     let concerns = |problem: &Finding| problem.nodes.is_empty() || problem.nodes.contains(node);
     if !plan.refusals.is_empty() || plan.problems.iter().any(concerns) {
@@ -37,7 +47,7 @@ fn judge(plan: &Plan, node: &NodeName) -> Finding {
     }
     let note = Finding::note(format!("`skep up` would make {}", count(steps.len(), "change")));
     let note = note.remedy("read `skep plan`, then run `skep up`");
-    steps.iter().fold(note, |note, (phase, step)| note.seen(phase.to_string(), step.action.describe().title))
+    note.seen_all(steps.iter().map(|(phase, step)| (phase, step.action.describe().title)))
 }
 
 #[cfg(test)]

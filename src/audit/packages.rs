@@ -2,15 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Check, Family};
-use crate::cluster::Finding;
+use super::{Check, CheckInput, Family, Finding, InspectedHost};
 use crate::inventory::model::EngineSource;
-use crate::inventory::sharing::needs_nfs;
-use crate::resource::packages::Observed as Packages;
 use crate::resource::packages::reach::Unreachable;
-use crate::resource::{Key, Observed};
-use crate::rules::InspectedHost;
-use crate::rules::distribution;
+use crate::resource::{Change, Key};
+use crate::rules::{distribution, on_host, or_ok};
 use crate::words::list;
 
 pub(super) const STATE: Check = Check {
@@ -35,7 +31,7 @@ pub(super) const HELD: Check = Check {
         installed yet, because apt will not install it. It is a note if the engine is on hold but the \
         inventory does not ask for that, because the engine then gets no security updates. The check reads \
         /var/lib/dpkg/status.",
-    examine: |case| case.each(held),
+    examine: |case| case.each(|subject| held(case, subject)),
 };
 
 pub(super) const SOURCES: Check = Check {
@@ -65,34 +61,29 @@ pub(super) const UNATTENDED: Check = Check {
     examine: |case| case.each(unattended),
 };
 
-/// The packages that dpkg lists. Fails if they are unknown.
-fn observed<'a>(subject: &InspectedHost<'a>) -> Result<&'a Packages, Finding> {
-    let unknown =
-        |cause: String| Finding::unknown("dpkg's record cannot be read").seen("/var/lib/dpkg/status", cause);
-    match subject.host.observed.get(&Key::Packages(distribution::asked().into())) {
-        Some(Ok(Observed::Packages(packages))) => Ok(packages),
-        Some(Err(fault)) => Err(unknown(fault.to_string())),
-        _ => Err(unknown("it was not read".to_owned())),
-    }
-}
+/// dpkg's record of packages.
+pub(super) const STATUS: &str = "/var/lib/dpkg/status";
 
 fn state(subject: &InspectedHost<'_>) -> Finding {
-    let packages = match observed(subject) {
-        Ok(packages) => packages,
-        Err(unknown) => return unknown,
+    let Some(packages) = subject.host.packages().next() else {
+        let fault = subject
+            .host
+            .observed
+            .get(&Key::Packages(distribution::asked().into()))
+            .and_then(|state| state.as_ref().err());
+        return Finding::unknown("dpkg's record cannot be read").seen_all(fault.map(|fault| (STATUS, fault)));
     };
     let help = "`skep up` finishes the installation; by hand: `dpkg --configure -a && apt-get install -f` on the \
          host";
     match (&packages.unfinished[..], packages.interrupted) {
-        ([], false) => Finding::ok("all packages are fully installed")
-            .seen("/var/lib/dpkg/status", "nothing half installed"),
+        ([], false) => Finding::ok("all packages are fully installed").seen(STATUS, "nothing half installed"),
         ([], true) => Finding::warning("dpkg was interrupted, or is running now")
             .seen("/var/lib/dpkg/updates", "changes that are not recorded yet")
             .remedy(help),
         (unfinished, _) => {
             let names = first_names(unfinished);
             Finding::warning(format!("some packages are only half installed: {names}"))
-                .seen("/var/lib/dpkg/status", names)
+                .seen(STATUS, names)
                 .remedy(help)
         }
     }
@@ -105,63 +96,40 @@ fn first_names(names: &[String]) -> String {
     if names.len() > SHOWN { format!("{shown} and {} more", names.len() - SHOWN) } else { shown }
 }
 
-fn held(subject: &InspectedHost<'_>) -> Vec<Finding> {
-    let Ok(packages) = observed(subject) else { return Vec::new() };
+fn held(case: &CheckInput<'_>, subject: &InspectedHost<'_>) -> Vec<Finding> {
+    if subject.host.packages().next().is_none() {
+        return Vec::new();
+    }
     let held: BTreeSet<&str> = subject.inspection.packages.held.iter().map(String::as_str).collect();
-    let place = "/var/lib/dpkg/status";
-    let with_names =
-        |finding: Finding, names: &[&str]| finding.seen(place, format!("hold {}", names.join(" ")));
-    let needed = needed(subject, packages);
-    let missing: Vec<_> = held.iter().copied().filter(|name| needed.contains(name)).collect();
-    let mut found = Vec::new();
-    if !missing.is_empty() {
-        let names = missing.join(" ");
-        let message = format!("apt will not install {names}: on hold");
-        let remedy = format!("run `apt-mark unhold {names}` on the host");
-        found.push(with_names(Finding::error(message), &missing).remedy(remedy));
-    }
+    // skep changes the engine's packages even if they are on hold.
     let engines = distribution::engines();
-    let engine: Vec<_> = held
-        .iter()
-        .copied()
-        .filter(|name| engines.contains(*name) && packages.installed.contains_key(*name))
-        .collect();
-    let names = engine.join(" ");
+    let (mut engine, mut missing): (Vec<&str>, Vec<&str>) =
+        held.iter().partition(|name| engines.contains(**name));
+    engine.retain(|name| subject.host.installed(name).is_some());
+    let installs =
+        |change: &Change, name: &str| matches!(change, Change::Packages(step) if step.install.contains(name));
+    missing.retain(|name| case.changes(subject).any(|change| installs(change, name)));
+    let unhold = |names: &[&str]| on_host(&format!("apt-mark unhold {}", names.join(" ")));
     let on_hold = format!("{} {} on hold", list(&engine), if engine.len() == 1 { "is" } else { "are" });
-    match subject.inventory.engine.hold {
-        _ if engine.is_empty() => {}
-        Some(true) => {}
-        Some(false) => found.push(
-            with_names(Finding::note(format!("{on_hold}, but the inventory has `hold: false`")), &engine)
-                .remedy("run `skep up`"),
+    let of_engine = match subject.inventory.engine.hold {
+        Some(true) => None,
+        Some(false) => Some(
+            Finding::note(format!("{on_hold}, but the inventory has `hold: false`")).remedy("run `skep up`"),
         ),
-        None => found.push(
-            with_names(Finding::note(format!("{on_hold}, without security updates")), &engine)
-                .remedy(format!("if this is not intended, run `apt-mark unhold {names}` on the host")),
+        None => Some(
+            Finding::note(format!("{on_hold}, without security updates"))
+                .remedy(format!("if this is not intended, {}", unhold(&engine))),
         ),
-    }
-    if found.is_empty() {
-        let others =
-            if held.is_empty() { "nothing is on hold".to_owned() } else { format!("hold {}", held.len()) };
-        found.push(Finding::ok("packages have no unwanted hold").seen(place, others));
-    }
-    found
-}
-
-/// Packages that the inventory needs on this node and that are not installed yet. The engine's packages are left out,
-/// because skep changes them even if they are on hold.
-fn needed<'a>(subject: &InspectedHost<'_>, packages: &Packages) -> Vec<&'a str> {
-    let nfs = needs_nfs(subject.inventory);
-    let serves = subject.serves().next().is_some();
-    let apparmor = subject.facts().kernel.apparmor;
-    let always = distribution::BESIDES.iter().copied();
-    let depending = [
-        (apparmor, distribution::APPARMOR),
-        (nfs, distribution::NFS_CLIENT),
-        (serves, distribution::NFS_SERVER),
-    ];
-    let depending = depending.into_iter().filter(|(wanted, _)| *wanted).map(|(_, name)| name);
-    always.chain(depending).filter(|name| !packages.installed.contains_key(*name)).collect()
+    };
+    let of_missing = Finding::error(format!("apt will not install {}: on hold", missing.join(" ")))
+        .remedy(unhold(&missing));
+    let found =
+        [(missing, Some(of_missing)), (engine, of_engine)].into_iter().filter(|(names, _)| !names.is_empty());
+    let found =
+        found.filter_map(|(names, finding)| Some(finding?.seen(STATUS, format!("hold {}", names.join(" ")))));
+    or_ok(found, || {
+        Finding::ok("packages have no unwanted hold").seen(STATUS, format!("{} on hold", held.len()))
+    })
 }
 
 fn sources(subject: &InspectedHost<'_>) -> Vec<Finding> {
@@ -180,26 +148,17 @@ fn sources(subject: &InspectedHost<'_>) -> Vec<Finding> {
         let keys = places.entry((&entry.uri, &entry.suite)).or_default();
         keys.entry(&entry.signed_by).or_insert(&source.file);
     }
-    let conflicts: Vec<_> = places
-        .into_iter()
-        .filter(|(_, keys)| keys.len() > 1)
-        .map(|((uri, suite), keys)| conflict(subject, uri, suite, &keys))
-        .chain(missing_keys(subject))
-        .collect();
-    if let Some(Unreachable { server, unnamed: false, cause, help }) =
-        &subject.inspection.packages.unreachable
-        && conflicts.is_empty()
-    {
-        let message = format!("apt cannot fetch anything from {server}");
-        return vec![Finding::warning(message).seen(server, cause).remedy(help)];
-    }
-    if conflicts.is_empty() {
-        return vec![
-            Finding::ok("no two sources contradict each other")
-                .seen(place, format!("{} entries, including /etc/apt/sources.list", sources.len())),
-        ];
-    }
-    conflicts
+    let conflicts = places.into_iter().filter(|(_, keys)| keys.len() > 1);
+    let conflicts = conflicts.map(|((uri, suite), keys)| conflict(subject, uri, suite, &keys));
+    or_ok(conflicts.chain(missing_keys(subject)), || match &subject.inspection.packages.unreachable {
+        Some(Unreachable { server, unnamed: false, cause, help }) => {
+            Finding::warning(format!("apt cannot fetch anything from {server}"))
+                .seen(server, cause)
+                .remedy(help)
+        }
+        _ => Finding::ok("no two sources contradict each other")
+            .seen(place, format!("{} entries, including /etc/apt/sources.list", sources.len())),
+    })
 }
 
 fn missing_keys(subject: &InspectedHost<'_>) -> Vec<Finding> {
@@ -207,8 +166,7 @@ fn missing_keys(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let one = |key: &String| {
         let source = packages.sources.iter().find(|source| source.entry.signed_by.contains(key))?;
         let message = format!("apt cannot use {}: its key {key} is missing or empty", source.entry.uri);
-        let remedy =
-            format!("get the key from the source's makers, or take the entry out of {}", source.file);
+        let remedy = format!("download the key again, or remove the entry from {}", source.file);
         Some(Finding::warning(message).seen(&source.file, key).remedy(remedy))
     };
     packages.missing_keys.iter().collect::<BTreeSet<_>>().into_iter().filter_map(one).collect()
@@ -220,10 +178,8 @@ fn conflict(subject: &InspectedHost<'_>, uri: &str, suite: &str, keys: &BTreeMap
     let is_dockers =
         subject.inventory.engine.source == EngineSource::Docker && uri.starts_with(distribution::DOCKER_URL);
     let finding = if is_dockers { Finding::warning(message) } else { Finding::error(message) };
-    let finding = keys.iter().fold(finding, |finding, (key, file)| {
-        let key = if key.is_empty() { "no Signed-By" } else { key };
-        finding.seen(*file, key)
-    });
+    let finding = finding
+        .seen_all(keys.iter().map(|(key, file)| (file, if key.is_empty() { "no Signed-By" } else { key })));
     match files.iter().next_back() {
         _ if is_dockers => finding.remedy("run `skep up`, which keeps one entry"),
         Some(file) if files.len() > 1 => finding.remedy(format!(
@@ -234,10 +190,10 @@ fn conflict(subject: &InspectedHost<'_>, uri: &str, suite: &str, keys: &BTreeMap
 }
 
 fn unattended(subject: &InspectedHost<'_>) -> Option<Finding> {
-    let packages = observed(subject).ok()?;
+    subject.host.packages().next()?;
     let inspected = &subject.inspection.packages;
     let engine = &subject.inventory.engine;
-    let has = |name: &str| packages.installed.contains_key(name);
+    let has = |name: &str| subject.host.installed(name).is_some();
     let from_distribution = has(distribution::ENGINE)
         || (engine.source == EngineSource::Distro && !has(distribution::DOCKER_ENGINE));
     let Some(file) = inspected.unattended.as_ref().filter(|_| from_distribution) else {

@@ -53,6 +53,13 @@ pub enum ReadError {
 }
 
 impl Report {
+    /// An audit that is made now, in which all nodes answered and no ports were tried.
+    pub fn new(cluster: String, nodes: Vec<AuditedNode>, verdicts: Vec<Finding>) -> Self {
+        let at = jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
+        let (version, skep) = (AUDIT_VERSION, env!("CARGO_PKG_VERSION").to_owned());
+        Self { version, skep, cluster, at, nodes, unreachable: BTreeMap::new(), verdicts, reach: None }
+    }
+
     /// The worst severity, or [`Severity::Ok`] if there are no verdicts.
     pub fn worst(&self) -> Severity {
         self.verdicts.iter().map(|verdict| verdict.severity).min().unwrap_or(Severity::Ok)
@@ -72,7 +79,7 @@ impl Report {
         // `--json` prints other events, too. The report is one of the lines.
         let report = |line: &&str| line.contains(r#""event":"audit","#);
         let text = text.lines().find(report).unwrap_or(text);
-        let Form { version } = serde_json::from_str(text).map_err(ReadError::Other)?;
+        let Versioned { version } = serde_json::from_str(text).map_err(ReadError::Other)?;
         match version {
             AUDIT_VERSION => serde_json::from_str(text).map_err(ReadError::Other),
             found => Err(ReadError::Form { found }),
@@ -82,7 +89,7 @@ impl Report {
 
 /// The field that every version of the format has.
 #[derive(Deserialize)]
-struct Form {
+struct Versioned {
     version: u32,
 }
 
@@ -113,6 +120,14 @@ pub struct AuditedNode {
     /// The labels that the inventory gives the node.
     #[serde(default)]
     pub labels: BTreeMap<String, String>,
+}
+
+impl AuditedNode {
+    /// A node of which nothing else is known.
+    pub fn new(name: NodeName, role: Role) -> Self {
+        let (address, hostname, system, board, machine, kernel, engine, leader, labels) = Default::default();
+        Self { name, role, address, hostname, system, board, machine, kernel, engine, leader, labels }
+    }
 }
 
 /// Which ports and packet sizes work between the nodes.

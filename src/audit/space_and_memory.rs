@@ -2,12 +2,11 @@
 
 use std::path::Path;
 
-use super::{Check, Family};
-use crate::cluster::Finding;
+use super::{Check, Family, Finding, InspectedHost};
 use crate::facts::Storage;
 use crate::facts::inspection::space_and_memory::{Disk, RAM_LOG};
 use crate::plan::storage::{self, LEAST_FILES};
-use crate::rules::InspectedHost;
+use crate::rules::or_ok;
 
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
@@ -80,55 +79,45 @@ fn disks(subject: &InspectedHost<'_>) -> Vec<Finding> {
                 .seen("/proc/self/mountinfo", "no local file system"),
         ];
     }
-    let disks = room.disks.iter().filter_map(|room| disk(subject, room));
-    let problems: Vec<_> = disks.chain(ram_log(room.ram_log)).collect();
-    if !problems.is_empty() {
-        return problems;
-    }
-    let least = room.disks.iter().min_by_key(|disk| disk.storage.free);
-    let finding = Finding::ok("all file systems have enough free space");
-    vec![match least {
-        Some(disk) => finding.seen(place(disk), left(disk)),
-        None => finding,
-    }]
+    let disks = room.disks.iter().filter_map(|one| Some(disk(subject, one)?.seen(place(one), left(one))));
+    or_ok(disks.chain(ram_log(room.ram_log)), || {
+        let least = room.disks.iter().min_by_key(|disk| disk.storage.free);
+        Finding::ok("all file systems have enough free space")
+            .seen_all(least.map(|disk| (place(disk), left(disk))))
+    })
 }
 
 /// Armbian's log of its RAM disk, if it is about to fill the card.
 fn ram_log(bytes: u64) -> Option<Finding> {
     let message = format!("the log {RAM_LOG} has {} and never stops growing", size(bytes));
     let found = Finding::warning(message).seen(RAM_LOG, format!("{bytes} bytes"));
-    (bytes > LARGEST_LOG).then(|| found.remedy(format!("`truncate -s 0 {RAM_LOG}`, now and then")))
+    (bytes > LARGEST_LOG).then(|| found.remedy(format!("run `truncate -s 0 {RAM_LOG}` regularly")))
 }
 
 /// The worst problem of a file system.
 fn disk(subject: &InspectedHost<'_>, disk: &Disk) -> Option<Finding> {
-    let with_place = |finding: Finding| finding.seen(place(disk), left(disk));
     if let Some((cause, help)) = unwritable(disk) {
-        return Some(with_place(Finding::error(cause)).remedy(help));
+        return Some(Finding::error(cause).remedy(help));
     }
     // If several directories need the same, `max_by_key` returns the last: in reverse, the first.
     let written = disk.holds.iter().rev().filter(|path| !is_only_read(subject, path));
     let wants = written.map(|path| (path, wanted(path).min(disk.size / PART)));
     let (directory, wanted) = wants.max_by_key(|(_, wanted)| *wanted)?;
-    let directory = directory.display();
+    let (directory, at) = (directory.display(), disk.storage.directory.display());
     if disk.storage.read_only {
-        return Some(with_place(Finding::warning(format!("{directory} is read-only"))).remedy(format!(
-            "find the cause with `dmesg | tail`, then run `mount -o remount,rw {}`",
-            disk.storage.directory.display()
-        )));
+        let help = format!("find the cause with `dmesg | tail`, then run `mount -o remount,rw {at}`");
+        return Some(Finding::warning(format!("{directory} is read-only")).remedy(help));
     }
     if disk.storage.free < wanted {
         let message =
             format!("only {} are free in {directory}, which needs {}", size(disk.storage.free), size(wanted));
-        return Some(with_place(Finding::warning(message)).remedy(make_room(disk)));
+        return Some(Finding::warning(message).remedy(make_room(disk)));
     }
     let (all, free) = disk.files.zip(disk.storage.free_files)?;
     (free < (all / 100 * FILES_PERCENT).max(LEAST_FILES)).then(|| {
-        let at = disk.storage.directory.display();
-        with_place(Finding::warning(format!("only {free} inodes are free in {at}: each file needs one")))
-            .remedy(format!(
-                "find the directory with the most files: `du --inodes -xS {at} | sort -n | tail`"
-            ))
+        Finding::warning(format!("only {free} inodes are free in {at}: each file needs one")).remedy(format!(
+            "find the directory with the most files: `du --inodes -xS {at} | sort -n | tail`"
+        ))
     })
 }
 
@@ -197,33 +186,25 @@ fn memory(subject: &InspectedHost<'_>) -> Vec<Finding> {
         return vec![Finding::unknown("the size of the memory is unknown").seen(place, "no MemTotal")];
     }
     let (all, left) = (size(room.memory), size(room.available));
-    let with_place = |finding: Finding| finding.seen(place, format!("{left} of {all} available"));
+    let used = |finding: Finding| finding.seen(place, format!("{left} of {all} available"));
     let relief = "run fewer containers there (`docker node update --availability drain`), or use a host with more \
          memory";
-    let mut found = Vec::new();
-    match room.memory {
-        _ if room.available > 0 && room.available < 48 * MIB => found.push(
-            with_place(Finding::warning(format!(
-                "only {left} of memory are left: the kernel will kill processes"
-            )))
-            .remedy("see what uses it: `ps aux --sort=-rss | head`; `docker stats --no-stream`"),
+    let shortage = match room.memory {
+        _ if room.available > 0 && room.available < 48 * MIB => Some(
+            Finding::warning(format!("only {left} of memory are left: the kernel will kill processes"))
+                .remedy("see what uses it: `ps aux --sort=-rss | head`; `docker stats --no-stream`"),
         ),
         memory if memory < 384 * MIB => {
-            found.push(
-                with_place(Finding::warning(format!("{all} of memory are hardly enough for an engine")))
-                    .remedy(relief),
-            );
+            Some(Finding::warning(format!("{all} of memory are hardly enough for an engine")).remedy(relief))
         }
         memory if memory < 900 * MIB && subject.is_manager() => {
-            found.push(with_place(Finding::note(format!("{all} of memory are not much for a manager"))));
+            Some(Finding::note(format!("{all} of memory are not much for a manager")))
         }
-        _ => {}
-    }
-    found.extend(swap(subject));
-    if found.is_empty() {
-        found.push(with_place(Finding::ok(format!("{all} of memory"))));
-    }
-    found
+        _ => None,
+    };
+    or_ok(shortage.map(used).into_iter().chain(swap(subject)), || {
+        used(Finding::ok(format!("{all} of memory")))
+    })
 }
 
 fn swap(subject: &InspectedHost<'_>) -> Option<Finding> {

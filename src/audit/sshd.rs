@@ -4,28 +4,51 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::ops::Range;
 
 use ipnet::IpNet;
 
-use super::{Check, CheckInput, Family};
-use crate::cluster::Finding;
+use super::{Check, CheckInput, Family, Finding, InspectedHost};
 use crate::facts::inspection::access::Sshd;
 use crate::inventory::model::{Jump, Node};
-use crate::rules::InspectedHost;
+use crate::rules::or_ok;
 use crate::ssh::known_hosts::glob_matches;
 use crate::words::count;
 
 /// The sessions that skep opens at the same time over one connection: for its agent, and to the engine.
 const SESSIONS: u64 = 4;
 
-/// The logins that may be in progress at the same time: skep's own, and those through a jump host.
-const STARTUPS: u64 = 4;
+/// The line with sshd's default, the values that are too low, and what such a value does.
+type Limit = (&'static str, Range<u64>, fn(u64) -> Finding);
 
-/// The seconds that a login may take on a slow board, or while somebody types a password.
-const GRACE: u64 = 15;
-
-/// The keys that a client may offer before the right one.
-const TRIES: u64 = 3;
+const LOW_LIMITS: &[Limit] = &[
+    ("MaxSessions 10", 0..SESSIONS, |most| {
+        let message = format!("MaxSessions {most} is too low: skep opens up to {SESSIONS} sessions at once");
+        if most < 2 { Finding::error(message) } else { Finding::warning(message) }
+    }),
+    // skep's own login and those through a jump host are in progress at the same time.
+    ("MaxStartups 10:30:100", 0..4, |most| {
+        Finding::warning(format!("MaxStartups drops logins if {most} others are in progress"))
+    }),
+    ("PerSourceMaxStartups none", 0..4, |most| {
+        Finding::warning(format!(
+            "PerSourceMaxStartups allows one computer only {} at once",
+            count(most, "login")
+        ))
+    }),
+    // A slow board, or somebody who types a password, needs 15 s. 0 means no limit.
+    ("LoginGraceTime 120", 1..15, |most| {
+        Finding::warning(format!(
+            "LoginGraceTime gives a login only {most} s, which may be too short on a slow host"
+        ))
+    }),
+    // A client may offer other keys before the right one.
+    ("MaxAuthTries 6", 0..3, |most| {
+        Finding::warning(format!(
+            "MaxAuthTries {most} ends a login after this many keys, even if the next one is right"
+        ))
+    }),
+];
 
 pub(super) const LOGIN: Check = Check {
     id: "sshd-login",
@@ -79,9 +102,9 @@ pub(super) const PASSWORDS: Check = Check {
 
 /// sshd's options, as `sshd -T` prints them.
 #[derive(Clone, Copy)]
-struct Options<'a>(&'a BTreeMap<String, Vec<String>>);
+struct SshdOptions<'a>(&'a BTreeMap<String, Vec<String>>);
 
-impl<'a> Options<'a> {
+impl<'a> SshdOptions<'a> {
     fn of(subject: &InspectedHost<'a>) -> Option<Self> {
         match &subject.inspection.access.sshd {
             Sshd::Options(options) => Some(Self(options)),
@@ -97,10 +120,6 @@ impl<'a> Options<'a> {
     /// The first value. Empty if sshd does not know the option.
     fn one(self, name: &str) -> &'a str {
         self.0.get(name).and_then(|values| values.first()).map_or("", String::as_str)
-    }
-
-    fn number(self, name: &str) -> Option<u64> {
-        self.one(name).parse().ok()
     }
 
     fn is(self, name: &str, value: &str) -> bool {
@@ -127,7 +146,7 @@ fn write(line: &str, option: &str) -> String {
 fn login(subject: &InspectedHost<'_>) -> Finding {
     let user = &subject.inspection.access.account.user;
     let options = match &subject.inspection.access.sshd {
-        Sshd::Options(options) => Options(options),
+        Sshd::Options(options) => SshdOptions(options),
         Sshd::Absent => {
             return Finding::unknown("the host has no sshd: it uses another SSH server")
                 .seen("/usr/sbin/sshd", "is not there");
@@ -144,7 +163,8 @@ fn login(subject: &InspectedHost<'_>) -> Finding {
         }
     };
     let file = subject.inventory.path.display();
-    match refusal(subject, options) {
+    // sshd checks the options in this order, too.
+    match by_user_or_group(subject, options).or_else(|| by_method(subject, options)) {
         None if needs_a_person(subject, options) => Finding::note(format!(
             "sshd asks {user} for more than a key, and the inventory has no password: runs without a person \
              cannot log in"
@@ -162,7 +182,7 @@ fn login(subject: &InspectedHost<'_>) -> Finding {
     }
 }
 
-fn seen(options: Options<'_>, name: &str) -> String {
+fn seen(options: SshdOptions<'_>, name: &str) -> String {
     let values: Vec<_> = options.all(name).collect();
     format!("{name} {}", values.join(" "))
 }
@@ -174,38 +194,36 @@ struct Refusal {
     remedy: String,
 }
 
-/// Checks the options in the same order as sshd.
-fn refusal(subject: &InspectedHost<'_>, options: Options<'_>) -> Option<Refusal> {
-    by_user_or_group(subject, options).or_else(|| by_method(subject, options))
+fn refuse(option: &'static str, cause: &str, remedy: &str) -> Option<Refusal> {
+    Some(Refusal { option, cause: cause.to_owned(), remedy: remedy.to_owned() })
 }
 
-fn by_user_or_group(subject: &InspectedHost<'_>, options: Options<'_>) -> Option<Refusal> {
+fn by_user_or_group(subject: &InspectedHost<'_>, options: SshdOptions<'_>) -> Option<Refusal> {
     let access = &subject.inspection.access;
     let (account, client) = (&access.account, access.connection.client.as_str());
     let user = &account.user;
     let in_groups = |pattern: &str| account.groups.iter().any(|group| glob_matches(pattern, group));
-    let refuse = |option, cause: String, remedy: String| Some(Refusal { option, cause, remedy });
     let denied = |pattern: &&str| matches_login(pattern, user, client, false);
     if let Some(pattern) = options.all("denyusers").find(denied) {
         return refuse(
             "denyusers",
-            format!("DenyUsers has `{pattern}`"),
-            format!("remove `{pattern}` from DenyUsers"),
+            &format!("DenyUsers has `{pattern}`"),
+            &format!("remove `{pattern}` from DenyUsers"),
         );
     }
     let mut allowed = options.all("allowusers").peekable();
     if allowed.peek().is_some() && !allowed.any(|pattern| matches_login(pattern, user, client, true)) {
         return refuse(
             "allowusers",
-            "AllowUsers does not list this user".to_owned(),
-            format!("add `{user}` to AllowUsers"),
+            "AllowUsers does not list this user",
+            &format!("add `{user}` to AllowUsers"),
         );
     }
     if let Some(pattern) = options.all("denygroups").find(|pattern| in_groups(pattern)) {
         return refuse(
             "denygroups",
-            format!("DenyGroups has `{pattern}`, a group of this user"),
-            format!("remove `{pattern}` from DenyGroups"),
+            &format!("DenyGroups has `{pattern}`, a group of this user"),
+            &format!("remove `{pattern}` from DenyGroups"),
         );
     }
     let mut allowed = options.all("allowgroups").peekable();
@@ -214,22 +232,21 @@ fn by_user_or_group(subject: &InspectedHost<'_>, options: Options<'_>) -> Option
         let group = options.all("allowgroups").next().unwrap_or_default();
         return refuse(
             "allowgroups",
-            "this user is in no group of AllowGroups".to_owned(),
-            format!("run `usermod -aG {group} {user}`, or add a group of {user} to AllowGroups"),
+            "this user is in no group of AllowGroups",
+            &format!("run `usermod -aG {group} {user}`, or add a group of {user} to AllowGroups"),
         );
     }
     None
 }
 
-fn by_method(subject: &InspectedHost<'_>, options: Options<'_>) -> Option<Refusal> {
+fn by_method(subject: &InspectedHost<'_>, options: SshdOptions<'_>) -> Option<Refusal> {
     let user = subject.inspection.access.account.user.as_str();
-    let refuse = |option, cause: String, remedy: String| Some(Refusal { option, cause, remedy });
     let root = options.one("permitrootlogin");
     if user == "root" && ["no", "forced-commands-only"].contains(&root) {
         return refuse(
             "permitrootlogin",
-            format!("PermitRootLogin is {root}"),
-            "write `PermitRootLogin prohibit-password`, or log in as another user with sudo".to_owned(),
+            &format!("PermitRootLogin is {root}"),
+            "write `PermitRootLogin prohibit-password`, or log in as another user with sudo",
         );
     }
     for (option, name) in [("forcecommand", "ForceCommand"), ("chrootdirectory", "ChrootDirectory")] {
@@ -237,8 +254,8 @@ fn by_method(subject: &InspectedHost<'_>, options: Options<'_>) -> Option<Refusa
         if !["", "none"].contains(&value) {
             return refuse(
                 option,
-                format!("{name} is `{value}`, so skep cannot run its commands"),
-                format!("remove {name} for {user}"),
+                &format!("{name} is `{value}`, so skep cannot run its commands"),
+                &format!("remove {name} for {user}"),
             );
         }
     }
@@ -251,8 +268,8 @@ fn by_method(subject: &InspectedHost<'_>, options: Options<'_>) -> Option<Refusa
         let cause = if given { "sshd accepts no password either" } else { "the inventory has no password" };
         return refuse(
             "pubkeyauthentication",
-            format!("PubkeyAuthentication is no, and {cause}"),
-            "write `PubkeyAuthentication yes`".to_owned(),
+            &format!("PubkeyAuthentication is no, and {cause}"),
+            "write `PubkeyAuthentication yes`",
         );
     }
     // There may be a key, or somebody who types a password. So a method is impossible only if it is switched off.
@@ -266,15 +283,15 @@ fn by_method(subject: &InspectedHost<'_>, options: Options<'_>) -> Option<Refusa
     if !lists.is_empty() && !lists.iter().any(|list| list.split(',').all(can)) {
         return refuse(
             "authenticationmethods",
-            format!("AuthenticationMethods is `{}`, and some of these are switched off", lists.join(" ")),
-            "write `AuthenticationMethods any`".to_owned(),
+            &format!("AuthenticationMethods is `{}`, and some of these are switched off", lists.join(" ")),
+            "write `AuthenticationMethods any`",
         );
     }
     None
 }
 
 /// Whether every allowed list of methods asks for a password that the inventory does not have.
-fn needs_a_person(subject: &InspectedHost<'_>, options: Options<'_>) -> bool {
+fn needs_a_person(subject: &InspectedHost<'_>, options: SshdOptions<'_>) -> bool {
     let asks =
         |method: &str| ["password", "keyboard-interactive"].iter().any(|kind| method.starts_with(kind));
     let mut lists = options.all("authenticationmethods").peekable();
@@ -302,54 +319,24 @@ fn matches_address(place: &str, client: &str) -> bool {
 }
 
 fn limits(subject: &InspectedHost<'_>) -> Vec<Finding> {
-    let Some(options) = Options::of(subject) else { return Vec::new() };
-    let low = |name: &str, least: u64| options.number(name).filter(|value| *value < least);
-    let judge = |finding: Finding, option: &str, line: &str| {
-        finding.seen(PLACE, seen(options, option)).remedy(write(line, option))
-    };
-    let mut found = Vec::new();
-    if let Some(sessions) = low("maxsessions", SESSIONS) {
-        let message =
-            format!("MaxSessions {sessions} is too low: skep opens up to {SESSIONS} sessions at once");
-        let finding = if sessions < 2 { Finding::error(message) } else { Finding::warning(message) };
-        found.push(judge(finding, "maxsessions", "MaxSessions 10"));
-    }
-    let startups = options.one("maxstartups").split(':').next().and_then(|begin| begin.parse::<u64>().ok());
-    if let Some(startups) = startups.filter(|begin| *begin < STARTUPS) {
-        let message = format!("MaxStartups drops logins if {startups} others are in progress");
-        found.push(judge(Finding::warning(message), "maxstartups", "MaxStartups 10:30:100"));
-    }
-    if let Some(startups) = low("persourcemaxstartups", STARTUPS) {
-        let message =
-            format!("PerSourceMaxStartups allows one computer only {} at once", count(startups, "login"));
-        found.push(judge(Finding::warning(message), "persourcemaxstartups", "PerSourceMaxStartups none"));
-    }
-    // 0 means no limit.
-    if let Some(grace) = low("logingracetime", GRACE).filter(|grace| *grace > 0) {
-        let message =
-            format!("LoginGraceTime gives a login only {grace} s, which may be too short on a slow host");
-        found.push(judge(Finding::warning(message), "logingracetime", "LoginGraceTime 120"));
-    }
-    if let Some(tries) = low("maxauthtries", TRIES) {
-        let message =
-            format!("MaxAuthTries {tries} ends a login after this many keys, even if the next one is right");
-        found.push(judge(Finding::warning(message), "maxauthtries", "MaxAuthTries 6"));
-    }
-    let penalties = options.one("persourcepenalties");
-    if subject.node.login.password.is_some() && !["", "no"].contains(&penalties) {
-        let message =
-            "after a few wrong passwords sshd refuses this computer for a while (PerSourcePenalties)";
-        found.push(Finding::note(message).seen(PLACE, seen(options, "persourcepenalties")));
-    }
-    if found.is_empty() {
-        let finding = Finding::ok("sshd allows enough logins and sessions");
-        found.push(finding.seen(PLACE, seen(options, "maxsessions")));
-    }
-    found
+    let Some(options) = SshdOptions::of(subject) else { return Vec::new() };
+    let found = LOW_LIMITS.iter().filter_map(|(line, is_low, effect)| {
+        let option = line.split(' ').next()?.to_lowercase();
+        let value =
+            options.one(&option).split(':').next()?.parse().ok().filter(|value| is_low.contains(value))?;
+        Some(effect(value).seen(PLACE, seen(options, &option)).remedy(write(line, &option)))
+    });
+    let punishes =
+        subject.node.login.password.is_some() && !["", "no"].contains(&options.one("persourcepenalties"));
+    let message = "after a few wrong passwords sshd refuses this computer for a while (PerSourcePenalties)";
+    let penalties = punishes.then(|| Finding::note(message).seen(PLACE, seen(options, "persourcepenalties")));
+    let ok =
+        || Finding::ok("sshd allows enough logins and sessions").seen(PLACE, seen(options, "maxsessions"));
+    or_ok(found.chain(penalties), ok)
 }
 
 fn jump(case: &CheckInput<'_>, subject: &InspectedHost<'_>) -> Option<Finding> {
-    let options = Options::of(subject)?;
+    let options = SshdOptions::of(subject)?;
     let through: Vec<_> =
         case.inventory().nodes.iter().filter(|node| goes_through(node, subject.node)).collect();
     let behind = through.first()?;
@@ -387,7 +374,7 @@ fn goes_through(node: &Node, other: &Node) -> bool {
 }
 
 fn passwords(subject: &InspectedHost<'_>) -> Option<Finding> {
-    let options = Options::of(subject)?;
+    let options = SshdOptions::of(subject)?;
     let by_password =
         options.is("passwordauthentication", "yes") || options.is("kbdinteractiveauthentication", "yes");
     let place = seen(options, "permitrootlogin");

@@ -1,16 +1,12 @@
 //! The distribution and its architecture.
 
-use std::collections::BTreeMap;
-
 use jiff::civil::{Date, date};
 
-use super::{Check, CheckInput, Family, days};
-use crate::cluster::Finding;
+use super::packages::STATUS;
+use super::{Check, CheckInput, Family, Finding, InspectedHost, days};
 use crate::facts::System;
-use crate::inventory::model::NodeName;
 use crate::plan::validate::unfit;
-use crate::rules::InspectedHost;
-use crate::rules::architecture;
+use crate::rules::{architecture, grouped};
 use crate::words::list;
 
 /// A release that ends within this many days is a note.
@@ -94,10 +90,8 @@ fn end(system: &System) -> Option<(&str, Date)> {
 
 fn architectures(case: &CheckInput<'_>) -> Vec<Finding> {
     let mut verdicts = case.each(|subject| [architecture(subject)]);
-    let mut kinds: BTreeMap<&str, Vec<NodeName>> = BTreeMap::new();
-    for (name, host) in case.view.hosts {
-        kinds.entry(&host.facts.kernel.machine).or_default().push(name.clone());
-    }
+    let kinds =
+        grouped(case.view.hosts.iter().map(|(name, host)| (host.facts.kernel.machine.as_str(), name)));
     if kinds.len() > 1 {
         let parts: Vec<_> = kinds.iter().map(|(kind, nodes)| format!("{kind} on {}", list(nodes))).collect();
         let finding = Finding::note(format!(
@@ -118,18 +112,21 @@ fn architecture(subject: &InspectedHost<'_>) -> Finding {
     let facts = subject.facts();
     let (kernel, packages) = (&facts.kernel.machine, &facts.system.architecture);
     let pages = subject.inspection.kernel.page_size / 1024;
+    let mixed = format!(
+        "packages for {packages} on a kernel for {kernel}: the swarm chooses images that the engine cannot run"
+    );
+    let large =
+        format!("the kernel has memory pages of {pages} KiB: images that expect 4 KiB crash at their start");
+    let smaller = "boot a kernel with pages of 4 KiB; on a Raspberry Pi 5, add `kernel=kernel8.img` to \
+        /boot/firmware/config.txt";
     let finding = match architecture::mixed(subject.host) {
-        Some(_) => Finding::warning(format!(
-            "packages for {packages} on a kernel for {kernel}: the swarm chooses images that the engine \
-             cannot run"
-        ))
-        .remedy(architecture::HELP),
-        None if pages > 4 => Finding::warning(format!("the kernel has memory pages of {pages} KiB: images that expect 4 KiB crash at their start"))
-.seen("getconf PAGESIZE", (pages * 1024).to_string())
-.remedy("boot a kernel with pages of 4 KiB; on a Raspberry Pi 5, add `kernel=kernel8.img` to /boot/firmware/config.txt"),
-None => Finding::ok(format!("{packages} on {kernel}")),
+        Some(_) => Finding::warning(mixed).remedy(architecture::HELP),
+        None if pages > 4 => {
+            Finding::warning(large).seen("getconf PAGESIZE", (pages * 1024).to_string()).remedy(smaller)
+        }
+        None => Finding::ok(format!("{packages} on {kernel}")),
     };
-    finding.seen("uname -m", kernel).seen("/var/lib/dpkg/status", format!("dpkg is for {packages}"))
+    finding.seen("uname -m", kernel).seen(STATUS, format!("dpkg is for {packages}"))
 }
 
 #[cfg(test)]

@@ -17,8 +17,9 @@ use crate::facts::inspection::{Access, Boot, Packages, Room, Time};
 use crate::facts::{Facts, Inspection, Storage};
 use crate::host::Fault;
 use crate::inventory::model::{Inventory, NodeName};
+use crate::plan::{Action, Plan, desire};
 use crate::resource::repository::sources::{Entry, Source};
-use crate::resource::{self, Key, Observed};
+use crate::resource::{self, Change, Key, Observed};
 use crate::rules::distribution;
 
 /// Audited hosts. They are healthy until a test changes them.
@@ -104,11 +105,43 @@ impl Audited {
         self
     }
 
+    /// What `skep up` would do. Resources that the test has not set up cannot be read.
+    fn plan(&self) -> Plan {
+        let mut world = self.world.clone();
+        for node in &world.inventory.nodes {
+            let Some(host) = world.hosts.get_mut(&node.name) else { continue };
+            for key in desire::keys(&world.inventory, node, &Default::default()) {
+                host.observed.entry(key).or_insert_with(|| Err(Fault::new("test", "not set up")));
+            }
+        }
+        crate::plan::make(&world.view())
+    }
+
+    /// Gives the files of exports, mounts and drop-ins the texts that `skep up` writes.
+    pub(crate) fn written(mut self) -> Self {
+        for (_, step) in self.plan().steps() {
+            let (Action::Change(change), Some(file)) = (&step.action, step.action.describe().text) else {
+                continue;
+            };
+            let host = self.world.hosts.get_mut(&step.node).expect("the host answers");
+            for observed in host.observed.values_mut().flatten() {
+                match (change, observed) {
+                    (Change::Exports(_), Observed::Exports(exports)) => exports.text.clone_from(&file.after),
+                    (Change::Mount(_), Observed::Mount(mount)) => mount.text.clone_from(&file.after),
+                    (Change::Dropin(_), Observed::Dropin(dropin)) => dropin.text.clone_from(&file.after),
+                    _ => {}
+                }
+            }
+        }
+        self
+    }
+
     /// Runs a check.
     pub(crate) fn verdicts(&self, check: &Check) -> Vec<Finding> {
         let view = self.world.view();
+        let plan = self.plan();
         let case = CheckInput {
-            plan: None,
+            plan: Some(&plan),
             view: &view,
             unreachable: &self.unreachable,
             reach: self.reach.as_ref(),

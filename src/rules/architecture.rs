@@ -1,5 +1,6 @@
 //! Hosts whose packages have another architecture than their kernel.
 
+use super::grouped;
 use crate::cluster::{Finding, Host, View};
 use crate::inventory::model::NodeName;
 use crate::words::list;
@@ -21,29 +22,17 @@ pub(crate) fn mixed(host: &Host) -> Option<(&str, &str)> {
 /// Warns of nodes that report a wrong architecture to the swarm. Their kernel has 64 bits, but their packages have 32
 /// bits, and so does the engine. Some images for Raspberry Pis are like this.
 pub(crate) fn warnings(view: &View<'_>) -> Vec<Finding> {
-    let differs = |(name, host): (&NodeName, &Host)| {
-        let (kernel, packages) = mixed(host)?;
-        Some((name.clone(), kernel.to_owned(), packages.to_owned()))
-    };
-    let mut found: Vec<(Vec<NodeName>, String, String)> = Vec::new();
-    for (name, kernel, packages) in view.hosts.iter().filter_map(differs) {
-        match found.iter_mut().find(|(_, k, p)| (k, p) == (&kernel, &packages)) {
-            Some((names, ..)) => names.push(name),
-            None => found.push((vec![name], kernel, packages)),
-        }
-    }
-    let finding = |(nodes, kernel, packages): (Vec<NodeName>, String, String)| {
+    let groups = grouped(view.hosts.iter().filter_map(|(name, host)| Some((mixed(host)?, name.clone()))));
+    let finding = |((kernel, packages), nodes): ((&str, &str), Vec<NodeName>)| {
+        let effect =
+            format!("the swarm sees {kernel}, and may choose images that the engine there cannot run");
         Finding::new(
             &nodes,
-            format!(
-                "{packages} packages on an {kernel} kernel on {}: the swarm sees {kernel}, and may choose images \
-             that the engine there cannot run",
-                list(&nodes)
-            ),
+            format!("{packages} packages on an {kernel} kernel on {}: {effect}", list(&nodes)),
             HELP,
         )
     };
-    found.into_iter().map(finding).collect()
+    groups.into_iter().map(finding).collect()
 }
 
 #[cfg(test)]

@@ -1,9 +1,12 @@
 //! A host with what was read from it.
 
-use crate::cluster::Host;
-use crate::facts::{Facts, Inspection};
-use crate::inventory::model::{Inventory, Node, Role, Share};
+use std::net::IpAddr;
+
+use crate::cluster::{Finding, Host};
+use crate::facts::{Facts, Inspection, Interface};
+use crate::inventory::model::{Inventory, Node, Role, Share, ShareMount};
 use crate::inventory::sharing;
+use crate::resource::Key;
 
 /// One node that answered.
 #[derive(Debug, Clone, Copy)]
@@ -24,6 +27,11 @@ impl<'a> InspectedHost<'a> {
         &self.host.facts
     }
 
+    /// The interface that has an address.
+    pub(crate) fn interface_with(&self, address: IpAddr) -> Option<&'a Interface> {
+        self.facts().network.iter().find(|interface| interface.has(address))
+    }
+
     /// Whether the inventory makes the node a manager.
     pub fn is_manager(&self) -> bool {
         self.node.role == Role::Manager
@@ -34,12 +42,18 @@ impl<'a> InspectedHost<'a> {
         sharing::served(self.inventory, &self.node.name)
     }
 
+    /// Why the state of a resource is not known.
+    pub(crate) fn unread(&self, key: &Key) -> Option<Finding> {
+        self.host.observed.get(key)?.as_ref().err().map(Finding::unread)
+    }
+
+    /// The time in milliseconds since 1970 by this computer's clock, because the host's own clock may be wrong.
+    pub(crate) fn now_ms(&self) -> i64 {
+        self.facts().clock.unix_ms - self.host.clock_offset_ms
+    }
+
     /// The shares that this node mounts.
-    pub fn mounts(&self) -> impl Iterator<Item = &'a Share> {
-        let name = &self.node.name;
-        self.inventory
-            .shares
-            .iter()
-            .filter(move |share| share.mount.as_ref().is_some_and(|mount| mount.on.contains(name)))
+    pub fn mounts(&self) -> impl Iterator<Item = (&'a Share, &'a ShareMount)> {
+        sharing::mounts(self.inventory, &self.node.name)
     }
 }

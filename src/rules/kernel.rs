@@ -1,7 +1,6 @@
 //! Kernels that lack what a swarm or its shares need.
 
-use std::collections::BTreeMap;
-
+use super::grouped;
 use crate::cluster::{Finding, Host, View};
 use crate::facts::kernel_options::built_without;
 use crate::facts::{Facts, Support};
@@ -28,91 +27,54 @@ pub(crate) const NFS_SERVER: [&str; 2] = ["NFSD", "NFSD_V4"];
 pub(crate) fn missing_nfs(inventory: &Inventory, node: &Node, facts: &Facts) -> Vec<&'static str> {
     let client = mounts(inventory, &node.name).any(|(share, _)| !share.is_smb());
     let server = served(inventory, &node.name).next().is_some();
-    let needed = NFS_CLIENT
-        .map(|option| (option, client))
-        .into_iter()
-        .chain(NFS_SERVER.map(|option| (option, server)));
-    let lacks = |option: &str| {
-        matches!(facts.kernel.options.get(option), Some(Support::Missing | Support::ModuleMissing))
-    };
-    needed.filter(|(option, needed)| *needed && lacks(option)).map(|(option, _)| option).collect()
+    let needed = NFS_CLIENT.into_iter().filter(|_| client).chain(NFS_SERVER.into_iter().filter(|_| server));
+    needed.filter(|option| lacks(facts, option)).collect()
+}
+
+fn lacks(facts: &Facts, option: &str) -> bool {
+    matches!(facts.kernel.options.get(option), Some(Support::Missing | Support::ModuleMissing))
 }
 
 /// Reports nodes whose kernel lacks options for the NFS shares in the inventory.
 pub(crate) fn nfs_problems(view: &View<'_>) -> Vec<Finding> {
-    lacking(
-        view,
-        |node, host| missing_nfs(view.inventory, node, &host.facts),
-        |nodes, options| {
-            Finding::new(
-                &nodes,
-                format!(
-                    "the kernel of {} lacks {}: skep does not set up NFS there",
-                    list(&nodes),
-                    list(&options)
-                ),
-                "boot a kernel with NFS (Debian's and Armbian's have it), or remove the node from `shares`",
-            )
-        },
-    )
+    let help = "boot a kernel with NFS (Debian's and Armbian's have it), or remove the node from `shares`";
+    lacking(view, "skep does not set up NFS there", help, |node, host| {
+        missing_nfs(view.inventory, node, &host.facts)
+    })
 }
 
 /// Warns of features of a swarm that the nodes' kernels do not support.
 pub(crate) fn warnings(view: &View<'_>) -> Vec<Finding> {
     let about = |option: &'static str, lost: &str, help: &str| {
-        let missing = |host: &Host| {
-            matches!(host.facts.kernel.options.get(option), Some(Support::Missing | Support::ModuleMissing))
-        };
-        let lacks = |_: &Node, host: &Host| if missing(host) { vec![option] } else { Vec::new() };
-        lacking(view, lacks, |nodes, options| {
-            Finding::new(
-                &nodes,
-                format!("the kernel of {} lacks {}: {lost}", list(&nodes), list(&options)),
-                help,
-            )
-        })
+        lacking(view, lost, help, |_, host| Vec::from_iter(lacks(&host.facts, option).then_some(option)))
     };
     let vxlan = about("VXLAN", NO_VXLAN, "boot a kernel that has it");
     let ip_vs = about("IP_VS", NO_IP_VS, &format!("boot a kernel that has it, or {WITHOUT_IP_VS}"));
-    let controllers = lacking(
-        view,
-        |_, host| options_lacking(host),
-        |nodes, options| {
-            Finding::new(
-                &nodes,
-                format!(
-                    "the kernel of {} lacks {}: limits of containers do not work there, and no boot setting \
-                 changes that",
-                    list(&nodes),
-                    list(&options)
-                ),
-                "boot another kernel; `skep audit` names its package",
-            )
-        },
-    );
+    let lost = "limits of containers do not work there, and no boot setting changes that";
+    let controllers =
+        lacking(view, lost, "boot another kernel; `skep audit` names its package", options_lacking);
     [vxlan, ip_vs, controllers].concat()
 }
 
 /// One finding for all nodes whose kernels lack the same options.
 fn lacking(
     view: &View<'_>,
+    lost: &str,
+    help: &str,
     missing: impl Fn(&Node, &Host) -> Vec<&'static str>,
-    finding: impl Fn(Vec<NodeName>, Vec<String>) -> Finding,
 ) -> Vec<Finding> {
-    let mut groups: BTreeMap<Vec<&str>, Vec<NodeName>> = BTreeMap::new();
-    for (node, host) in view.seen() {
-        groups.entry(missing(node, host)).or_default().push(node.name.clone());
-    }
+    let mut groups = grouped(view.seen().map(|(node, host)| (missing(node, host), node.name.clone())));
     groups.remove(&Vec::new());
-    let configured = |options: Vec<&str>| options.iter().map(|option| format!("CONFIG_{option}")).collect();
-    groups.into_iter().map(|(options, nodes)| finding(nodes, configured(options))).collect()
+    let finding = |(options, nodes): (Vec<&str>, Vec<NodeName>)| {
+        let options: Vec<_> = options.iter().map(|option| format!("CONFIG_{option}")).collect();
+        Finding::new(&nodes, format!("the kernel of {} lacks {}: {lost}", list(&nodes), list(&options)), help)
+    };
+    groups.into_iter().map(finding).collect()
 }
 
 /// The options that a host's kernel was built without, for each controller that it lacks. No boot setting can enable
 /// these controllers.
-fn options_lacking(host: &Host) -> Vec<&'static str> {
-    let Some(observed) = host.boot() else {
-        return Vec::new();
-    };
-    observed.missing.iter().filter_map(|name| built_without(&host.facts.kernel.options, name)).collect()
+fn options_lacking(_: &Node, host: &Host) -> Vec<&'static str> {
+    let missing = host.boot().into_iter().flat_map(|boot| &boot.missing);
+    missing.filter_map(|name| built_without(&host.facts.kernel.options, name)).collect()
 }

@@ -7,8 +7,7 @@ use crate::inventory::model::Node;
 
 /// One warning for each moved node, with the line of the inventory to change.
 pub(crate) fn warnings(view: &View<'_>) -> Vec<Finding> {
-    let nodes = view.inventory.nodes.iter();
-    nodes.filter_map(|node| warning(view, node, view.hosts.get(&node.name)?)).collect()
+    view.seen().filter_map(|(node, host)| warning(view, node, host)).collect()
 }
 
 fn warning(view: &View<'_>, node: &Node, host: &Host) -> Option<Finding> {

@@ -12,7 +12,8 @@ use crate::facts::Facts;
 use crate::facts::inspection::network::Route;
 use crate::inventory::model::{NodeName, Swarm};
 use crate::rules::engine_options::{self, Options};
-use crate::subnets::{Purpose, Taken, overlap};
+use crate::subnets::{Purpose, Taken, overlap, v4};
+use crate::words::list;
 
 /// The option of the engine that names its pools.
 const OPTION: &str = "default-address-pools";
@@ -45,13 +46,9 @@ pub(crate) enum Trouble {
 /// Warns of problems with the pools, before anything is changed.
 pub(crate) fn warnings(view: &View<'_>) -> Vec<Finding> {
     let mut warnings: Vec<Finding> = Vec::new();
-    for node in &view.inventory.nodes {
-        let Some(host) = view.hosts.get(&node.name) else { continue };
-        let Some((_, found)) =
-            of_engine(view, &node.name, host).filter(|(what, _)| *what != Trouble::NoFurther)
-        else {
-            continue;
-        };
+    for (node, host) in view.seen() {
+        let trouble = of_engine(view, &node.name, host).filter(|(what, _)| *what != Trouble::NoFurther);
+        let Some((_, found)) = trouble else { continue };
         match warnings.iter_mut().find(|known| known.message == found.message) {
             Some(known) => known.nodes.extend(found.nodes),
             None => warnings.push(found),
@@ -70,13 +67,10 @@ pub(crate) fn of_engine(view: &View<'_>, name: &NodeName, host: &Host) -> Option
     let needed = usize::from(!has("docker0") && !chosen) + usize::from(!has(GATEWAY));
     let avoided = avoided_by_engine(&host.facts);
     let is_room = |wanted| avoided.leave_room(&pools, wanted);
-    let found = |trouble, message: String| {
-        let finding = Finding::of(name, message, engine_remedy(view));
-        Some((trouble, finding))
-    };
+    let found = |trouble, message: String| Some((trouble, Finding::of(name, message, engine_remedy(view))));
     let whose = if written { format!("`{OPTION}`") } else { "Docker's own address pools".to_owned() };
     if !is_room(needed.max(1)) {
-        let routes = list(on_links(&host.facts, &pools));
+        let routes = list(&on_links(&host.facts, &pools).collect::<Vec<_>>());
         let why = match routes.is_empty() {
             true => format!("too few networks fit into {whose}"),
             false => format!("no network of {whose} is free, because of the routes to {routes}"),
@@ -154,16 +148,12 @@ fn read(pools: &Value) -> Option<Vec<(Ipv4Net, u8)>> {
 /// What an engine avoids when it looks for a free network: networks that the host is directly connected to, and name
 /// servers (moby, libnetwork/netutils). It ignores routes through a router.
 fn avoided_by_engine(facts: &Facts) -> Taken {
-    let links = facts.routes().iter().filter(|route| route.router.is_none() && !route.is_default());
-    let links = links.filter_map(net);
-    links.chain(facts.name_servers().map(IpNet::from)).collect()
+    direct(facts).filter_map(net).chain(facts.name_servers().map(IpNet::from)).collect()
 }
 
 /// The networks that the host is directly connected to and that overlap these pools, except for container networks.
 fn on_links(facts: &Facts, pools: &[(Ipv4Net, u8)]) -> impl Iterator<Item = String> {
-    let links = facts.routes().iter().filter(|route| route.router.is_none() && !route.is_default());
-    let links = links.filter(|route| !is_containers(&route.link));
-    links.filter_map(|route| {
+    direct(facts).filter(|route| !is_containers(&route.link)).filter_map(|route| {
         let net = v4(&net(route)?)?;
         pools.iter().any(|(pool, _)| overlap(pool, &net)).then(|| format!("{net} at {}", route.link))
     })
@@ -181,6 +171,11 @@ fn neighbours(facts: &Facts) -> impl Iterator<Item = (Ipv4Net, String)> {
         .chain(servers.filter_map(|server| Some((v4(&server.into())?, format!("the name server {server}")))))
 }
 
+/// The routes to networks that the host is directly connected to.
+fn direct(facts: &Facts) -> impl Iterator<Item = &Route> {
+    facts.routes().iter().filter(|route| route.router.is_none() && !route.is_default())
+}
+
 /// Whether a route is a default route. Tunnels that take all traffic often have two routes instead, one for each half
 /// of all addresses.
 fn is_catch_all(route: &Route) -> bool {
@@ -190,13 +185,6 @@ fn is_catch_all(route: &Route) -> bool {
 
 fn net(route: &Route) -> Option<IpNet> {
     IpNet::new(route.to.0, route.to.1).ok()
-}
-
-fn v4(net: &IpNet) -> Option<Ipv4Net> {
-    match net {
-        IpNet::V4(v4) => Some(v4.trunc()),
-        IpNet::V6(_) => None,
-    }
 }
 
 /// All networks and addresses that are in use on any host, and the addresses of all nodes.
@@ -264,10 +252,6 @@ fn none_free(what: &str) -> String {
         "no private network is left for {what}: the routes of the nodes cover them all. Let the VPN route only the networks that \
          it needs; `ip route` shows its routes"
     )
-}
-
-fn list(items: impl Iterator<Item = String>) -> String {
-    crate::words::list(&items.collect::<Vec<_>>())
 }
 
 #[cfg(test)]

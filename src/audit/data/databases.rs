@@ -1,11 +1,11 @@
 //! Whether databases are on a local disk.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
-use crate::audit::{Check, CheckInput, Family};
-use crate::cluster::Finding;
+use crate::audit::{Check, CheckInput, Family, Finding};
 use crate::facts::inspection::nfs::databases::Database;
 use crate::inventory::model::NodeName;
+use crate::rules::grouped;
 use crate::words::list;
 
 pub(in crate::audit) const DATABASES: Check = Check {
@@ -23,12 +23,9 @@ pub(in crate::audit) const DATABASES: Check = Check {
 };
 
 fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
-    let mut databases: BTreeMap<&str, Vec<(&NodeName, &Database)>> = BTreeMap::new();
-    for subject in case.subjects() {
-        for database in &subject.inspection.nfs.databases {
-            databases.entry(&database.source).or_default().push((&subject.node.name, database));
-        }
-    }
+    let databases = grouped(case.subjects().flat_map(|subject| {
+        subject.nfs().databases.iter().map(move |database| (&database.source, (&subject.node.name, database)))
+    }));
     databases.into_values().map(|users| judge(&users)).collect()
 }
 
@@ -36,21 +33,15 @@ fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
 fn judge(users: &[(&NodeName, &Database)]) -> Finding {
     let mut nodes: Vec<NodeName> = users.iter().map(|(node, _)| (*node).clone()).collect();
     nodes.dedup();
-    let mut names: Vec<_> = users.iter().map(|(_, database)| format!("`{}`", database.name)).collect();
-    names.sort_unstable();
-    names.dedup();
-    let (names, path) = (list(&names), users[0].1.path.display());
+    let names: BTreeSet<_> = users.iter().map(|(_, database)| format!("`{}`", database.name)).collect();
+    let database = format!("the database {} of {}", users[0].1.path.display(), list(&Vec::from_iter(names)));
     let finding = match nodes.len() {
-        1 => Finding::warning(format!(
-            "the database {path} of {names} is on a network share, where locks are unreliable"
-        )),
-        _ => Finding::error(format!(
-            "the database {path} of {names} is open on several nodes, which may damage it"
-        )),
+        1 => Finding::warning(format!("{database} is on a network share, where locks are unreliable")),
+        _ => Finding::error(format!("{database} is open on several nodes, which may damage it")),
     };
-    let seen = users.iter().fold(finding, |finding, (node, database)| {
-        finding.seen(format!("/proc/{}/fd on {node}", database.pid), &database.source)
-    });
+    let seen = finding.seen_all(
+        users.iter().map(|(node, open)| (format!("/proc/{}/fd on {node}", open.pid), &open.source)),
+    );
     let remedy = format!(
         "use a local volume for it, and name its node: `placement: {{constraints: [node.labels.skep.node == {}]}}`",
         nodes[0]

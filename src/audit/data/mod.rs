@@ -1,16 +1,12 @@
 //! Files that services would lose or spoil.
 
-mod databases;
-mod moved;
-mod replaced;
+pub(super) mod databases;
+pub(super) mod moved;
+pub(super) mod replaced;
 #[cfg(test)]
 mod tests;
 
 use std::path::Path;
-
-pub(super) use databases::DATABASES;
-pub(super) use moved::MOVED;
-pub(super) use replaced::REPLACED;
 
 /// Paths that belong to each host itself. Services read them, or reach the host through them, and keep nothing there.
 const OF_THE_HOST: &[&str] = &[

@@ -6,10 +6,10 @@ use serde_json::Value;
 
 use super::is_of_the_host;
 use crate::audit::services::Services;
-use crate::audit::{Check, CheckInput, Family};
-use crate::cluster::Finding;
+use crate::audit::{Check, CheckInput, Family, Finding};
 use crate::cluster::NODE_LABEL;
 use crate::inventory::model::NodeName;
+use crate::rules::or_ok;
 use crate::stack::convert::NAMESPACE;
 use crate::stack::local_files::{advice, local_volumes, moves_between, written_paths};
 use crate::words::list;
@@ -32,20 +32,14 @@ pub(in crate::audit) const MOVED: Check = Check {
 const SERVICES: &str = "GET /services";
 
 fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
-    let services = match case.services {
-        None => return Vec::new(),
-        Some(Err(cause)) => {
-            let unknown = Finding::unknown("the services could not be read").seen(SERVICES, cause);
-            return vec![unknown.about([])];
+    match case.services {
+        Some(Err(cause)) => vec![Finding::unknown("the services could not be read").seen(SERVICES, cause)],
+        Some(Ok(swarm)) if !swarm.services.is_empty() => {
+            let found = swarm.services.iter().filter_map(|service| judge(case, swarm, service));
+            or_ok(found, || Finding::ok("no service leaves files behind when it moves"))
         }
-        Some(Ok(services)) => services,
-    };
-    let mut verdicts: Vec<_> =
-        services.services.iter().filter_map(|service| judge(case, services, service)).collect();
-    if verdicts.is_empty() && !services.services.is_empty() {
-        verdicts.push(Finding::ok("no service leaves files behind when it moves").about([]));
+        _ => Vec::new(),
     }
-    verdicts
 }
 
 fn judge(case: &CheckInput<'_>, services: &Services, service: &Value) -> Option<Finding> {

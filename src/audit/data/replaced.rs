@@ -1,8 +1,7 @@
 //! Whether containers see the current version of the files that they bind.
 
 use super::is_of_the_host;
-use crate::audit::{Check, Family};
-use crate::cluster::Finding;
+use crate::audit::{Check, Family, Finding};
 use crate::facts::inspection::nfs::kept::Kept;
 use crate::rules::nfs::containers::restart;
 
@@ -23,20 +22,13 @@ pub(in crate::audit) const REPLACED: Check = Check {
 fn judge(replaced: &Kept) -> Finding {
     let Kept { id, name, source, from, gone, .. } = replaced;
     let path = from.display();
+    let old = format!("`{name}` still sees the old {path}, which was replaced after it started");
     let finding = match gone {
         true => Finding::warning(format!("`{name}` cannot start again, because {path} was deleted"))
             .remedy(format!("create {path} again")),
-        false => {
-            let message = format!("`{name}` still sees the old {path}, which was replaced after it started");
-            match is_of_the_host(from) {
-                true => Finding::note(message),
-                false => Finding::warning(message),
-            }
-        }
+        false if is_of_the_host(from) => Finding::note(old),
+        false => Finding::warning(old),
     };
     let finding = finding.seen(format!("the mounts of container {id}"), source).remedy(restart(replaced));
-    match gone {
-        true => finding,
-        false => finding.remedy("to avoid this, bind the folder that it is in"),
-    }
+    finding.remedies((!gone).then_some("to avoid this, bind the folder that it is in"))
 }

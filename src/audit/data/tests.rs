@@ -2,6 +2,9 @@
 
 use serde_json::{Value, json};
 
+use super::databases::DATABASES;
+use super::moved::MOVED;
+use super::replaced::REPLACED;
 use super::*;
 use crate::audit::services::Services;
 use crate::audit::world::{Audited, cluster};

@@ -6,10 +6,9 @@ use std::net::IpAddr;
 use serde_json::Value;
 
 use super::{FILE, UNIT, is_installed, restart};
-use crate::audit::{Check, Family};
-use crate::cluster::Finding;
-use crate::rules::InspectedHost;
+use crate::audit::{Check, Family, Finding, InspectedHost};
 use crate::rules::engine_options::{self, Options};
+use crate::rules::joined_or;
 
 pub(in crate::audit) const HOSTS: Check = Check {
     id: "engine-hosts",
@@ -90,19 +89,12 @@ pub(in crate::audit) const GROUP: Check = Check {
 fn users(subject: &InspectedHost<'_>, group: &[String]) -> Finding {
     let wanted = &subject.inventory.engine.group;
     let others: Vec<&str> = group.iter().filter(|user| !wanted.contains(user)).map(String::as_str).collect();
-    let seen = |finding: Finding| {
-        finding.seen(
-            "/etc/group",
-            format!("docker: {}", if group.is_empty() { "nobody".to_owned() } else { group.join(", ") }),
-        )
-    };
-    if others.is_empty() {
-        return seen(Finding::ok("the inventory lists all users in the group docker"));
-    }
     let are = if others.len() == 1 { "is" } else { "are" };
-    seen(Finding::note(format!(
-        "{} {are} in the group docker, and can do whatever root can",
-        others.join(", ")
-    )))
-    .remedy(format!("if this is not intended, on {}: `gpasswd -d {} docker`", subject.node.name, others[0]))
+    let message = format!("{} {are} in the group docker, and can do whatever root can", others.join(", "));
+    let finding = match others.first() {
+        None => Finding::ok("the inventory lists all users in the group docker"),
+        Some(user) => Finding::note(message)
+            .remedy(format!("if this is not intended, on {}: `gpasswd -d {user} docker`", subject.node.name)),
+    };
+    finding.seen("/etc/group", format!("docker: {}", joined_or(group, "nobody")))
 }

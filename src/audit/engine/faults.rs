@@ -1,10 +1,10 @@
 //! Known faults of single releases of the engine and of containerd.
 
 use super::{INFO, options};
-use crate::audit::{Check, Family};
-use crate::cluster::Finding;
+use crate::audit::packages::STATUS;
+use crate::audit::{Check, Family, Finding, InspectedHost};
 use crate::plan::upgrade::known::{faults, release};
-use crate::rules::InspectedHost;
+use crate::rules::or_ok;
 
 pub(in crate::audit) const FAULTS: Check = Check {
     id: "engine-faults",
@@ -21,11 +21,8 @@ pub(in crate::audit) const FAULTS: Check = Check {
 fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let Some(version) = subject.host.engine().map(|running| &running.version) else { return Vec::new() };
     let warning = |(fault, help)| Finding::warning(format!("Docker {version} {fault}")).remedy(help);
-    let mut found: Vec<_> =
-        release(version).into_iter().flat_map(faults).map(warning).chain(few_files(subject)).collect();
-    if found.is_empty() {
-        found.push(Finding::ok(format!("skep knows no fault of Docker {version}")));
-    }
+    let found = release(version).into_iter().flat_map(faults).map(warning).chain(few_files(subject));
+    let found = or_ok(found, || Finding::ok(format!("skep knows no fault of Docker {version}")));
     found.into_iter().map(|one| one.seen(INFO, format!("ServerVersion {version}"))).collect()
 }
 
@@ -34,7 +31,7 @@ fn few_files(subject: &InspectedHost<'_>) -> Option<Finding> {
     let is_set = options(subject).get("default-ulimits").is_some_and(|limits| limits.get("nofile").is_some());
     (release(version)? >= (2, 1, 5) && !is_set).then(|| {
         Finding::note("containers may open only 1,024 files: too few for some databases and proxies")
-            .seen("/var/lib/dpkg/status", format!("containerd.io {version}"))
+            .seen(STATUS, format!("containerd.io {version}"))
             .remedy("write `ulimits: {nofile: 65536}` in such a service")
     })
 }

@@ -1,9 +1,8 @@
 //! What the engine reports about itself: limits, confinement, registries, warnings.
 
 use super::INFO;
-use crate::audit::{Check, Family};
-use crate::cluster::Finding;
-use crate::rules::InspectedHost;
+use crate::audit::{Check, Family, Finding, InspectedHost};
+use crate::rules::{joined_or, or_ok};
 
 pub(in crate::audit) const CGROUPS: Check = Check {
     id: "engine-cgroups",
@@ -78,10 +77,7 @@ pub(in crate::audit) const REGISTRIES: Check = Check {
 fn registries(subject: &InspectedHost<'_>) -> Option<Finding> {
     let list = &subject.host.engine()?.settings.insecure_registries;
     let finding = match list.iter().find(|entry| entry.ends_with("/0")) {
-        _ if list.is_empty() => {
-            let finding = Finding::ok("images come over verified TLS only");
-            return Some(finding.seen(INFO, "no insecure registries"));
-        }
+        _ if list.is_empty() => Finding::ok("images come over verified TLS only"),
         Some(all) => Finding::warning(format!(
             "images from anywhere ({all}) may be forged: the engine does not verify TLS"
         ))
@@ -94,7 +90,7 @@ fn registries(subject: &InspectedHost<'_>) -> Option<Finding> {
             list.join(", ")
         )),
     };
-    Some(finding.seen(INFO, format!("insecure registries: {}", list.join(", "))))
+    Some(finding.seen(INFO, format!("insecure registries: {}", joined_or(list, "none"))))
 }
 
 pub(in crate::audit) const WARNINGS: Check = Check {
@@ -114,15 +110,10 @@ fn warnings(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let plain = all.map(|warning| warning.strip_prefix("WARNING:").unwrap_or(warning).trim());
     let plain = plain.filter(|warning| !warning.is_empty() && !warning.contains("API is accessible"));
     let (networks, limits): (Vec<_>, Vec<_>) = plain.partition(|warning| is_about_networks(warning));
-    let mut judged: Vec<Finding> = networks.into_iter().map(network).collect();
-    if !limits.is_empty() {
-        let note = Finding::note(format!("the engine reports: {}", brief(&limits)));
-        judged.push(limits.iter().fold(note, |note, warning| note.seen(INFO, *warning)));
-    }
-    if judged.is_empty() {
-        judged.push(Finding::ok("the engine reports no problems").seen(INFO, "no Warnings"));
-    }
-    judged
+    let note = Finding::note(format!("the engine reports: {}", brief(&limits)));
+    let note = (!limits.is_empty()).then(|| note.seen_all(limits.iter().map(|warning| (INFO, warning))));
+    let ok = || Finding::ok("the engine reports no problems").seen(INFO, "no Warnings");
+    or_ok(networks.into_iter().map(network).chain(note), ok)
 }
 
 fn is_about_networks(warning: &str) -> bool {

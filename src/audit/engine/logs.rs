@@ -3,9 +3,7 @@
 use serde_json::Value;
 
 use super::{INFO, WHERE, flag, options, source_of};
-use crate::audit::{Check, Family};
-use crate::cluster::Finding;
-use crate::rules::InspectedHost;
+use crate::audit::{Check, Family, Finding, InspectedHost};
 
 /// With less free space than this, unlimited logs fill the disk within weeks.
 const SMALL: u64 = 16 << 30;
@@ -26,13 +24,9 @@ pub(in crate::audit) const LOGS: Check = Check {
 fn logs(subject: &InspectedHost<'_>) -> Finding {
     let options = options(subject);
     let named = options.get("log-driver").and_then(Value::as_str);
-    let running = subject
-        .host
-        .engine()
-        .map(|running| running.settings.log_driver.as_str())
-        .filter(|driver| !driver.is_empty());
+    let running = subject.host.engine().map(|running| running.settings.log_driver.as_str());
     // The inventory counts more than the running engine, because `skep up` will apply it.
-    let (driver, place) = match (named, running) {
+    let (driver, place) = match (named, running.filter(|driver| !driver.is_empty())) {
         (Some(named), _) => (named, source_of(subject, "log-driver")),
         (None, Some(running)) => (running, INFO.into()),
         (None, None) => ("json-file", "Docker's default".into()),

@@ -1,35 +1,24 @@
 //! The engine of each host: whether it runs, its options, and where its data are.
 
-mod access;
-mod faults;
-mod info;
-mod logs;
-mod networks;
-mod options;
-mod packages;
-mod pools;
-mod state;
-mod storage;
+pub(super) mod access;
+pub(super) mod faults;
+pub(super) mod info;
+pub(super) mod logs;
+pub(super) mod networks;
+pub(super) mod options;
+pub(super) mod packages;
+pub(super) mod pools;
+pub(super) mod state;
+pub(super) mod storage;
 
 use std::borrow::Cow;
 
-use crate::cluster::Finding;
-use crate::host::Fault;
 use crate::inventory::model::NodeName;
-use crate::resource::{Key, Observed, daemon};
+use crate::resource::daemon;
 use crate::rules::InspectedHost;
 use crate::rules::engine_options::{self, Options};
 
-pub(super) use access::{GROUP, HOSTS};
-pub(super) use faults::FAULTS;
-pub(super) use info::{CGROUPS, REGISTRIES, SECURITY, WARNINGS};
-pub(super) use logs::LOGS;
-pub(super) use networks::{FIREWALL, NETWORKS, addresses};
-pub(super) use options::OPTIONS;
-pub(super) use packages::{PACKAGES, VERSION, VERSIONS};
-pub(super) use pools::POOLS;
-pub(super) use state::{BOOT, ENGINE, MOUNTS};
-pub(super) use storage::{DRIVER, PLACE};
+pub(super) use networks::addresses;
 
 /// The file of the engine's options.
 const FILE: &str = daemon::FILE;
@@ -46,15 +35,6 @@ const WHERE: &str = "`systemctl cat docker` shows the file";
 /// Whether the host has an engine, running or not.
 fn is_installed(subject: &InspectedHost<'_>) -> bool {
     subject.facts().engine.is_installed()
-}
-
-/// The file of options, as plans see it. `None` if it was not read.
-fn file<'a>(subject: &InspectedHost<'a>) -> Option<Result<&'a daemon::Observed, &'a Fault>> {
-    match subject.host.observed.get(&Key::Daemon(()))? {
-        Ok(Observed::Daemon(observed)) => Some(Ok(observed)),
-        Ok(_) => None,
-        Err(fault) => Some(Err(fault)),
-    }
 }
 
 /// The options that the engine has after `skep up`: by its command line, the inventory or the file.
@@ -100,15 +80,6 @@ pub(super) fn without_name<'a>(message: &'a str, name: &NodeName) -> &'a str {
 /// The command that makes the engine read its options again.
 fn restart(subject: &InspectedHost<'_>) -> String {
     format!("on {}: `systemctl restart docker` (restarts its containers)", subject.node.name)
-}
-
-/// The finding about something that could not be read.
-fn unread(fault: &Fault) -> Finding {
-    let finding = Finding::unknown(format!("{} cannot be read", fault.what)).seen(&fault.what, &fault.cause);
-    match &fault.help {
-        Some(help) => finding.remedy(help),
-        None => finding,
-    }
 }
 
 #[cfg(test)]

@@ -1,16 +1,15 @@
 //! The engine's own networks and its packet filter.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use ipnet::IpNet;
 use serde_json::Value;
 
 use super::{flag, options, removal, source_of};
-use crate::audit::{Check, CheckInput, Family};
-use crate::cluster::Finding;
+use crate::audit::{Check, CheckInput, Family, Finding, InspectedHost};
 use crate::cluster::advertise;
 use crate::inventory::model::NodeName;
-use crate::rules::InspectedHost;
 use crate::rules::engine_options::Options;
 use crate::rules::pools;
 
@@ -50,15 +49,12 @@ fn networks(
     let options = options(subject);
     let networks: Vec<_> = named(&options).collect();
     let first = networks.first()?;
-    let hit = |(_, net, _): &&(&str, IpNet, bool)| nodes.iter().any(|(_, ip)| net.contains(ip));
-    let Some((option, net, at_once)) = networks.iter().filter(hit).max_by_key(|(.., at_once)| *at_once)
-    else {
-        return Some(
-            Finding::ok("the engine's networks contain no node's address")
-                .seen(source_of(subject, first.0), format!("{}: {}", first.0, first.1)),
-        );
+    let hits =
+        networks.iter().filter_map(|named| Some((named, nodes.iter().find(|(_, ip)| named.1.contains(ip))?)));
+    let Some(((option, net, at_once), (name, ip))) = hits.max_by_key(|((.., at_once), _)| *at_once) else {
+        let ok = Finding::ok("the engine's networks contain no node's address");
+        return Some(ok.seen(source_of(subject, first.0), format!("{}: {}", first.0, first.1)));
     };
-    let (name, ip) = nodes.iter().find(|(_, ip)| net.contains(ip))?;
     let message = format!(
         "`{option}` is {net}, which contains {name}'s address {ip}: this host cannot reach that \
                  node"
@@ -71,24 +67,15 @@ fn networks(
 
 /// The addresses of all nodes, from the inventory and from the hosts.
 pub(in crate::audit) fn addresses(case: &CheckInput<'_>) -> Vec<(NodeName, IpAddr)> {
-    let nodes = case.inventory().nodes.iter();
-    let mut addresses: Vec<(NodeName, IpAddr)> = nodes
-        .flat_map(|node| {
-            let named = node.address.parse().ok().into_iter().chain(node.advertise);
-            let host = case.view.hosts.get(&node.name);
-            let own =
-                host.into_iter().flat_map(|host| advertise::own(&host.facts.network)).map(|net| net.addr());
-            named.chain(own).map(|ip| (node.name.clone(), ip)).collect::<Vec<_>>()
-        })
-        .collect();
-    let mut seen = Vec::new();
-    addresses.retain(|(_, ip)| {
-        !ip.is_loopback() && !seen.contains(ip) && {
-            seen.push(*ip);
-            true
-        }
+    let addresses = case.inventory().nodes.iter().flat_map(|node| {
+        let own =
+            case.view.hosts.get(&node.name).into_iter().flat_map(|host| advertise::own(&host.facts.network));
+        let all =
+            node.address.parse().ok().into_iter().chain(node.advertise).chain(own.map(|net| net.addr()));
+        all.map(|ip| (node.name.clone(), ip))
     });
-    addresses
+    let mut seen = BTreeSet::new();
+    addresses.filter(|(_, ip)| !ip.is_loopback() && seen.insert(*ip)).collect()
 }
 
 pub(in crate::audit) const FIREWALL: Check = Check {
@@ -126,10 +113,11 @@ fn firewall(subject: &InspectedHost<'_>) -> Finding {
     }
     let uses_iptables = options.get("firewall-backend").is_none_or(|backend| backend == "iptables");
     if subject.inspection.engine.rules_missing && uses_iptables && subject.host.engine().is_some() {
-        return Finding::error("the engine's rules are gone from the packet filter: containers have no network")
-.seen("iptables -t nat -S", "no chain DOCKER")
-.remedy(super::restart(subject))
-.remedy("take `flush ruleset` out of /etc/nftables.conf, and use `systemctl reload nftables`, not `restart`");
+        let gone = "the engine's rules are gone from the packet filter: containers have no network";
+        let keep = "remove `flush ruleset` from /etc/nftables.conf, and use \
+            `systemctl reload nftables`, not `restart`";
+        let finding = Finding::error(gone).seen("iptables -t nat -S", "no chain DOCKER");
+        return finding.remedy(super::restart(subject)).remedy(keep);
     }
     match off("userland-proxy") {
         true => seen(

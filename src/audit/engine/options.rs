@@ -2,16 +2,13 @@
 
 use std::path::Path;
 
-use serde_json::{Map, Value};
-
-use super::{FILE, INFO, UNIT, WHERE, configured_in, file, flag, is_installed, removal, restart, unread};
-use crate::audit::{Check, Family};
-use crate::cluster::Finding;
+use super::{FILE, INFO, UNIT, WHERE, configured_in, flag, is_installed, removal, restart};
+use crate::audit::{Check, Family, Finding, InspectedHost};
 use crate::mask::masked;
-use crate::resource::Kind;
-use crate::resource::daemon::{Daemon, Desired, Observed, swarm};
-use crate::rules::InspectedHost;
-use crate::rules::engine_options;
+use crate::resource::daemon::{Change, Daemon, Desired, Observed, swarm};
+use crate::resource::{self, Key, Kind};
+use crate::rules::engine_options::{self, Options};
+use crate::rules::joined_or;
 
 pub(in crate::audit) const OPTIONS: Check = Check {
     id: "engine-options",
@@ -32,20 +29,29 @@ pub(in crate::audit) const OPTIONS: Check = Check {
 };
 
 fn options(subject: &InspectedHost<'_>) -> Option<Finding> {
-    let observed = match file(subject)? {
-        Ok(observed) => observed,
-        Err(fault) => return Some(unread(fault)),
+    let key = Key::Daemon(());
+    let Ok(resource::Observed::Daemon(observed)) = subject.host.observed.get(&key)? else {
+        return subject.unread(&key);
     };
-    let wanted = &subject.inventory.engine.options;
-    if let Err(problem) = Daemon::diff(&Desired { options: wanted.clone(), ..Desired::default() }, observed) {
-        return Some(Finding::error(problem.message).seen(FILE, excerpt(observed)).remedy(problem.help));
-    }
+    // The resource is asked itself, because a plan leaves out this step if the options would stop the engine.
+    let desired = Desired { options: subject.inventory.engine.options.clone(), ..Desired::default() };
+    let change = match Daemon::diff(&desired, observed) {
+        Ok(change) => change,
+        Err(problem) => return Some(Finding::refused(problem).seen(FILE, excerpt(observed))),
+    };
+    let there = &engine_options::in_file(subject.host);
     let finding = refused_by_swarm(subject)
         .or_else(|| set_twice(subject))
-        .or_else(|| unknown(observed))
-        .or_else(|| moved_data(subject, observed))
-        .or_else(|| lacking(subject, observed, wanted));
-    Some(finding.or_else(|| stale(subject, observed)).unwrap_or_else(|| well(observed)))
+        .or_else(|| unknown(there))
+        .or_else(|| moved_data(subject, there))
+        .or_else(|| lacking(subject, there, change?))
+        .or_else(|| observed.stale.then(|| stale(subject)));
+    let ok = if there.is_empty() {
+        "the engine has no options of its own"
+    } else {
+        "the engine's options are good"
+    };
+    Some(finding.unwrap_or_else(|| Finding::ok(ok).seen(FILE, names(there))))
 }
 
 /// The number of characters of a line that are shown.
@@ -55,7 +61,7 @@ const LONGEST: usize = 100;
 /// because it may contain logins.
 fn excerpt(observed: &Observed) -> String {
     let text = observed.text.as_deref().unwrap_or_default();
-    match serde_json::from_str::<Map<String, Value>>(text) {
+    match serde_json::from_str::<Options>(text) {
         Err(error) => {
             let line = text.lines().nth(error.line().saturating_sub(1)).unwrap_or_default();
             let line: String = masked(line.trim()).chars().take(LONGEST).collect();
@@ -66,23 +72,17 @@ fn excerpt(observed: &Observed) -> String {
 }
 
 /// A `data-root` with which the engine will not find its data at its next start.
-fn moved_data(subject: &InspectedHost<'_>, observed: &Observed) -> Option<Finding> {
-    let options = observed.options().ok()?;
-    let next = Path::new(options.get("data-root")?.as_str()?);
-    let now = Path::new(&subject.host.engine()?.settings.root);
-    let differs = now.is_absolute() && next != now;
-    differs.then(|| {
-        let (next, now) = (next.display(), now.display());
-        Finding::warning(format!(
-            "after its next start the engine looks for its data in {next}, but they are in {now}"
-        ))
-        .seen(FILE, format!("data-root: {next}"))
-        .seen(INFO, format!("DockerRootDir {now}"))
-        .remedy(format!(
-            "on {}: `systemctl stop docker docker.socket && cp -a {now}/. {next}/ && systemctl start \
-             docker`, or remove `data-root` again",
-            subject.node.name
-        ))
+fn moved_data(subject: &InspectedHost<'_>, options: &Options) -> Option<Finding> {
+    let (next, now) = (options.get("data-root")?.as_str()?, &subject.host.engine()?.settings.root);
+    let message =
+        format!("after its next start the engine looks for its data in {next}, but they are in {now}");
+    let copy =
+        format!("systemctl stop docker docker.socket && cp -a {now}/. {next}/ && systemctl start docker");
+    (now.starts_with('/') && Path::new(next) != Path::new(now)).then(|| {
+        Finding::warning(message)
+            .seen(FILE, format!("data-root: {next}"))
+            .seen(INFO, format!("DockerRootDir {now}"))
+            .remedy(format!("on {}: `{copy}`, or remove `data-root` again", subject.node.name))
     })
 }
 
@@ -124,71 +124,34 @@ fn set_twice(subject: &InspectedHost<'_>) -> Option<Finding> {
 }
 
 /// An option that dockerd does not know and refuses to start with.
-fn unknown(observed: &Observed) -> Option<Finding> {
-    let options = observed.options().ok()?;
+fn unknown(options: &Options) -> Option<Finding> {
     let name = options.keys().find(|name| !KNOWN.contains(&name.as_str()))?;
     let help =
         format!("correct or remove `{name}` in {FILE}; `dockerd --validate` (from 23.0 on) checks the file");
-    Some(
-        Finding::warning(format!(
-            "skep does not know the option `{name}`, and dockerd does not start with an unknown option"
-        ))
-        .seen(FILE, name)
-        .remedy(help),
-    )
+    let message =
+        format!("skep does not know the option `{name}`, and dockerd does not start with an unknown option");
+    Some(Finding::warning(message).seen(FILE, name).remedy(help))
 }
 
-fn lacking(subject: &InspectedHost<'_>, observed: &Observed, wanted: &Map<String, Value>) -> Option<Finding> {
-    let there = observed.options().ok()?;
-    let lacks: Vec<&str> = wanted
-        .iter()
-        .filter(|(name, value)| !includes(there.get(*name), value))
-        .map(|(name, _)| name.as_str())
-        .collect();
-    if lacks.is_empty() {
-        return None;
-    }
-    let message = format!("{FILE} lacks options that the inventory wants: {}", lacks.join(", "));
+/// The options that the change of the file adds or replaces.
+fn lacking(subject: &InspectedHost<'_>, there: &Options, change: Change) -> Option<Finding> {
+    let mut lacks: Options = serde_json::from_str(&change.after?).ok()?;
+    lacks.retain(|name, value| there.get(name) != Some(value));
+    let message = format!("{FILE} lacks options that the inventory wants: {}", names(&lacks));
     let finding = if is_installed(subject) { Finding::warning(message) } else { Finding::note(message) };
-    Some(finding.seen(FILE, names(&there)).remedy("`skep up` adds them"))
+    (!lacks.is_empty()).then(|| finding.seen(FILE, names(there)).remedy("`skep up` adds them"))
 }
 
-/// Whether an option has the wanted value. Objects are compared key by key, because they are merged.
-fn includes(there: Option<&Value>, wanted: &Value) -> bool {
-    match (there, wanted) {
-        (Some(Value::Object(there)), Value::Object(wanted)) => {
-            wanted.iter().all(|(name, value)| includes(there.get(name), value))
-        }
-        (there, wanted) => there == Some(wanted),
-    }
-}
-
-fn stale(subject: &InspectedHost<'_>, observed: &Observed) -> Option<Finding> {
-    observed.stale.then(|| {
-        Finding::warning(format!(
-            "the engine does not use all options in {FILE} yet: the file changed after the engine started"
-        ))
-        .seen(FILE, "was written after the engine started")
-        .remedy(restart(subject))
-    })
-}
-
-fn well(observed: &Observed) -> Finding {
-    match observed.options() {
-        Ok(options) if !options.is_empty() => {
-            Finding::ok("the engine's options are good").seen(FILE, names(&options))
-        }
-        _ => Finding::ok("the engine has no options of its own").seen(FILE, "has no options"),
-    }
+fn stale(subject: &InspectedHost<'_>) -> Finding {
+    let message = format!(
+        "the engine does not use all options in {FILE} yet: the file changed after the engine started"
+    );
+    Finding::warning(message).seen(FILE, "was written after the engine started").remedy(restart(subject))
 }
 
 /// Only the names, because a value may contain a login.
-fn names(options: &Map<String, Value>) -> String {
-    if options.is_empty() {
-        "has no options".to_owned()
-    } else {
-        options.keys().cloned().collect::<Vec<_>>().join(", ")
-    }
+fn names(options: &Options) -> String {
+    joined_or(options.keys(), "has no options")
 }
 
 /// All options that any engine from 20.10 on accepts in its file (docker/cli, docs/reference/dockerd.md, and moby,

@@ -1,14 +1,12 @@
 //! The packages and the version of the engine, and whether all nodes have the same one.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::INFO;
-use crate::audit::{Check, CheckInput, Family};
-use crate::cluster::Finding;
+use crate::audit::packages::STATUS;
+use crate::audit::{Check, CheckInput, Family, Finding, InspectedHost};
 use crate::inventory::model::{EngineSource, NodeName};
 use crate::plan::package_problem;
 use crate::resource::packages::version::{fits, is_older};
-use crate::rules::InspectedHost;
+use crate::rules::{distribution, grouped, joined_or};
 
 pub(in crate::audit) const PACKAGES: Check = Check {
     id: "engine-packages",
@@ -19,26 +17,15 @@ pub(in crate::audit) const PACKAGES: Check = Check {
         an engine that belongs to no package, no packages from Docker for the host's release or \
         architecture, or an engine that is newer than the wanted version. Each of these is an error, because \
         `skep up` then does not change the engine. The check reads dpkg's records and os-release.",
-    examine: |case| {
-        let choices = &case.view.choices;
-        case.each(|subject| {
-            [match package_problem(subject.inventory, subject.node, subject.host, choices) {
-                None => Finding::ok("the engine's packages are installed as wanted, or available"),
-                Some(problem) => Finding::error(problem.message).remedy(problem.help),
-            }
-            .seen("/var/lib/dpkg/status", installed(subject))]
-        })
-    },
+    examine: |case| case.each(|subject| [packages(case, subject)]),
 };
 
-/// The engine's packages that dpkg lists.
-fn installed(subject: &InspectedHost<'_>) -> String {
-    let observed = subject.host.packages().map(|packages| &packages.installed);
-    let engines =
-        observed.flatten().filter(|(name, _)| name.starts_with("docker") || name.starts_with("containerd"));
-    let engines: BTreeSet<String> = engines.map(|(name, version)| format!("{name} {version}")).collect();
-    let versions: Vec<String> = engines.into_iter().collect();
-    if versions.is_empty() { "no package of an engine".to_owned() } else { versions.join(", ") }
+fn packages(case: &CheckInput<'_>, subject: &InspectedHost<'_>) -> Finding {
+    let problem = package_problem(subject.inventory, subject.node, subject.host, &case.view.choices);
+    let ok = Finding::ok("the engine's packages are installed as wanted, or available");
+    let installed = |name: String| Some(format!("{name} {}", subject.host.installed(&name)?));
+    let installed: Vec<_> = distribution::engines().into_iter().filter_map(installed).collect();
+    problem.map_or(ok, Finding::refused).seen(STATUS, joined_or(&installed, "no package of an engine"))
 }
 
 pub(in crate::audit) const VERSION: Check = Check {
@@ -104,12 +91,10 @@ pub(in crate::audit) const VERSIONS: Check = Check {
 };
 
 fn versions(case: &CheckInput<'_>) -> Vec<Finding> {
-    let mut groups: BTreeMap<&str, Vec<NodeName>> = BTreeMap::new();
-    for subject in case.subjects() {
-        if let Some(running) = subject.host.engine() {
-            groups.entry(&running.version).or_default().push(subject.node.name.clone());
-        }
-    }
+    let groups = grouped(
+        case.subjects()
+            .filter_map(|subject| Some((&subject.host.engine()?.version, subject.node.name.clone()))),
+    );
     let nodes: Vec<NodeName> = groups.values().flatten().cloned().collect();
     if nodes.len() < 2 {
         return Vec::new();
@@ -117,7 +102,7 @@ fn versions(case: &CheckInput<'_>) -> Vec<Finding> {
     let mut minors: Vec<_> = groups.keys().map(|version| numbers(version)).collect();
     minors.dedup();
     let listed: Vec<String> =
-        groups.iter().map(|(version, nodes)| format!("{version} on {}", names(nodes))).collect();
+        groups.iter().map(|(version, nodes)| format!("{version} on {}", joined_or(nodes, ""))).collect();
     let listed = listed.join("; ");
     let finding = match (minors.len(), groups.len()) {
         (_, 1) => Finding::ok("all nodes have the same engine"),
@@ -128,8 +113,4 @@ fn versions(case: &CheckInput<'_>) -> Vec<Finding> {
         ),
     };
     vec![finding.seen(INFO, listed).about(nodes)]
-}
-
-fn names(nodes: &[NodeName]) -> String {
-    nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }

@@ -1,7 +1,7 @@
 //! Whether the engine finds free networks for its bridges.
 
-use crate::audit::{Check, Family};
-use crate::cluster::{Finding, Severity};
+use crate::audit::{Check, CheckInput, Family, Finding, InspectedHost, Severity};
+use crate::rules::joined_or;
 use crate::rules::pools::{Trouble, of_engine};
 
 pub(in crate::audit) const POOLS: Check = Check {
@@ -16,22 +16,15 @@ pub(in crate::audit) const POOLS: Check = Check {
         warning if only further networks cannot be created, or if a configured pool contains a network that \
         the host has a route to. The check reads `/proc/net/route`, the name servers, the engine's flags, \
         /etc/docker/daemon.json and the inventory.",
-    examine: |case| {
-        case.each(|subject| {
-            Some(match of_engine(case.view, &subject.node.name, subject.host) {
-                None => Finding::ok("there are free networks for containers"),
-                Some((trouble, finding)) => {
-                    let severity = match trouble {
-                        Trouble::NoNetwork => Severity::Error,
-                        Trouble::NoFurther | Trouble::Overlap => Severity::Warning,
-                    };
-                    let routes = subject.facts().routes().iter().filter(|route| !route.is_default());
-                    let routes =
-                        routes.map(|route| format!("{}/{} at {}", route.to.0, route.to.1, route.link));
-                    let finding = finding.counted_as(severity);
-                    finding.seen("/proc/net/route", routes.collect::<Vec<_>>().join(", "))
-                }
-            })
-        })
-    },
+    examine: |case| case.each(|subject| [judge(case, subject)]),
 };
+
+fn judge(case: &CheckInput<'_>, subject: &InspectedHost<'_>) -> Finding {
+    let Some((trouble, finding)) = of_engine(case.view, &subject.node.name, subject.host) else {
+        return Finding::ok("there are free networks for containers");
+    };
+    let severity = if trouble == Trouble::NoNetwork { Severity::Error } else { Severity::Warning };
+    let routes = subject.facts().routes().iter().filter(|route| !route.is_default());
+    let routes = routes.map(|route| format!("{}/{} at {}", route.to.0, route.to.1, route.link));
+    finding.counted_as(severity).seen("/proc/net/route", joined_or(routes, "no routes"))
+}

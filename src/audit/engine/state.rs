@@ -3,17 +3,13 @@
 
 use std::path::Path;
 
-use super::{INFO, is_installed, unread};
-use crate::audit::{Check, Family};
-use crate::cluster::Finding;
+use super::{INFO, UNIT, is_installed};
+use crate::audit::{Check, Family, Finding, InspectedHost};
 use crate::facts::Engine;
 use crate::facts::engine::setup::SNAP_UNIT;
 use crate::facts::inspection::engine::Line;
 use crate::plan::{nothing_to_keep, obstacles};
-use crate::resource::{Key, Kind, Observed, mount, unit};
-use crate::rules::InspectedHost;
-
-const UNIT: &str = "docker.service";
+use crate::resource::{Key, Kind, mount, unit};
 
 pub(in crate::audit) const ENGINE: Check = Check {
     id: "engine",
@@ -46,18 +42,16 @@ fn engine(subject: &InspectedHost<'_>) -> Finding {
         Engine::Running(running) => Finding::ok(format!("Docker {} answers", running.version))
             .seen(INFO, format!("ServerVersion {}", running.version)),
         Engine::Absent { .. } => match nothing_to_keep(subject.inventory, subject.host) {
-            Some(problem) => {
-                Finding::error(problem.message).seen("/usr/bin/dockerd", "is not there").remedy(problem.help)
-            }
-            None => Finding::note("there is no engine yet: `skep up` installs it")
-                .seen("/usr/bin/dockerd", "is not there"),
-        },
+            Some(problem) => Finding::refused(problem),
+            None => Finding::note("there is no engine yet: `skep up` installs it"),
+        }
+        .seen("/usr/bin/dockerd", "is not there"),
         Engine::Silent { cause } => Finding::unknown("the engine runs, but does not answer")
             .seen("/run/docker.sock", cause)
             .seen("/proc", containerd)
             .remedy(journal),
         Engine::Stopped { swarm } => {
-            let failed = unit_state(subject).and_then(Result::ok).is_some_and(|unit| unit.active == "failed");
+            let failed = subject.host.unit(UNIT).is_some_and(|unit| unit.active == "failed");
             let start = format!("on {name}: `systemctl start docker`, or `skep up`");
             let finding = match (failed, swarm) {
                 (true, _) => Finding::error("the engine failed to start"),
@@ -72,15 +66,6 @@ fn engine(subject: &InspectedHost<'_>) -> Finding {
     }
 }
 
-/// The engine's unit, as plans see it. `None` if it was not read.
-fn unit_state<'a>(subject: &InspectedHost<'a>) -> Option<Result<&'a unit::Observed, &'a crate::host::Fault>> {
-    match subject.host.observed.get(&Key::Unit(UNIT.to_owned()))? {
-        Ok(Observed::Unit(unit)) => Some(Ok(unit)),
-        Ok(_) => None,
-        Err(fault) => Some(Err(fault)),
-    }
-}
-
 pub(in crate::audit) const BOOT: Check = Check {
     id: "engine-boot",
     family: Family::Engine,
@@ -92,20 +77,16 @@ pub(in crate::audit) const BOOT: Check = Check {
     examine: |case| case.each(|subject| is_installed(subject).then(|| boot(subject)).flatten()),
 };
 
+/// Asks the resource itself, because a plan leaves out this step if the engine cannot start.
 fn boot(subject: &InspectedHost<'_>) -> Option<Finding> {
-    let unit = match unit_state(subject)? {
-        Ok(unit) => unit,
-        Err(fault) => return Some(unread(fault)),
-    };
-    let seen = |finding: Finding| finding.seen(format!("systemctl is-enabled {UNIT}"), &unit.enabled);
+    let Some(unit) = subject.host.unit(UNIT) else { return subject.unread(&Key::Unit(UNIT.to_owned())) };
     let desired = unit::Desired { name: UNIT.to_owned(), enabled: Some(true), active: None };
-    Some(match unit::Unit::diff(&desired, unit) {
-        Ok(None) => seen(Finding::ok("the engine starts at boot")),
-        Ok(Some(_)) => {
-            seen(Finding::warning("the engine does not start at boot")).remedy("`skep up` enables it")
-        }
-        Err(problem) => seen(Finding::error(problem.message)).remedy(problem.help),
-    })
+    let finding = match unit::Unit::diff(&desired, unit) {
+        Ok(None) => Finding::ok("the engine starts at boot"),
+        Ok(Some(_)) => Finding::warning("the engine does not start at boot").remedy("`skep up` enables it"),
+        Err(problem) => Finding::refused(problem),
+    };
+    Some(finding.seen(format!("systemctl is-enabled {UNIT}"), &unit.enabled))
 }
 
 pub(in crate::audit) const MOUNTS: Check = Check {
@@ -122,29 +103,18 @@ pub(in crate::audit) const MOUNTS: Check = Check {
 };
 
 fn mounts(subject: &InspectedHost<'_>) -> Option<Finding> {
-    let points: Vec<&Path> =
-        subject.mounts().filter_map(|share| Some(share.mount.as_ref()?.at.as_path())).collect();
-    let order = &subject.inspection.engine.order;
-    let missed = points.iter().find(|point| !order.iter().any(|line| waits(line, point)));
-    let first = points.first()?;
-    Some(match missed {
-        None => {
-            let line = order.iter().find(|line| waits(line, first))?;
-            Finding::ok("the engine waits for the shares that it mounts")
-                .seen(line.file.display().to_string(), format!("{}={}", line.key, line.value))
-        }
-        Some(point) => {
-            let message = format!("after a boot, containers may start before {} is mounted", point.display());
-            let bare = !is_installed(subject);
-            let finding = if bare { Finding::note(message) } else { Finding::warning(message) };
-            finding
-                .seen(
-                    format!("/etc/systemd/system/{UNIT}.d"),
-                    format!("nothing there waits for {}", mount::unit_name(point)),
-                )
-                .remedy("`skep up` writes the drop-in that makes the engine wait")
-        }
-    })
+    let waiting = |point: &Path| subject.inspection.engine.order.iter().find(|line| waits(line, point));
+    let points = || subject.mounts().map(|(_, mount)| &mount.at);
+    let Some(point) = points().find(|point| waiting(point).is_none()) else {
+        let Line { file, key, value } = waiting(points().next()?)?;
+        let ok = Finding::ok("the engine waits for the shares that it mounts");
+        return Some(ok.seen(file.display().to_string(), format!("{key}={value}")));
+    };
+    let message = format!("after a boot, containers may start before {} is mounted", point.display());
+    let finding = if is_installed(subject) { Finding::warning(message) } else { Finding::note(message) };
+    let nothing = format!("nothing there waits for {}", mount::unit_name(point));
+    let finding = finding.seen(format!("/etc/systemd/system/{UNIT}.d"), nothing);
+    Some(finding.remedy("`skep up` writes the drop-in that makes the engine wait"))
 }
 
 /// Whether this line makes the unit wait for the mount at `point`.

@@ -1,10 +1,8 @@
 //! How the engine stores images and containers, and which file system its data are on.
 
 use super::{INFO, is_installed};
-use crate::audit::{Check, Family};
-use crate::cluster::Finding;
+use crate::audit::{Check, Family, Finding, InspectedHost, Severity};
 use crate::facts::inspection::engine::{DataDirectory, is_remote};
-use crate::rules::InspectedHost;
 
 pub(in crate::audit) const DRIVER: Check = Check {
     id: "storage-driver",
@@ -25,13 +23,8 @@ fn driver(subject: &InspectedHost<'_>) -> Option<Finding> {
     let (driver, details) = (running.storage_driver.as_str(), &running.settings.storage);
     let backing = details.get("Backing Filesystem").map_or("", String::as_str);
     let d_type = details.get("Supports d_type").is_none_or(|value| value == "true");
-    let consequence = "images are pulled again and volumes stay";
-    let other = || {
-        format!(
-            "write `engine: {{options: {{storage-driver: overlay2}}}}` to the inventory, then `skep up`: \
-             {consequence}"
-        )
-    };
+    let other = "write `engine: {options: {storage-driver: overlay2}}` to the inventory, then `skep up`: \
+        images are pulled again and volumes stay";
     let finding = match driver {
         "" => Finding::unknown("the engine does not report its storage driver"),
         "overlay2" | "overlayfs" if !d_type => {
@@ -44,15 +37,15 @@ fn driver(subject: &InspectedHost<'_>) -> Option<Finding> {
         "overlay2" | "overlayfs" | "btrfs" | "zfs" => Finding::ok(format!("{driver} stores images")),
         "vfs" => {
             let message = "vfs copies each layer as a whole: it is slow and fills the disk";
-            Finding::warning(message).remedy(other())
+            Finding::warning(message).remedy(other)
         }
         "fuse-overlayfs" => {
-            Finding::warning("fuse-overlayfs is slow: each access goes through a process").remedy(other())
+            Finding::warning("fuse-overlayfs is slow: each access goes through a process").remedy(other)
         }
         "devicemapper" | "aufs" | "overlay" => Finding::warning(format!(
             "{driver} is missing in newer engines: after an upgrade they do not find the images"
         ))
-        .remedy(other()),
+        .remedy(other),
         _ => Finding::note(format!("{driver} stores images, but skep does not know this driver")),
     };
     let backing = if backing.is_empty() { String::new() } else { format!(", Backing Filesystem {backing}") };
@@ -81,17 +74,11 @@ fn places(subject: &InspectedHost<'_>) -> Vec<Finding> {
     });
     let counts =
         |place: &&DataDirectory| snapshots || place.directory != std::path::Path::new("/var/lib/containerd");
-    let judged: Vec<(bool, Finding)> = places
-        .iter()
-        .filter(counts)
-        .map(|place| place_of(subject, place))
-        .chain(images_left(places).filter(|_| snapshots).map(|left| (false, left)))
-        .collect();
+    let judged = places.iter().filter(counts).map(|place| place_of(subject, place));
+    let judged = judged.chain(images_left(places).filter(|_| snapshots));
     // If all directories are fine, one line is enough.
-    match judged.iter().any(|(well, _)| !well) {
-        true => judged.into_iter().filter(|(well, _)| !well).map(|(_, finding)| finding).collect(),
-        false => judged.into_iter().take(1).map(|(_, finding)| finding).collect(),
-    }
+    let (fine, found): (Vec<_>, Vec<_>) = judged.partition(|finding| finding.severity == Severity::Ok);
+    if found.is_empty() { fine.into_iter().take(1).collect() } else { found }
 }
 
 /// Warns if the engine's data were moved to another disk, and containerd's were not.
@@ -101,45 +88,43 @@ fn images_left(places: &[DataDirectory]) -> Option<Finding> {
         && images.point.parent().is_none()
         && images.point != data.point
         && images.source != data.source;
-    is_left.then(|| {
-let (data, images) = (data.directory.display(), images.directory.display());
-Finding::warning(format!("the engine's data are in {data}, but its images still fill the system's disk, in {images}"))
-.seen(INFO, "containerd stores the images, and `data-root` does not move them")
-.remedy(format!("drain the node, stop docker and containerd, move {images}, and set `root` in /etc/containerd/config.toml"))
-})
+    let (data, images) = (data.directory.display(), images.directory.display());
+    let message =
+        format!("the engine's data are in {data}, but its images still fill the system's disk, in {images}");
+    let remedy = format!(
+        "drain the node, stop docker and containerd, move {images}, and set `root` in /etc/containerd/config.toml"
+    );
+    let why = "containerd stores the images, and `data-root` does not move them";
+    is_left.then(|| Finding::warning(message).seen(INFO, why).remedy(remedy))
 }
 
-/// Whether the directory is on a good file system, and the finding about it.
-fn place_of(subject: &InspectedHost<'_>, place: &DataDirectory) -> (bool, Finding) {
+/// Judges the file system that a directory is on.
+fn place_of(subject: &InspectedHost<'_>, place: &DataDirectory) -> Finding {
     let DataDirectory { directory, point, fstype, source } = place;
     let name = directory.display();
-    let trouble = match fstype.as_str() {
-        "" => {
-            let unknown = Finding::unknown(format!("cannot tell which file system {name} is on"));
-            return (false, unknown.seen("/proc/self/mountinfo", "does not list it"));
-        }
-        _ if is_remote(fstype) => Some("images and the swarm's state need a local disk"),
-        "tmpfs" | "ramfs" => Some("everything is lost at a reboot, even the node's membership in the swarm"),
-        _ if source.starts_with("/dev/zram") || source.starts_with("/dev/ram") => {
-            Some("everything is lost at a reboot, even the node's membership in the swarm")
-        }
-        "overlay" | "overlayfs" | "aufs" => {
-            Some("overlay2 does not work on an overlay, and data may be lost at a reboot")
-        }
-        "vfat" | "exfat" | "msdos" | "ntfs" | "ntfs3" | "squashfs" | "iso9660" => {
-            Some("it does not support the owners and links of Linux")
-        }
-        _ => None,
-    };
     let seen = |finding: Finding| {
         finding.seen("/proc/self/mountinfo", format!("{source} on {} ({fstype})", point.display()))
     };
-    let Some(why) = trouble else {
-        let known = ["ext4", "ext3", "xfs", "btrfs", "zfs", "f2fs"].contains(&fstype.as_str());
-        return match known {
-            true => (true, seen(Finding::ok(format!("{name} is on {fstype}")))),
-            false => (false, seen(Finding::note(format!("{name} is on {fstype}, which skep does not know")))),
-        };
+    let is_ram = source.starts_with("/dev/zram") || source.starts_with("/dev/ram");
+    let why = match fstype.as_str() {
+        "" => {
+            let unknown = Finding::unknown(format!("cannot tell which file system {name} is on"));
+            return unknown.seen("/proc/self/mountinfo", "does not list it");
+        }
+        _ if is_remote(fstype) => "images and the swarm's state need a local disk",
+        kind if is_ram || ["tmpfs", "ramfs"].contains(&kind) => {
+            "everything is lost at a reboot, even the node's membership in the swarm"
+        }
+        "overlay" | "overlayfs" | "aufs" => {
+            "overlay2 does not work on an overlay, and data may be lost at a reboot"
+        }
+        "vfat" | "exfat" | "msdos" | "ntfs" | "ntfs3" | "squashfs" | "iso9660" => {
+            "it does not support the owners and links of Linux"
+        }
+        "ext4" | "ext3" | "xfs" | "btrfs" | "zfs" | "f2fs" => {
+            return seen(Finding::ok(format!("{name} is on {fstype}")));
+        }
+        _ => return seen(Finding::note(format!("{name} is on {fstype}, which skep does not know"))),
     };
     let node = &subject.node.name;
     let remedy = match is_installed(subject) {
@@ -152,13 +137,6 @@ fn place_of(subject: &InspectedHost<'_>, place: &DataDirectory) -> (bool, Findin
              …}}}}`, before `skep up`"
         ),
     };
-    (false, seen(Finding::error(format!("{name} is on {}: {why}", kind(place)))).remedy(remedy))
-}
-
-/// The type of the file system, and whether it is in compressed RAM.
-fn kind(place: &DataDirectory) -> String {
-    match place.source.rsplit('/').next() {
-        Some(device) if device.starts_with("zram") => format!("{} in compressed RAM", place.fstype),
-        _ => place.fstype.clone(),
-    }
+    let compressed = if source.starts_with("/dev/zram") { " in compressed RAM" } else { "" };
+    seen(Finding::error(format!("{name} is on {fstype}{compressed}: {why}"))).remedy(remedy)
 }

@@ -7,6 +7,15 @@ mod told;
 
 use serde_json::{Value, json};
 
+use super::access::{GROUP, HOSTS};
+use super::faults::FAULTS;
+use super::info::{CGROUPS, REGISTRIES, SECURITY, WARNINGS};
+use super::logs::LOGS;
+use super::networks::{FIREWALL, NETWORKS};
+use super::options::OPTIONS;
+use super::packages::{PACKAGES, VERSION, VERSIONS};
+use super::state::{BOOT, ENGINE, MOUNTS};
+use super::storage::{DRIVER, PLACE};
 use super::*;
 use crate::audit::Check;
 use crate::audit::world::{Audited, cluster, single};
@@ -19,6 +28,7 @@ use crate::facts::{Engine, SwarmState};
 use crate::host::Fault;
 use crate::inventory::model::EngineSource;
 use crate::resource::unit;
+use crate::resource::{Key, Observed};
 
 /// An engine as Debian's and Docker's packages set it up.
 fn engine(version: &str) -> Engine {

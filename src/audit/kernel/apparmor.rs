@@ -1,8 +1,7 @@
 //! AppArmor: whether the kernel has it enabled, and whether the engine can load its profile.
 
 use super::target::Target;
-use crate::audit::{Check, Family};
-use crate::cluster::Finding;
+use crate::audit::{Check, Family, Finding, InspectedHost};
 
 pub(in crate::audit) const APPARMOR: Check = Check {
     id: "apparmor",
@@ -14,28 +13,24 @@ enabled but this program is missing, as on images without recommended packages, 
 unconfined without saying so: a warning, or a note if the host has no engine yet, because `skep up` installs \
 the package. A kernel with AppArmor switched off is a note. The check reads \
 /sys/module/apparmor/parameters/enabled.",
-    examine: |case| case.each(|subject| examine(&Target::of(subject))),
+    examine: |case| case.each(examine),
 };
 
-fn examine(target: &Target<'_>) -> Option<Finding> {
+fn examine(subject: &InspectedHost<'_>) -> Option<Finding> {
     const ENABLED: &str = "/sys/module/apparmor/parameters/enabled";
     const PARSER: &str = "/sbin/apparmor_parser";
-    let running = target.running?;
-    let installed = running.engine.is_installed();
-    if !running.apparmor {
+    if !subject.facts().kernel.apparmor {
         // If the kernel has no AppArmor at all, kernel-optional reports that.
-        let there = target.has("SECURITY_APPARMOR");
+        let there = Target::of(subject).has("SECURITY_APPARMOR");
         let finding = || Finding::note("AppArmor is switched off, so it does not confine containers");
         return there.then(|| finding().seen(ENABLED, "is not `Y`"));
     }
-    Some(match (running.kernel.apparmor_parser, installed) {
-        (true, _) => Finding::ok("AppArmor confines containers").seen(ENABLED, "Y").seen(PARSER, "is there"),
+    let has_parser = subject.inspection.kernel.apparmor_parser;
+    let finding = match (has_parser, subject.facts().engine.is_installed()) {
+        (true, _) => Finding::ok("AppArmor confines containers"),
         (false, true) => Finding::warning("apparmor_parser is missing, so containers run unconfined")
-            .seen(ENABLED, "Y")
-            .seen(PARSER, "is not there")
             .remedy("`skep up`, or on the host: `apt-get install apparmor && systemctl restart docker`"),
-        (false, false) => Finding::note("apparmor_parser is missing; `skep up` installs it")
-            .seen(ENABLED, "Y")
-            .seen(PARSER, "is not there"),
-    })
+        (false, false) => Finding::note("apparmor_parser is missing; `skep up` installs it"),
+    };
+    Some(finding.seen(ENABLED, "Y").seen(PARSER, if has_parser { "is there" } else { "is not there" }))
 }

@@ -1,44 +1,40 @@
 //! How to enable missing cgroup controllers in the boot files of a board.
 
-use super::target::{Running, Target};
-use crate::facts::inspection::kernel::BootFile;
+use crate::facts::inspection::kernel::{BootFile, Kernel};
 use crate::facts::kernel_options::built_without;
 use crate::resource::boot::switch::{DISABLE, arguments, disables, in_force};
 use crate::resource::boot::{BootSettings, Loader, SWITCHED};
+use crate::rules::InspectedHost;
 
 /// How to enable these controllers: with skep, if it can change the boot file, and by hand with the exact command for
 /// this board.
-pub(super) fn remedy(target: &Target<'_>, running: &Running<'_>, controllers: &[&str]) -> Vec<String> {
+pub(super) fn remedy(subject: &InspectedHost<'_>, controllers: &[&str]) -> Vec<String> {
+    let (kernel, built) = (&subject.inspection.kernel, &subject.facts().kernel);
     // A boot file helps only with the controllers in `SWITCHED`, and only if the kernel was built with them and its
     // command line does not already ask for them. Everything else needs another kernel.
     let by_boot = |name: &&str| {
         SWITCHED.contains(name)
-            && built_without(target.options, name).is_none()
-            && !in_force(&running.kernel.command_line, name)
+            && built_without(&built.options, name).is_none()
+            && !in_force(&kernel.command_line, name)
     };
     let booted: Vec<_> = controllers.iter().copied().filter(by_boot).collect();
     if booted.is_empty() {
         return vec!["boot a kernel that has them, see kernel-necessary and kernel-optional".to_owned()];
     }
-    let model = running.kernel.model.as_deref();
-    let place = BootSettings::of(|path| file(running, path).is_some(), model);
-    let words = running.kernel.boot_files.iter().flat_map(words);
-    let by_firmware = place.as_ref().is_some_and(|place| {
-        place.is_overruled(&booted, &running.kernel.command_line, words, target.release)
-    });
+    let model = kernel.model.as_deref();
+    let place = BootSettings::of(|path| file(kernel, path).is_some(), model);
+    let words = kernel.boot_files.iter().flat_map(words);
+    let by_firmware = place
+        .as_ref()
+        .is_some_and(|place| place.is_overruled(&booted, &kernel.command_line, words, &built.release));
     let through_skep = place.as_ref().filter(|_| !by_firmware).map(|place| {
         format!("`skep up --reboot` changes {} and reboots, one node after another", place.shown())
     });
-    through_skep.into_iter().chain(by_hand(running, place.as_ref(), &booted, by_firmware)).collect()
+    through_skep.into_iter().chain(by_hand(kernel, place.as_ref(), &booted, by_firmware)).collect()
 }
 
-fn by_hand(
-    running: &Running<'_>,
-    place: Option<&BootSettings>,
-    booted: &[&str],
-    by_firmware: bool,
-) -> Vec<String> {
-    if let Some(switched_off) = running.kernel.boot_files.iter().find(|file| disables(words(file), booted)) {
+fn by_hand(kernel: &Kernel, place: Option<&BootSettings>, booted: &[&str], by_firmware: bool) -> Vec<String> {
+    if let Some(switched_off) = kernel.boot_files.iter().find(|file| disables(words(file), booted)) {
         let path = &switched_off.path;
         return vec![then_reboot(path, format!("sed -i 's/ *{DISABLE}[a-z,]*//g' {path}"))];
     }
@@ -48,7 +44,7 @@ fn by_hand(
     };
     match loader {
         Loader::Environment => {
-            file(running, path).map(|file| in_environment(file, &arguments)).into_iter().collect()
+            file(kernel, path).map(|file| in_environment(file, &arguments)).into_iter().collect()
         }
         Loader::Pi if by_firmware => in_device_tree(),
         Loader::Pi => vec![format!("sed -i '1s/$/ {arguments}/' {path} && reboot")],
@@ -65,8 +61,8 @@ fn by_hand(
     }
 }
 
-fn file<'a>(running: &Running<'a>, path: &str) -> Option<&'a BootFile> {
-    running.kernel.boot_files.iter().find(|file| file.path == path)
+fn file<'a>(kernel: &'a Kernel, path: &str) -> Option<&'a BootFile> {
+    kernel.boot_files.iter().find(|file| file.path == path)
 }
 
 fn words(file: &BootFile) -> impl Iterator<Item = &str> {

@@ -1,10 +1,8 @@
 //! The version of cgroups and its controllers.
 
 use super::boot;
-use super::remedy::on_host;
-use super::target::{Running, Target};
-use crate::audit::{Check, Family};
-use crate::cluster::Finding;
+use crate::audit::{Check, Family, Finding, InspectedHost};
+use crate::rules::on_host;
 
 pub(in crate::audit) const CGROUP: Check = Check {
     id: "cgroup",
@@ -20,7 +18,7 @@ cmdline.txt, extlinux.conf or GRUB's. The firmware of a Raspberry Pi passes `cgr
 `cgroup_enable=memory` undoes that only with Raspberry Pi's own kernel, not with Debian's or Ubuntu's \
 (raspberrypi/linux 6980, 7442). On version 1 without any controller, or without `devices`, the engine does not \
 start: an error. Version 1 is a note: Docker has deprecated it.",
-    examine: |case| case.each(|subject| examine(&Target::of(subject))),
+    examine: |case| case.each(|subject| [examine(subject)]),
 };
 
 /// Each controller, and what does not work without it.
@@ -31,8 +29,8 @@ const LIMITS: [(&str, &str); 4] = [
     ("pids", "no process limits"),
 ];
 
-fn examine(target: &Target<'_>) -> Option<Finding> {
-    let running = target.running?;
+fn examine(subject: &InspectedHost<'_>) -> Finding {
+    let running = &subject.facts().kernel;
     let has = |name: &str| running.controllers.iter().any(|controller| controller == name);
     let missing: Vec<_> = LIMITS.iter().filter(|(name, _)| !has(name)).collect();
     let finding = match () {
@@ -47,22 +45,15 @@ fn examine(target: &Target<'_>) -> Option<Finding> {
         () if !missing.is_empty() => {
             let (names, lost): (Vec<_>, Vec<_>) = missing.iter().map(|(name, lost)| (*name, *lost)).unzip();
             let message = format!("cgroups have no {}: {}", names.join(", "), lost.join(", "));
-            boot::remedy(target, &running, &names)
-                .into_iter()
-                .fold(Finding::warning(message), Finding::remedy)
+            Finding::warning(message).remedies(boot::remedy(subject, &names))
         }
         () if running.cgroup == 1 => {
             Finding::note("the host uses cgroup version 1, which Docker has deprecated")
         }
         () => Finding::ok("the host uses cgroup version 2, with all controllers"),
     };
-    let seen = finding.seen("/sys/fs/cgroup", hierarchy(&running));
-    Some(match running.kernel.command_line.as_slice() {
-        [] => seen,
-        words => seen.seen("/proc/cmdline", words.join(" ")),
-    })
-}
-
-fn hierarchy(running: &Running<'_>) -> String {
-    format!("version {}: {}", running.cgroup, running.controllers.join(" "))
+    let words = &subject.inspection.kernel.command_line;
+    let finding = finding
+        .seen("/sys/fs/cgroup", format!("version {}: {}", running.cgroup, running.controllers.join(" ")));
+    finding.seen_all((!words.is_empty()).then(|| ("/proc/cmdline", words.join(" "))))
 }

@@ -2,8 +2,7 @@
 
 use super::remedy;
 use super::target::Target;
-use crate::audit::{Check, Family};
-use crate::cluster::Finding;
+use crate::audit::{Check, Family, Finding, InspectedHost};
 
 pub(in crate::audit) const CONFIGURATION: Check = Check {
     id: "kernel-config",
@@ -16,29 +15,23 @@ look at what the kernel has in use. With kernel.modules_disabled=1 the kernel lo
 the next boot: a warning. Modules that are missing from /lib/modules are reported by pending-reboot, and by \
 the checks that need them. To check the configuration of another kernel, use `skep audit --kernel-config \
 FILE`.",
-    examine: |case| case.each(|subject| examine(&Target::of(subject))),
+    examine: |case| case.each(|subject| [examine(subject)]),
 };
 
-fn examine(target: &Target<'_>) -> Vec<Finding> {
-    let Some(running) = &target.running else { return Vec::new() };
-    let release = target.release;
-    if running.kernel.parameters.get("kernel.modules_disabled").map(String::as_str) == Some("1") {
-        let finding = Finding::warning("no module can be loaded until the next boot");
-        return vec![
-            finding.seen("/proc/sys/kernel/modules_disabled", "1").remedy(
-                "remove `kernel.modules_disabled` from /etc/sysctl.conf and /etc/sysctl.d, and reboot",
-            ),
-        ];
+fn examine(subject: &InspectedHost<'_>) -> Finding {
+    let target @ Target { release, place, .. } = Target::of(subject);
+    if subject.inspection.kernel.parameters.get("kernel.modules_disabled").is_some_and(|value| value == "1") {
+        return Finding::warning("no module can be loaded until the next boot")
+            .seen("/proc/sys/kernel/modules_disabled", "1")
+            .remedy("remove `kernel.modules_disabled` from /etc/sysctl.conf and /etc/sysctl.d, and reboot");
     }
-    vec![match target.place {
+    match place {
         Some(place) => {
             Finding::ok(format!("the configuration of {release} is in {place}")).seen(place, "is there")
         }
-        None => remedy::of_no_configuration(target).into_iter().fold(
-            Finding::unknown("the kernel's configuration cannot be found")
-                .seen("/proc/config.gz", "is not there")
-                .seen(format!("/boot/config-{release}"), "is not there"),
-            Finding::remedy,
-        ),
-    }]
+        None => Finding::unknown("the kernel's configuration cannot be found")
+            .seen("/proc/config.gz", "is not there")
+            .seen(format!("/boot/config-{release}"), "is not there")
+            .remedies(remedy::of_no_configuration(&target)),
+    }
 }

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use super::groups::GROUPS;
 use super::item::Version;
 use super::target::Target;
-use super::{OF_A_FILE, options};
+use super::{group, options};
 use crate::cluster::Finding;
 use crate::facts::Support;
 use crate::facts::kernel::setting;
@@ -57,18 +58,11 @@ pub fn judge_file(
     };
     Version::of(release).ok_or_else(|| ConfigError::BadVersion(release.to_owned()))?;
     let found = supports(text);
-    let target = Target {
-        release,
-        place: Some(place),
-        options: &found,
-        running: None,
-        serves: true,
-        mounted: Some(vec!["4.2"]),
-    };
-    let judged = OF_A_FILE.iter().flat_map(|(check, examine)| {
-        examine(&target)
-            .into_iter()
-            .map(|finding| Finding { check: check.id.to_owned(), ..finding.about([node.clone()]) })
+    let target = Target { release, place: Some(place), options: &found, host: None };
+    let judged = GROUPS.iter().flat_map(|(check, items)| {
+        let named =
+            |finding: Finding| Finding { check: check.id.to_owned(), ..finding.about([node.clone()]) };
+        group::judge(&target, items).into_iter().map(named)
     });
     let mut verdicts: Vec<_> = judged.collect();
     verdicts.sort_by_key(|verdict| verdict.severity);

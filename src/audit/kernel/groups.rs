@@ -1,22 +1,25 @@
 //! Checks that judge a group of options each.
 
-use super::group::{self, Group};
-use super::item::{Item, Need};
+use super::group::judge;
+use super::item::Item;
 use super::table;
 use super::target::Target;
-use crate::audit::{Check, Family};
-use crate::cluster::Finding;
+use crate::audit::{Check, CheckInput, Family, Finding};
 
-pub(super) const NECESSARY_OPTIONS: Group = Group { items: table::NECESSARY, otherwise: None };
-pub(super) const OPTIONAL_OPTIONS: Group = Group { items: table::OPTIONAL, otherwise: None };
-pub(super) const SWARM_OPTIONS: Group =
-    Group { items: table::SWARM, otherwise: Some(crate::rules::kernel::WITHOUT_IP_VS) };
-pub(super) const OVERLAY_OPTIONS: Group = Group { items: table::OVERLAY, otherwise: None };
-pub(super) const ENCRYPTED_OPTIONS: Group = Group { items: table::ENCRYPTED, otherwise: None };
-pub(super) const IPVLAN_OPTIONS: Group = Group { items: table::IPVLAN, otherwise: None };
-pub(super) const MACVLAN_OPTIONS: Group = Group { items: table::MACVLAN, otherwise: None };
-pub(super) const HELPER_OPTIONS: Group = Group { items: table::HELPERS, otherwise: None };
-pub(super) const STORAGE_OPTIONS: Group = Group { items: table::STORAGE, otherwise: None };
+/// The checks that need nothing but a configuration, each with its options.
+pub(super) const GROUPS: &[(&Check, &[Item])] = &[
+    (&NECESSARY, table::NECESSARY),
+    (&OPTIONAL, table::OPTIONAL),
+    (&SWARM, table::SWARM),
+    (&OVERLAY, table::OVERLAY),
+    (&ENCRYPTED, table::ENCRYPTED),
+    (&IPVLAN, table::IPVLAN),
+    (&MACVLAN, table::MACVLAN),
+    (&HELPERS, table::HELPERS),
+    (&STORAGE, table::STORAGE),
+    (&SERVER, table::NFS_SERVER),
+    (&CLIENT, table::NFS_CLIENT),
+];
 
 pub(in crate::audit) const NECESSARY: Check = Check {
     id: "kernel-necessary",
@@ -31,7 +34,7 @@ engine runs, but limits have no effect: a warning. The old tables of iptables (I
 be missing if nftables replaces them (NF_TABLES, NFT_COMPAT). An option that only the other version of \
 cgroups uses is at most a note. To fix it, install the package with the missing modules, or another kernel. \
 docs/audit.md lists all differences from the script.",
-    examine: |case| case.each(|subject| necessary(&Target::of(subject))),
+    examine: |case| each(case, table::NECESSARY),
 };
 
 pub(in crate::audit) const OPTIONAL: Check = Check {
@@ -44,7 +47,7 @@ every swarm needs are a check of their own (kernel-swarm). The check reads the s
 kernel-necessary. It is a warning if SECCOMP, SECCOMP_FILTER, CGROUP_PIDS or CFS_BANDWIDTH is missing, \
 because many people rely on them. For example, a service with a processor limit does not start on a kernel \
 without CFS_BANDWIDTH. Every other missing option is a note that says what does not work.",
-    examine: |case| case.each(|subject| optional(&Target::of(subject))),
+    examine: |case| each(case, table::OPTIONAL),
 };
 
 pub(in crate::audit) const SWARM: Check = Check {
@@ -59,7 +62,7 @@ these options optional, because an engine without a swarm does not need them. He
 error. Without them tasks start, but cannot be reached. The check reads the same files as kernel-necessary. \
 To fix it, install a kernel that has the options, or use services with `endpoint_mode: dnsrr` and ports in \
 `mode: host`, which do not need them.",
-    examine: |case| case.each(|subject| swarm(&Target::of(subject))),
+    examine: |case| each(case, table::SWARM),
 };
 
 pub(in crate::audit) const OVERLAY: Check = Check {
@@ -71,7 +74,7 @@ Overlay networks, including the ingress network of every swarm, use VXLAN: a ker
 On boards, Ubuntu has VXLAN in a separate package (linux-modules-extra). moby's contrib/check-config.sh also \
 asks for BRIDGE_VLAN_FILTERING, but no current engine uses it on Linux: a note. The check reads the same \
 files as kernel-necessary.",
-    examine: |case| case.each(|subject| overlay(&Target::of(subject))),
+    examine: |case| each(case, table::OVERLAY),
 };
 
 pub(in crate::audit) const ENCRYPTED: Check = Check {
@@ -84,7 +87,7 @@ AES-GCM and, to find the packets, NETFILTER_XT_MATCH_BPF. A missing option is on
 inventory does not say whether there will be such networks. On a node without these options, the tasks of \
 such a network do not start. The check reads the same files as kernel-necessary. IP protocol 50 must also \
 pass between the nodes.",
-    examine: |case| case.each(|subject| encrypted(&Target::of(subject))),
+    examine: |case| each(case, table::ENCRYPTED),
 };
 
 pub(in crate::audit) const IPVLAN: Check = Check {
@@ -94,7 +97,7 @@ pub(in crate::audit) const IPVLAN: Check = Check {
     explanation: "\
 Networks with the driver `ipvlan` need the option IPVLAN. A missing option is only a note, because a swarm \
 has such networks only if you create them. The check reads the same files as kernel-necessary.",
-    examine: |case| case.each(|subject| ipvlan(&Target::of(subject))),
+    examine: |case| each(case, table::IPVLAN),
 };
 
 pub(in crate::audit) const MACVLAN: Check = Check {
@@ -105,7 +108,7 @@ pub(in crate::audit) const MACVLAN: Check = Check {
 Networks with the driver `macvlan` need the option MACVLAN, and those without a parent interface need DUMMY. \
 A missing option is only a note, because a swarm has such networks only if you create them. The check reads \
 the same files as kernel-necessary.",
-    examine: |case| case.each(|subject| macvlan(&Target::of(subject))),
+    examine: |case| each(case, table::MACVLAN),
 };
 
 pub(in crate::audit) const HELPERS: Check = Check {
@@ -116,7 +119,7 @@ pub(in crate::audit) const HELPERS: Check = Check {
 FTP and TFTP clients in containers can be reached through address translation only with the kernel's helpers \
 for these protocols (NF_NAT_FTP, NF_CONNTRACK_FTP, and the same for TFTP). A missing helper is only a note, \
 because few people need it. The check reads the same files as kernel-necessary.",
-    examine: |case| case.each(|subject| helpers(&Target::of(subject))),
+    examine: |case| each(case, table::HELPERS),
 };
 
 pub(in crate::audit) const STORAGE: Check = Check {
@@ -129,50 +132,33 @@ zfs have their own ways. Without any of them the engine uses `vfs`, which copies
 fills the disk: an error. If the kernel has only btrfs or zfs, /var/lib/docker must be on such a file \
 system: a warning. The check reads the same files as kernel-necessary, and /dev/zfs for zfs, which is not \
 part of Linux.",
-    examine: |case| case.each(|subject| storage(&Target::of(subject))),
+    examine: |case| each(case, table::STORAGE),
 };
 
-pub(super) fn necessary(target: &Target<'_>) -> Vec<Finding> {
-    NECESSARY_OPTIONS.judge(target)
-}
+pub(in crate::audit) const SERVER: Check = Check {
+    id: "kernel-nfs-server",
+    family: Family::Kernel,
+    title: "serving NFS",
+    explanation: "\
+A node that serves a share of the inventory needs the kernel's NFS server (NFSD, NFSD_V4, SUNRPC). Each \
+missing option is an error, and `skep up` does not set up NFS there. Other nodes are not checked. Whether \
+the server supports the NFS versions of its clients is a check of its own (nfs-server). The check reads the \
+same files as kernel-necessary.",
+    examine: |case| each(case, table::NFS_SERVER),
+};
 
-pub(super) fn optional(target: &Target<'_>) -> Vec<Finding> {
-    OPTIONAL_OPTIONS.judge(target)
-}
+pub(in crate::audit) const CLIENT: Check = Check {
+    id: "kernel-nfs-client",
+    family: Family::Kernel,
+    title: "mounting NFS",
+    explanation: "\
+A node that mounts a share of the inventory needs the kernel's NFS client (NFS_FS, NFS_V4, SUNRPC) and the \
+NFS version of the mount: NFS_V4_2 for `vers=4.2`, which skep uses unless the inventory names another \
+version. Each missing option is an error, and `skep up` does not set up NFS there. Other nodes are not \
+checked. The check reads the same files as kernel-necessary.",
+    examine: |case| each(case, table::NFS_CLIENT),
+};
 
-pub(super) fn swarm(target: &Target<'_>) -> Vec<Finding> {
-    SWARM_OPTIONS.judge(target)
-}
-
-pub(super) fn overlay(target: &Target<'_>) -> Vec<Finding> {
-    OVERLAY_OPTIONS.judge(target)
-}
-
-pub(super) fn encrypted(target: &Target<'_>) -> Vec<Finding> {
-    ENCRYPTED_OPTIONS.judge(target)
-}
-
-pub(super) fn ipvlan(target: &Target<'_>) -> Vec<Finding> {
-    IPVLAN_OPTIONS.judge(target)
-}
-
-pub(super) fn macvlan(target: &Target<'_>) -> Vec<Finding> {
-    MACVLAN_OPTIONS.judge(target)
-}
-
-pub(super) fn helpers(target: &Target<'_>) -> Vec<Finding> {
-    HELPER_OPTIONS.judge(target)
-}
-
-/// One storage driver is enough. Which one the engine uses is another check.
-pub(super) fn storage(target: &Target<'_>) -> Vec<Finding> {
-    let another = target.has("BTRFS_FS") || target.running.is_some_and(|running| running.kernel.zfs);
-    let need = |item: &Item| match item.need {
-        Need::Must if another => Need::Should,
-        // With overlay2, btrfs is not needed. Without overlay2, the verdict about that is enough.
-        Need::May => Need::Unneeded,
-        need => need,
-    };
-    let items: Vec<_> = table::STORAGE.iter().map(|item| Item { need: need(item), ..*item }).collect();
-    group::judge(target, &items, None)
+fn each(case: &CheckInput<'_>, items: &[Item]) -> Vec<Finding> {
+    case.each(|subject| judge(&Target::of(subject), items))
 }

@@ -4,9 +4,9 @@ use super::group::support_line;
 use super::item::Item;
 use super::remedy;
 use super::target::Target;
-use crate::audit::{Check, Family};
-use crate::cluster::Finding;
+use crate::audit::{Check, Family, Finding, InspectedHost};
 use crate::resource::iptables::Backend;
+use crate::rules::on_host;
 
 pub(in crate::audit) const IPTABLES: Check = Check {
     id: "iptables",
@@ -20,63 +20,39 @@ initialize iptables table nat: Table does not exist`, and the engine does not st
 kernel does not support the installed program. If it supports the other one, the suggested command switches \
 to that. The check reads the links of /usr/sbin/iptables and the kernel's configuration. If iptables is not \
 installed yet, the check assumes its default, which is iptables-nft on Debian and Ubuntu.",
-    examine: |case| case.each(|subject| examine(&Target::of(subject))),
+    examine: |case| case.each(|subject| [examine(subject)]),
 };
-
-fn works(backend: Backend, target: &Target<'_>) -> bool {
-    backend.options().iter().all(|option| target.has(option))
-}
-
-fn fails(backend: Backend, target: &Target<'_>) -> bool {
-    backend.options().iter().any(|option| target.lacks(option))
-}
 
 /// The command that switches to this backend.
 fn switch(backend: Backend) -> String {
     let kind = backend.name().trim_start_matches("iptables-");
-    remedy::on_host(&format!(
+    on_host(&format!(
         "update-alternatives --set iptables /usr/sbin/iptables-{kind} && update-alternatives --set ip6tables \
          /usr/sbin/ip6tables-{kind} && systemctl restart docker"
     ))
 }
 
-fn examine(target: &Target<'_>) -> Option<Finding> {
-    let running = target.running?;
-    let program = running.kernel.iptables.as_deref();
-    let backend = match program {
-        Some(program) if !program.contains("nft") => Backend::Legacy,
-        _ => Backend::Nft,
-    };
-    let name = backend.name();
+fn examine(subject: &InspectedHost<'_>) -> Finding {
+    let (target, program) = (&Target::of(subject), subject.inspection.kernel.iptables.as_deref());
+    let backend =
+        if program.is_none_or(|program| program.contains("nft")) { Backend::Nft } else { Backend::Legacy };
+    let (name, other) = (backend.name(), backend.other());
+    let works = |backend: Backend| backend.options().iter().all(|option| target.has(option));
+    let items = backend.options().map(|option| Item::must(option, ""));
+    let lacking: Vec<_> = items.iter().filter(|item| target.lacks(item.option)).collect();
+    let unsupported = Finding::error(format!("the kernel does not support {name}"));
     let finding = match program {
-        _ if fails(backend, target) => {
-            let finding = Finding::error(format!("the kernel does not support {name}"));
-            let other = backend.other();
-            if works(other, target) {
-                finding
-                    .remedy(format!("`skep up` switches iptables to {}", other.name()))
-                    .remedy(switch(other))
-            } else {
-                let items = backend.options().map(|option| Item::must(option, ""));
-                let lacking: Vec<_> = items.iter().filter(|item| target.lacks(item.option)).collect();
-                remedy::of_options(target, &lacking).into_iter().fold(finding, Finding::remedy)
-            }
-        }
-        _ if !works(backend, target) => {
-            let unknown = Finding::unknown(format!("cannot tell whether the kernel supports {name}"));
-            remedy::of_no_configuration(target).into_iter().fold(unknown, Finding::remedy)
-        }
+        _ if !lacking.is_empty() && works(other) => unsupported
+            .remedy(format!("`skep up` switches iptables to {}", other.name()))
+            .remedy(switch(other)),
+        _ if !lacking.is_empty() => unsupported.remedies(remedy::of_options(target, &lacking)),
+        _ if !works(backend) => Finding::unknown(format!("cannot tell whether the kernel supports {name}"))
+            .remedies(remedy::of_no_configuration(target)),
         Some(_) => Finding::ok(format!("the kernel supports {name}")),
         None => Finding::note("iptables is not installed; `skep up` installs it"),
     };
     let lines = backend.options().into_iter().chain(["NETFILTER_XTABLES_LEGACY"]);
     let lines: Vec<_> = lines.map(|option| support_line(target, option)).collect();
-    Some(
-        finding
-            .seen(
-                "/usr/sbin/iptables",
-                program.map_or_else(|| "is not there".to_owned(), |program| format!("-> {program}")),
-            )
-            .seen(target.looked_at(), lines.join("\n")),
-    )
+    let link = program.map_or_else(|| "is not there".to_owned(), |program| format!("-> {program}"));
+    finding.seen("/usr/sbin/iptables", link).seen(target.looked_at(), lines.join("\n"))
 }

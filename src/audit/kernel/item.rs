@@ -1,5 +1,7 @@
 //! One option of the kernel's configuration, and how badly it is needed.
 
+use super::target::Target;
+
 /// How badly an option is needed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Need {
@@ -30,12 +32,30 @@ pub(super) struct Item {
     pub(super) instead: &'static [&'static str],
     /// The version of cgroups that uses the option, if only one does.
     pub(super) hierarchy: Option<u8>,
+    /// Whether the option is judged on a node at all.
+    pub(super) applies: fn(&Target<'_>) -> bool,
+    /// Whether the kernel has a worse alternative, so that the option is only [`Need::Should`].
+    pub(super) eased: fn(&Target<'_>) -> bool,
+    /// How to do without the option.
+    pub(super) otherwise: Option<&'static str>,
 }
 
 impl Item {
-    const fn new(option: &'static str, need: Need, lost: &'static str) -> Self {
+    pub(super) const fn new(option: &'static str, need: Need, lost: &'static str) -> Self {
         let (since, until) = (Version(0, 0), Version(u32::MAX, 0));
-        Self { option, need, lost, since, until, instead: &[], hierarchy: None }
+        let (instead, hierarchy, otherwise) = (&[], None, None);
+        Self {
+            option,
+            need,
+            lost,
+            since,
+            until,
+            instead,
+            hierarchy,
+            applies: |_| true,
+            eased: |_| false,
+            otherwise,
+        }
     }
 
     pub(super) const fn must(option: &'static str, lost: &'static str) -> Self {
@@ -54,24 +74,24 @@ impl Item {
         Self::new(option, Need::Unwanted, lost)
     }
 
-    pub(super) const fn since(mut self, major: u32, minor: u32) -> Self {
-        self.since = Version(major, minor);
-        self
+    pub(super) const fn since(self, major: u32, minor: u32) -> Self {
+        Self { since: Version(major, minor), ..self }
     }
 
-    pub(super) const fn until(mut self, major: u32, minor: u32) -> Self {
-        self.until = Version(major, minor);
-        self
+    pub(super) const fn until(self, major: u32, minor: u32) -> Self {
+        Self { until: Version(major, minor), ..self }
     }
 
-    pub(super) const fn or(mut self, instead: &'static [&'static str]) -> Self {
-        self.instead = instead;
-        self
+    pub(super) const fn or(self, instead: &'static [&'static str]) -> Self {
+        Self { instead, ..self }
     }
 
-    pub(super) const fn cgroup(mut self, version: u8) -> Self {
-        self.hierarchy = Some(version);
-        self
+    pub(super) const fn cgroup(self, version: u8) -> Self {
+        Self { hierarchy: Some(version), ..self }
+    }
+
+    pub(super) const fn only_if(self, applies: fn(&Target<'_>) -> bool) -> Self {
+        Self { applies, ..self }
     }
 
     /// Whether kernels of this version have the option at all.

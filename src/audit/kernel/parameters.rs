@@ -1,10 +1,8 @@
 //! Parameters of the running kernel.
 
-use super::remedy::on_host;
-use super::target::{Running, Target};
-use crate::audit::{Check, Family};
-use crate::cluster::Finding;
-use crate::facts::Engine;
+use super::target::Target;
+use crate::audit::{Check, Family, Finding, InspectedHost};
+use crate::rules::on_host;
 
 pub(in crate::audit) const FORWARDING: Check = Check {
     id: "kernel-forwarding",
@@ -17,7 +15,7 @@ work without that. The engine and `skep up` set both, so a host without an engin
 forwarding is off while the engine runs, somebody switched it off after the engine started, and containers \
 are cut off: a warning. The report also shows the parameters for IPv6, which matter to IPv6 networks only. \
 The check reads /proc/sys.",
-    examine: |case| case.each(|subject| forwarding(&Target::of(subject))),
+    examine: |case| case.each(|subject| [forwarding(subject)]),
 };
 
 pub(in crate::audit) const LIMITS: Check = Check {
@@ -29,61 +27,42 @@ Each container has its own keyring, and kernel.keys.root_maxkeys limits how many
 contrib/check-config.sh asks for more than 10000, and the kernel's default is 1000000 since 3.18. With a \
 lower limit, containers fail with `disk quota exceeded` once there are many: a warning. The check reads \
 /proc/sys/kernel/keys/root_maxkeys.",
-    examine: |case| case.each(|subject| limits(&Target::of(subject))),
+    examine: |case| case.each(|subject| [limits(subject)]),
 };
 
 const IP_FORWARD: &str = "net.ipv4.ip_forward";
 const CALL_IPTABLES: &str = "net.bridge.bridge-nf-call-iptables";
 const MAXKEYS: &str = "kernel.keys.root_maxkeys";
 
-fn forwarding(target: &Target<'_>) -> Vec<Finding> {
-    let Some(running) = &target.running else { return Vec::new() };
-    let value = |name: &str| running.kernel.parameters.get(name).map(String::as_str);
-    let works = matches!(running.engine, Engine::Running(_));
-    let (finding, remedy) = match (value(IP_FORWARD), value(CALL_IPTABLES)) {
-        (None, _) => (Finding::unknown("cannot tell whether packets are forwarded"), None),
-        (Some("0"), _) if works => (
-            Finding::warning("packets are not forwarded, so containers are cut off"),
-            Some("`skep up`, or on the host, until its next boot: `sysctl -w net.ipv4.ip_forward=1`"),
-        ),
-        (Some("0"), _) => {
-            (Finding::note("packets are not forwarded yet; `skep up` switches forwarding on"), None)
-        }
-        (_, Some("0")) => (
-            Finding::warning("packets between containers on the same bridge bypass iptables"),
-            Some(
+fn forwarding(subject: &InspectedHost<'_>) -> Finding {
+    let parameters = &subject.inspection.kernel.parameters;
+    let value = |name: &str| parameters.get(name).map(String::as_str);
+    let (runs, has_module) = (subject.host.engine().is_some(), Target::of(subject).has("BRIDGE_NETFILTER"));
+    let finding = match (value(IP_FORWARD), value(CALL_IPTABLES)) {
+        (None, _) => Finding::unknown("cannot tell whether packets are forwarded"),
+        (Some("0"), _) if runs => Finding::warning("packets are not forwarded, so containers are cut off")
+            .remedy("`skep up`, or on the host, until its next boot: `sysctl -w net.ipv4.ip_forward=1`"),
+        (Some("0"), _) => Finding::note("packets are not forwarded yet; `skep up` switches forwarding on"),
+        (_, Some("0")) => Finding::warning("packets between containers on the same bridge bypass iptables")
+            .remedy(
                 "on the host, until its next boot: `sysctl -w net.bridge.bridge-nf-call-iptables=1`; \
-                  `grep -rs bridge-nf /etc/sysctl*` shows what switches it off",
+             `grep -rs bridge-nf /etc/sysctl*` shows what switches it off",
             ),
-        ),
-        (_, None) if works && target.has("BRIDGE_NETFILTER") => (
-            Finding::warning("br_netfilter is not loaded, but the networks of a swarm need it"),
-            Some("`skep up`, or on the host, until its next boot: `modprobe br_netfilter`"),
-        ),
-        (_, None) if target.has("BRIDGE_NETFILTER") => {
-            (Finding::note("br_netfilter is not loaded yet; `skep up` loads it"), None)
+        (_, None) if runs && has_module => {
+            Finding::warning("br_netfilter is not loaded, but the networks of a swarm need it")
+                .remedy("`skep up`, or on the host, until its next boot: `modprobe br_netfilter`")
         }
-        _ => (Finding::ok("packets are forwarded"), None),
+        (_, None) if has_module => Finding::note("br_netfilter is not loaded yet; `skep up` loads it"),
+        _ => Finding::ok("packets are forwarded"),
     };
-    let lines: Vec<_> = running
-        .kernel
-        .parameters
-        .iter()
-        .filter(|(name, _)| name.starts_with("net."))
-        .map(|(name, value)| format!("{name} = {value}"))
-        .collect();
-    let finding = finding.seen("/proc/sys/net", lines.join("\n"));
-    vec![remedy.into_iter().fold(finding, Finding::remedy)]
+    let lines = parameters.iter().filter(|(name, _)| name.starts_with("net."));
+    let lines: Vec<_> = lines.map(|(name, value)| format!("{name} = {value}")).collect();
+    finding.seen("/proc/sys/net", lines.join("\n"))
 }
 
-fn limits(target: &Target<'_>) -> Vec<Finding> {
-    let Some(running) = &target.running else { return Vec::new() };
-    vec![maxkeys(running)]
-}
-
-fn maxkeys(running: &Running<'_>) -> Finding {
+fn limits(subject: &InspectedHost<'_>) -> Finding {
     const ENOUGH: u64 = 10_000;
-    let Some(text) = running.kernel.parameters.get(MAXKEYS) else {
+    let Some(text) = subject.inspection.kernel.parameters.get(MAXKEYS) else {
         return Finding::unknown("cannot tell how many keys root may have")
             .seen("/proc/sys/kernel/keys/root_maxkeys", "is not there")
             .remedy("boot a kernel with CONFIG_KEYS=y, see kernel-necessary");

@@ -1,34 +1,29 @@
 //! How to install missing modules, or a kernel with the missing options.
 
 use super::item::{Item, Need};
-use super::target::{Running, Target};
+use super::target::Target;
 use crate::facts::kernel_options::module_of;
 use crate::facts::{Support, System};
+use crate::rules::InspectedHost;
+use crate::rules::on_host;
 
 /// What to do if a kernel lacks options or their modules.
 pub(super) fn of_options(target: &Target<'_>, items: &[&Item]) -> Vec<String> {
-    let options: Vec<_> = items.iter().map(|item| item.option).collect();
-    let Some(running) = &target.running else { return vec![rebuild(items)] };
-    let uninstalled = |option: &&&str| target.support(option) == Support::ModuleMissing;
-    let (modules, missing): (Vec<&str>, Vec<&str>) = options.iter().partition(uninstalled);
-    let modules = (!modules.is_empty()).then(|| modules_of(running, target.release));
-    let kernel = (!missing.is_empty()).then(|| kernel_of(running.system, target.release));
+    let Some(host) = &target.host else { return vec![rebuild(items)] };
+    let uninstalled = |item: &&Item| target.support(item.option) == Support::ModuleMissing;
+    let modules = items.iter().any(uninstalled).then(|| modules_of(host, target.release));
+    let kernel = (!items.iter().all(uninstalled)).then(|| kernel_of(&host.facts().system, target.release));
     modules.into_iter().chain(kernel).collect()
 }
 
 /// The command that sets options in the sources of a kernel. `scripts/config` is part of these sources.
 fn rebuild(items: &[&Item]) -> String {
-    let words: Vec<_> = items
-        .iter()
-        .map(|item| {
-            let how = match module_of(item.option) {
-                _ if item.need == Need::Unwanted => "-d",
-                Some(_) => "-m",
-                None => "-e",
-            };
-            format!("{how} {}", item.option)
-        })
-        .collect();
+    let word = |item: &&Item| match module_of(item.option) {
+        _ if item.need == Need::Unwanted => format!("-d {}", item.option),
+        Some(_) => format!("-m {}", item.option),
+        None => format!("-e {}", item.option),
+    };
+    let words: Vec<_> = items.iter().map(word).collect();
     format!(
         "run `scripts/config {} && make olddefconfig` in the kernel's sources, and build the kernel again",
         words.join(" ")
@@ -36,10 +31,10 @@ fn rebuild(items: &[&Item]) -> String {
 }
 
 /// How to install the modules of the running kernel.
-fn modules_of(running: &Running<'_>, release: &str) -> String {
-    let system = running.system;
+fn modules_of(host: &InspectedHost<'_>, release: &str) -> String {
+    let system = &host.facts().system;
     match () {
-        () if !running.kernel.modules_installed => {
+        () if !host.inspection.kernel.modules_installed => {
             format!("reboot: /lib/modules/{release} is gone, so a newer kernel has been installed")
         }
         () if has_ubuntus_kernels(system) => {
@@ -79,11 +74,6 @@ fn kernel_of(system: &System, release: &str) -> String {
         _ => format!("linux-image-{}", system.architecture),
     };
     on_host(&format!("apt-get install {newest} && reboot"))
-}
-
-/// The remedy that is one command on the host.
-pub(super) fn on_host(command: &str) -> String {
-    format!("run `{command}` on the host")
 }
 
 /// What to do if no configuration can be read.

@@ -1,8 +1,9 @@
 //! The options that are needed, and what for: those of moby's `contrib/check-config.sh`, by category, and in addition
 //! what a swarm and NFS need. `docs/audit.md` lists the differences from the script, with reasons.
 
-use super::item::Item;
-use crate::rules::kernel::{NO_IP_VS, NO_VXLAN};
+use super::item::{Item, Need};
+use super::target::Target;
+use crate::rules::kernel::{NO_IP_VS, NO_VXLAN, WITHOUT_IP_VS};
 
 const CONTAINERS: &str = "containers cannot be isolated";
 const BRIDGE: &str = "containers have no network";
@@ -10,6 +11,10 @@ const FILTER: &str = "published ports and masquerading do not work";
 const FILTER6: &str = "published ports and masquerading do not work over IPv6";
 /// What iptables-nft uses instead of the old tables.
 const NFT: &[&str] = &["NF_TABLES", "NFT_COMPAT"];
+
+const NFT_NAT: &[&str] = &["NF_TABLES", "NFT_COMPAT", "NFT_NAT"];
+const NFT_MASQUERADE: &[&str] = &["NF_TABLES", "NFT_COMPAT", "NETFILTER_XT_TARGET_MASQUERADE"];
+const NFT_REDIRECT: &[&str] = &["NF_TABLES", "NFT_COMPAT", "NETFILTER_XT_TARGET_REDIRECT"];
 
 /// Options that every container needs.
 pub(super) const NECESSARY: &[Item] = &[
@@ -34,26 +39,18 @@ pub(super) const NECESSARY: &[Item] = &[
     ),
     Item::must("IP_NF_FILTER", FILTER).or(NFT),
     Item::must("IP_NF_MANGLE", FILTER).or(NFT),
-    Item::must("IP_NF_TARGET_MASQUERADE", FILTER).or(&[
-        "NF_TABLES",
-        "NFT_COMPAT",
-        "NETFILTER_XT_TARGET_MASQUERADE",
-    ]),
+    Item::must("IP_NF_TARGET_MASQUERADE", FILTER).or(NFT_MASQUERADE),
     Item::must("IP6_NF_FILTER", FILTER6).or(NFT),
     Item::must("IP6_NF_MANGLE", FILTER6).or(NFT),
-    Item::must("IP6_NF_TARGET_MASQUERADE", FILTER6).or(&[
-        "NF_TABLES",
-        "NFT_COMPAT",
-        "NETFILTER_XT_TARGET_MASQUERADE",
-    ]),
+    Item::must("IP6_NF_TARGET_MASQUERADE", FILTER6).or(NFT_MASQUERADE),
     Item::must("NETFILTER_XT_MATCH_ADDRTYPE", FILTER),
     Item::must("NETFILTER_XT_MATCH_CONNTRACK", FILTER),
     Item::must("NETFILTER_XT_MARK", "no load balancing between the tasks of a service"),
     Item::must("IP_NF_RAW", FILTER).or(NFT),
-    Item::must("IP_NF_NAT", FILTER).or(&["NF_TABLES", "NFT_COMPAT", "NFT_NAT"]),
+    Item::must("IP_NF_NAT", FILTER).or(NFT_NAT),
     Item::must("NF_NAT", FILTER),
     Item::must("IP6_NF_RAW", FILTER6).or(NFT),
-    Item::must("IP6_NF_NAT", FILTER6).or(&["NF_TABLES", "NFT_COMPAT", "NFT_NAT"]),
+    Item::must("IP6_NF_NAT", FILTER6).or(NFT_NAT),
     Item::must("POSIX_MQUEUE", "containers do not start, because each has /dev/mqueue"),
     Item::must("DEVPTS_MULTIPLE_INSTANCES", "containers share terminals").until(4, 7),
     Item::must("CGROUP_BPF", "access to devices cannot be restricted").since(4, 15).cgroup(2),
@@ -105,18 +102,18 @@ pub(super) const OPTIONAL: &[Item] = &[
 
 /// Options without which the services of a swarm cannot be reached.
 pub(super) const SWARM: &[Item] = &[
-    Item::must("IP_VS", NO_IP_VS),
-    Item::must("IP_VS_NFCT", NO_IP_VS),
-    Item::must("IP_VS_PROTO_TCP", NO_IP_VS),
-    Item::must("IP_VS_PROTO_UDP", NO_IP_VS),
-    Item::must("IP_VS_RR", NO_IP_VS),
-    Item::must("NETFILTER_XT_MATCH_IPVS", NO_IP_VS),
-    Item::must("IP_NF_TARGET_REDIRECT", "published ports do not reach services").or(&[
-        "NF_TABLES",
-        "NFT_COMPAT",
-        "NETFILTER_XT_TARGET_REDIRECT",
-    ]),
+    of_mesh("IP_VS", NO_IP_VS),
+    of_mesh("IP_VS_NFCT", NO_IP_VS),
+    of_mesh("IP_VS_PROTO_TCP", NO_IP_VS),
+    of_mesh("IP_VS_PROTO_UDP", NO_IP_VS),
+    of_mesh("IP_VS_RR", NO_IP_VS),
+    of_mesh("NETFILTER_XT_MATCH_IPVS", NO_IP_VS),
+    of_mesh("IP_NF_TARGET_REDIRECT", "published ports do not reach services").or(NFT_REDIRECT),
 ];
+
+const fn of_mesh(option: &'static str, lost: &'static str) -> Item {
+    Item { otherwise: Some(WITHOUT_IP_VS), ..Item::must(option, lost) }
+}
 
 /// Options for overlay networks.
 pub(super) const OVERLAY: &[Item] =
@@ -159,44 +156,66 @@ pub(super) const HELPERS: &[Item] = &[
 
 /// Options for storage drivers. Without any of them the engine only has `vfs`, which copies each layer as a whole.
 pub(super) const STORAGE: &[Item] = &[
-    Item::must("OVERLAY_FS", "no storage driver `overlay2`"),
-    Item::may("BTRFS_FS", "no storage driver `btrfs`"),
-    Item::may("BTRFS_FS_POSIX_ACL", "no storage driver `btrfs`"),
+    Item { eased: has_other_driver, ..Item::must("OVERLAY_FS", "no storage driver `overlay2`") },
+    // With overlay2, btrfs is not needed. Without overlay2, the finding about that is enough.
+    Item::new("BTRFS_FS", Need::Unneeded, ""),
+    Item::new("BTRFS_FS_POSIX_ACL", Need::Unneeded, ""),
 ];
 
-/// More options: they replace others, or the checks of iptables and NFS read them.
-pub(super) const BESIDES: &[&str] = &[
-    "NFT_COMPAT",
-    "NETFILTER_XT_TARGET_MASQUERADE",
-    "NETFILTER_XT_TARGET_REDIRECT",
-    "NETFILTER_XTABLES_LEGACY",
-    "IP_NF_IPTABLES",
-    "IP_NF_IPTABLES_LEGACY",
-    "IP6_NF_IPTABLES",
-    "EXT4_USE_FOR_EXT23",
-    "SUNRPC",
-    "NFS_FS",
-    "NFS_V4",
-    "NFS_V4_1",
-    "NFS_V4_2",
-    "NFSD",
-    "NFSD_V4",
+fn has_other_driver(target: &Target<'_>) -> bool {
+    target.has("BTRFS_FS") || target.host.is_some_and(|host| host.inspection.kernel.zfs)
+}
+
+/// Options for nodes that serve shares.
+pub(super) const NFS_SERVER: &[Item] = &[serving("NFSD"), serving("NFSD_V4"), serving("SUNRPC")];
+
+const fn serving(option: &'static str) -> Item {
+    Item::must(option, "shares cannot be served").only_if(|target| target.serves())
+}
+
+/// Options for nodes that mount shares.
+pub(super) const NFS_CLIENT: &[Item] = &[
+    mounting("NFS_FS"),
+    mounting("NFS_V4"),
+    mounting("SUNRPC"),
+    // From Linux 7.0 on, NFS_V4_1 is part of NFS_V4. Before that, a kernel with NFS_V4_2 always has it.
+    mounting("NFS_V4_1").until(7, 0).or(&["NFS_V4_2"]).only_if(|target| target.mounts(&["4.1", "4.2"])),
+    mounting("NFS_V4_2").only_if(|target| target.mounts(&["4.2"])),
 ];
+
+const fn mounting(option: &'static str) -> Item {
+    Item::must(option, "shares cannot be mounted").only_if(|target| target.mounts(&[]))
+}
+
+/// More options that are read: those of the old tables of iptables.
+pub(super) const OF_IPTABLES: &[&str] =
+    &["NETFILTER_XTABLES_LEGACY", "IP_NF_IPTABLES", "IP_NF_IPTABLES_LEGACY", "IP6_NF_IPTABLES"];
 
 #[cfg(test)]
 mod tests {
-    use super::super::GROUPS;
+    use super::super::groups::GROUPS;
     use super::*;
 
     #[test]
+    fn audits_judge_the_options_of_nfs_that_plans_need() {
+        use crate::rules::kernel as plans;
+        for (items, needed) in [(NFS_SERVER, plans::NFS_SERVER), (NFS_CLIENT, plans::NFS_CLIENT)] {
+            assert!(
+                needed.iter().all(|option| items.iter().any(|item| item.option == *option)),
+                "{needed:?}"
+            );
+        }
+    }
+
+    #[test]
     fn no_option_is_asked_for_twice() {
-        let mut names: Vec<_> = GROUPS.iter().flat_map(|group| group.items).map(|item| item.option).collect();
-        names.extend(BESIDES.iter().filter(|name| **name != "NFT_COMPAT"));
+        let mut names: Vec<_> = GROUPS.iter().flat_map(|(_, items)| *items).map(|item| item.option).collect();
+        names.extend(OF_IPTABLES);
         names.sort_unstable();
         let twice: Vec<_> = names.windows(2).filter(|pair| pair[0] == pair[1]).map(|pair| pair[0]).collect();
-        assert_eq!(twice, [""; 0]);
+        assert_eq!(twice, ["SUNRPC"], "only servers and clients of NFS share an option");
         assert!(
-            BESIDES.contains(&"NFT_COMPAT")
+            super::super::options().contains(&"NFT_COMPAT".to_owned())
                 && NECESSARY.iter().all(|item| !item.option.starts_with("CONFIG_"))
         );
     }

@@ -1,6 +1,14 @@
 //! Tests each check of a running host with each result, and compares the whole sentence.
 
-use super::*;
+use super::apparmor::APPARMOR;
+use super::cgroup::CGROUP;
+use super::configuration::CONFIGURATION;
+use super::groups::{
+    CLIENT, ENCRYPTED, HELPERS, IPVLAN, MACVLAN, NECESSARY, OPTIONAL, OVERLAY, SERVER, STORAGE, SWARM,
+};
+use super::iptables::IPTABLES;
+use super::parameters::{FORWARDING, LIMITS};
+use crate::audit::Check;
 use crate::audit::world::{Audited, single};
 use crate::cluster::world::{outside, running};
 use crate::facts::inspection::kernel::{BootFile, Kernel};

@@ -1,13 +1,10 @@
 //! The address at which the other nodes reach a node.
 
-use crate::cluster::Severity;
-use std::collections::BTreeMap;
+use crate::audit::{Check, CheckInput, Family, Finding, InspectedHost, Severity};
+use crate::cluster::data_path;
+use crate::rules::joined_or;
 
-use crate::audit::{Check, CheckInput, Family};
-use crate::cluster::advertise::{self, Address};
-use crate::cluster::{Finding, data_path};
-use crate::inventory::model::NodeName;
-use crate::rules::InspectedHost;
+use crate::cluster::advertise::{self};
 
 pub(in crate::audit) const ADDRESSES: Check = Check {
     id: "addresses",
@@ -24,18 +21,12 @@ pub(in crate::audit) const ADDRESSES: Check = Check {
 };
 
 fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
-    let mut chosen: BTreeMap<NodeName, Address> = BTreeMap::new();
-    let mut verdicts = case.each(|subject| [judge(subject)]);
-    for subject in case.subjects() {
-        chosen.extend(super::address(&subject).map(|address| (subject.node.name.clone(), address)));
-    }
-    verdicts.extend(advertise::apart(&chosen, data_path::port(case.view)).map(|apart| {
-        let seen = |finding: Finding, (node, address): (&NodeName, &Address)| {
-            finding.seen(format!("interfaces of {node}"), address.to_string())
-        };
-        chosen.iter().fold(apart.counted_as(Severity::Warning), seen)
-    }));
-    verdicts
+    let chosen = super::addresses(case);
+    let apart = advertise::apart(&chosen, data_path::port(case.view)).map(|apart| {
+        let seen = chosen.iter().map(|(node, address)| (format!("interfaces of {node}"), address));
+        apart.counted_as(Severity::Warning).seen_all(seen)
+    });
+    case.each(|subject| [judge(subject)]).into_iter().chain(apart).collect()
 }
 
 fn judge(subject: &InspectedHost<'_>) -> Finding {
@@ -44,9 +35,7 @@ fn judge(subject: &InspectedHost<'_>) -> Finding {
         Ok(address) => Finding::ok(format!("the other nodes reach it at {}", address.addr())),
         Err(finding) => finding,
     };
-    let links = facts.network.iter().map(|interface| {
-        let addresses = interface.addresses.iter().map(|(ip, prefix)| format!("{ip}/{prefix}"));
-        (interface.name.clone(), addresses.collect::<Vec<_>>().join(", "))
-    });
-    links.fold(finding, |finding, (name, addresses)| finding.seen(name, addresses))
+    finding.seen_all(
+        facts.network.iter().map(|link| (&link.name, joined_or(super::networks(link), "no address"))),
+    )
 }

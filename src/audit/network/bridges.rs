@@ -1,15 +1,14 @@
 //! The default route, and bridges of containers that use a network which exists elsewhere.
 
-use std::net::IpAddr;
+use std::collections::BTreeMap;
 
 use ipnet::IpNet;
 
-use crate::audit::{Check, CheckInput, Family};
-use crate::cluster::Finding;
-use crate::cluster::advertise::is_containers;
-use crate::facts::inspection::network::{Network, Route};
-use crate::rules::InspectedHost;
-use crate::rules::pools;
+use crate::audit::{Check, CheckInput, Family, Finding, InspectedHost};
+use crate::cluster::advertise::{Address, is_containers};
+use crate::facts::inspection::network::Route;
+use crate::inventory::model::NodeName;
+use crate::rules::{or_ok, pools};
 
 pub(in crate::audit) const DEFAULT_ROUTE: Check = Check {
     id: "default-route",
@@ -56,45 +55,35 @@ pub(in crate::audit) const BRIDGE_NETWORKS: Check = Check {
         warning, unless the inventory names networks for Docker or the host has a route there. An overlap is \
         an error if a node or the router is in it, otherwise a warning. To fix it, give Docker other \
         networks (`bip`, `default-address-pools`), and create `docker_gwbridge` and your own networks again.",
-    examine: bridges,
+    examine: |case| {
+        let nodes = super::addresses(case);
+        case.each(|subject| bridges(case, subject, &nodes))
+    },
 };
 
-fn bridges(case: &CheckInput<'_>) -> Vec<Finding> {
-    let others: Vec<(String, IpAddr)> = case
-        .subjects()
-        .filter_map(|subject| Some((subject.node.name.to_string(), super::address(&subject)?.addr())))
-        .collect();
-    case.each(|subject| {
-        let bridges: Vec<(&str, IpNet)> = subject
-            .facts()
-            .network
-            .iter()
-            .filter(|interface| is_containers(&interface.name))
-            .flat_map(|interface| {
-                let nets =
-                    interface.addresses.iter().filter_map(|(ip, prefix)| IpNet::new(*ip, *prefix).ok());
-                nets.map(|net| (interface.name.as_str(), net.trunc()))
-            })
-            .collect();
-        let options = || pools::engine_remedy(case.view);
-        let overlaps = bridges.iter().filter_map(|bridge| overlap(subject, bridge, &others, options));
-        let overlaps: Vec<_> = overlaps.collect();
-        match (bridges.is_empty(), overlaps.is_empty()) {
-            // A host without bridges: judge the one that an engine will create.
-            (true, _) => future_bridge(subject, &others, options).into_iter().collect(),
-            (false, true) => vec![Finding::ok("no bridge of containers overlaps another network")],
-            (false, false) => overlaps,
-        }
-    })
+fn bridges(
+    case: &CheckInput<'_>,
+    subject: &InspectedHost<'_>,
+    nodes: &BTreeMap<NodeName, Address>,
+) -> Vec<Finding> {
+    let remedy = |bridge: &str| remedy(bridge, subject, &pools::engine_remedy(case.view));
+    let bridges = subject.facts().network.iter().filter(|interface| is_containers(&interface.name));
+    let bridges: Vec<_> =
+        bridges.flat_map(|bridge| super::networks(bridge).map(|net| (&bridge.name, net.trunc()))).collect();
+    if bridges.is_empty() {
+        return Vec::from_iter(
+            future_bridge(subject, nodes).map(|finding| finding.remedy(remedy("docker0"))),
+        );
+    }
+    let overlaps = bridges
+        .iter()
+        .filter_map(|(bridge, net)| Some(overlap(subject, bridge, net, nodes)?.remedy(remedy(bridge))));
+    or_ok(overlaps, || Finding::ok("no bridge of containers overlaps another network"))
 }
 
 /// Judges the network that a new engine will give to its first bridge. The engine takes another one if the host itself
 /// has an address, a route or a name server in it (moby, libnetwork/netutils).
-fn future_bridge(
-    subject: &InspectedHost<'_>,
-    others: &[(String, IpAddr)],
-    options: impl Fn() -> String,
-) -> Option<Finding> {
+fn future_bridge(subject: &InspectedHost<'_>, nodes: &BTreeMap<NodeName, Address>) -> Option<Finding> {
     let wanted = &subject.inventory.engine.options;
     let is_configured =
         ["bip", "bridge", "default-address-pools"].iter().any(|name| wanted.contains_key(*name));
@@ -103,24 +92,13 @@ fn future_bridge(
     let own = interfaces.flat_map(|interface| &interface.addresses).any(|(ip, _)| net.contains(ip));
     let network = &subject.inspection.network;
     let route = network.routes.iter().any(|route| route.router.is_none() && meets(&net, route));
-    let is_skipped = own || route || servers(network).any(|server| net.contains(&server));
+    let is_skipped = own || route || subject.facts().name_servers().any(|server| net.contains(&server));
     if subject.facts().engine.is_installed() || is_configured || is_skipped {
         return None;
     }
-    let (name, ip) = others.iter().find(|(_, ip)| net.contains(ip))?;
-    Some(
-        Finding::warning(format!(
-            "{name}, {ip}, lies in {net}, which a new engine will give to its bridge docker0"
-        ))
-        .seen("/proc/net/route", format!("no route to {net}"))
-        .remedy(remedy("docker0", subject, &options())),
-    )
-}
-
-/// The host's name servers, and those that a resolver on the host asks.
-fn servers(network: &Network) -> impl Iterator<Item = IpAddr> {
-    let servers = network.resolvers.iter().flatten().chain(&network.upstream_resolvers);
-    servers.filter_map(|server| server.parse().ok())
+    let (name, ip) = nodes.iter().map(|(name, own)| (name, own.addr())).find(|(_, ip)| net.contains(ip))?;
+    let message = format!("{name}, {ip}, lies in {net}, which a new engine will give to its bridge docker0");
+    Some(Finding::warning(message).seen("/proc/net/route", format!("no route to {net}")))
 }
 
 /// Finds the host's router, a name server or a routed network in a network of containers. Also returns whether it is
@@ -135,7 +113,7 @@ pub(in crate::audit) fn neighbour(
     if let Some(router) = router.filter(|router| net.contains(router)) {
         return Some((format!("the router, {router},"), true));
     }
-    if let Some(server) = servers(network).find(|server| net.contains(server)) {
+    if let Some(server) = subject.facts().name_servers().find(|server| net.contains(server)) {
         return Some((format!("the name server, {server},"), false));
     }
     let route = network
@@ -148,19 +126,18 @@ pub(in crate::audit) fn neighbour(
 /// Judges a bridge whose network also contains something else: a node, the router, a name server or a routed network.
 fn overlap(
     subject: &InspectedHost<'_>,
-    (bridge, net): &(&str, IpNet),
-    others: &[(String, IpAddr)],
-    options: impl Fn() -> String,
+    bridge: &str,
+    net: &IpNet,
+    nodes: &BTreeMap<NodeName, Address>,
 ) -> Option<Finding> {
     let own = super::address(subject).map(|own| own.addr());
-    let node = others.iter().find(|(_, ip)| net.contains(ip) && Some(*ip) != own);
-    let node = node.map(|(name, ip)| (format!("{name}, {ip},"), true));
-    let (who, is_error) = node.or_else(|| neighbour(subject, net, |link| link == *bridge))?;
+    let node = nodes.iter().find(|(_, other)| net.contains(&other.addr()) && Some(other.addr()) != own);
+    let node = node.map(|(name, other)| (format!("{name}, {},", other.addr()), true));
+    let (who, is_error) = node.or_else(|| neighbour(subject, net, |link| link == bridge))?;
     let finding = if is_error { Finding::error } else { Finding::warning };
     Some(
         finding(format!("{who} lies in the network of the bridge {bridge}, {net}"))
-            .seen(*bridge, net.to_string())
-            .remedy(remedy(bridge, subject, &options())),
+            .seen(bridge, net.to_string()),
     )
 }
 
@@ -168,11 +145,8 @@ fn overlap(
 /// their default route.
 fn meets(net: &IpNet, route: &Route) -> bool {
     const WIDEST: u8 = 8;
-    if route.to.1 < WIDEST {
-        return false;
-    }
-    let Ok(to) = IpNet::new(route.to.0, route.to.1) else { return false };
-    net.contains(&to) || to.contains(net)
+    route.to.1 >= WIDEST
+        && IpNet::new(route.to.0, route.to.1).is_ok_and(|to| net.contains(&to) || to.contains(net))
 }
 
 fn remedy(bridge: &str, subject: &InspectedHost<'_>, options: &str) -> String {

@@ -1,12 +1,9 @@
 //! Whether strangers can send into overlay networks.
 
-use std::net::{IpAddr, Ipv4Addr};
-
 use super::{address, opening};
-use crate::audit::{Check, Family};
-use crate::cluster::Finding;
+use crate::audit::{Check, Family, Finding, InspectedHost};
 use crate::cluster::data_path;
-use crate::rules::InspectedHost;
+use crate::subnets::is_public;
 
 pub(in crate::audit) const FIREWALL: Check = Check {
     id: "firewall",
@@ -26,24 +23,15 @@ pub(in crate::audit) const FIREWALL: Check = Check {
 
 fn judge(subject: &InspectedHost<'_>, port: u16) -> Finding {
     let interfaces = subject.facts().network.iter();
-    let public = interfaces
-        .flat_map(|interface| interface.addresses.iter().map(move |(ip, _)| (&interface.name, *ip)));
-    let public = public.filter_map(|(link, ip)| match ip {
-        IpAddr::V4(v4) if is_public(v4) => Some((link, v4)),
-        _ => None,
-    });
-    let public: Vec<_> = public.collect();
-    let filters = opening::filters(subject);
-    let Some((link, ip)) = public.first() else {
-        let finding = Finding::ok("has no public address");
-        return filters.into_iter().fold(finding, |finding, (place, text)| finding.seen(place, text));
+    let mut all = interfaces.flat_map(|link| link.addresses.iter().map(move |(ip, _)| (&link.name, *ip)));
+    let Some((link, ip)) = all.find(|(_, ip)| is_public(*ip)) else {
+        return Finding::ok("has no public address").seen_all(opening::filters(subject));
     };
     if let Some(filter) = subject.inspection.network.filters.first() {
-        let filter = opening::name(&filter.kind);
-        let finding = Finding::note(format!(
-            "its address {ip} is public, and {filter} is on: check that only the nodes can reach {port}/udp"
-        ));
-        return filters.into_iter().fold(finding, |finding, (place, text)| finding.seen(place, text));
+        let (filter, check) =
+            (opening::name(&filter.kind), format!("check that only the nodes can reach {port}/udp"));
+        let note = Finding::note(format!("its address {ip} is public, and {filter} is on: {check}"));
+        return note.seen_all(opening::filters(subject));
     }
     let among = address(subject).map(|own| own.trunc().to_string());
     let finding = Finding::warning(format!(
@@ -64,14 +52,4 @@ fn judge(subject: &InspectedHost<'_>, port: u16) -> Finding {
             .to_owned(),
     };
     finding.remedy(format!("on {}: {command}", subject.node.name))
-}
-
-/// Whether the internet has routes to an address (IANA's registry of special-purpose addresses).
-fn is_public(ip: Ipv4Addr) -> bool {
-    let [a, b, ..] = ip.octets();
-    let shared = a == 100 && (64..128).contains(&b);
-    let benchmarking = a == 198 && (b == 18 || b == 19);
-    let own = ip.is_private() || ip.is_loopback() || ip.is_link_local();
-    let reserved = a == 0 || a >= 224 || ip.is_documentation();
-    !(own || shared || benchmarking || reserved)
 }

@@ -1,8 +1,6 @@
 //! Forwarding of packets, which containers need.
 
-use crate::audit::{Check, Family};
-use crate::cluster::Finding;
-use crate::rules::InspectedHost;
+use crate::audit::{Check, Family, Finding, InspectedHost};
 
 pub(in crate::audit) const IP_FORWARDING: Check = Check {
     id: "ip-forwarding",
@@ -27,12 +25,9 @@ fn judge(subject: &InspectedHost<'_>) -> Finding {
         )
         .seen(format!("{}:{}", last.file, last.line), "net.ipv4.ip_forward = 0")
         .remedy(format!("on {}: `sed -i '{} s/^/#/' {}`", subject.node.name, last.line, last.file)),
-        None => {
-            let finding = Finding::ok("no file switches forwarding off");
-            settings.iter().fold(finding, |finding, setting| {
-                finding.seen(format!("{}:{}", setting.file, setting.line), &setting.value)
-            })
-        }
+        None => Finding::ok("no file switches forwarding off").seen_all(
+            settings.iter().map(|setting| (format!("{}:{}", setting.file, setting.line), &setting.value)),
+        ),
     }
 }
 

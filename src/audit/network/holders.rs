@@ -1,12 +1,11 @@
 //! Judges whether another program has a port of the swarm.
 
-use crate::audit::reach::{Hold, hold};
-use crate::audit::{Check, CheckInput, Family, Protocol};
-use crate::cluster::Finding;
+use crate::audit::reach::{PortOwner, hold};
+use crate::audit::{Check, CheckInput, Family, Finding, InspectedHost};
 use crate::cluster::data_path::GOSSIP;
 use crate::cluster::membership::NodeStanding;
 use crate::facts::port_holders::{PortHolders, Program};
-use crate::rules::InspectedHost;
+use crate::rules::or_ok;
 
 pub(in crate::audit) const HOLDERS: Check = Check {
     id: "port-holders",
@@ -21,6 +20,8 @@ pub(in crate::audit) const HOLDERS: Check = Check {
     examine,
 };
 
+const NO_GOSSIP: &str = "the engine's gossip does not run, and containers do not reach those of other nodes";
+
 fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     let Some(reach) = case.reach else { return Vec::new() };
     let membership = case.view.membership();
@@ -28,57 +29,40 @@ fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
         let name = &subject.node.name;
         let is_member = matches!(membership.standing(name), NodeStanding::Member { .. });
         let Some(holders) = reach.holders.get(name) else { return Vec::new() };
-        let taken: Vec<_> = holders.iter().filter_map(|port| judge(subject, port, is_member)).collect();
-        if !taken.is_empty() {
-            return taken;
-        }
         let ports: Vec<_> = holders.iter().map(|holders| holders.port).collect();
-        vec![Finding::ok(format!("no other program has {}", crate::words::list(&ports)))]
+        let taken = holders.iter().filter_map(|port| judge(subject, port, is_member));
+        or_ok(taken, || Finding::ok(format!("no other program has {}", crate::words::list(&ports))))
     })
 }
 
 fn judge(subject: &InspectedHost<'_>, holders: &PortHolders, is_member: bool) -> Option<Finding> {
     let (node, port) = (&subject.node.name, holders.port);
     match hold(holders) {
-        Hold::Other(protocol, program) => {
+        PortOwner::Other(protocol, program) => {
             let effect = match (port == GOSSIP, is_member) {
-                (true, true) => "the engine's gossip does not run, and containers do not reach those of other nodes",
+                (true, true) => NO_GOSSIP,
                 (true, false) => "the engine needs it for its gossip once the node is in a swarm",
                 (false, _) => "overlay networks need it for packets between the nodes",
             };
-            let named = name(program);
-            let finding = Finding::error(format!("{named} has {port}/{protocol}: {effect}"));
-            let evidence = format!("{port} is open in process {}, {named}", program.pid);
-            let restart = match subject.facts().engine.is_installed() {
-                true => "; then `systemctl restart docker`",
-                false => "",
+            let named = match program.name.as_str() {
+                "" => "a program that /proc does not name".to_owned(),
+                name => format!("`{name}`"),
             };
-            Some(finding.seen(table(protocol), evidence).remedy(format!(
-                "on {node}: {}{restart}",
-                free(program, port)
-            )))
+            let restart =
+                if subject.facts().engine.is_installed() { "; then `systemctl restart docker`" } else { "" };
+            let finding = Finding::error(format!("{named} has {port}/{protocol}: {effect}")).seen(
+                format!("/proc/net/{protocol}"),
+                format!("{port} is open in process {}, {named}", program.pid),
+            );
+            Some(finding.remedy(format!("on {node}: {}{restart}", free(program, port))))
         }
-        Hold::Free if is_member && port == GOSSIP => Some(
-            Finding::error(format!(
-                "nothing listens on {port}: the engine's gossip does not run, and containers do not reach those of other nodes"
-            ))
-            .seen("/proc/net/tcp and /proc/net/udp", format!("no socket at {port}"))
-            .remedy(format!(
-                "on {node}: `systemctl restart docker`; `journalctl -u docker | grep agentInit` says why it did not start"
-            )),
-        ),
-        Hold::Free | Hold::Engine => None,
-    }
-}
-
-fn table(protocol: Protocol) -> String {
-    format!("/proc/net/{protocol}")
-}
-
-fn name(program: &Program) -> String {
-    match program.name.as_str() {
-        "" => "a program that /proc does not name".to_owned(),
-        name => format!("`{name}`"),
+        PortOwner::Free if is_member && port == GOSSIP => {
+            let why = "`journalctl -u docker | grep agentInit` shows why it did not start";
+            let finding = Finding::error(format!("nothing listens on {port}: {NO_GOSSIP}"))
+                .seen("/proc/net/tcp and /proc/net/udp", format!("no socket at {port}"));
+            Some(finding.remedy(format!("on {node}: `systemctl restart docker`; {why}")))
+        }
+        PortOwner::Free | PortOwner::Engine => None,
     }
 }
 

@@ -4,12 +4,10 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 
-use super::{address, link};
-use crate::audit::{Check, Family};
-use crate::cluster::Finding;
+use super::address;
+use crate::audit::{Check, Family, Finding, InspectedHost};
 use crate::facts::Interface;
 use crate::facts::inspection::network::Link;
-use crate::rules::InspectedHost;
 use crate::words::list;
 
 pub(in crate::audit) const LINKS: Check = Check {
@@ -30,7 +28,7 @@ fn judge(subject: &InspectedHost<'_>) -> Finding {
     };
     let is_wireless = |link: &Interface| is(link, |link| link.wireless);
     let interfaces = &subject.facts().network;
-    let own = link(subject).and_then(|own| interfaces.iter().find(|interface| interface.name == own));
+    let own = address(subject).and_then(|own| subject.interface_with(own.addr()));
     let network = address(subject).map(|address| address.trunc());
     let second = interfaces.iter().find(|other| {
         Some(&other.name) != own.map(|own| &own.name)
@@ -42,8 +40,7 @@ fn judge(subject: &InspectedHost<'_>) -> Finding {
             let (kept, surplus) =
                 if is_wireless(own) && !is_wireless(second) { (second, own) } else { (own, second) };
             Finding::warning(format!("{} and {} are both in {network}", own.name, second.name))
-                .seen(&own.name, super::list(addresses(own)))
-                .seen(&second.name, super::list(addresses(second)))
+                .seen_all([own, second].map(|link| (&link.name, super::list(super::networks(link)))))
                 .remedy(remedy(subject, surplus, within(kept, &network)))
         }
         (Some(own), ..) if is_wireless(own) => Finding::note("the other nodes reach it over Wi-Fi")
@@ -65,9 +62,7 @@ fn remedy(subject: &InspectedHost<'_>, surplus: &Interface, kept: Option<IpAddr>
     let for_others = address(subject).is_some_and(|own| surplus.has(own.addr()));
     let keys = [("address", for_ssh), ("advertise", for_others && (node.advertise.is_some() || !for_ssh))];
     let keys = keys.into_iter().filter(|(_, is_used)| *is_used).map(|(key, _)| key);
-    let Some(lines) = kept.map(|ip| keys.map(|key| format!("`{key}: {ip}`")).collect::<Vec<_>>()) else {
-        return down;
-    };
+    let lines: Vec<_> = keys.filter_map(|key| Some(format!("`{key}: {}`", kept?))).collect();
     if lines.is_empty() {
         return down;
     }
@@ -86,8 +81,4 @@ fn remedy(subject: &InspectedHost<'_>, surplus: &Interface, kept: Option<IpAddr>
 /// The interface's address in a network. Returns `None` if it has no address there.
 fn within(interface: &Interface, network: &IpNet) -> Option<IpAddr> {
     interface.addresses.iter().map(|(ip, _)| *ip).find(|ip| network.contains(ip))
-}
-
-fn addresses(interface: &Interface) -> Vec<String> {
-    interface.addresses.iter().map(|(ip, prefix)| format!("{ip}/{prefix}")).collect()
 }

@@ -1,8 +1,6 @@
 //! Services that configure interfaces, and may disturb those of containers.
 
-use crate::audit::{Check, Family};
-use crate::cluster::Finding;
-use crate::rules::InspectedHost;
+use crate::audit::{Check, Family, Finding, InspectedHost};
 
 pub(in crate::audit) const NETWORK_MANAGER: Check = Check {
     id: "network-manager",

@@ -1,32 +1,27 @@
 //! Checks of the network between the nodes, and of the network settings of each node.
 
-mod addresses;
-mod bridges;
-mod firewall;
-mod forwarding;
-mod holders;
-mod links;
-mod managers;
-mod mtu;
-mod names;
+pub(super) mod addresses;
+pub(super) mod bridges;
+pub(super) mod firewall;
+pub(super) mod forwarding;
+pub(super) mod holders;
+pub(super) mod links;
+pub(super) mod managers;
+pub(super) mod mtu;
+pub(super) mod names;
 mod opening;
-mod ports;
+pub(super) mod ports;
 
-pub(super) use addresses::ADDRESSES;
-pub(super) use bridges::{BRIDGE_NETWORKS, DEFAULT_ROUTE, neighbour};
-pub(super) use firewall::FIREWALL;
-pub(super) use forwarding::{IP_FORWARDING, IPV6_ADVERTISEMENTS};
-pub(super) use holders::HOLDERS;
-pub(super) use links::LINKS;
-pub(super) use managers::NETWORK_MANAGER;
-pub(super) use mtu::MTU;
-pub(super) use names::DNS;
-pub(super) use ports::PORTS;
+pub(super) use bridges::neighbour;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
+use ipnet::IpNet;
+
+use super::CheckInput;
 use crate::cluster::advertise::{self, Address};
+use crate::facts::Interface;
 use crate::inventory::model::NodeName;
 use crate::rules::InspectedHost;
 
@@ -35,15 +30,14 @@ fn address(subject: &InspectedHost<'_>) -> Option<Address> {
     advertise::current(subject.node, subject.facts()).ok()
 }
 
+/// These addresses of all nodes.
+fn addresses(case: &CheckInput<'_>) -> BTreeMap<NodeName, Address> {
+    case.subjects().filter_map(|subject| Some((subject.node.name.clone(), address(&subject)?))).collect()
+}
+
 /// The interface with that address.
 fn link<'a>(subject: &InspectedHost<'a>) -> Option<&'a str> {
-    let own = address(subject)?.addr();
-    subject
-        .facts()
-        .network
-        .iter()
-        .find(|interface| interface.has(own))
-        .map(|interface| interface.name.as_str())
+    Some(&subject.interface_with(address(subject)?.addr())?.name)
 }
 
 /// The node that causes all faults between pairs of nodes: it is an end of every faulty pair, and has a fault with each
@@ -53,11 +47,7 @@ fn culprit<'n>(
     all: &BTreeSet<&'n NodeName>,
 ) -> Option<&'n NodeName> {
     let is_culprit = |node: &&NodeName| {
-        let others = faulty.iter().filter_map(|(a, b)| match () {
-            () if a == node => Some(*b),
-            () if b == node => Some(*a),
-            () => None,
-        });
+        let others = faulty.iter().map(|(a, b)| if a == node { *b } else { *a });
         let is_in_each = faulty.iter().all(|(a, b)| a == node || b == node);
         is_in_each && others.collect::<BTreeSet<_>>().len() + 1 == all.len()
     };
@@ -68,6 +58,11 @@ fn culprit<'n>(
 fn list<T: Display + Ord>(items: impl IntoIterator<Item = T>) -> String {
     let items: BTreeSet<T> = items.into_iter().collect();
     crate::words::list(&items.iter().collect::<Vec<_>>())
+}
+
+/// The addresses of an interface, each with its prefix length.
+fn networks(interface: &Interface) -> impl Iterator<Item = IpNet> {
+    interface.addresses.iter().filter_map(|(ip, prefix)| IpNet::new(*ip, *prefix).ok())
 }
 
 #[cfg(test)]

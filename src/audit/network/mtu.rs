@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 
 use super::{culprit, link, list};
 use crate::audit::report::ETHERNET;
-use crate::audit::{Check, CheckInput, Family, PathMtu, Protocol, Reach, TryResult};
-use crate::cluster::{Finding, Severity};
+use crate::audit::{
+    Check, CheckInput, Family, Finding, InspectedHost, PathMtu, Protocol, Reach, Severity, TryResult,
+};
 use crate::facts::inspection::network::Link;
 use crate::inventory::model::NodeName;
-use crate::rules::InspectedHost;
+use crate::rules::grouped;
 
 pub(in crate::audit) const MTU: Check = Check {
     id: "mtu",
@@ -29,30 +30,57 @@ pub(in crate::audit) const MTU: Check = Check {
 /// What VXLAN adds to a packet.
 const VXLAN: u32 = 50;
 
-/// A path on which packets get lost.
-struct Lossy<'r> {
-    path: &'r PathMtu,
-    severity: Severity,
-}
-
 fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     let Some(reach) = case.reach else { return Vec::new() };
     let measured: Vec<&PathMtu> = reach.mtus.iter().filter(|path| is_open(reach, path)).collect();
-    let lossy: Vec<Lossy<'_>> = measured.iter().filter_map(|path| lossy(path)).collect();
     let all: BTreeSet<&NodeName> = measured.iter().flat_map(|path| [&path.from, &path.to]).collect();
-    let mut verdicts = Vec::new();
-    for severity in [Severity::Error, Severity::Warning] {
-        let same: Vec<&Lossy<'_>> = lossy.iter().filter(|lossy| lossy.severity == severity).collect();
-        verdicts.extend(lost(case, severity, &same, &all));
+    let lossy = grouped(measured.iter().filter_map(|path| Some((path.loss()?, *path))));
+    let found: Vec<_> =
+        lossy.iter().flat_map(|(severity, paths)| lost(case, *severity, paths, &all)).collect();
+    let is_reported = |name| found.iter().any(|finding| finding.nodes.contains(&name));
+    let rest = case
+        .each(|subject| alone(subject, reach, &measured).filter(|_| !is_reported(subject.node.name.clone())));
+    [found, rest].concat()
+}
+
+/// One finding if a single node causes all losses, otherwise one for each pair of nodes.
+fn lost(
+    case: &CheckInput<'_>,
+    severity: Severity,
+    lossy: &[&PathMtu],
+    all: &BTreeSet<&NodeName>,
+) -> Vec<Finding> {
+    let ends: Vec<_> = lossy.iter().map(|path| (&path.from, &path.to)).collect();
+    if let Some(node) = culprit(&ends, all) {
+        let others = ends.iter().map(|(from, to)| if *from == node { *to } else { *from });
+        let what = format!("between this node and {}", list(others));
+        return vec![loss(case, severity, lossy, &what).about([node.clone()])];
     }
-    let reported: BTreeSet<NodeName> =
-        verdicts.iter().flat_map(|verdict: &Finding| verdict.nodes.clone()).collect();
-    let rest = case.subjects().filter(|subject| !reported.contains(&subject.node.name));
-    let rest: Vec<Finding> = rest
-        .filter_map(|subject| Some(alone(&subject, reach, &measured)?.about([subject.node.name.clone()])))
-        .collect();
-    verdicts.extend(rest);
-    verdicts
+    let pairs =
+        grouped(lossy.iter().map(|path| (((&path.from).min(&path.to), (&path.from).max(&path.to)), *path)));
+    let found = pairs.into_iter().map(|((a, b), own)| {
+        let what = match own[..] {
+            [only] => format!("from {} to {}", only.from, only.to),
+            _ => format!("between {a} and {b}"),
+        };
+        loss(case, severity, &own, &what).about([a.clone(), b.clone()])
+    });
+    found.collect()
+}
+
+fn loss(case: &CheckInput<'_>, severity: Severity, lossy: &[&PathMtu], what: &str) -> Finding {
+    let least = lossy.iter().map(|path| path.bytes.unwrap_or_default()).min().unwrap_or_default();
+    let message = match (least, severity) {
+        (0, _) => format!("not even packets of 576 bytes arrive {what}"),
+        (_, Severity::Error) => format!("packets of more than {least} bytes get lost {what}"),
+        _ => format!("jumbo frames of more than {least} bytes get lost {what}"),
+    };
+    let seen = lossy.iter().map(|path| {
+        let arrives =
+            path.bytes.map_or("nothing arrives".to_owned(), |bytes| format!("{bytes} bytes arrive"));
+        (path.way(), format!("{arrives}; the interface takes {}", path.interface))
+    });
+    Finding::rated(severity, message).seen_all(seen).remedies(remedies(case, lossy, least))
 }
 
 /// Whether small datagrams arrive. If they do not, the check `ports` reports it.
@@ -64,94 +92,34 @@ fn is_open(reach: &Reach, path: &PathMtu) -> bool {
     })
 }
 
-fn lossy<'r>(path: &'r PathMtu) -> Option<Lossy<'r>> {
-    path.loss().map(|severity| Lossy { path, severity })
-}
-
-/// One verdict if a single node causes all losses, otherwise one for each pair of nodes.
-fn lost(
-    case: &CheckInput<'_>,
-    severity: Severity,
-    lossy: &[&Lossy<'_>],
-    all: &BTreeSet<&NodeName>,
-) -> Vec<Finding> {
-    let ends: Vec<_> = lossy.iter().map(|lossy| (&lossy.path.from, &lossy.path.to)).collect();
-    if let Some(node) = culprit(&ends, all).filter(|_| !lossy.is_empty()) {
-        let others = ends.iter().map(|(from, to)| if *from == node { *to } else { *from });
-        let what = format!("between this node and {}", list(others));
-        return vec![verdict(case, severity, lossy, &what, vec![node.clone()])];
-    }
-    let mut pairs: BTreeSet<(&NodeName, &NodeName)> = BTreeSet::new();
-    pairs.extend(ends.iter().map(|(from, to)| if from < to { (*from, *to) } else { (*to, *from) }));
-    let verdicts = pairs.into_iter().map(|(a, b)| {
-        let own =
-            |lossy: &&&Lossy<'_>| [&lossy.path.from, &lossy.path.to].iter().all(|end| [a, b].contains(end));
-        let own: Vec<&Lossy<'_>> = lossy.iter().filter(own).copied().collect();
-        let what = match own[..] {
-            [only] => format!("from {} to {}", only.path.from, only.path.to),
-            _ => format!("between {a} and {b}"),
-        };
-        verdict(case, severity, &own, &what, vec![a.clone(), b.clone()])
-    });
-    verdicts.collect()
-}
-
-fn verdict(
-    case: &CheckInput<'_>,
-    severity: Severity,
-    lossy: &[&Lossy<'_>],
-    what: &str,
-    nodes: Vec<NodeName>,
-) -> Finding {
-    let least = lossy.iter().map(|lossy| lossy.path.bytes.unwrap_or_default()).min().unwrap_or_default();
-    let message = match (least, severity) {
-        (0, _) => format!("not even packets of 576 bytes arrive {what}"),
-        (_, Severity::Error) => format!("packets of more than {least} bytes get lost {what}"),
-        _ => format!("jumbo frames of more than {least} bytes get lost {what}"),
-    };
-    let mut finding = Finding::rated(severity, message);
-    for Lossy { path, .. } in lossy {
-        let arrives =
-            path.bytes.map_or("nothing arrives".to_owned(), |bytes| format!("{bytes} bytes arrive"));
-        finding = finding.seen(path.way(), format!("{arrives}; the interface takes {}", path.interface));
-    }
-    remedies(case, lossy, least).fold(finding, Finding::remedy).about(nodes)
-}
-
 /// Ways to fix it: raise the MTU of a receiver that takes less than the others send, lower the MTU of each sender, fix
 /// what lies between the nodes, or give overlay networks a smaller MTU.
-fn remedies(case: &CheckInput<'_>, lossy: &[&Lossy<'_>], least: u32) -> impl Iterator<Item = String> {
+fn remedies(case: &CheckInput<'_>, lossy: &[&PathMtu], least: u32) -> impl Iterator<Item = String> {
     let raise = receiver(case, lossy).and_then(|(name, takes, sent)| {
         let subject = case.subjects().find(|subject| subject.node.name == *name)?;
         let link = link(&subject)?;
         Some(format!("on {name}, whose {link} takes only {takes} bytes: {}", set(&subject, link, sent)))
     });
-    let senders: BTreeSet<&NodeName> = lossy.iter().map(|lossy| &lossy.path.from).collect();
+    let senders: BTreeSet<&NodeName> = lossy.iter().map(|path| &path.from).collect();
     let links = case.subjects().filter(|subject| senders.contains(&subject.node.name));
-    let commands: Vec<String> = links
-        .filter_map(|subject| {
-            Some(format!("on {}: {}", subject.node.name, set(&subject, link(&subject)?, least)))
-        })
-        .filter(|_| least > 0)
-        .collect();
-    let fix_path = "or fix what lies between the nodes: a switch without jumbo frames, a tunnel or a \
-                    provider's network with a smaller MTU, or a router that drops ICMP"
-        .to_owned();
-    raise
-        .into_iter()
-        .chain(commands)
-        .chain([fix_path])
-        .chain((0 < least && least < ETHERNET).then(|| overlay(least)))
+    let lower = |subject: InspectedHost<'_>| {
+        Some(format!("on {}: {}", subject.node.name, set(&subject, link(&subject)?, least)))
+    };
+    let commands: Vec<String> = links.filter(|_| least > 0).filter_map(lower).collect();
+    let path = "or fix what lies between the nodes: a switch without jumbo frames, a tunnel or a \
+                provider's network with a smaller MTU, or a router that drops ICMP";
+    let overlay = (0 < least && least < ETHERNET).then(|| overlay(least));
+    raise.into_iter().chain(commands).chain([path.to_owned()]).chain(overlay)
 }
 
 /// The one node at which all losses occur, if its interface takes less than the others send. Also returns the size that
 /// it takes, and the smallest size that the others send.
-fn receiver<'r>(case: &CheckInput<'r>, lossy: &[&Lossy<'r>]) -> Option<(&'r NodeName, u32, u32)> {
+fn receiver<'r>(case: &CheckInput<'r>, lossy: &[&'r PathMtu]) -> Option<(&'r NodeName, u32, u32)> {
     let paths = &case.reach?.mtus;
     let (first, rest) = lossy.split_first()?;
-    let (name, sent) = (&first.path.to, lossy.iter().map(|lossy| lossy.path.interface).min()?);
+    let (name, sent) = (&first.to, lossy.iter().map(|path| path.interface).min()?);
     let takes = paths.iter().filter(|path| path.from == *name).map(|path| path.interface).max()?;
-    (takes < sent && rest.iter().all(|lossy| lossy.path.to == *name)).then_some((name, takes, sent))
+    (takes < sent && rest.iter().all(|path| path.to == *name)).then_some((name, takes, sent))
 }
 
 /// The command that sets an MTU until the next boot. If one known service manages the host's networks, also the setting
@@ -197,19 +165,13 @@ fn alone(subject: &InspectedHost<'_>, reach: &Reach, measured: &[&PathMtu]) -> O
             )
         });
     };
-    let seen = |finding: Finding| {
-        own.iter().fold(finding, |finding, path| {
-            finding.seen(path.way(), format!("{} bytes arrive", path.interface))
-        })
+    let finding = match link(subject) {
+        Some(link) if mtu < ETHERNET => Finding::warning(format!(
+            "{link} takes packets of up to {mtu} bytes, but overlay networks send 1500"
+        ))
+        .remedy(overlay(mtu))
+        .remedy(format!("on {name}, if the network can carry more: {}", set(subject, link, ETHERNET))),
+        _ => Finding::ok(format!("packets of {mtu} bytes arrive in one piece")),
     };
-    Some(match link(subject) {
-        Some(link) if mtu < ETHERNET => seen(
-            Finding::warning(format!(
-                "{link} takes packets of up to {mtu} bytes, but overlay networks send 1500"
-            ))
-            .remedy(overlay(mtu))
-            .remedy(format!("on {name}, if the network can carry more: {}", set(subject, link, ETHERNET))),
-        ),
-        _ => seen(Finding::ok(format!("packets of {mtu} bytes arrive in one piece"))),
-    })
+    Some(finding.seen_all(own.iter().map(|path| (path.way(), format!("{} bytes arrive", path.interface)))))
 }

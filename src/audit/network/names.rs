@@ -2,10 +2,9 @@
 
 use std::net::IpAddr;
 
-use crate::audit::{Check, Family};
-use crate::cluster::Finding;
+use crate::audit::{Check, Family, Finding, InspectedHost};
 use crate::resource::packages::reach::Unreachable;
-use crate::rules::InspectedHost;
+use crate::rules::joined_or;
 
 pub(in crate::audit) const DNS: Check = Check {
     id: "dns",
@@ -24,44 +23,38 @@ pub(in crate::audit) const DNS: Check = Check {
 fn servers(subject: &InspectedHost<'_>) -> Finding {
     const FILE: &str = "/etc/resolv.conf";
     let network = &subject.inspection.network;
-    let servers = network.resolvers.as_deref().unwrap_or_default();
-    let shown = match &network.resolvers {
-        None => "no such file".to_owned(),
-        Some(servers) if servers.is_empty() => "no nameserver line".to_owned(),
-        Some(servers) => servers.join(", "),
-    };
+    let (servers, upstream) = (network.resolvers.as_deref().unwrap_or_default(), &network.upstream_resolvers);
+    let shown =
+        joined_or(servers, if network.resolvers.is_some() { "no nameserver line" } else { "no such file" });
     let is_here = |server: &String| server.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
-    let finding = match () {
-        () if servers.is_empty() => Finding::warning(
-            "no name server is set: packages and images cannot be fetched by name",
-        )
-        .remedy(match super::link(subject) {
-            Some(link) => format!(
-                "set one in the network's configuration; until then, run `resolvectl dns {link} SERVER` \
-                     or write `nameserver SERVER` to {FILE}"
-            ),
-            None => format!("write `nameserver SERVER` to {FILE}"),
-        }),
-        () if servers.iter().all(is_here) && network.upstream_resolvers.iter().all(is_here) => {
+    let write = format!("write `nameserver SERVER` to {FILE}");
+    let set = match super::link(subject) {
+        Some(link) => format!(
+            "set one in the network's configuration; until then, run `resolvectl dns {link} SERVER` \
+             or {write}"
+        ),
+        None => write,
+    };
+    let finding = match &subject.inspection.packages.unreachable {
+        _ if servers.is_empty() => {
+            Finding::warning("no name server is set: packages and images cannot be fetched by name")
+                .remedy(set)
+        }
+        Some(Unreachable { server, unnamed: true, cause, help }) => {
+            Finding::warning(format!("{server} is not found, so packages cannot be fetched"))
+                .seen(format!("getent ahosts {server}"), cause)
+                .remedy(help)
+        }
+        _ if servers.iter().chain(upstream).all(is_here) => {
             Finding::note("its only name server is on the host itself, where containers cannot reach it")
                 .remedy(
                     "if containers need the names of your network, write \
                      `engine: {options: {dns: [SERVER]}}` to the inventory",
                 )
         }
-        () => Finding::ok("there are name servers, for containers too"),
+        _ => Finding::ok("there are name servers, for containers too"),
     };
-    let finding = match &subject.inspection.packages.unreachable {
-        Some(Unreachable { server, unnamed: true, cause, help }) if !servers.is_empty() => {
-            Finding::warning(format!("{server} is not found, so packages cannot be fetched"))
-                .seen(format!("getent ahosts {server}"), cause)
-                .remedy(help)
-        }
-        _ => finding,
-    };
-    let finding = finding.seen(FILE, shown);
-    match network.upstream_resolvers.is_empty() {
-        true => finding,
-        false => finding.seen("the resolver on this host asks", network.upstream_resolvers.join(", ")),
-    }
+    finding
+        .seen(FILE, shown)
+        .seen_all((!upstream.is_empty()).then(|| ("the resolver on this host asks", upstream.join(", "))))
 }

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{list, opening};
-use crate::audit::{Check, CheckInput, Family, Protocol, Reach, Try, TryResult};
-use crate::cluster::Finding;
+use crate::audit::{Check, CheckInput, Family, Finding, InspectedHost, Reach, Try, TryResult};
+use crate::cluster::advertise::Address;
 use crate::inventory::model::NodeName;
-use crate::rules::InspectedHost;
+use crate::rules::{grouped, or_ok};
 
 pub(in crate::audit) const PORTS: Check = Check {
     id: "ports",
@@ -27,47 +27,35 @@ pub(in crate::audit) const PORTS: Check = Check {
     examine,
 };
 
-type Port = (u16, Protocol);
-
 fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     let Some(reach) = case.reach else { return Vec::new() };
-    let subjects: BTreeMap<&NodeName, InspectedHost<'_>> =
-        case.subjects().map(|subject| (&subject.node.name, subject)).collect();
-    let unsent = unsent(reach);
-    let mut verdicts: Vec<Finding> = unsent.iter().map(|(from, tries)| outgoing(from, tries)).collect();
-    for subject in subjects.values() {
-        let name = &subject.node.name;
-        let tries: Vec<&Try> = reach.tries.iter().filter(|tried| tried.to == *name).collect();
-        let explained = |tried: &Try| unsent.get(&tried.from).is_some_and(|own| own.contains(&tried));
-        let mut not_open: BTreeMap<(Port, bool), Vec<&Try>> = BTreeMap::new();
-        let mut open: BTreeSet<Port> = BTreeSet::new();
-        for tried in &tries {
-            let port = (tried.port, tried.protocol);
-            match tried.result {
-                TryResult::Open => drop(open.insert(port)),
-                TryResult::Blocked(_) if explained(tried) => {}
-                TryResult::Blocked(_) => not_open.entry((port, true)).or_default().push(tried),
-                TryResult::Untried(_) => not_open.entry((port, false)).or_default().push(tried),
-            }
+    let (unsent, addresses) = (unsent(reach), super::addresses(case));
+    let is_explained = |tried: &Try| unsent.get(&tried.from).is_some_and(|own| own.contains(&tried));
+    let incoming = case.each(|subject| {
+        let tries: Vec<_> = reach.tries.iter().filter(|tried| tried.to == subject.node.name).collect();
+        if tries.is_empty() {
+            return Vec::new();
         }
-        let judged = not_open.iter().map(|((port, blocked), tries)| match blocked {
-            true => blocked_at(subject, *port, tries, &subjects),
-            false => untried(*port, tries),
-        });
-        let mut judged: Vec<Finding> = judged.collect();
-        if judged.is_empty() && !tries.is_empty() {
-            let ports = crate::words::list(&open.iter().map(shown).collect::<Vec<_>>());
-            judged.push(Finding::ok(format!("{ports} can be reached by the other nodes")));
-        }
-        verdicts.extend(judged.into_iter().map(|finding| finding.about([name.clone()])));
-    }
-    verdicts
+        let (open, failed): (Vec<&Try>, Vec<&Try>) =
+            tries.iter().partition(|tried| tried.result == TryResult::Open);
+        let failed = failed.into_iter().filter(|tried| !is_explained(tried));
+        let failed = grouped(failed.map(|tried| (((tried.port, tried.protocol), is_blocked(&tried)), tried)));
+        or_ok(failed.values().map(|tries| failed_at(subject, tries, &addresses)), || {
+            let open = grouped(open.iter().map(|tried| ((tried.port, tried.protocol), shown(tried))));
+            let ports: Vec<_> = open.values().map(|same| &same[0]).collect();
+            Finding::ok(format!("{} can be reached by the other nodes", crate::words::list(&ports)))
+        })
+    });
+    unsent.iter().map(|(from, tries)| outgoing(from, tries)).chain(incoming).collect()
+}
+
+fn is_blocked(tried: &&Try) -> bool {
+    matches!(tried.result, TryResult::Blocked(_))
 }
 
 /// The tries that probably do not leave their sender: it reaches a port on none of several nodes, but other nodes reach
 /// that port on each of them.
 fn unsent(reach: &Reach) -> BTreeMap<&NodeName, Vec<&Try>> {
-    let is_blocked = |tried: &&Try| matches!(tried.result, TryResult::Blocked(_));
     let mut unsent_by: BTreeMap<&NodeName, Vec<&Try>> = BTreeMap::new();
     for tried in reach.tries.iter().filter(is_blocked) {
         let is_same_port = |other: &&Try| (other.port, other.protocol) == (tried.port, tried.protocol);
@@ -85,10 +73,10 @@ fn unsent(reach: &Reach) -> BTreeMap<&NodeName, Vec<&Try>> {
 }
 
 fn outgoing(from: &NodeName, tries: &[&Try]) -> Finding {
-    let ports = list(tries.iter().map(|tried| shown(&(tried.port, tried.protocol))));
+    let ports = list(tries.iter().map(|tried| shown(tried)));
     let finding = Finding::error(format!("cannot reach {ports} on any other node, although other nodes can"));
-    let finding = tries.iter().fold(finding, |finding, tried| evidence(finding, tried));
     finding
+        .seen_all(tries.iter().map(evidence))
         .remedy(format!(
             "on {from}: `iptables -S OUTPUT; nft list ruleset` shows the rule that stops the packets; if it \
              is ufw's: `ufw default allow outgoing`"
@@ -96,46 +84,34 @@ fn outgoing(from: &NodeName, tries: &[&Try]) -> Finding {
         .about([from.clone()])
 }
 
-fn blocked_at(
+/// Judges the tries of one port of a node. All of them were blocked, or all could not be made.
+fn failed_at(
     subject: &InspectedHost<'_>,
-    port: Port,
     tries: &[&Try],
-    subjects: &BTreeMap<&NodeName, InspectedHost<'_>>,
+    addresses: &BTreeMap<NodeName, Address>,
 ) -> Finding {
-    let froms = list(tries.iter().map(|tried| &tried.from));
-    let finding = Finding::error(format!("{} cannot be reached by {froms}: {}", shown(&port), words(tries)));
-    let finding = tries.iter().fold(finding, |finding, tried| evidence(finding, tried));
-    let filters = opening::filters(subject);
-    let finding = filters.into_iter().fold(finding, |finding, (place, text)| finding.seen(place, text));
-    let addresses = tries.iter().filter_map(|tried| super::address(subjects.get(&tried.from)?));
-    let commands = addresses.map(|from| opening::open(subject, from.addr(), port.0, port.1));
-    let finding = commands.fold(finding, Finding::remedy);
-    opening::elsewhere(subject).into_iter().fold(finding, Finding::remedy)
-}
-
-fn untried(port: Port, tries: &[&Try]) -> Finding {
-    let froms = list(tries.iter().map(|tried| &tried.from));
-    let finding = Finding::unknown(format!("{} could not be tried from {froms}", shown(&port)));
-    tries.iter().fold(finding, |finding, tried| evidence(finding, tried))
-}
-
-fn evidence(finding: Finding, tried: &Try) -> Finding {
-    let words = match &tried.result {
-        TryResult::Open => "it arrives",
-        TryResult::Blocked(words) | TryResult::Untried(words) => words,
+    let (port, froms) = (shown(tries[0]), list(tries.iter().map(|tried| &tried.from)));
+    if !is_blocked(&tries[0]) {
+        return Finding::unknown(format!("{port} could not be tried from {froms}"))
+            .seen_all(tries.iter().map(evidence));
+    }
+    let causes: BTreeSet<_> = tries.iter().map(|tried| evidence(tried).1).collect();
+    let open = |tried: &&Try| {
+        Some(opening::open(subject, addresses.get(&tried.from)?.addr(), tried.port, tried.protocol))
     };
-    finding.seen(tried.way(), words)
+    Finding::error(format!("{port} cannot be reached by {froms}: {}", Vec::from_iter(causes).join("; ")))
+        .seen_all(tries.iter().map(evidence))
+        .seen_all(opening::filters(subject))
+        .remedies(tries.iter().filter_map(open).chain(opening::elsewhere(subject)))
 }
 
-/// The causes of the failed tries, each once.
-fn words(tries: &[&Try]) -> String {
-    let words = tries.iter().filter_map(|tried| match &tried.result {
-        TryResult::Blocked(words) => Some(words.as_str()),
-        _ => None,
-    });
-    words.collect::<BTreeSet<_>>().into_iter().collect::<Vec<_>>().join("; ")
+fn evidence<'t>(tried: &&'t Try) -> (String, &'t str) {
+    match &tried.result {
+        TryResult::Open => (tried.way(), "it arrives"),
+        TryResult::Blocked(cause) | TryResult::Untried(cause) => (tried.way(), cause),
+    }
 }
 
-fn shown((port, protocol): &Port) -> String {
-    format!("{port}/{protocol}")
+fn shown(tried: &Try) -> String {
+    format!("{}/{}", tried.port, tried.protocol)
 }

@@ -1,6 +1,14 @@
 //! Every check in each outcome, on hosts with one fault at most.
 
-use super::*;
+use super::addresses::ADDRESSES;
+use super::bridges::{BRIDGE_NETWORKS, DEFAULT_ROUTE};
+use super::firewall::FIREWALL;
+use super::forwarding::{IP_FORWARDING, IPV6_ADVERTISEMENTS};
+use super::links::LINKS;
+use super::managers::NETWORK_MANAGER;
+use super::mtu::MTU;
+use super::names::DNS;
+use super::ports::PORTS;
 use crate::audit::world::{Audited, cluster, single};
 use crate::audit::{Check, PathMtu, Protocol, Reach, Try, TryResult};
 use crate::cluster::Severity::{self, Error, Note, Warning};

@@ -1,13 +1,12 @@
 //! Whether the file servers answer the nodes that mount from them.
 
-use super::super::{Check, CheckInput, Family};
 use super::{SKEP_UP, server_of};
-use crate::cluster::Finding;
+use crate::audit::{Check, CheckInput, Family, Finding, InspectedHost};
+use crate::cluster::Host;
 use crate::facts::inspection::nfs::is_nfs;
 use crate::facts::inspection::nfs::rpc::{Answer, PORT, Server};
-use crate::inventory::model::{NodeName, Share, ShareMount};
+use crate::inventory::model::{Share, ShareMount};
 use crate::inventory::sharing;
-use crate::rules::InspectedHost;
 use crate::words::list;
 
 pub(in crate::audit) const ANSWERS: Check = Check {
@@ -23,28 +22,22 @@ pub(in crate::audit) const ANSWERS: Check = Check {
         is an error. It is only a note if nothing listens because `skep up` has not set up the server yet, \
         and a warning for mounts that are not in the inventory. The check does not ask whether the server \
         lets this client mount the path: the checks of exports show that.",
-    examine,
+    examine: |case| case.each(|subject| judge(case, subject)),
 };
-
-fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
-    case.each(|subject| judge(case, subject))
-}
 
 fn judge(case: &CheckInput<'_>, subject: &InspectedHost<'_>) -> Vec<Finding> {
     let answers = &subject.nfs().answers;
-    let shares = subject.mounting().filter_map(|(share, mount)| {
-        let server = server_of(subject.inventory, share, mount)?;
-        Some((share, mount, answers.get(&server)?, server))
-    });
-    let shares: Vec<_> = shares.collect();
-    let mut findings: Vec<Finding> = Vec::new();
-    let mut reported: Vec<&Server> = Vec::new();
-    for (share, mount, answer, server) in &shares {
+    let (mut findings, mut reported) = (Vec::new(), Vec::new());
+    for (share, mount) in subject.mounting() {
+        let server = server_of(subject.inventory, share, mount);
+        let Some((server, answer)) = server.and_then(|server| answers.get_key_value(&server)) else {
+            continue;
+        };
         // One report for each server is enough, unless a share needs a version that the server lacks.
-        let finding = of_share(case, subject, share, mount, server, answer);
-        if !reported.contains(&server) || finding.1 {
-            findings.push(finding.0);
-        }
+        let first =
+            || (!reported.contains(&server)).then(|| of_share(case, subject, share, mount, server, answer));
+        let finding = without_version(share, mount, server, answer).or_else(first);
+        findings.extend(finding.map(|finding| finding.seen(server.to_string(), heard(answer))));
         reported.push(server);
     }
     let others = answers.iter().filter(|(server, _)| !reported.contains(server));
@@ -52,17 +45,15 @@ fn judge(case: &CheckInput<'_>, subject: &InspectedHost<'_>) -> Vec<Finding> {
     findings
 }
 
-/// The cause, and the fix on the server. Returns `None` if the server serves NFS.
-fn trouble(server: &Server, answer: &Answer) -> Option<(String, &'static str)> {
-    Some(match answer {
-        Answer::Serves(_) => return None,
-        Answer::OtherVersions(low, high) => (
-            match low == high {
-                true => format!("{server} serves only NFS {low}"),
-                false => format!("{server} serves only NFS {low} to {high}"),
-            },
-            "in /etc/nfs.conf, below [nfsd]: `vers4.2=y`; then `systemctl restart nfs-server`",
-        ),
+/// The versions that the server serves. Fails with the cause, and the fix on the server.
+fn versions(server: &Server, answer: &Answer) -> Result<String, (String, &'static str)> {
+    const ENABLE: &str = "in /etc/nfs.conf, below [nfsd]: `vers4.2=y`; then `systemctl restart nfs-server`";
+    Err(match answer {
+        Answer::Serves(versions) => return Ok(list(versions)),
+        Answer::OtherVersions(low, high) if low == high => {
+            (format!("{server} serves only NFS {low}"), ENABLE)
+        }
+        Answer::OtherVersions(low, high) => (format!("{server} serves only NFS {low} to {high}"), ENABLE),
         Answer::NoNfs => {
             (format!("{server} answers, but does not serve NFS"), "systemctl restart nfs-server")
         }
@@ -99,7 +90,7 @@ fn heard(answer: &Answer) -> String {
     }
 }
 
-/// Judges the server of a share. Also returns whether the finding is about this share alone.
+/// Judges the server of a share.
 fn of_share(
     case: &CheckInput<'_>,
     subject: &InspectedHost<'_>,
@@ -107,58 +98,40 @@ fn of_share(
     mount: &ShareMount,
     server: &Server,
     answer: &Answer,
-) -> (Finding, bool) {
-    let version = sharing::wanted_version(mount);
-    let Some((cause, help)) = trouble(server, answer) else {
-        return serves(share, version, server, answer);
+) -> Finding {
+    let (cause, help) = match versions(server, answer) {
+        Ok(versions) => return Finding::ok(format!("{server} serves NFS {versions}")),
+        Err(trouble) => trouble,
     };
-    let is_mounted = subject.nfs().mounts.iter().any(|row| row.at == mount.at && is_nfs(&row.info.fstype));
+    let (node, name, is_mounted) = (&subject.node.name, &share.server, subject.is_mounted(&mount.at));
+    let is_bare =
+        case.view.hosts.get(name).and_then(Host::exports).is_some_and(|exports| exports.text.is_none());
     // A host that is on refuses the connection if nothing listens yet. Silence means a firewall, or another host.
-    if *answer == Answer::Refused && !is_mounted && is_bare(case, &share.server) {
-        let finding = Finding::note(format!("{} does not serve NFS yet", share.server)).remedy(SKEP_UP);
-        return (finding.seen(server.to_string(), heard(answer)), false);
+    if *answer == Answer::Refused && !is_mounted && is_bare {
+        return Finding::note(format!("{name} does not serve NFS yet")).remedy(SKEP_UP);
     }
-    let (off, at) = (case.unreachable.contains_key(&share.server), mount.at.display());
-    let cause = if off { format!("{cause}; {} does not answer skep either", share.server) } else { cause };
+    let off = case.unreachable.contains_key(name);
+    let cause = if off { format!("{cause}; {name} does not answer skep either") } else { cause };
     let on = match answer {
-        Answer::Unresolved(_) => format!("on {}: `{help} {}`", subject.node.name, server.address),
-        Answer::Unreachable(_) => format!("{}: {help}", share.server),
-        _ => format!("on {}: `{help}`", share.server),
+        Answer::Unresolved(_) => format!("on {node}: `{help} {}`", server.address),
+        Answer::Unreachable(_) => format!("{name}: {help}"),
+        _ => format!("on {name}: `{help}`"),
     };
-    let finding = Finding::error(cause).seen(server.to_string(), heard(answer)).remedy(on);
-    let finding = match is_mounted {
-        true => finding
-            .remedy(format!("on {}, to release waiting programs: `umount -f -l {at}`", subject.node.name)),
-        false => finding,
-    };
-    (finding, false)
+    let release = format!("on {node}, to release waiting programs: `umount -f -l {}`", mount.at.display());
+    Finding::error(cause).remedy(on).remedies(is_mounted.then_some(release))
 }
 
-/// Judges whether a server has the version that the share is mounted with.
-fn serves(share: &Share, version: &str, server: &Server, answer: &Answer) -> (Finding, bool) {
-    let Answer::Serves(served) = answer else { unreachable!("`trouble` handles all other answers") };
-    let versions = list(served);
-    let major = version.split('.').next().and_then(|major| major.parse().ok());
-    if major.is_none_or(|major: u32| served.contains(&major)) {
-        return (
-            Finding::ok(format!("{server} serves NFS {versions}")).seen(server.to_string(), heard(answer)),
-            false,
-        );
-    }
-    let message = format!(
-        "{server} serves only NFS {versions}, but the share `{}` is mounted with {version}",
-        share.name
-    );
+/// Judges a server that lacks the version that the share is mounted with.
+fn without_version(share: &Share, mount: &ShareMount, server: &Server, answer: &Answer) -> Option<Finding> {
+    let (Answer::Serves(served), version) = (answer, sharing::wanted_version(mount)) else { return None };
+    let (Share { name, server: node, .. }, versions) = (share, list(served));
+    let message =
+        format!("{server} serves only NFS {versions}, but the share `{name}` is mounted with {version}");
     let remedy = format!(
-        "on {}, in /etc/nfs.conf below [nfsd]: `vers{version}=y`; then `systemctl restart nfs-server`",
-        share.server
+        "on {node}, in /etc/nfs.conf below [nfsd]: `vers{version}=y`; then `systemctl restart nfs-server`"
     );
-    (Finding::error(message).seen(server.to_string(), heard(answer)).remedy(remedy), true)
-}
-
-/// Whether skep has not written the exports of a server yet.
-fn is_bare(case: &CheckInput<'_>, server: &NodeName) -> bool {
-    case.view.hosts.get(server).and_then(|host| host.exports()).is_some_and(|exports| exports.text.is_none())
+    let major = version.split('.').next()?.parse().ok()?;
+    (!served.contains(&major)).then(|| Finding::error(message).remedy(remedy))
 }
 
 /// Judges the server of mounts that are not in the inventory.
@@ -167,13 +140,10 @@ fn of_mount(subject: &InspectedHost<'_>, server: &Server, answer: &Answer) -> Fi
     let rows = rows.filter(|row| Server::of(&row.info).as_ref() == Some(server));
     let points: Vec<_> = rows.map(|row| row.at.display().to_string()).collect();
     let at = if points.is_empty() { format!("port {PORT}") } else { points.join(", ") };
-    match trouble(server, answer) {
-        None => Finding::ok(format!("{server} answers for {at}")),
-        Some((cause, _)) => points
-            .iter()
-            .fold(Finding::warning(format!("{cause}; programs that use {at} wait")), |finding, point| {
-                finding.remedy(format!("umount -f -l {point}"))
-            }),
+    match versions(server, answer) {
+        Ok(_) => Finding::ok(format!("{server} answers for {at}")),
+        Err((cause, _)) => Finding::warning(format!("{cause}; programs that use {at} wait"))
+            .remedies(points.iter().map(|point| format!("umount -f -l {point}"))),
     }
     .seen(server.to_string(), heard(answer))
 }

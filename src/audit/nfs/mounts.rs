@@ -1,21 +1,23 @@
 //! Whether the shares are mounted as the inventory wants them.
 
-use super::super::{Check, CheckInput, Family};
 use super::SKEP_UP;
-use crate::cluster::Finding;
+use crate::audit::open_steps::{NO_STEP, open_step};
+use crate::audit::{Check, CheckInput, Family, Finding, InspectedHost, Severity};
+use crate::facts::inspection::nfs::declared::Declared;
 use crate::facts::inspection::nfs::is_nfs;
 use crate::facts::inspection::nfs::place::Found;
-use crate::host::mounts::Row;
+use crate::host::mounts::{MountInfo, Row};
 use crate::inventory::model::{Share, ShareMount};
 use crate::inventory::sharing;
-use crate::resource::mount::{is_source, unit_name};
-use crate::rules::InspectedHost;
+use crate::resource::Change;
+use crate::resource::mount::{Action, is_source, unit_name};
+use std::path::Path;
 
 pub(in crate::audit) const MOUNTS: Check = Check {
     id: "nfs-mounts",
     family: Family::Nfs,
     title: "shares are mounted",
-    explanation: "The check reads /proc/self/mountinfo, so a dead server does not block it, and compares \
+    explanation: "The check reads /proc/self/mountinfo, so a dead server does not block it. The plan compares \
         each mount with the inventory: source, mount point, version and options. A share that is not \
         mounted, or is mounted from another source or with other options, is a warning if `skep up` can fix \
         it. It is an error if `skep up` cannot, because something else is mounted there, or because the \
@@ -25,32 +27,92 @@ pub(in crate::audit) const MOUNTS: Check = Check {
         point conflicts with skep's unit. Other NFS mounts of the node are a note if they use version 3. \
         Docker's local volumes use it if they have no `vers=`, and the options of a volume never change \
         after it was created.",
-    examine,
+    examine: |case| case.each(|subject| judge(case, subject)),
 };
 
-fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
-    case.each(judge)
-}
-
-fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
-    let mounts = subject.mounting().flat_map(|(share, mount)| mounted(subject, share, mount));
+fn judge(case: &CheckInput<'_>, subject: &InspectedHost<'_>) -> Vec<Finding> {
+    let mounts = subject.mounting().flat_map(|(share, mount)| mounted(case, subject, share, mount));
     mounts.chain(version_3(subject)).collect()
 }
 
-fn mounted(subject: &InspectedHost<'_>, share: &Share, mount: &ShareMount) -> Vec<Finding> {
-    let at = mount.at.display();
+fn mounted(
+    case: &CheckInput<'_>,
+    subject: &InspectedHost<'_>,
+    share: &Share,
+    mount: &ShareMount,
+) -> Vec<Finding> {
+    let (at, source) = (mount.at.display(), sharing::source(subject.inventory, share, mount));
     let rows: Vec<&Row> = subject.nfs().mounts.iter().filter(|row| row.at == mount.at).collect();
-    let mut found: Vec<_> = conflicts(subject, share, mount, &rows);
-    match rows.iter().rev().find(|row| row.info.fstype != "autofs") {
-        None => found.extend(missing(subject, share, mount, &rows)),
-        Some(top) => found.extend(as_mounted(subject, share, mount, top, &rows)),
+    let top = rows.iter().rev().map(|row| &row.info).find(|info| info.fstype != "autofs");
+    let mut found = conflicts(subject, share, mount, &rows);
+    let obstacle = top.is_none().then(|| obstacle(subject, &mount.at)).flatten();
+    found.extend(obstacle.or_else(|| difference(case, subject, mount, &source, top)));
+    if let Some(top) = top.filter(|top| is_source(&top.source, &source)) {
+        found.extend(dangers(subject, share, mount, top, &rows));
     }
-    if found.is_empty() && rows.is_empty() {
-        return found;
+    if top.is_some() && found.is_empty() {
+        found.push(Finding::ok(format!("{source} is mounted at {at}")));
     }
-    super::or_ok(found, || {
-        let source = sharing::source(subject.inventory, share, mount);
-        seen(Finding::ok(format!("{source} is mounted at {at}")), &rows)
+    found.into_iter().map(|finding| seen(finding, &rows)).collect()
+}
+
+/// What the plan has left to do about a mount. `top` is what is mounted there now.
+fn difference(
+    case: &CheckInput<'_>,
+    subject: &InspectedHost<'_>,
+    mount: &ShareMount,
+    source: &str,
+    top: Option<&MountInfo>,
+) -> Option<Finding> {
+    let at = mount.at.display();
+    let step = case.changes(subject).find_map(|change| match change {
+        Change::Mount(step) if step.at == mount.at => Some((change, step)),
+        _ => None,
+    });
+    let is_new = !subject.is_set_up(&mount.at);
+    let other = top.filter(|top| !is_source(&top.source, source));
+    let differs = format!("{at} is stale, or has other options than the inventory wants");
+    let state = match (top, other, step.map(|(_, step)| (step.action, step.enable))) {
+        (_, Some(other), _) => {
+            format!("{} ({}) is mounted at {at} instead of {source}", other.source, other.fstype)
+        }
+        (None, ..) if subject.kernel_lacks_nfs() => return None,
+        (None, ..) if is_new => format!("{source} is not mounted at {at} yet"),
+        (None, ..) => {
+            format!("{source} is not mounted at {at}: files that are written there stay on this node")
+        }
+        (.., Some((Action::Remount, _))) => differs,
+        (.., Some((_, Some(true)))) if !is_new => {
+            format!("{at} is mounted, but will not be at the next boot")
+        }
+        (Some(top), ..) if sharing::required(mount).iter().any(|option| !top.options.contains(option)) => {
+            differs
+        }
+        _ => return None,
+    };
+    let finding = match (step, other) {
+        (Some((change, _)), _) => open_step(change, state),
+        (None, Some(_)) => Finding::error(state).remedy(format!("umount {at}; then `{SKEP_UP}`")),
+        (None, None) => Finding::warning(state).remedy(NO_STEP),
+    };
+    Some(if is_new && top.is_none() { finding.counted_as(Severity::Note) } else { finding })
+}
+
+/// What is at a mount point and makes the step that mounts the share fail.
+fn obstacle(subject: &InspectedHost<'_>, point: &Path) -> Option<Finding> {
+    let (at, node) = (point.display(), &subject.node.name);
+    let hidden =
+        format!("{at} contains files that the mount would hide, so `{SKEP_UP}` does not mount the share");
+    Some(match &subject.nfs().place(point)?.found {
+        Found::Directory { filled: true, .. } => Finding::error(hidden)
+            .seen(at.to_string(), "not empty")
+            .remedy(format!("ls -A {at}"))
+            .remedy(format!("on {node}: `mv {at} {at}.before`; then on this computer: `{SKEP_UP}`")),
+        Found::Other => Finding::error(format!("{at} should be a mount point, but is not a directory"))
+            .seen(at.to_string(), "is not a directory")
+            .remedy(format!("ls -l {at}")),
+        Found::Failed(cause) => Finding::unknown(format!("{at} cannot be inspected: {cause}")),
+        _ => return None,
     })
 }
 
@@ -59,192 +121,74 @@ fn seen(finding: Finding, rows: &[&Row]) -> Finding {
     if rows.is_empty() {
         return finding.seen("/proc/self/mountinfo", "nothing is mounted there");
     }
-    rows.iter().fold(finding, |finding, row| {
-        let info = &row.info;
-        let line = format!("{} {} {} {}", info.source, row.at.display(), info.fstype, info.options.join(","));
-        finding.seen("/proc/self/mountinfo", line)
-    })
-}
-
-/// Judges a share that is not mounted.
-fn missing(subject: &InspectedHost<'_>, share: &Share, mount: &ShareMount, rows: &[&Row]) -> Option<Finding> {
-    let (nfs, at) = (subject.nfs(), mount.at.display());
-    let place = nfs.place(&mount.at);
-    match place.map(|place| &place.found) {
-        Some(Found::Directory { filled: true, .. }) => {
-            let finding = Finding::error(format!(
-                "{at} contains files that the mount would hide, so `{SKEP_UP}` does not mount the share"
-            ));
-            let remedy = format!(
-                "on {}: `mv {at} {at}.before`; then on this computer: `{SKEP_UP}`",
-                subject.node.name
-            );
-            return Some(
-                finding.seen(at.to_string(), "not empty").remedy(format!("ls -A {at}")).remedy(remedy),
-            );
-        }
-        Some(Found::Other) => {
-            return Some(
-                Finding::error(format!("{at} should be a mount point, but is not a directory"))
-                    .seen(at.to_string(), "is not a directory")
-                    .remedy(format!("ls -l {at}")),
-            );
-        }
-        Some(Found::Failed(cause)) => {
-            return Some(Finding::unknown(format!("{at} cannot be inspected: {cause}")));
-        }
-        _ => {}
-    }
-    if subject.kernel_cannot_mount() {
-        return None;
-    }
-    if !nfs.client {
-        return Some(
-            Finding::note("the programs that mount NFS (nfs-common) are not installed yet").remedy(SKEP_UP),
-        );
-    }
-    let source = sharing::source(subject.inventory, share, mount);
-    let set_up = subject.mount(mount).is_some_and(|observed| observed.text.is_some());
-    Some(match set_up {
-        false => Finding::note(format!("{source} is not mounted at {at} yet")).remedy(SKEP_UP),
-        true => seen(
-            Finding::warning(format!(
-                "{source} is not mounted at {at}: files that are written there stay on this node"
-            )),
-            rows,
+    finding.seen_all(rows.iter().map(|Row { at, info, .. }| {
+        (
+            "/proc/self/mountinfo",
+            format!("{} {} {} {}", info.source, at.display(), info.fstype, info.options.join(",")),
         )
-        .remedy(SKEP_UP)
-        .remedy(format!("systemctl status {}", unit_name(&mount.at))),
-    })
+    }))
 }
 
-/// Judges what is mounted at the mount point.
-fn as_mounted(
+/// Judges what plans do not compare: options that can lose data, and mounts on top of each other.
+fn dangers(
     subject: &InspectedHost<'_>,
     share: &Share,
     mount: &ShareMount,
-    top: &Row,
+    top: &MountInfo,
     rows: &[&Row],
 ) -> Vec<Finding> {
-    let (at, info) = (mount.at.display(), &top.info);
-    let source = sharing::source(subject.inventory, share, mount);
-    let observed = subject.mount(mount);
-    let set_up = observed.is_some_and(|observed| observed.text.is_some());
-    if !is_nfs(&info.fstype) || !is_source(&info.source, &source) {
-        let below = rows.iter().any(|row| is_source(&row.info.source, &source));
-        let how = if below { "over" } else { "instead of" };
-        let message = format!("{} ({}) is mounted at {at} {how} {source}", info.source, info.fstype);
-        // If skep has written the mount unit, `skep up` mounts the share again.
-        return vec![match set_up {
-            true => seen(Finding::warning(message), rows).remedy(SKEP_UP),
-            false => seen(Finding::error(message), rows).remedy(format!("umount {at}; then `{SKEP_UP}`")),
-        }];
-    }
-    let has = |option: &str| info.options.iter().any(|other| other == option);
-    let mut found = Vec::new();
-    if observed.is_some_and(|observed| observed.stale) {
-        found.push(
-            Finding::warning(format!(
-                "{source} at {at} is stale: the server no longer has the directory that was mounted"
-            ))
-            .remedy(SKEP_UP),
-        );
-    }
-    for option in sharing::required(mount).iter().filter(|option| !has(option)) {
-        let is = info
-            .options
-            .iter()
-            .find(|other| other.starts_with("vers="))
-            .map_or("another version", String::as_str);
-        found.push(Finding::warning(format!("{at} is mounted with {is}, not {option}")).remedy(SKEP_UP));
-    }
-    let twice = rows.iter().filter(|row| is_nfs(&row.info.fstype)).count();
-    if twice > 1 {
-        found.push(
-            Finding::warning(format!("{at} has {twice} NFS mounts on top of each other"))
-                .remedy(format!("umount {at}")),
-        );
-    }
-    found.extend(options(subject, share, mount, &has));
-    if observed.is_some_and(|observed| observed.text.is_some() && !observed.enabled) {
-        found.push(
-            Finding::warning(format!("{at} is mounted, but will not be at the next boot")).remedy(SKEP_UP),
-        );
-    }
-    found.into_iter().map(|finding| seen(finding, rows)).collect()
-}
-
-/// Judges options that can lose data.
-fn options(
-    subject: &InspectedHost<'_>,
-    share: &Share,
-    mount: &ShareMount,
-    has: &dyn Fn(&str) -> bool,
-) -> Vec<Finding> {
     let (at, place) = (mount.at.display(), subject.at(share));
+    let has = |option: &str| top.options.iter().any(|other| other == option);
     let asked = |option: &str| mount.options.iter().any(|other| other == option);
-    let helps = |option: &str| match asked(option) {
+    let without = |option: &str| match asked(option) {
         true => format!("in {place}: remove `{option}` from the mount's options; then `{SKEP_UP}`"),
         false => SKEP_UP.to_owned(),
     };
     let mut found = Vec::new();
+    let mut warn =
+        |danger: &str, remedy| found.push(Finding::warning(format!("{at} {danger}")).remedy(remedy));
+    let stacked = rows.iter().filter(|row| is_nfs(&row.info.fstype)).count();
+    if stacked > 1 {
+        warn(&format!("has {stacked} NFS mounts on top of each other"), format!("umount {at}"));
+    }
     let writes = share.options.iter().any(|option| option == "rw");
     if has("soft") && writes && !has("ro") {
-        let message = format!(
-            "{at} is a `soft` mount: writes fail while the server is away, and programs may lose data"
+        warn(
+            "is a `soft` mount: writes fail while the server is away, and programs may lose data",
+            without("soft"),
         );
-        found.push(Finding::warning(message).remedy(helps("soft")));
     }
     if has("ro") && writes && !asked("ro") {
-        found.push(
-            Finding::warning(format!("{at} is mounted read-only"))
-                .remedy(format!("mount -o remount,rw {at}")),
-        );
+        warn("is mounted read-only", format!("mount -o remount,rw {at}"));
     }
     if has("nolock") || has("local_lock=all") {
-        let message = format!(
-            "{at} is mounted with `nolock`: locks work only on this node, so programs on two nodes can \
-             overwrite each other's data"
-        );
-        found.push(Finding::warning(message).remedy(helps("nolock")));
+        let danger = "is mounted with `nolock`: locks work only on this node, so programs on two nodes can \
+             overwrite each other's data";
+        warn(danger, without("nolock"));
     }
     found
 }
 
 /// Judges other definitions for the same mount point: automounts and lines of /etc/fstab.
 fn conflicts(subject: &InspectedHost<'_>, share: &Share, mount: &ShareMount, rows: &[&Row]) -> Vec<Finding> {
-    let at = mount.at.display();
+    let (at, name) = (mount.at.display(), &share.name);
     let mut found = Vec::new();
-    let declared: Vec<_> = subject.nfs().declared.iter().filter(|declared| declared.at == mount.at).collect();
-    let is_automount = |options: &[String]| options.iter().any(|option| option == "x-systemd.automount");
-    let automount =
-        declared.iter().find(|declared| declared.fstype == "autofs" || is_automount(&declared.options));
+    let declared = || subject.nfs().declared.iter().filter(|declared| declared.at == mount.at);
+    let automount = declared().find(|line| line.fstype == "autofs" || line.has("x-systemd.automount"));
     if automount.is_some() || rows.iter().any(|row| row.info.fstype == "autofs") {
         let message = format!(
             "{at} is an automount, on which containers fail with \"Too many levels of symbolic links\""
         );
         let unit = unit_name(&mount.at).replace(".mount", ".automount");
-        let finding = match automount {
-            Some(by) => Finding::warning(message)
-                .seen(by.by.as_str(), format!("{} {}", by.fstype, by.options.join(","))),
-            None => seen(Finding::warning(message), rows),
-        };
+        let finding = Finding::warning(message).seen_all(automount.map(|line| (&line.by, line)));
         found.push(finding.remedy(format!("systemctl disable --now {unit}; then `{SKEP_UP}`")));
     }
-    for line in declared.iter().filter(|declared| declared.by.starts_with("/etc/fstab:")) {
-        let number = line.by.trim_start_matches("/etc/fstab:");
-        let message = format!(
-            "{} also mounts {} at {at}, in addition to the unit of the share `{}`",
-            line.by, line.source, share.name
-        );
-        found.push(
-            Finding::warning(message)
-                .seen(
-                    line.by.as_str(),
-                    format!("{} {at} {} {}", line.source, line.fstype, line.options.join(",")),
-                )
-                .remedy(format!("sed -i '{number}d' /etc/fstab && systemctl daemon-reload")),
-        );
+    for line @ Declared { by, source, .. } in declared() {
+        let Some(number) = by.strip_prefix("/etc/fstab:") else { continue };
+        let message =
+            format!("{by} also mounts {source} at {at}, in addition to the unit of the share `{name}`");
+        let remove = format!("sed -i '{number}d' /etc/fstab && systemctl daemon-reload");
+        found.push(Finding::warning(message).seen(by, line.to_string()).remedy(remove));
     }
     found
 }
@@ -255,15 +199,10 @@ fn version_3(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let older = subject.nfs().mounts.iter().filter(|row| {
         is_nfs(&row.info.fstype) && row.info.options.iter().any(|option| option == "vers=3") && !is_share(row)
     });
-    older
-        .map(|row| {
-            let finding = Finding::note(format!(
-                "{} is mounted at {} with NFS version 3",
-                row.info.source,
-                row.at.display()
-            ));
-            seen(finding, &[row])
-                .remedy("for a Docker volume: add `vers=4.2` to its `o=`, and create it again on each node")
-        })
-        .collect()
+    let note = |row: &Row| {
+        let message = format!("{} is mounted at {} with NFS version 3", row.info.source, row.at.display());
+        let remedy = "for a Docker volume: add `vers=4.2` to its `o=`, and create it again on each node";
+        seen(Finding::note(message), &[row]).remedy(remedy)
+    };
+    older.map(note).collect()
 }

@@ -1,12 +1,13 @@
 //! Whether the NFS server runs, starts at boot, and serves the versions that the shares are mounted with.
 
-use super::super::{Check, CheckInput, Family};
 use super::SKEP_UP;
-use crate::cluster::Finding;
+use crate::audit::open_steps::open_step;
+use crate::audit::{Check, CheckInput, Family, Finding, InspectedHost};
 use crate::facts::inspection::nfs::{THREADS, VERSIONS};
+use crate::inventory::model::Share;
 use crate::inventory::sharing;
-use crate::resource::{Key, Observed, unit};
-use crate::rules::InspectedHost;
+use crate::resource::{Change, Key, unit};
+use crate::rules::or_ok;
 use crate::words::count;
 
 const UNIT: &str = "nfs-server.service";
@@ -23,60 +24,43 @@ pub(in crate::audit) const SERVER: Check = Check {
         enabled is a warning, because `skep up` fixes both. A masked unit and a missing version are errors, \
         because `skep up` cannot fix them. Versions are switched on in /etc/nfs.conf below [nfsd]. If the \
         kernel lacks NFSD, only the checks of the kernel report it.",
-    examine,
+    examine: |case| case.each(|subject| judge(case, subject)),
 };
 
-fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
-    case.each(judge)
-}
-
-fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
-    if subject.serves().next().is_none() || subject.kernel_cannot_serve() {
+fn judge(case: &CheckInput<'_>, subject: &InspectedHost<'_>) -> Vec<Finding> {
+    if subject.serves().next().is_none() || subject.kernel_lacks_nfs() {
         return Vec::new();
     }
-    match subject.exports() {
-        Err(unknown) => return vec![unknown],
-        Ok(exports) if !exports.tools => {
-            return vec![Finding::note("the NFS server is not installed yet").remedy(SKEP_UP)];
-        }
-        Ok(_) => {}
+    if subject.host.exports().is_some_and(|exports| !exports.tools) {
+        return vec![Finding::note("the NFS server is not installed yet").remedy(SKEP_UP)];
     }
-    let unit = match subject.host.observed.get(&Key::Unit(UNIT.to_owned())) {
-        Some(Ok(Observed::Unit(unit))) => unit,
-        Some(Err(fault)) => return vec![super::unseen(fault)],
-        _ => return vec![Finding::unknown(format!("the state of {UNIT} is unknown"))],
+    let Some(unit) = subject.host.unit(UNIT) else {
+        return Vec::from_iter(subject.unread(&Key::Unit(UNIT.to_owned())));
     };
-    if unit.load == "masked" && !unit.masked_by_package {
-        let masked = Finding::error(format!("{UNIT} is masked, so nothing can start it"));
-        return vec![seen(masked, unit).remedy(format!("systemctl unmask {UNIT}"))];
+    let (place, state) =
+        (format!("systemctl show {UNIT}"), format!("{}, {}, {}", unit.load, unit.enabled, unit.active));
+    if unit.is_masked() {
+        return vec![Finding::refused(unit::masked(UNIT)).seen(place, state)];
     }
-    let mut found = Vec::new();
+    let is_of_server = |change: &&Change| matches!(change, Change::Unit(step) if step.name == UNIT);
+    let open = case.changes(subject).find(is_of_server).map(|change| {
+        let wrong = if unit.runs() { "start at boot" } else { "run" };
+        let finding = open_step(change, format!("the NFS server does not {wrong}")).seen(place, state);
+        finding.remedies((!unit.runs()).then(|| format!("journalctl -b -u {UNIT}")))
+    });
     let threads = subject.nfs().threads.unwrap_or_default();
-    if unit.active != "active" {
-        let stopped = Finding::warning(format!("the NFS server does not run: {UNIT} is {}", unit.active));
-        found.push(seen(stopped, unit).remedy(SKEP_UP).remedy(format!("journalctl -b -u {UNIT}")));
-    } else if threads == 0 {
-        let idle = Finding::warning(format!("{UNIT} is active, but no kernel thread serves NFS"));
-        found.push(idle.seen(THREADS, threads.to_string()).remedy(format!("systemctl restart {UNIT}")));
-    } else {
-        found.extend(versions(subject));
-    }
-    if unit.enabled != "enabled" {
-        let at_boot =
-            Finding::warning(format!("the NFS server does not start at boot: {UNIT} is {}", unit.enabled));
-        found.push(seen(at_boot, unit).remedy(SKEP_UP));
-    }
-    super::or_ok(found, || {
+    let idle = Finding::warning(format!("{UNIT} is active, but no kernel thread serves NFS"));
+    let served = match threads {
+        _ if !unit.runs() => Vec::new(),
+        0 => vec![idle.seen(THREADS, "0").remedy(format!("systemctl restart {UNIT}"))],
+        _ => versions(subject),
+    };
+    or_ok(served.into_iter().chain(open), || {
         let versions = subject.nfs().versions.as_deref().unwrap_or_default();
         let served: Vec<_> = versions.split(' ').filter_map(|version| version.strip_prefix('+')).collect();
-        Finding::ok(format!("it serves NFS {} with {}", served.join(", "), count(threads as usize, "thread")))
+        Finding::ok(format!("serves NFS {} with {}", served.join(", "), count(threads, "thread")))
             .seen(VERSIONS, versions)
     })
-}
-
-fn seen(finding: Finding, unit: &unit::Observed) -> Finding {
-    let said = format!("LoadState={} UnitFileState={} ActiveState={}", unit.load, unit.enabled, unit.active);
-    finding.seen(format!("systemctl show {UNIT}"), said)
 }
 
 /// Judges shares that are mounted with a version that the server does not serve.
@@ -84,25 +68,15 @@ fn versions(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let Some(served) = subject.nfs().versions.as_deref() else {
         return vec![Finding::unknown(format!("{VERSIONS} cannot be read"))];
     };
-    let serves = |version: &str| {
-        let major = version.split('.').next().unwrap_or(version);
-        [major, version]
-            .iter()
-            .all(|version| served.split(' ').any(|word| word.strip_prefix('+') == Some(*version)))
+    let is_on = |version: &str| served.split(' ').any(|word| word.strip_prefix('+') == Some(version));
+    let missing = |share: &Share| {
+        let (name, version) = (&share.name, sharing::wanted_version(share.mount.as_ref()?));
+        let message =
+            format!("the share `{name}` is mounted with NFS {version}, which the server does not serve");
+        let remedy =
+            format!("in /etc/nfs.conf, below [nfsd]: `vers{version}=y`; then `systemctl restart {UNIT}`");
+        let is_served = is_on(version) && version.split('.').take(1).all(is_on);
+        (!is_served).then(|| Finding::error(message).seen(VERSIONS, served).remedy(remedy))
     };
-    let mounted =
-        subject.serves().filter_map(|share| Some((share, sharing::wanted_version(share.mount.as_ref()?))));
-    let missing = mounted.filter(|(_, version)| !serves(version));
-    missing
-        .map(|(share, version)| {
-            let name = &share.name;
-            Finding::error(format!(
-                "the share `{name}` is mounted with NFS {version}, which the server does not serve"
-            ))
-            .seen(VERSIONS, served)
-            .remedy(format!(
-                "in /etc/nfs.conf, below [nfsd]: `vers{version}=y`; then `systemctl restart {UNIT}`"
-            ))
-        })
-        .collect()
+    subject.serves().filter_map(missing).collect()
 }

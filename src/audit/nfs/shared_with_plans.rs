@@ -1,9 +1,11 @@
 //! The checks of shares whose rules a plan applies too.
 
-use crate::audit::{Check, CheckInput, Family};
-use crate::cluster::Finding;
-use crate::rules::InspectedHost;
+use crate::audit::open_steps::open_step;
+use crate::audit::{Check, CheckInput, Family, Finding, InspectedHost};
+use crate::facts::OwnMounts;
+use crate::resource::{Change, Key, TextChange, dropin};
 use crate::rules::nfs::{access, containers, directories, file_systems, files, root};
+use crate::rules::or_ok;
 
 pub(in crate::audit) const ACCESS: Check = Check {
     id: "nfs-access",
@@ -39,7 +41,7 @@ pub(in crate::audit) const CONTAINERS: Check = Check {
         most databases do, end with an error. A container that uses such a share, also as a volume, and restarts again and \
         again is a warning. One that ended with an error is a note. The check reads this from Docker's own \
         files (containers/ID/config.v2.json), but only the container's log shows whether that was the cause.",
-    examine: |case| case.each(containers::judge),
+    examine: |case| case.each(|subject| on_shares(case, subject)),
 };
 
 pub(in crate::audit) const DIRECTORIES: Check = Check {
@@ -110,4 +112,23 @@ pub(in crate::audit) const ROOT: Check = Check {
 /// Judges each file server.
 fn each_server(case: &CheckInput<'_>, judge: fn(&InspectedHost<'_>) -> Vec<Finding>) -> Vec<Finding> {
     case.each(|subject| if subject.is_server() { judge(subject) } else { Vec::new() })
+}
+
+/// Judges the containers of a node, and the drop-in that makes Docker wait for shares that are set up.
+fn on_shares(case: &CheckInput<'_>, subject: &InspectedHost<'_>) -> Vec<Finding> {
+    let found = containers::judge(subject);
+
+    if !subject.mounting().any(|(_, mount)| subject.is_mounted(&mount.at) || subject.is_set_up(&mount.at)) {
+        return found;
+    }
+    let is_ours = |file: &TextChange| file.path == OwnMounts::dropin_path();
+    let writes =
+        |change: &&Change| matches!(change, Change::Dropin(step) if step.file.as_ref().is_some_and(is_ours));
+    let open = case.changes(subject).find(writes).filter(|_| subject.facts().engine.is_installed());
+    let state = "the drop-in that makes Docker wait for the shares at boot is missing or outdated";
+    let open = open.map(|change| open_step(change, state));
+    let key = dropin::Key { unit: "docker.service".to_owned(), name: "10-skep-mounts.conf".to_owned() };
+    or_ok(found.into_iter().chain(open).chain(subject.unread(&Key::Dropin(key))), || {
+        Finding::ok("no container started before its share, and Docker waits for shares at boot")
+    })
 }

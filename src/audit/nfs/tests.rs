@@ -11,6 +11,13 @@ use std::path::PathBuf;
 
 use super::super::Check;
 use super::super::world::{Audited, cluster};
+use super::answers::ANSWERS;
+use super::exports::EXPORTS;
+use super::mounts::MOUNTS;
+use super::server::SERVER;
+use super::shared_with_plans::{ACCESS, CONTAINERS, DIRECTORIES, EXPORT_FILES, FILE_SYSTEMS, ROOT};
+use super::used::USED;
+use super::volumes::VOLUMES;
 use super::*;
 use crate::cluster::Finding;
 use crate::cluster::world::{outside, running};
@@ -79,6 +86,7 @@ fn directory(mode: u32, uid: u32, gid: u32) -> Found {
     Found::Directory { mode, uid, gid, filled: false }
 }
 
+const NOT_MOUNTED_YET: &str = "note: 192.168.2.1:/srv/shared is not mounted at /mnt/shared yet";
 const DISC: &str = "22 1 8:1 / / rw,relatime - ext4 /dev/sda1 rw";
 const MOUNTED: &str = "40 22 0:50 / /mnt/shared rw,noatime - nfs4 192.168.2.1:/srv/shared \
                        rw,vers=4.2,rsize=262144,wsize=262144,hard,proto=tcp,timeo=600,sec=sys,addr=192.168.2.1,local_lock=none";
@@ -153,7 +161,7 @@ fn sharing(share: Share) -> Audited {
             };
         });
     }
-    audited
+    audited.written()
 }
 
 fn nfs(audited: Audited, node: &str, change: impl FnOnce(&mut Nfs)) -> Audited {
@@ -181,6 +189,12 @@ fn unit(audited: Audited, change: impl FnOnce(&mut unit::Observed)) -> Audited {
         };
         change(observed);
     })
+}
+
+/// The plan's steps about exports and mounts, as the evidence of a check names them.
+fn steps(audited: &Audited, check: &Check) -> Vec<String> {
+    let evidence = audited.verdicts(check).into_iter().flat_map(|finding| finding.evidence);
+    evidence.filter(|seen| seen.place == "skep plan").map(|seen| seen.text).collect()
 }
 
 fn mounting(audited: Audited, change: impl FnOnce(&mut mount::Observed)) -> Audited {
@@ -315,7 +329,7 @@ fn what_is_yet_to_be_done_is_a_note() {
         (&SERVER, "n1", "note: the NFS server is not installed yet"),
         (&EXPORTS, "n1", "note: the shares are not exported yet"),
         (&DIRECTORIES, "n1", "note: /srv/shared does not exist yet"),
-        (&MOUNTS, "n2", "note: the programs that mount NFS (nfs-common) are not installed yet"),
+        (&MOUNTS, "n2", NOT_MOUNTED_YET),
         (&ANSWERS, "n2", "note: n1 does not serve NFS yet"),
     ] {
         assert_eq!(said(&bare, check, node), [expected], "{}", check.id);
@@ -326,10 +340,7 @@ fn what_is_yet_to_be_done_is_a_note() {
     }
     assert_eq!(said(&bare, &CONTAINERS, "n2"), [""; 0]);
     let installed = nfs(bare, "n2", |nfs| nfs.client = true);
-    assert_eq!(
-        said(&installed, &MOUNTS, "n2"),
-        ["note: 192.168.2.1:/srv/shared is not mounted at /mnt/shared yet"]
-    );
+    assert_eq!(said(&installed, &MOUNTS, "n2"), [NOT_MOUNTED_YET]);
 }
 
 #[test]

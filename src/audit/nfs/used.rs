@@ -1,12 +1,10 @@
 //! Whether the shares work for the users that write to them.
 
 use super::super::deep::users;
-use super::super::{Check, CheckInput, Family};
 use super::SKEP_UP;
-use crate::cluster::Finding;
+use crate::audit::{Check, CheckInput, Family, Finding, InspectedHost};
 use crate::inventory::model::{Share, ShareMount};
-use crate::resource::exports::options::{Effective, effective, is_on};
-use crate::rules::InspectedHost;
+use crate::resource::exports::options::{effective, is_on};
 use crate::wire::exercise::{Exercised, Step};
 use crate::words::list;
 
@@ -42,15 +40,15 @@ fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
 
 /// The first problem, or that the share works.
 fn judge(subject: &InspectedHost<'_>, share: &Share, mount: &ShareMount, used: &[Exercised]) -> Finding {
-    let (at, export) = (mount.at.display(), effective(&share.options));
-    let found = used.iter().find_map(|one| {
-        failed(subject, share, mount, one, &export).or_else(|| misplaced(subject, share, mount, one, &export))
-    });
+    let at = mount.at.display();
+    let found = used
+        .iter()
+        .find_map(|one| failed(subject, share, mount, one).or_else(|| misplaced(subject, share, mount, one)));
     let finding = found.unwrap_or_else(|| match users(share, mount).is_empty() {
         true => Finding::ok(format!("{at} can be read")),
         false => Finding::ok(format!("files in {at} can be written, locked, renamed and removed")),
     });
-    used.iter().fold(finding, |finding, one| finding.seen(format!("{at} as user {}", one.user), summary(one)))
+    finding.seen_all(used.iter().map(|one| (format!("{at} as user {}", one.user), summary(one))))
 }
 
 fn summary(one: &Exercised) -> String {
@@ -71,9 +69,8 @@ fn failed(
     share: &Share,
     mount: &ShareMount,
     one: &Exercised,
-    export: &Effective,
 ) -> Option<Finding> {
-    let at = mount.at.display();
+    let (at, export) = (mount.at.display(), &effective(&share.options));
     let Step { name, trouble } = one.steps.iter().find(|step| step.trouble.is_some())?;
     let trouble = trouble.as_deref().unwrap_or_default();
     let squashed = one.user == 0 && is_on(export, "root_squash") && !is_on(export, "all_squash");
@@ -93,7 +90,7 @@ fn failed(
             format!("findmnt -T {path}   # on {}: is the disc read-only?", share.server)
         }
         _ if trouble.contains("No space") => format!("df -h {path}; df -i {path}   # on {}", share.server),
-        _ => format!("ls -ld {path}   # on {}: does that user have the right?", share.server),
+        _ => format!("ls -ld {path}   # on {}: may that user write there?", share.server),
     };
     Some(Finding::error(format!("user {} cannot {name} in {at}: {trouble}", one.user)).remedy(remedy))
 }
@@ -104,24 +101,15 @@ fn misplaced(
     share: &Share,
     mount: &ShareMount,
     one: &Exercised,
-    export: &Effective,
 ) -> Option<Finding> {
+    let export = &effective(&share.options);
     let id = |option: &str| export.get(option).and_then(|id| id.parse::<u32>().ok());
     let squashed = is_on(export, "all_squash") || one.user == 0 && is_on(export, "root_squash");
-    let wanted = match squashed {
-        true => (id("anonuid")?, id("anongid")?),
-        false => (one.user, one.user),
-    };
-    let owner = one.owner.filter(|owner| *owner != wanted)?;
-    let message = format!(
-        "files that user {} writes in {} belong to {}:{}, not to {}:{}",
-        one.user,
-        mount.at.display(),
-        owner.0,
-        owner.1,
-        wanted.0,
-        wanted.1
-    );
+    let (uid, gid) = if squashed { (id("anonuid")?, id("anongid")?) } else { (one.user, one.user) };
+    let (owner, group) = one.owner.filter(|owner| *owner != (uid, gid))?;
+    let (user, at) = (one.user, mount.at.display());
+    let message =
+        format!("files that user {user} writes in {at} belong to {owner}:{group}, not to {uid}:{gid}");
     let remedy = format!(
         "exportfs -s   # on {}: if the options differ from those in {}, run `{SKEP_UP}`",
         share.server,

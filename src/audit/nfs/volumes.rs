@@ -1,14 +1,11 @@
 //! Whether Docker's NFS volumes have the options that they need, and are the same on each node.
 
-use std::collections::BTreeMap;
-
-use super::super::{Check, CheckInput, Family};
-use crate::cluster::Finding;
+use crate::audit::{Check, CheckInput, Family, Finding, InspectedHost};
 use crate::facts::inspection::nfs::docker::Volume;
 use crate::facts::inspection::nfs::is_nfs;
 use crate::inventory::model::NodeName;
 use crate::inventory::nfs_options::{address, is_3, is_ip, options, version, version_of};
-use crate::rules::InspectedHost;
+use crate::rules::grouped;
 use crate::words::{count, list, shell_word};
 
 pub(in crate::audit) const VOLUMES: Check = Check {
@@ -29,23 +26,17 @@ pub(in crate::audit) const VOLUMES: Check = Check {
         nothing. The suggested command creates the volume again. Remove its containers first; the files on \
         the server stay. Below an `fsid=0`, paths of version 4 are shorter than those of version 3: see the \
         check `nfs-root`.",
-    examine,
+    examine: |case| [case.each(judge), differing(case)].concat(),
 };
-
-fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
-    let mut verdicts = case.each(judge);
-    verdicts.extend(differing(case));
-    verdicts
-}
 
 fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let volumes: Vec<_> = subject.nfs().volumes.iter().filter(|volume| is_nfs(&volume.fstype)).collect();
     if volumes.is_empty() {
         return Vec::new();
     }
-    super::or_ok(volumes.iter().filter_map(|volume| faulty(volume)).collect(), || {
+    super::or_ok(volumes.iter().filter_map(|volume| faulty(volume)), || {
         let ok = Finding::ok(format!("no option is missing in {}", count(volumes.len(), "NFS volume")));
-        volumes.iter().fold(ok, |ok, volume| ok.seen(volume.file.display().to_string(), definition(volume)))
+        ok.seen_all(volumes.iter().map(|volume| (volume.file.display(), definition(volume))))
     })
 }
 
@@ -107,12 +98,9 @@ fn definition(volume: &Volume) -> String {
 
 /// Judges volumes that use NFS on one node and have another definition on another.
 fn differing(case: &CheckInput<'_>) -> Vec<Finding> {
-    let mut known: BTreeMap<&str, Vec<(NodeName, &Volume)>> = BTreeMap::new();
-    for subject in case.subjects() {
-        for volume in &subject.inspection.nfs.volumes {
-            known.entry(&volume.name).or_default().push((subject.node.name.clone(), volume));
-        }
-    }
+    let known = grouped(case.subjects().flat_map(|subject| {
+        subject.nfs().volumes.iter().map(move |volume| (&volume.name, (subject.node.name.clone(), volume)))
+    }));
     let differs = |volumes: &[(NodeName, &Volume)]| {
         volumes.iter().any(|(_, volume)| is_nfs(&volume.fstype))
             && volumes.iter().any(|(_, volume)| defined(volume) != defined(volumes[0].1))
@@ -137,19 +125,15 @@ fn differently(name: &str, volumes: &[(NodeName, &Volume)]) -> Finding {
         ),
         _ => format!("the volume `{name}` uses NFS, but is a local directory on {}", list(&owners)),
     });
-    let finding = volumes.iter().fold(finding, |finding, (node, volume)| {
-        finding.seen(format!("{} on {node}", volume.file.display()), definition(volume))
+    let files = volumes
+        .iter()
+        .map(|(node, volume)| (format!("{} on {node}", volume.file.display()), definition(volume)));
+    let lost = own.iter().map(|(node, volume)| {
+        format!("ls -A {}   # on {node}: these files are lost with the volume", volume.data().display())
     });
-    let finding = own.iter().fold(finding, |finding, (node, volume)| {
-        let data = volume.file.with_file_name("_data");
-        finding
-            .remedy(format!("ls -A {}   # on {node}: these files are lost with the volume", data.display()))
-    });
-    let nodes = volumes.iter().map(|(node, _)| node.clone());
-    finding
-        .remedy(format!(
-            "docker volume rm {name}   # on nodes with old options, after removing its containers; the next \
-             container creates it again"
-        ))
-        .about(nodes)
+    let remove = format!(
+        "docker volume rm {name}   # on nodes with old options, after removing its containers; the next \
+         container creates it again"
+    );
+    finding.seen_all(files).remedies(lost).remedy(remove).about(volumes.iter().map(|(node, _)| node.clone()))
 }

@@ -2,6 +2,8 @@ use super::super::world::{Audited, single};
 use super::*;
 use crate::host::Fault;
 use crate::inventory::model::{Owner, Place, Share};
+use crate::resource::Observed;
+use crate::resource::packages::Observed as Packages;
 use crate::resource::repository::sources::{Entry, Source};
 
 fn key() -> Key {

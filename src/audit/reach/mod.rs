@@ -9,7 +9,7 @@ mod holders;
 mod trial;
 
 pub(crate) use drive::{drive, drive_newcomers};
-pub(crate) use holders::{Hold, hold};
+pub(crate) use holders::{PortOwner, hold};
 
 /// The port at which managers control the swarm.
 const CONTROL: u16 = crate::cluster::PORT;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use super::{CONTROL, Hold, hold};
+use super::{CONTROL, PortOwner, hold};
 use crate::audit::nfs::server_of;
 use crate::audit::{PathMtu, Protocol, Reach, Try, TryResult};
 use crate::cluster::data_path::GOSSIP;
@@ -36,7 +36,7 @@ pub(super) struct Party {
 }
 
 /// All tries between some nodes, and their results so far.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Trial {
     token: u64,
     /// Ports for which each node reports the program that has them.
@@ -45,19 +45,12 @@ pub(super) struct Trial {
     pairs: Vec<Pair>,
     /// The pairs in the last probe of each node, in the order of the probe.
     asked: BTreeMap<usize, Vec<usize>>,
-    /// Nodes that cannot report what they receive or send.
-    out: BTreeMap<usize, Unreported>,
+    /// Why nodes cannot report what they receive.
+    deaf: BTreeMap<usize, String>,
+    /// Why nodes cannot report what they sent.
+    mute: BTreeMap<usize, String>,
     /// The programs that have the ports of `whose`, on each node.
     holders: BTreeMap<usize, Vec<PortHolders>>,
-}
-
-/// Why a node cannot report everything.
-#[derive(Debug, Default)]
-struct Unreported {
-    /// Why it cannot report what it receives.
-    deaf: Option<String>,
-    /// Why it cannot report what it sends.
-    mute: Option<String>,
 }
 
 /// What one node sends to another at one address.
@@ -123,16 +116,7 @@ impl Trial {
         let every = || parties.iter().enumerate();
         let ways = every().flat_map(|from| every().map(move |to| (from, to)));
         let pairs = ways.filter(|(from, to)| from.0 != to.0).flat_map(|(from, to)| pairs(from, to)).collect();
-        let whose = vec![GOSSIP, data_path_port];
-        Self {
-            token,
-            whose,
-            parties,
-            pairs,
-            asked: BTreeMap::new(),
-            out: BTreeMap::new(),
-            holders: BTreeMap::new(),
-        }
+        Self { token, whose: vec![GOSSIP, data_path_port], parties, pairs, ..Self::default() }
     }
 
     /// The request to all nodes to listen.
@@ -143,20 +127,12 @@ impl Trial {
 
     /// Records why a node cannot report what it receives.
     pub(super) fn deaf(&mut self, party: usize, why: String) {
-        self.out.entry(party).or_default().deaf = Some(why);
+        self.deaf.insert(party, why);
     }
 
     /// Records why a node cannot report what it sent.
     pub(super) fn mute(&mut self, party: usize, why: String) {
-        self.out.entry(party).or_default().mute = Some(why);
-    }
-
-    fn why_deaf(&self, party: usize) -> Option<&String> {
-        self.out.get(&party)?.deaf.as_ref()
-    }
-
-    fn why_mute(&self, party: usize) -> Option<&String> {
-        self.out.get(&party)?.mute.as_ref()
+        self.mute.insert(party, why);
     }
 
     /// What a node sends in a round. The first round is 0. Returns `None` if there is nothing to send. Later rounds
@@ -164,7 +140,8 @@ impl Trial {
     pub(super) fn probe(&mut self, round: usize, from: usize) -> Option<Probe> {
         let (mut asked, mut peers) = (Vec::new(), Vec::new());
         for place in 0..self.pairs.len() {
-            let can_report = |pair: &Pair| self.why_deaf(pair.to).is_none() && self.why_mute(from).is_none();
+            let can_report =
+                |pair: &Pair| !self.deaf.contains_key(&pair.to) && !self.mute.contains_key(&from);
             if self.pairs[place].from != from || (round > 0 && !can_report(&self.pairs[place])) {
                 continue;
             }
@@ -195,7 +172,7 @@ impl Trial {
     /// Whether an engine of the nodes that `joined` has not started its gossip yet.
     pub(super) fn awaits_gossip(&self, joined: &BTreeSet<NodeName>) -> bool {
         let new = self.holders.iter().filter(|(party, _)| joined.contains(&self.parties[**party].node));
-        new.flat_map(|(_, holders)| holders).any(|port| port.port == GOSSIP && hold(port) == Hold::Free)
+        new.flat_map(|(_, holders)| holders).any(|port| port.port == GOSSIP && hold(port) == PortOwner::Free)
     }
 
     /// The results so far.
@@ -205,7 +182,7 @@ impl Trial {
         let mut reach = Reach { holders: holders.collect(), ..Reach::default() };
         for pair in &self.pairs {
             let (from, to) = (&self.parties[pair.from].node, &self.parties[pair.to].node);
-            let (mute, deaf) = (self.why_mute(pair.from), self.why_deaf(pair.to));
+            let (mute, deaf) = (self.mute.get(&pair.from), self.deaf.get(&pair.to));
             let made = |port, protocol, result| Try {
                 from: from.clone(),
                 to: to.clone(),
@@ -266,17 +243,8 @@ fn swarm_pair(
 
 impl Pair {
     fn new(from: usize, to: usize, address: IpAddr) -> Self {
-        Self {
-            from,
-            to,
-            address,
-            tcp: Vec::new(),
-            udp: Vec::new(),
-            packets: None,
-            leads: None,
-            sizes_sent: BTreeSet::new(),
-            sizes_heard: BTreeSet::new(),
-        }
+        let (tcp, udp, packets, leads, sizes_sent, sizes_heard) = Default::default();
+        Self { from, to, address, tcp, udp, packets, leads, sizes_sent, sizes_heard }
     }
 
     /// What to send in a round. Returns `None` if nothing is left to send.

@@ -2,12 +2,11 @@
 
 use std::net::IpAddr;
 
-use super::super::engine::without_name;
-use crate::audit::{Check, Family};
+use super::of_node;
+use crate::audit::{Check, Family, Finding, InspectedHost, Severity};
 use crate::cluster::membership::{Membership, NodeStanding};
-use crate::cluster::{Finding, Severity};
 use crate::cluster::{advertise, data_path};
-use crate::rules::InspectedHost;
+use crate::subnets::is_public;
 
 pub(in crate::audit) const ADDRESS: Check = Check {
     id: "swarm-address",
@@ -34,17 +33,12 @@ fn address(subject: &InspectedHost<'_>, membership: &Membership) -> Option<Findi
         NodeStanding::Member { .. } => true,
         _ => return None,
     };
-    let (ip, place) = match (&subject.facts().engine, member) {
-        (crate::facts::Engine::Running(running), true) => {
-            (running.swarm.node_addr.parse().ok()?, "GET /info: NodeAddr")
-        }
-        _ => (advertise::choose(subject.node, network).ok()?.addr(), "its interfaces"),
+    let (ip, place) = match subject.host.engine().filter(|_| member) {
+        Some(running) => (running.swarm.node_addr.parse().ok()?, "GET /info: NodeAddr"),
+        None => (advertise::choose(subject.node, network).ok()?.addr(), "its interfaces"),
     };
     if member && let Some(finding) = advertise::moved(subject.node, network, &ip.to_string()) {
-        let message = without_name(&finding.message, &subject.node.name).to_owned();
-        return Some(
-            Finding::rated(Severity::Warning, message).seen(place, ip.to_string()).remedy(finding.help()),
-        );
+        return Some(of_node(finding, &subject.node.name, Severity::Warning).seen(place, ip.to_string()));
     }
     let finding = if is_public(ip) {
         Finding::note(format!(
@@ -66,37 +60,6 @@ fn address(subject: &InspectedHost<'_>, membership: &Membership) -> Option<Findi
 
 /// The hardware address, by which a router recognises the host.
 fn hardware(subject: &InspectedHost<'_>, ip: IpAddr) -> String {
-    let own = subject.facts().network.iter().find(|interface| interface.has(ip));
-    let interface = own.filter(|interface| !interface.mac.is_empty());
+    let interface = subject.interface_with(ip).filter(|interface| !interface.mac.is_empty());
     interface.map(|interface| format!(", by its hardware address {}", interface.mac)).unwrap_or_default()
-}
-
-/// Whether the whole internet may reach it. Only IPv4 counts: IPv6 addresses are always global, but usually behind the
-/// packet filter of a router.
-fn is_public(ip: IpAddr) -> bool {
-    let IpAddr::V4(v4) = ip else { return false };
-    // 100.64.0.0/10 is for carriers and overlays (RFC 6598), such as Tailscale's.
-    let shared = v4.octets()[0] == 100 && (64..128).contains(&v4.octets()[1]);
-    !(v4.is_private() || v4.is_loopback() || v4.is_link_local() || v4.is_documentation() || shared)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn public_addresses() {
-        for (ip, public) in [
-            ("192.168.2.1", false),
-            ("10.1.2.3", false),
-            ("172.31.0.1", false),
-            ("172.32.0.1", true),
-            ("100.64.0.1", false),
-            ("100.128.0.1", true),
-            ("8.8.8.8", true),
-            ("2a00::1", false),
-        ] {
-            assert_eq!(is_public(ip.parse().expect("an address")), public, "{ip}");
-        }
-    }
 }

@@ -1,17 +1,14 @@
 //! Whether the certificates of the swarm and its members are valid.
 
 use super::super::engine::INFO;
-use crate::audit::{Check, CheckInput, Family};
-use crate::cluster::Finding;
+use crate::audit::days::{DAY_MS, date};
+use crate::audit::{Check, CheckInput, Family, Finding, InspectedHost};
 use crate::cluster::certificate::Certificate;
 use crate::cluster::membership::{CutOff, Membership, NodeStanding};
 use crate::cluster::remedy::remedy;
-use crate::facts::engine::{Running, SwarmState, Trust};
+use crate::facts::SwarmNode;
+use crate::facts::engine::{SwarmState, Trust};
 use crate::facts::inspection::engine::Pem;
-use crate::facts::{Engine, SwarmNode};
-use crate::rules::InspectedHost;
-
-const DAY_MS: i64 = 24 * 3600 * 1000;
 
 pub(in crate::audit) const CERTIFICATE: Check = Check {
     id: "swarm-certificate",
@@ -26,14 +23,11 @@ pub(in crate::audit) const CERTIFICATE: Check = Check {
         until the clock is right. The check reads the public certificate swarm/certificates/swarm-node.crt \
         in the engine's data directory, never the key beside it. It is a warning if its node ID or role \
         differs from the engine's, or if another root than the swarm's has signed it.",
-    examine: |case| {
-        let membership = case.view.membership();
-        case.each(|subject| certificate(subject, membership))
-    },
+    examine: |case| case.each(|subject| certificate(subject, case.view.membership())),
 };
 
 fn certificate(subject: &InspectedHost<'_>, membership: &Membership) -> Option<Finding> {
-    let member = member(subject);
+    let member = subject.host.engine().filter(|running| running.swarm.state != SwarmState::Inactive);
     let Some(pem) = &subject.inspection.engine.certificate else {
         let place = "swarm/certificates/swarm-node.crt";
         return member.map(|_| {
@@ -49,25 +43,9 @@ fn certificate(subject: &InspectedHost<'_>, membership: &Membership) -> Option<F
     if let Some(finding) = age(subject, &parsed, membership) {
         return Some(seen(finding));
     }
-    let running = member?;
-    let record = record(membership, &running.swarm.node_id);
-    let problem =
-        other_node(running, &parsed).or_else(|| other_role(record?, &parsed)).or_else(|| other_root(record?));
-    let ok = || {
-        Finding::ok(format!(
-            "the certificate is valid for {} more days",
-            (parsed.until_ms - now_ms(subject)) / DAY_MS
-        ))
-    };
-    Some(seen(problem.unwrap_or_else(ok)))
-}
-
-/// The engine of a host that is in a swarm.
-fn member<'a>(subject: &InspectedHost<'a>) -> Option<&'a Running> {
-    match &subject.facts().engine {
-        Engine::Running(running) if running.swarm.state != SwarmState::Inactive => Some(running),
-        _ => None,
-    }
+    let days = (parsed.until_ms - subject.now_ms()) / DAY_MS;
+    let ok = || Finding::ok(format!("the certificate is valid for {days} more days"));
+    Some(seen(mismatch(&member?.swarm.node_id, &parsed, membership).unwrap_or_else(ok)))
 }
 
 fn parse(pem: &Pem) -> Result<Certificate, Finding> {
@@ -78,14 +56,9 @@ fn parse(pem: &Pem) -> Result<Certificate, Finding> {
     Certificate::parse(text).map_err(|why| unknown(&why))
 }
 
-/// The time by this computer's clock, because the host's may be wrong.
-fn now_ms(subject: &InspectedHost<'_>) -> i64 {
-    subject.facts().clock.unix_ms - subject.host.clock_offset_ms
-}
-
 fn age(subject: &InspectedHost<'_>, certificate: &Certificate, membership: &Membership) -> Option<Finding> {
     let name = &subject.node.name;
-    let left = certificate.until_ms - now_ms(subject);
+    let left = certificate.until_ms - subject.now_ms();
     let life = certificate.until_ms - certificate.from_ms;
     if subject.facts().clock.unix_ms < certificate.from_ms {
         return Some(
@@ -125,55 +98,33 @@ fn age(subject: &InspectedHost<'_>, certificate: &Certificate, membership: &Memb
     })
 }
 
-fn record<'a>(membership: &'a Membership, node_id: &str) -> Option<&'a SwarmNode> {
-    membership.records().find(|record| record.id == node_id)
-}
-
-fn other_node(running: &Running, certificate: &Certificate) -> Option<Finding> {
-    let (own, engine_id) = (&certificate.common_name, &running.swarm.node_id);
-    (!engine_id.is_empty() && own != engine_id).then(|| {
-        Finding::warning(format!(
-            "the certificate is for the node ID {own}, but the engine has the node ID {engine_id}"
-        ))
-        .seen(INFO, format!("NodeID {engine_id}"))
-        .remedy("copied cards cause this: see the checks `machine-id` and `engine-id`")
-    })
-}
-
-fn other_role(record: &SwarmNode, certificate: &Certificate) -> Option<Finding> {
-    let wanted = format!("swarm-{}", record.role);
-    (certificate.unit != wanted).then(|| {
-        Finding::warning(format!(
-            "the certificate is for a {}, but the node is a {}",
-            certificate.unit, record.role
-        ))
-        .seen(super::NODES, format!("{}: {}", record.id, record.role))
-        .remedy(
-            "this is normal for a minute after a promotion; if it stays, run `systemctl restart docker` on \
-             the node",
-        )
-    })
-}
-
-fn other_root(record: &SwarmNode) -> Option<Finding> {
-    (record.certificate == Trust::Outdated).then(|| {
-        Finding::warning(
-            "another root than the swarm's has signed the certificate: the node waits for a new one",
-        )
-        .seen(super::NODES, "TLSInfo differs from the swarm's")
-        .remedy(
-            "check that the node reaches the managers on 2377/tcp; \
-             `docker node ls --format '{{.Hostname}} {{.TLSStatus}}'` shows when it is done",
-        )
+/// How a certificate differs from what the engine and the managers know of its member.
+fn mismatch(id: &str, certificate: &Certificate, membership: &Membership) -> Option<Finding> {
+    let Certificate { common_name, unit, .. } = certificate;
+    if !id.is_empty() && common_name != id {
+        let message =
+            format!("the certificate is for the node ID {common_name}, but the engine has the node ID {id}");
+        let help = "copied cards cause this: see the checks `machine-id` and `engine-id`";
+        return Some(Finding::warning(message).seen(INFO, format!("NodeID {id}")).remedy(help));
+    }
+    let SwarmNode { role, certificate: trust, .. } = membership.records().find(|record| record.id == id)?;
+    if *unit != format!("swarm-{role}") {
+        let message = format!("the certificate is for a {unit}, but the node is a {role}");
+        let help = "this is normal for a minute after a promotion; if it stays, run `systemctl restart docker` on \
+             the node";
+        return Some(Finding::warning(message).seen(super::NODES, format!("{id}: {role}")).remedy(help));
+    }
+    let message = "another root than the swarm's has signed the certificate: the node waits for a new one";
+    let help = "check that the node reaches the managers on 2377/tcp; \
+         `docker node ls --format '{{.Hostname}} {{.TLSStatus}}'` shows when it is done";
+    (*trust == Trust::Outdated).then(|| {
+        Finding::warning(message).seen(super::NODES, "TLSInfo differs from the swarm's").remedy(help)
     })
 }
 
 fn describe(certificate: &Certificate) -> String {
     let Certificate { common_name, unit, from_ms, until_ms, .. } = certificate;
-    let day = |ms: i64| {
-        jiff::Timestamp::from_millisecond(ms)
-            .map_or_else(|_| ms.to_string(), |at| at.strftime("%Y-%m-%d").to_string())
-    };
+    let day = |ms: i64| date(ms.div_euclid(DAY_MS));
     format!("OU={unit}, CN={common_name}, from {} to {}", day(*from_ms), day(*until_ms))
 }
 
@@ -200,26 +151,19 @@ fn root(case: &CheckInput<'_>) -> Vec<Finding> {
             .seen("swarm/certificates/swarm-root-ca.crt", "is not in the engine's data directory"),
         Some((_, Err(unknown))) => unknown,
         Some((pem, Ok(parsed))) => {
-            let left = (parsed.until_ms - now_ms(&subject)) / DAY_MS;
+            let left = (parsed.until_ms - subject.now_ms()) / DAY_MS;
             let rotate = format!(
                 "`docker swarm ca --rotate` on {} creates a new one, and all members get new certificates",
                 roster.via
             );
+            let root = "the swarm's root certificate";
             let finding = match left {
-                left if left <= 0 => {
-                    Finding::error("the swarm's root certificate has expired").remedy(rotate)
+                ..=0 => Finding::error(format!("{root} has expired")).remedy(rotate),
+                1..365 => Finding::warning(format!("{root} expires in {left} days")).remedy(rotate),
+                _ if roster.cluster.rotating => {
+                    Finding::note(format!("{root} is being replaced: leave no node off for long"))
                 }
-                left if left < 365 => {
-                    Finding::warning(format!("the swarm's root certificate expires in {left} days"))
-                        .remedy(rotate)
-                }
-                _ if roster.cluster.rotating => Finding::note(
-                    "the swarm's root certificate is being replaced: leave no node off for long",
-                ),
-                _ => Finding::ok(format!(
-                    "the swarm's root certificate is valid for {} more years",
-                    left / 365
-                )),
+                _ => Finding::ok(format!("{root} is valid for {} more years", left / 365)),
             };
             finding.seen(pem.path.display().to_string(), describe(&parsed))
         }

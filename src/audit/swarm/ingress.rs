@@ -1,7 +1,6 @@
 //! Whether the swarm has the network for published ports.
 
-use crate::audit::{Check, CheckInput, Family};
-use crate::cluster::Finding;
+use crate::audit::{Check, CheckInput, Family, Finding};
 
 pub(in crate::audit) const INGRESS: Check = Check {
     id: "swarm-ingress",

@@ -1,14 +1,15 @@
 //! Each node's membership in the swarm, and members that the inventory does not have.
 
-use super::super::engine::{INFO, without_name};
-use super::NODES;
-use crate::audit::{Check, CheckInput, Family};
+use super::super::engine::INFO;
+use super::{NODES, of_node};
+use crate::audit::{Check, CheckInput, Family, Finding, Severity};
 use crate::cluster::health::Health;
 use crate::cluster::membership::{Membership, NodeStanding};
 use crate::cluster::remedy::remedy;
-use crate::cluster::{Finding, Severity};
+use crate::facts::SwarmNode;
 use crate::inventory::model::Node;
 use crate::plan::swarm::{outsiders, refusal};
+use crate::rules::or_ok;
 
 pub(in crate::audit) const NODE: Check = Check {
     id: "swarm-node",
@@ -30,10 +31,10 @@ fn nodes(case: &CheckInput<'_>) -> Vec<Finding> {
     let nodes = case.inventory().nodes.iter();
     // A host that was not reached is judged only if the managers have a record of it.
     let judged = nodes.filter(|node| is_member(node) || case.view.hosts.contains_key(&node.name));
-    judged.map(|node| place(node, &health, membership).about([node.name.clone()])).collect()
+    judged.map(|node| member(node, &health, membership).about([node.name.clone()])).collect()
 }
 
-fn place(node: &Node, health: &Health, membership: &Membership) -> Finding {
+fn member(node: &Node, health: &Health, membership: &Membership) -> Finding {
     let (name, standing) = (&node.name, membership.standing(&node.name));
     let Some(member) = health.nodes.iter().find(|member| member.name.as_ref() == Some(name)) else {
         let missing = health.missing.iter().find(|missing| missing.name == *name);
@@ -42,32 +43,20 @@ fn place(node: &Node, health: &Health, membership: &Membership) -> Finding {
         let finding = Finding::rated(severity(standing), why).seen(INFO, state(standing));
         return finding.remedy(remedy(&name.0, standing, membership));
     };
-    let seen = |finding: Finding| {
-        let reachable = member.reachability.as_ref().map(|word| format!(", {word}")).unwrap_or_default();
-        finding.seen(
-            NODES,
-            format!(
-                "{}: {}, {}, {}{reachable}",
-                member.node_id, member.role, member.state, member.availability
-            ),
-        )
-    };
-    if let Some(finding) = health.node_finding(node, membership) {
-        let role = member.state == "ready" && member.role != node.role;
-        let severity = if role { Severity::Warning } else { Severity::Error };
-        let message = without_name(&finding.message, name).to_owned();
-        return seen(Finding::rated(severity, message)).remedy(finding.help());
-    }
-    match member.availability.as_str() {
-        "active" => seen(Finding::ok(format!("a {} of the swarm, ready", member.role))),
-        other => {
-            let message = format!("a {} of the swarm, but on {other}: it gets no tasks", member.role);
-            seen(Finding::note(message)).remedy(format!(
-                "to end that, run `docker node update --availability active {}` on a manager",
-                member.node_id
-            ))
+    let (id, role, availability) = (&member.node_id, member.role, &member.availability);
+    let finding = match health.node_finding(node, membership) {
+        Some(finding) if member.state == "ready" && role != node.role => {
+            of_node(finding, name, Severity::Warning)
         }
-    }
+        Some(finding) => of_node(finding, name, Severity::Error),
+        None if availability == "active" => Finding::ok(format!("a {role} of the swarm, ready")),
+        None => Finding::note(format!("a {role} of the swarm, but on {availability}: it gets no tasks"))
+            .remedy(format!(
+                "to give it tasks again, run `docker node update --availability active {id}` on a manager"
+            )),
+    };
+    let reachable = member.reachability.as_ref().map(|word| format!(", {word}")).unwrap_or_default();
+    finding.seen(NODES, format!("{id}: {role}, {}, {availability}{reachable}", member.state))
 }
 
 /// How bad it is that a node is not a member, by the reason.
@@ -76,12 +65,7 @@ fn severity(standing: &NodeStanding) -> Severity {
         NodeStanding::Outside => Severity::Note,
         NodeStanding::Pending => Severity::Warning,
         NodeStanding::Unknown(_) => Severity::Unknown,
-        NodeStanding::Member { .. }
-        | NodeStanding::CutOff { .. }
-        | NodeStanding::Foreign { .. }
-        | NodeStanding::Unplaced { .. }
-        | NodeStanding::Error { .. }
-        | NodeStanding::Locked => Severity::Error,
+        _ => Severity::Error,
     }
 }
 
@@ -116,40 +100,22 @@ pub(in crate::audit) const MEMBERS: Check = Check {
 
 fn members(case: &CheckInput<'_>) -> Vec<Finding> {
     let membership = case.view.membership();
-    let mut verdicts: Vec<Finding> = refusal::clones(case.view)
-        .iter()
-        .chain(&refusal::rivals(membership))
-        .map(|finding| {
-            finding
-                .clone()
-                .counted_as(Severity::Error)
-                .seen(NODES, "node IDs and the label skep.node")
-                .about(finding.nodes.clone())
-        })
-        .collect();
-    let Some(roster) = &membership.ours else { return verdicts };
-    if let Some(finding) = outsiders::warning(case.inventory(), membership, roster) {
-        verdicts.push(
-            finding
-                .counted_as(Severity::Warning)
-                .seen(NODES, format!("{} members", roster.nodes.len()))
-                .about([]),
-        );
-    }
+    let twins = refusal::clones(case.view).into_iter().chain(refusal::rivals(membership));
+    let twins =
+        twins.map(|twins| twins.counted_as(Severity::Error).seen(NODES, "node IDs and the label skep.node"));
+    let Some(roster) = &membership.ours else { return twins.collect() };
+    let counted = |finding: Finding| finding.seen(NODES, format!("{} members", roster.nodes.len())).about([]);
+    let outsiders = outsiders::warning(case.inventory(), membership, roster);
+    let mut found: Vec<_> =
+        twins.chain(outsiders.map(|finding| counted(finding.counted_as(Severity::Warning)))).collect();
     for node in &case.inventory().nodes {
-        for record in membership.ghosts(&node.name) {
+        for SwarmNode { id, role, state, .. } in membership.ghosts(&node.name) {
             let message = format!(
-                "the swarm still has a dead record from an earlier setup of this node: {} ({}, {})",
-                record.id, record.role, record.state
+                "the swarm still has a dead record from an earlier setup of this node: {id} ({role}, {state})"
             );
-            let warning = Finding::warning(message).seen(NODES, &record.id).remedy("`skep up` removes it");
-            verdicts.push(warning.about([node.name.clone()]));
+            let warning = Finding::warning(message).seen(NODES, id).remedy("`skep up` removes it");
+            found.push(warning.about([node.name.clone()]));
         }
     }
-    if verdicts.is_empty() {
-        let ok = Finding::ok("all members are in the inventory")
-            .seen(NODES, format!("{} members", roster.nodes.len()));
-        verdicts.push(ok.about([]));
-    }
-    verdicts
+    or_ok(found, || counted(Finding::ok("all members are in the inventory")))
 }

@@ -4,8 +4,7 @@ use ipnet::IpNet;
 
 use super::super::engine::addresses;
 use super::super::network::neighbour;
-use crate::audit::{Check, CheckInput, Family};
-use crate::cluster::Finding;
+use crate::audit::{Check, CheckInput, Family, Finding};
 use crate::cluster::advertise;
 use crate::inventory::model::Swarm;
 use crate::rules::pools;

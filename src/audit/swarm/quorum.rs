@@ -3,11 +3,10 @@
 use super::NODES;
 use super::members::state;
 use crate::audit::engine::INFO;
-use crate::audit::{Check, CheckInput, Family};
+use crate::audit::{Check, CheckInput, Family, Finding, Severity};
 use crate::cluster::health::Health;
 use crate::cluster::membership::NodeStanding;
 use crate::cluster::quorum::{check_inventory, quorum, tolerance};
-use crate::cluster::{Finding, Severity};
 use crate::inventory::model::{NodeName, Role};
 use crate::words::even_managers;
 
@@ -81,14 +80,10 @@ fn swarm(case: &CheckInput<'_>) -> Vec<Finding> {
                     .seen(INFO, "LocalNodeState inactive"),
             ];
         }
-        let seen = |finding: Finding, name: &NodeName| {
-            finding.seen(format!("{INFO} of {name}"), state(membership.standing(name)))
-        };
-        let findings = health.findings(view);
-        return findings
-            .iter()
-            .map(|finding| answering.iter().fold(finding.clone().counted_as(Severity::Error), seen))
-            .collect();
+        let seen =
+            || answering.iter().map(|name| (format!("{INFO} of {name}"), state(membership.standing(name))));
+        let findings = health.findings(view).into_iter();
+        return findings.map(|finding| finding.counted_as(Severity::Error).seen_all(seen())).collect();
     }
     let managers = health.managers;
     let counted = format!(

@@ -1,11 +1,9 @@
 //! Whether one failure can stop too many managers, because they share a board, a power strip or a place.
 
-use std::collections::BTreeMap;
-
-use crate::audit::{Check, CheckInput, Family};
-use crate::cluster::Finding;
+use crate::audit::{Check, CheckInput, Family, Finding};
 use crate::cluster::quorum::quorum;
 use crate::inventory::model::{Inventory, Node, NodeName, Role};
+use crate::rules::{grouped, or_ok};
 use crate::words::list;
 
 /// Labels of the inventory. Nodes with the same value of one of them fail together. The smallest place comes first.
@@ -32,55 +30,38 @@ fn spread(case: &CheckInput<'_>) -> Vec<Finding> {
     if managers.len() < 2 || labels.is_empty() {
         return Vec::new();
     }
-    let mut verdicts: Vec<Finding> = Vec::new();
-    for label in &labels {
-        for (value, nodes) in places(&managers, label) {
-            let left = managers.len() - nodes.len();
-            if nodes.len() > 1 && left < quorum(managers.len()) {
-                verdicts.push(together(inventory, label, value, &nodes, managers.len()));
-            }
-        }
-    }
-    if verdicts.is_empty() {
-        let labels_read = format!("managers by {}", labels.join(", "));
-        let ok = Finding::ok("the quorum survives the loss of any one board, power strip or place")
-            .seen(inventory.path.display().to_string(), labels_read);
-        verdicts.push(ok.about(managers.iter().map(|node| node.name.clone())));
-    }
-    verdicts
-}
-
-/// The managers by the value of a label.
-fn places<'a>(managers: &[&'a Node], label: &str) -> BTreeMap<&'a str, Vec<&'a Node>> {
-    let mut places: BTreeMap<&str, Vec<&Node>> = BTreeMap::new();
-    for node in managers {
-        if let Some(value) = node.labels.get(label) {
-            places.entry(value).or_default().push(node);
-        }
-    }
-    places
+    let found = labels.iter().flat_map(|label| {
+        let places = grouped(managers.iter().filter_map(|node| Some((node.labels.get(*label)?, *node))));
+        let fatal = places
+            .into_iter()
+            .filter(|(_, nodes)| nodes.len() > 1 && managers.len() - nodes.len() < quorum(managers.len()));
+        fatal.map(|(value, nodes)| together(inventory, label, value, &nodes, managers.len()))
+    });
+    or_ok(found, || {
+        Finding::ok("the quorum survives the loss of any one board, power strip or place")
+            .seen(inventory.path.display().to_string(), format!("managers by {}", labels.join(", ")))
+            .about(managers.iter().map(|node| node.name.clone()))
+    })
 }
 
 fn together(inventory: &Inventory, label: &str, value: &str, nodes: &[&Node], managers: usize) -> Finding {
     let names: Vec<NodeName> = nodes.iter().map(|node| node.name.clone()).collect();
     let path = inventory.path.display();
-    let mut finding = Finding::warning(format!(
+    let finding = Finding::warning(format!(
         "{} fail together with {label} {value}: {} of {managers} managers would be left, but {} are needed",
         list(&names),
         managers - nodes.len(),
         quorum(managers)
     ));
-    for node in nodes {
-        finding = finding.seen(
-            format!("{path}:{}", node.place.line),
-            format!("{}: labels: {{{label}: {value}}}", node.name),
-        );
-    }
+    let line = |node: &&Node| {
+        (format!("{path}:{}", node.place.line), format!("{}: labels: {{{label}: {value}}}", node.name))
+    };
     let elsewhere =
         |node: &&Node| node.role == Role::Worker && node.labels.get(label).map(String::as_str) != Some(value);
     let worker = inventory.nodes.iter().find(elsewhere);
     let last = nodes[nodes.len() - 1];
     finding
+        .seen_all(nodes.iter().map(line))
         .remedy(match worker {
             Some(worker) => format!(
                 "write `role: manager` at {path}:{} ({}) and `role: worker` at {path}:{} ({})",

@@ -5,7 +5,12 @@ mod certificates;
 use std::net::IpAddr;
 
 use super::super::world::{Audited, cluster};
-use super::*;
+use super::address::ADDRESS;
+use super::certificate::{CERTIFICATE, ROOT};
+use super::members::{MEMBERS, NODE};
+use super::pool::POOL;
+use super::quorum::{LOCK, MANAGERS, SWARM};
+use super::spread::SPREAD;
 use crate::audit::Check;
 use crate::cluster::world::{World, down, interface, lead, outside, record};
 use crate::facts::engine::Engine;

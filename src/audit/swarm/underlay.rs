@@ -1,11 +1,8 @@
 //! Whether overlay networks work over the address that a node advertises.
 
-use crate::audit::{Check, Family};
+use crate::audit::{Check, Family, Finding, InspectedHost, Severity};
 use crate::cluster::advertise;
-use crate::cluster::{Finding, Severity};
-use crate::facts::Engine;
 use crate::plan::underlay;
-use crate::rules::InspectedHost;
 
 pub(in crate::audit) const UNDERLAY: Check = Check {
     id: "overlay-ipv6",
@@ -21,10 +18,7 @@ pub(in crate::audit) const UNDERLAY: Check = Check {
 
 fn judge(subject: &InspectedHost<'_>) -> Option<Finding> {
     let address = advertise::current(subject.node, subject.facts()).ok()?.addr();
-    let member = match &subject.facts().engine {
-        Engine::Running(running) if !running.swarm.node_id.is_empty() => Some(running),
-        _ => None,
-    };
+    let member = subject.host.engine().filter(|running| !running.swarm.node_id.is_empty());
     let Some(finding) = underlay::finding(subject.inventory, subject.node, subject.host, address) else {
         return member.map(|_| Finding::ok(format!("overlay networks use {address}")));
     };

@@ -8,6 +8,7 @@ use ipnet::IpNet;
 use super::export::{self, Export};
 use super::files;
 use crate::cluster::Finding;
+use crate::cluster::Severity::{Error, Note, Warning};
 use crate::inventory::{is_everyone, network};
 use crate::rules::InspectedHost;
 use crate::words::count;
@@ -24,9 +25,9 @@ pub(crate) fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let mistaken = files::world(subject);
     let meant = exports
         .iter()
-        .filter(|export| !export.told.iter().any(|place| is_by_mistake(export, place, &mistaken)));
+        .filter(|export| !export.sources.iter().any(|place| is_by_mistake(export, place, &mistaken)));
     let found = meant.flat_map(|export| dangers(export).into_iter().map(|danger| export.seen(danger)));
-    super::or_ok(found.collect(), || {
+    super::or_ok(found, || {
         let ok = Finding::ok(format!("no risk found in {}", count(exports.len(), "export")));
         exports.iter().fold(ok, |ok, export| export.seen(ok))
     })
@@ -39,7 +40,7 @@ fn is_by_mistake(export: &Export, place: &String, mistaken: &[String]) -> bool {
 
 /// The hosts that a client in exports(5) stands for.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Whom {
+enum Audience {
     Everybody,
     Public,
     Own,
@@ -47,74 +48,51 @@ enum Whom {
 
 fn dangers(export: &Export) -> Vec<Finding> {
     let (path, client) = (export.entry.path.display(), &export.entry.client);
-    let (place, then) = (export.place(), export.then());
-    let (whom, writes, roots) =
-        (whom(client), export.is("rw"), !export.is("root_squash") && !export.is("all_squash"));
-    let name = format!("in {place}: name your own network instead of `{client}`; then `{then}`");
     let mut found = Vec::new();
-    if SECRETS.iter().any(|secret| Path::new(secret).starts_with(&export.entry.path)) {
-        found.push(
-            Finding::error(format!("{path} holds the system's own secrets, and is exported to {client}"))
-                .remedy(format!(
-                    "in {place}: export a separate directory, such as /srv/shared; then `{then}`"
-                )),
-        );
-    }
-    let danger = match (whom, writes, roots) {
-        (Whom::Own, _, _) => None,
-        (Whom::Everybody, true, true) => {
-            Some(Finding::error(format!("{path} may be written by everybody, even as root")))
-        }
-        (Whom::Everybody, true, false) => {
-            Some(Finding::error(format!("{path} may be written by everybody who reaches the server")))
-        }
-        (Whom::Everybody, false, _) => {
-            Some(Finding::warning(format!("{path} may be read by everybody who reaches the server")))
-        }
-        (Whom::Public, true, true) => {
-            Some(Finding::error(format!("{path} may be written by {client}, a public address, even as root")))
-        }
-        (Whom::Public, _, _) => {
-            Some(Finding::warning(format!("{path} is exported to {client}, a public address")))
-        }
+    let mut report = |severity, danger: &str, change: &str| {
+        found.push(Finding::rated(severity, format!("{path} {danger}")).remedy(export.fix(change)));
     };
-    found.extend(danger.map(|danger| danger.remedy(name)));
-    if whom == Whom::Own && writes && roots {
-        found.push(
-            Finding::warning(format!("{path} has `no_root_squash`: root on {client} is root in it, too"))
-                .remedy(format!("in {place}: remove `no_root_squash`; then `{then}`")),
-        );
+    if SECRETS.iter().any(|secret| Path::new(secret).starts_with(&export.entry.path)) {
+        let danger = format!("holds the system's own secrets, and is exported to {client}");
+        report(Error, &danger, "export a separate directory, such as /srv/shared");
+    }
+    let writes = export.is("rw");
+    let as_root = writes && !export.is("root_squash") && !export.is("all_squash");
+    let own = &format!("name your own network instead of `{client}`");
+    match audience(client) {
+        Audience::Everybody if as_root => report(Error, "may be written by everybody, even as root", own),
+        Audience::Everybody if writes => {
+            report(Error, "may be written by everybody who reaches the server", own)
+        }
+        Audience::Everybody => report(Warning, "may be read by everybody who reaches the server", own),
+        Audience::Public if as_root => {
+            report(Error, &format!("may be written by {client}, a public address, even as root"), own)
+        }
+        Audience::Public => report(Warning, &format!("is exported to {client}, a public address"), own),
+        Audience::Own if as_root => {
+            let danger = format!("has `no_root_squash`: root on {client} is root in it, too");
+            report(Warning, &danger, "remove `no_root_squash`");
+        }
+        Audience::Own => {}
     }
     if writes && !export.is("sync") {
-        found.push(
-            Finding::warning(format!(
-                "{path} has `async`: a power cut can lose data that clients consider saved"
-            ))
-            .remedy(format!("in {place}: write `sync` instead of `async`; then `{then}`")),
-        );
+        let danger = "has `async`: a power cut can lose data that clients consider saved";
+        report(Warning, danger, "write `sync` instead of `async`");
     }
     if !export.is("secure") && export.options.get("sec").is_some_and(|flavour| flavour == "sys") {
-        let message = format!("{path} has `insecure`: every user of a client may claim to be any other");
-        let finding =
-            if export.is("all_squash") { Finding::note(message) } else { Finding::warning(message) };
-        found.push(
-            finding.remedy(format!(
-                "in {place}: remove `insecure`, unless clients are behind NAT; then `{then}`"
-            )),
-        );
+        let severity = if export.is("all_squash") { Note } else { Warning };
+        let danger = "has `insecure`: every user of a client may claim to be any other";
+        report(severity, danger, "remove `insecure`, unless clients are behind NAT");
     }
     found
 }
 
-fn whom(client: &str) -> Whom {
+fn audience(client: &str) -> Audience {
     if is_everyone(client) || client.chars().all(|letter| matches!(letter, '*' | '?' | '.')) {
-        return Whom::Everybody;
+        return Audience::Everybody;
     }
     // Names and netgroups count as your own.
-    match network(client).is_some_and(is_public) {
-        true => Whom::Public,
-        false => Whom::Own,
-    }
+    if network(client).is_some_and(is_public) { Audience::Public } else { Audience::Own }
 }
 
 /// Whether a network has public addresses: any that are not private (RFC 1918, 4193, 6598), link-local or loopback.

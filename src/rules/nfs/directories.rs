@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::SKEP_UP;
-use super::export::{self, Export};
+use super::export::{self, Export, anonymous};
 use crate::cluster::Finding;
 use crate::facts::inspection::nfs::SERVED;
 use crate::facts::inspection::nfs::place::{Found, InspectedPath};
@@ -16,11 +16,8 @@ pub(crate) fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let mut findings = [misplaced(subject), moved(subject), of_others(subject)].concat();
     findings.extend(well_placed(subject).flat_map(|share| shared(subject, share)));
     let exports = export::all(subject);
-    let mut foreign: Vec<&Export> = exports
-        .iter()
-        .filter(|export| !subject.serves().any(|share| share.path == export.entry.path))
-        .collect();
-    export::keep_one_a_directory(&mut foreign);
+    let is_foreign = |export: &&Export| !subject.serves().any(|share| share.path == export.entry.path);
+    let foreign = export::one_a_directory(exports.iter().filter(is_foreign));
     findings.extend(foreign.into_iter().filter_map(|export| foreign_directory(subject, export)));
     findings
 }
@@ -62,29 +59,6 @@ impl Rights {
 impl std::fmt::Display for Rights {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}:{}, mode {:04o}", self.uid, self.gid, self.mode)
-    }
-}
-
-/// Who cannot write to a directory.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Refused {
-    /// All clients. They write as this user and group.
-    All(u32, u32),
-    /// Root, which writes as this user and group. No other user owns the directory.
-    Root(u32, u32),
-}
-
-fn refused(options: &Effective, rights: Rights) -> Option<Refused> {
-    let is = |name: &str| is_on(options, name);
-    let id = |name: &str| options.get(name).and_then(|id| id.parse().ok()).unwrap_or(65534);
-    let (uid, gid) = (id("anonuid"), id("anongid"));
-    if !is("rw") || rights.allow(uid, gid) {
-        None
-    } else if is("all_squash") {
-        Some(Refused::All(uid, gid))
-    } else {
-        // If another user owns the directory, that user can write.
-        (is("root_squash") && rights.uid == 0).then_some(Refused::Root(uid, gid))
     }
 }
 
@@ -133,8 +107,7 @@ fn needs_its_owners(subject: &InspectedHost<'_>, path: &Path) -> bool {
 
 fn files_of_others(subject: &InspectedHost<'_>, share: &Share) -> Option<Finding> {
     let options = effective(&share.options);
-    let id = |name: &str| options.get(name).and_then(|id| id.parse::<u32>().ok()).unwrap_or(65534);
-    let (uid, gid) = (id("anonuid"), id("anongid"));
+    let (uid, gid) = anonymous(&options);
     let place = subject.nfs().place(&share.path)?;
     let others: Vec<_> = place.owners.iter().filter(|(owner, _)| *owner != uid).collect();
     if others.is_empty() || uid == 0 || !is_on(&options, "all_squash") || !is_on(&options, "rw") {
@@ -145,24 +118,22 @@ fn files_of_others(subject: &InspectedHost<'_>, share: &Share) -> Option<Finding
     let message = format!(
         "files in {path} belong to {owners}, but all clients write as {uid}:{gid} and cannot change them"
     );
-    let finding = Finding::warning(message).seen(path.to_string(), format!("files of {owners}"));
-    if needs_its_owners(subject, &share.path) {
-        let at = subject.at(share);
-        return Some(finding.remedy(format!(
-            "in {at}: name a directory of its own, or the owner in `anonuid` and `anongid`"
-        )));
-    }
-    Some(finding.remedy(format!(
-        "chown -R {uid}:{gid} {}   # on {}",
-        shell_word(&path.to_string()),
-        subject.node.name
-    )))
+    let remedy = match needs_its_owners(subject, &share.path) {
+        true => format!(
+            "in {}: name a directory of its own, or the owner in `anonuid` and `anongid`",
+            subject.at(share)
+        ),
+        false => {
+            format!("chown -R {uid}:{gid} {}   # on {}", shell_word(&path.to_string()), subject.node.name)
+        }
+    };
+    Some(Finding::warning(message).seen(path.to_string(), format!("files of {owners}")).remedy(remedy))
 }
 
 /// Judges directories that were moved while clients use them. The clients still write there, but no other client finds the
 /// files.
 pub(super) fn moved(subject: &InspectedHost<'_>) -> Vec<Finding> {
-    let exports = export::told(subject);
+    let exports = export::in_force(subject);
     let is_exported = |path: &Path| {
         let real =
             |export: &Export| subject.nfs().place(&export.entry.path).is_some_and(|place| place.real == path);
@@ -208,45 +179,44 @@ fn shared(subject: &InspectedHost<'_>, share: &Share) -> Vec<Finding> {
     let (options, path, at) = (effective(&share.options), share.path.display(), subject.at(share));
     let wanted = wanted_rights(subject, share);
     let place = subject.nfs().place(&share.path);
-    let there = place.and_then(|place| Rights::of(&place.found));
-    let is_or_will_be = if there == Some(wanted) { "is" } else { "will be" };
-    let written = |finding: Finding| {
-        finding.seen(at.as_str(), format!("options: [{}], owner and mode {wanted}", share.options.join(", ")))
+    let is = if place.and_then(|place| Rights::of(&place.found)) == Some(wanted) { "is" } else { "will be" };
+    let written = format!("options: [{}], owner and mode {wanted}", share.options.join(", "));
+    let found = flaws(&share.path, &options, wanted, is).map(|(finding, line)| {
+        finding.seen(&at, &written).remedy(format!("in {at}: {line}; then `{SKEP_UP}`"))
+    });
+    let found = found.chain(place.and_then(|place| as_found(place, wanted, &options)));
+    super::or_ok(found, || {
+        Finding::ok(format!("{path} is {wanted}, as its clients need it")).seen(&at, &written)
+    })
+}
+
+/// What is wrong with these rights of a shared directory, each with the line of the inventory that fixes it.
+fn flaws(
+    path: &Path,
+    options: &Effective,
+    rights: Rights,
+    is: &str,
+) -> impl Iterator<Item = (Finding, String)> + use<> {
+    let (path, (uid, gid)) = (path.display(), anonymous(options));
+    let why = format!("write as {uid}:{gid}, but the directory {is} {rights}");
+    let other_user = "`owner: UID:GID` with the user that writes, or `options: [rw, sync, no_subtree_check, \
+        all_squash, anonuid=1000, anongid=1000]`";
+    let refused = match () {
+        () if !is_on(options, "rw") || rights.allow(uid, gid) => None,
+        () if is_on(options, "all_squash") => Some((
+            Finding::error(format!("no client can write to {path}: all {why}")),
+            format!("`owner: {uid}:{gid}`"),
+        )),
+        // If another user owns the directory, that user can write.
+        () if !is_on(options, "root_squash") || rights.uid != 0 => None,
+        () => Some((
+            Finding::warning(format!("containers that run as root cannot write to {path}: they {why}")),
+            other_user.to_owned(),
+        )),
     };
-    let mut found = Vec::new();
-    match refused(&options, wanted) {
-        Some(Refused::All(uid, gid)) => found.push(
-            written(Finding::error(format!(
-                "no client can write to {path}: all write as {uid}:{gid}, but the directory {is_or_will_be} \
-                 {wanted}"
-            )))
-            .remedy(format!("in {at}: `owner: {uid}:{gid}`; then `{SKEP_UP}`")),
-        ),
-        Some(Refused::Root(uid, gid)) => found.push(
-            written(Finding::warning(format!(
-                "containers that run as root cannot write to {path}: they write as {uid}:{gid}, but the \
-                 directory {is_or_will_be} {wanted}"
-            )))
-            .remedy(format!(
-                "in {at}: `owner: UID:GID` with the user that writes, or `options: [rw, sync, \
-                 no_subtree_check, all_squash, anonuid=1000, anongid=1000]`; then `{SKEP_UP}`"
-            )),
-        ),
-        None => {}
-    }
-    if wanted.are_unsafe() {
-        let message =
-            format!("{path} {is_or_will_be} writable for everybody, without the sticky bit ({wanted})");
-        let sticky = wanted.mode | 0o1000;
-        found.push(
-            written(Finding::warning(message))
-                .remedy(format!("in {at}: `mode: \"{sticky:04o}\"`; then `{SKEP_UP}`")),
-        );
-    }
-    if let Some(place) = place {
-        found.extend(as_found(place, wanted, &options));
-    }
-    super::or_ok(found, || written(Finding::ok(format!("{path} is {wanted}, as its clients need it"))))
+    let open = format!("{path} {is} writable for everybody, without the sticky bit ({rights})");
+    let sticky = format!("`mode: \"{:04o}\"`", rights.mode | 0o1000);
+    refused.into_iter().chain(rights.are_unsafe().then(|| (Finding::warning(open), sticky)))
 }
 
 /// Judges the directory itself. Returns `None` if it is as the inventory wants it.
@@ -268,13 +238,8 @@ fn as_found(place: &InspectedPath, wanted: Rights, options: &Effective) -> Optio
     if is == wanted {
         return None;
     }
-    let cause = match refused(options, is) {
-        Some(Refused::All(uid, gid)) => {
-            format!("no client can write to {path}: all write as {uid}:{gid}, but the directory is {is}")
-        }
-        _ if is.are_unsafe() => format!("{path} is writable for everybody, without the sticky bit ({is})"),
-        _ => format!("{path} is {is}, not {wanted}"),
-    };
+    let flaw = flaws(&place.path, options, is, "is").next();
+    let cause = flaw.map_or_else(|| format!("{path} is {is}, not {wanted}"), |(flaw, _)| flaw.message);
     Some(Finding::warning(cause).seen(place.real.display().to_string(), is.to_string()).remedy(SKEP_UP))
 }
 

@@ -18,15 +18,15 @@ pub(super) struct Export {
     /// The effect of its options.
     pub(super) options: Effective,
     /// Its sources: `cluster.yml:12, share shared`, `/etc/exports:3`, `/var/lib/nfs/etab:1`.
-    pub(super) told: Vec<String>,
+    pub(super) sources: Vec<String>,
     /// Whether the inventory wants it.
     pub(super) wanted: bool,
 }
 
 impl Export {
-    fn new(entry: Entry, told: String, wanted: bool) -> Self {
+    fn new(entry: Entry, source: String, wanted: bool) -> Self {
         let options = options::effective(&entry.options);
-        Self { entry, options, told: vec![told], wanted }
+        Self { entry, options, sources: vec![source], wanted }
     }
 
     /// Whether an option such as `rw` is on.
@@ -41,12 +41,17 @@ impl Export {
 
     /// Adds its sources to a finding, as evidence.
     pub(super) fn seen(&self, finding: Finding) -> Finding {
-        self.told.iter().fold(finding, |finding, place| finding.seen(place.as_str(), self.entry.to_string()))
+        finding.seen_all(self.sources.iter().map(|place| (place, &self.entry)))
+    }
+
+    /// The remedy that makes this change to its line.
+    pub(super) fn fix(&self, change: &str) -> String {
+        format!("in {}: {change}; then `{}`", self.place(), self.then())
     }
 
     /// Where to change it: its first source.
     pub(super) fn place(&self) -> &str {
-        &self.told[0]
+        &self.sources[0]
     }
 
     /// The command that applies a change of its line. It is `skep up` if the inventory has the export.
@@ -67,9 +72,9 @@ pub(super) fn all(subject: &InspectedHost<'_>) -> Vec<Export> {
         .serves()
         .flat_map(|share| sharing::entries(share).map(|entry| Export::new(entry, subject.at(share), true)));
     let mut all: Vec<Export> = Vec::new();
-    for export in wanted.chain(written(subject)).chain(told(subject)) {
+    for export in wanted.chain(written(subject)).chain(in_force(subject)) {
         match all.iter_mut().find(|other| other.is_same(&export)) {
-            Some(same) => same.told.extend(export.told),
+            Some(same) => same.sources.extend(export.sources),
             None => all.push(export),
         }
     }
@@ -83,7 +88,7 @@ pub(super) fn written(subject: &InspectedHost<'_>) -> Vec<Export> {
 }
 
 /// The exports in force, as `exportfs` lists them.
-pub(super) fn told(subject: &InspectedHost<'_>) -> Vec<Export> {
+pub(super) fn in_force(subject: &InspectedHost<'_>) -> Vec<Export> {
     entries(Path::new(ETAB), subject.nfs().etab.as_deref().unwrap_or_default())
 }
 
@@ -92,8 +97,14 @@ fn entries(path: &Path, text: &str) -> Vec<Export> {
     exports::parse(text).entries.into_iter().map(export).collect()
 }
 
-/// Keeps the first export of each directory.
-pub(super) fn keep_one_a_directory(exports: &mut Vec<&Export>) {
+/// The first export of each directory.
+pub(super) fn one_a_directory<'e>(exports: impl IntoIterator<Item = &'e Export>) -> Vec<&'e Export> {
     let mut seen = BTreeSet::new();
-    exports.retain(|export| seen.insert(&export.entry.path));
+    exports.into_iter().filter(|export| seen.insert(&export.entry.path)).collect()
+}
+
+/// The user and group that a server maps squashed users to.
+pub(super) fn anonymous(options: &Effective) -> (u32, u32) {
+    let id = |name: &str| options.get(name).and_then(|id| id.parse().ok()).unwrap_or(65534);
+    (id("anonuid"), id("anongid"))
 }

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use super::SKEP_UP;
 use super::export::{self, Export};
 use crate::cluster::Finding;
 use crate::facts::inspection::nfs::declared::Declared;
@@ -13,9 +12,7 @@ use crate::rules::InspectedHost;
 
 pub(crate) fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let exports = export::all(subject);
-    let mut directories: Vec<&Export> = exports.iter().collect();
-    export::keep_one_a_directory(&mut directories);
-    directories.into_iter().flat_map(|export| judge_export(subject, export)).collect()
+    export::one_a_directory(&exports).into_iter().flat_map(|export| judge_export(subject, export)).collect()
 }
 
 /// Judges the shares whose file system cannot be exported, or loses files.
@@ -36,88 +33,67 @@ fn judge_export(subject: &InspectedHost<'_>, export: &Export) -> Vec<Finding> {
         return vec![Finding::unknown(format!("the file system of {path} is unknown"))];
     };
     let found = [disc(subject, export, place, on), kind(subject, export, place, on)];
-    let found = found.into_iter().flatten().map(|finding| seen(finding, place, on)).collect();
+    let found = found.into_iter().flatten().map(|finding| seen(finding, place, on));
     super::or_ok(found, || {
         seen(Finding::ok(format!("{path} lies on {} ({})", on.info.fstype, on.info.source)), place, on)
     })
 }
 
-fn seen(finding: Finding, place: &InspectedPath, on: &Row) -> Finding {
-    let info = &on.info;
-    finding.seen(
-        "/proc/self/mountinfo",
-        format!(
-            "{}: {} {} at {} ({})",
-            place.real.display(),
-            info.fstype,
-            info.source,
-            on.at.display(),
-            info.options.join(",")
-        ),
-    )
+fn seen(finding: Finding, place: &InspectedPath, Row { at, info, .. }: &Row) -> Finding {
+    let (real, at, options) = (place.real.display(), at.display(), info.options.join(","));
+    finding
+        .seen("/proc/self/mountinfo", format!("{real}: {} {} at {at} ({options})", info.fstype, info.source))
 }
 
 /// What is wrong with the kind of file system.
 fn kind(subject: &InspectedHost<'_>, export: &Export, place: &InspectedPath, on: &Row) -> Option<Finding> {
-    let (path, at, then, info) = (export.entry.path.display(), export.place(), export.then(), &on.info);
-    let has_id = export.options.contains_key("fsid");
-    let elsewhere = format!("in {at}: name a directory on a disc; then `{then}`");
-    let with_id = format!("in {at}: add `fsid=1` (or another free number) to the options; then `{then}`");
-    let fstype = info.fstype.as_str();
-    match fstype {
-        "overlay" if !info.options.iter().any(|option| option == "nfs_export=on") => Some(
-            Finding::error(format!("{path} lies on overlayfs, which cannot be exported without `nfs_export=on`"))
-                .remedy(if on.at == Path::new("/") { real_root(subject) } else { elsewhere }),
-        ),
-        "tmpfs" | "ramfs" | "devtmpfs" if !has_id => Some(
-            Finding::error(format!("{path} lies in memory ({fstype}), which cannot be exported without `fsid=`, and is gone at each boot"))
-                .remedy(elsewhere),
-        ),
-        "tmpfs" | "ramfs" | "devtmpfs" => Some(volatile(export, fstype).remedy(elsewhere)),
-        _ if info.source.starts_with("/dev/zram") => Some(volatile(export, "zram").remedy(elsewhere)),
-        _ if place.found == Found::Remote || is_nfs(fstype) || fstype.starts_with("fuse") => {
-            let what = if is_nfs(fstype) {
-                "another server".to_owned()
-            } else {
-                format!("a program or another computer ({fstype})")
-            };
-            let message = format!("{path} lies on a file system of {what}");
-            Some(match has_id {
-                true => Finding::warning(format!("{message}, which may be unavailable")).remedy(elsewhere),
-                false => Finding::error(format!("{message}, which cannot be exported without `fsid=`")).remedy(elsewhere).remedy(with_id),
-            })
+    let (path, info) = (export.entry.path.display(), &on.info);
+    let has = |option: &str| info.options.iter().any(|other| other == option);
+    let (has_id, fstype) = (export.options.contains_key("fsid"), info.fstype.as_str());
+    let elsewhere = export.fix("name a directory on a disc");
+    let volatile = |what: &str| {
+        Finding::warning(format!(
+            "{path} lies in memory ({what}): it is gone at each boot, and clients then see stale handles"
+        ))
+    };
+    let is_far = place.found == Found::Remote || is_nfs(fstype) || fstype.starts_with("fuse");
+    let far = match is_nfs(fstype) {
+        true => format!("{path} lies on a file system of another server"),
+        false => format!("{path} lies on a file system of a program or another computer ({fstype})"),
+    };
+    Some(match fstype {
+        "overlay" if !has("nfs_export=on") => Finding::error(format!(
+            "{path} lies on overlayfs, which cannot be exported without `nfs_export=on`"
+        ))
+        .remedy(if on.at == Path::new("/") { real_root(subject) } else { &elsewhere }),
+        "tmpfs" | "ramfs" | "devtmpfs" if !has_id => {
+            let why = "which cannot be exported without `fsid=`, and is gone at each boot";
+            Finding::error(format!("{path} lies in memory ({fstype}), {why}")).remedy(elsewhere)
         }
-        "vfat" | "msdos" | "exfat" | "ntfs" | "ntfs3" => Some(
-            Finding::warning(format!("{path} lies on {fstype}, which stores no owners"))
-                .remedy(format!(
-                    "copy it to a disc with ext4; `mkfs.ext4` would delete everything on {}",
-                    info.source
-                )),
-        ),
-        _ if export.is("rw") && is_read_only(on) => Some(
-            Finding::warning(format!(
-                "{path} is exported for writing, but its file system is mounted read-only"
-            ))
-                .remedy(format!("mount -o remount,rw {}", on.at.display()))
-                .remedy("dmesg | tail"),
-        ),
-        _ => None,
-    }
-}
-
-fn is_read_only(on: &Row) -> bool {
-    on.info.options.iter().any(|option| option == "ro")
-}
-
-fn volatile(export: &Export, what: &str) -> Finding {
-    let path = export.entry.path.display();
-    Finding::warning(format!(
-        "{path} lies in memory ({what}): it is gone at each boot, and clients then see stale handles"
-    ))
+        "tmpfs" | "ramfs" | "devtmpfs" => volatile(fstype).remedy(elsewhere),
+        _ if info.source.starts_with("/dev/zram") => volatile("zram").remedy(elsewhere),
+        _ if is_far && has_id => {
+            Finding::warning(format!("{far}, which may be unavailable")).remedy(elsewhere)
+        }
+        _ if is_far => Finding::error(format!("{far}, which cannot be exported without `fsid=`"))
+            .remedies([elsewhere, export.fix("add `fsid=1` (or another free number) to the options")]),
+        "vfat" | "msdos" | "exfat" | "ntfs" | "ntfs3" => {
+            let copy = format!(
+                "copy it to a disc with ext4; `mkfs.ext4` would delete everything on {}",
+                info.source
+            );
+            Finding::warning(format!("{path} lies on {fstype}, which stores no owners")).remedy(copy)
+        }
+        _ if export.is("rw") && has("ro") => Finding::warning(format!(
+            "{path} is exported for writing, but its file system is mounted read-only"
+        ))
+        .remedies([&format!("mount -o remount,rw {}", on.at.display()), "dmesg | tail"]),
+        _ => return None,
+    })
 }
 
 /// How to remove the overlay over the root file system.
-fn real_root(subject: &InspectedHost<'_>) -> String {
+fn real_root(subject: &InspectedHost<'_>) -> &'static str {
     let system = &subject.facts().system;
     match (&system.armbian_board, system.variant.as_deref()) {
         (Some(_), _) => {
@@ -126,16 +102,12 @@ fn real_root(subject: &InspectedHost<'_>) -> String {
         (None, Some("Raspberry Pi OS")) => "raspi-config nonint disable_overlayfs && reboot",
         _ => "share a directory on a separate disc: the root file system is an overlay that loses changes",
     }
-    .to_owned()
 }
 
 /// Judges whether the intended disc is mounted, and whether the export requires it.
 fn disc(subject: &InspectedHost<'_>, export: &Export, place: &InspectedPath, on: &Row) -> Option<Finding> {
-    let declared = subject
-        .nfs()
-        .declared
-        .iter()
-        .filter(|declared| is_disc(declared) && place.real.starts_with(&declared.at));
+    let discs = subject.nfs().declared.iter().filter(|declared| is_disc(declared));
+    let declared = discs.filter(|declared| place.real.starts_with(&declared.at));
     let declared = declared.max_by_key(|declared| declared.at.components().count())?;
     let (path, at, by) = (export.entry.path.display(), declared.at.display(), &declared.by);
     let guarded = export.options.get("mountpoint");
@@ -153,16 +125,13 @@ fn disc(subject: &InspectedHost<'_>, export: &Export, place: &InspectedPath, on:
     } else if guarded.is_none() && may_be_missing(declared) {
         let option =
             if place.real == declared.at { "mountpoint".to_owned() } else { format!("mountpoint={at}") };
-        let then = if export.wanted { SKEP_UP } else { "exportfs -ra" };
+
         Finding::warning(format!("{path} is exported even if the disc of {at} ({by}) is missing at boot"))
-            .remedy(format!("in {}: add `{option}` to the options; then `{then}`", export.place()))
+            .remedy(export.fix(&format!("add `{option}` to the options")))
     } else {
         return None;
     };
-    Some(finding.seen(
-        by.as_str(),
-        format!("{} {at} {} {}", declared.source, declared.fstype, declared.options.join(",")),
-    ))
+    Some(finding.seen(by, declared.to_string()))
 }
 
 fn is_disc(declared: &Declared) -> bool {
@@ -172,8 +141,5 @@ fn is_disc(declared: &Declared) -> bool {
 }
 
 fn may_be_missing(declared: &Declared) -> bool {
-    declared
-        .options
-        .iter()
-        .any(|option| matches!(option.as_str(), "nofail" | "noauto" | "x-systemd.automount"))
+    ["nofail", "noauto", "x-systemd.automount"].into_iter().any(|option| declared.has(option))
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::SKEP_UP;
 use super::export::{self, Export};
-use crate::cluster::Finding;
+use crate::cluster::{Finding, Severity};
 use crate::facts::inspection::nfs::{ETAB, File};
 use crate::resource::exports::{FILE, Flaw, FlawKind, Parsed, parse, served::same_client};
 use crate::rules::InspectedHost;
@@ -26,12 +26,9 @@ pub(crate) fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
         return Vec::new();
     }
     super::or_ok(found, || {
-        let ok = Finding::ok(format!(
-            "no mistakes in {} of {}",
-            count(lines, "export"),
-            count(nfs.files.len(), "file")
-        ));
-        nfs.files.iter().fold(ok, |ok, file| ok.seen(file.path.display().to_string(), file.text.trim()))
+        let (exports, files) = (count(lines, "export"), count(nfs.files.len(), "file"));
+        let texts = nfs.files.iter().map(|file| (file.path.display(), file.text.trim()));
+        Finding::ok(format!("no mistakes in {exports} of {files}")).seen_all(texts)
     })
 }
 
@@ -56,25 +53,21 @@ fn flawed(file: &File, flaw: &Flaw, parsed: &Parsed) -> Finding {
     let finding = match &flaw.kind {
         FlawKind::World { path: shared } => {
             let shared = shared.display();
-            let message = |what| {
-                format!(
-                    "{place} exports {shared} to everybody{what}: the line has a blank before `(`, or no \
-                     client"
-                )
-            };
-            let finding = match world_options(parsed, line).iter().any(|option| option == "rw") {
-                true => Finding::error(message(" for writing")),
-                false => Finding::warning(message("")),
-            };
-            match text.contains(" (") || text.contains("\t(") {
-                true => {
-                    finding.remedy(format!(r"sed -i '{line}s/[[:space:]]\+(/(/g' {path} && exportfs -ra"))
-                }
-                false => finding.remedy(format!(
+            let writes = parsed.entries.iter().any(|(other, entry)| {
+                *other == line && entry.client == "*" && entry.options.iter().any(|option| option == "rw")
+            });
+            let (severity, what) =
+                if writes { (Severity::Error, " for writing") } else { (Severity::Warning, "") };
+            let why = "the line has a blank before `(`, or no client";
+            let remedy = match text.contains(" (") || text.contains("\t(") {
+                true => format!(r"sed -i '{line}s/[[:space:]]\+(/(/g' {path} && exportfs -ra"),
+                false => format!(
                     "in {path}, line {line}: name the clients, such as `{shared} 192.168.2.0/24(ro)`; then \
                      `exportfs -ra`"
-                )),
-            }
+                ),
+            };
+            Finding::rated(severity, format!("{place} exports {shared} to everybody{what}: {why}"))
+                .remedy(remedy)
         }
         FlawKind::Bracketed { client } => {
             let plain = client.replace(['[', ']'], "");
@@ -90,13 +83,9 @@ fn flawed(file: &File, flaw: &Flaw, parsed: &Parsed) -> Finding {
                 1 => "so neither the line nor the export after it is exported".to_owned(),
                 more => format!("so neither the line nor the {more} exports after it are exported"),
             };
-            let finding = Finding::warning(format!("{place} has an error, {lost}: {}", flaw.kind));
-            match file.path == Path::new(FILE) {
-                true => finding.remedy(SKEP_UP),
-                false => {
-                    finding.remedy(format!("correct line {line} of {path} (`man 5 exports`); then `{again}`"))
-                }
-            }
+            let correct = format!("correct line {line} of {path} (`man 5 exports`); then `{again}`");
+            Finding::warning(format!("{place} has an error, {lost}: {}", flaw.kind))
+                .remedy(if file.path == Path::new(FILE) { SKEP_UP } else { &correct })
         }
     };
     finding.seen(place, text)
@@ -133,7 +122,7 @@ fn unserved(subject: &InspectedHost<'_>) -> Vec<Finding> {
     if nfs.etab.is_none() || nfs.threads.is_none_or(|threads| threads == 0) {
         return Vec::new();
     }
-    let in_force = export::told(subject);
+    let in_force = export::in_force(subject);
     let others =
         nfs.files.iter().filter(|file| file.path != Path::new(FILE) && parse(&file.text).flaws.is_empty());
     let places: Vec<_> = others.map(|file| format!("{}:", file.path.display())).collect();
@@ -142,24 +131,19 @@ fn unserved(subject: &InspectedHost<'_>) -> Vec<Finding> {
         places.iter().any(|place| export.place().starts_with(place))
             && !in_force.iter().any(|served| serves(subject, served, export))
     });
-    unserved
-        .map(|export| {
-            let (path, client) = (export.entry.path.display(), &export.entry.client);
-            export
-                .seen(Finding::warning(format!(
-                    "{} is not in force: {path} is not exported to {client}",
-                    export.place()
-                )))
-                .remedy("exportfs -ra")
-        })
-        .collect()
+    let judge = |export: &Export| {
+        let (place, path, client) = (export.place(), export.entry.path.display(), &export.entry.client);
+        let message = format!("{place} is not in force: {path} is not exported to {client}");
+        export.seen(Finding::warning(message)).remedy("exportfs -ra")
+    };
+    unserved.map(judge).collect()
 }
 
 /// Judges exports in force that are in no file. The check of exports covers those of the shares' directories.
 fn unwritten(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let written = export::written(subject);
     let shared: Vec<_> = subject.serves().map(|share| real(subject, &share.path)).collect();
-    let in_force = export::told(subject);
+    let in_force = export::in_force(subject);
     let unwritten = in_force.iter().filter(|served| {
         !shared.contains(&served.entry.path) && !written.iter().any(|export| serves(subject, served, export))
     });
@@ -187,19 +171,12 @@ fn real(subject: &InspectedHost<'_>, path: &Path) -> std::path::PathBuf {
     subject.nfs().place(path).map_or_else(|| path.to_owned(), |place| place.real.clone())
 }
 
-/// The options with which a line exports to everybody.
-fn world_options(parsed: &Parsed, line: u64) -> Vec<String> {
-    let world = parsed.entries.iter().filter(|(other, entry)| *other == line && entry.client == "*");
-    world.flat_map(|(_, entry)| entry.options.clone()).collect()
-}
-
 /// The lines that export to everybody by mistake: `/etc/exports:3`.
 pub(super) fn world(subject: &InspectedHost<'_>) -> Vec<String> {
-    let flaws = subject.nfs().files.iter().flat_map(|file| {
-        parse(&file.text)
-            .flaws
-            .into_iter()
-            .map(move |flaw| (format!("{}:{}", file.path.display(), flaw.line), flaw.kind))
+    let lines = subject.nfs().files.iter().flat_map(|file| {
+        let flaws =
+            parse(&file.text).flaws.into_iter().filter(|flaw| matches!(flaw.kind, FlawKind::World { .. }));
+        flaws.map(|flaw| format!("{}:{}", file.path.display(), flaw.line))
     });
-    flaws.filter(|(_, kind)| matches!(kind, FlawKind::World { .. })).map(|(place, _)| place).collect()
+    lines.collect()
 }

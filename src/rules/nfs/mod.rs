@@ -8,52 +8,33 @@ pub(crate) mod file_systems;
 pub(crate) mod files;
 pub(crate) mod root;
 
-use super::{InspectedHost, kernel};
-use crate::cluster::{Finding, Severity};
-use crate::facts::inspection::nfs::Nfs;
-use crate::host::Fault;
-use crate::inventory::model::{Share, ShareMount};
-use crate::inventory::sharing;
-use crate::resource::{Key, Observed, exports as resource, mount};
+use std::path::Path;
 
-/// The remedy for what `skep up` will do.
-pub(crate) const SKEP_UP: &str = "skep up";
+use super::{InspectedHost, SKEP_UP, kernel, or_ok};
+use crate::cluster::{Finding, Severity};
+use crate::facts::inspection::nfs::{Nfs, is_nfs};
+use crate::inventory::model::{Share, ShareMount};
+use crate::resource::{Key, Observed};
 
 impl<'a> InspectedHost<'a> {
     pub(crate) fn nfs(&self) -> &'a Nfs {
         &self.inspection.nfs
     }
 
-    /// The exports of the host, as plans see them.
-    pub(crate) fn exports(&self) -> Result<&'a resource::Observed, Finding> {
-        match self.host.observed.get(&Key::Exports(resource::FILE.into())) {
-            Some(Ok(Observed::Exports(observed))) => Ok(observed),
-            Some(Err(fault)) => Err(unseen(fault)),
-            _ => Err(Finding::unknown("the host's exports are unknown")),
-        }
+    /// Whether `skep up` sets up no NFS on the node, because its kernel lacks options. A check of the kernel reports that.
+    pub(crate) fn kernel_lacks_nfs(&self) -> bool {
+        !kernel::missing_nfs(self.inventory, self.node, self.facts()).is_empty()
     }
 
-    /// A mount, as plans see it. `None` if it could not be read.
-    pub(crate) fn mount(&self, mount: &ShareMount) -> Option<&'a mount::Observed> {
-        match self.host.observed.get(&Key::Mount(mount.at.clone())) {
-            Some(Ok(Observed::Mount(observed))) => Some(observed),
-            _ => None,
-        }
+    /// Whether skep has written the unit that mounts a share at this path.
+    pub(crate) fn is_set_up(&self, at: &Path) -> bool {
+        let observed = self.host.observed.get(&Key::Mount(at.to_owned()));
+        matches!(observed, Some(Ok(Observed::Mount(mount))) if mount.text.is_some())
     }
 
-    /// Whether the node needs one of these options and its kernel lacks it. A check of the kernel reports that.
-    pub(crate) fn kernel_lacks(&self, options: [&str; 2]) -> bool {
-        kernel::missing_nfs(self.inventory, self.node, self.facts())
-            .iter()
-            .any(|lacking| options.contains(lacking))
-    }
-
-    pub(crate) fn kernel_cannot_serve(&self) -> bool {
-        self.kernel_lacks(kernel::NFS_SERVER)
-    }
-
-    pub(crate) fn kernel_cannot_mount(&self) -> bool {
-        self.kernel_lacks(kernel::NFS_CLIENT)
+    /// Whether an NFS share is mounted at this path.
+    pub(crate) fn is_mounted(&self, at: &Path) -> bool {
+        self.nfs().mounts.iter().any(|row| row.at == at && is_nfs(&row.info.fstype))
     }
 
     /// Whether the host is a file server, according to the inventory or because it runs an NFS server.
@@ -69,19 +50,10 @@ impl<'a> InspectedHost<'a> {
         format!("{}:{}, share {}", self.inventory.path.display(), share.place.line, share.name)
     }
 
-    /// The mounts that the inventory wants on this node.
+    /// The NFS mounts that the inventory wants on this node.
     pub(crate) fn mounting(&self) -> impl Iterator<Item = (&'a Share, &'a ShareMount)> {
-        sharing::mounts(self.inventory, &self.node.name).filter(|(share, _)| !share.is_smb())
+        self.mounts().filter(|(share, _)| !share.is_smb())
     }
-}
-
-pub(crate) fn unseen(fault: &Fault) -> Finding {
-    Finding::unknown(fault.to_string()).remedy(fault.help.clone().unwrap_or_default())
-}
-
-/// The findings, or `ok` if there are none.
-pub(crate) fn or_ok(findings: Vec<Finding>, ok: impl FnOnce() -> Finding) -> Vec<Finding> {
-    if findings.is_empty() { vec![ok()] } else { findings }
 }
 
 /// Why the shares of a node cannot be exported.

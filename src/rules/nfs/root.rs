@@ -9,8 +9,7 @@ pub(crate) fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let exports = export::all(subject);
     let mut roots: Vec<&Export> = exports.iter().filter(|export| export.is_root()).collect();
     roots.sort_by_key(|root| !root.wanted);
-    export::keep_one_a_directory(&mut roots);
-    match roots[..] {
+    match export::one_a_directory(roots)[..] {
         [] => vec![Finding::ok("no export has `fsid=0`: clients mount full paths")],
         [root] => super::or_ok(hidden(subject, &exports, root), || only(subject, root)),
         [first, ref others @ ..] => others.iter().map(|other| two(first, other)).collect(),
@@ -21,11 +20,11 @@ fn two(first: &Export, second: &Export) -> Finding {
     let (one, other) = (first.entry.path.display(), second.entry.path.display());
     let message =
         format!("both {one} and {other} have `fsid=0`, so NFSv4 clients may get one instead of the other");
-    second.seen(first.seen(Finding::error(message))).remedy(format!(
-        "remove `fsid=0` from {}; then `{}`",
-        second.place(),
-        second.then()
-    ))
+    second.seen(first.seen(Finding::error(message))).remedy(without_fsid(second))
+}
+
+fn without_fsid(root: &Export) -> String {
+    format!("remove `fsid=0` from {}; then `{}`", root.place(), root.then())
 }
 
 fn only(subject: &InspectedHost<'_>, root: &Export) -> Finding {
@@ -39,9 +38,7 @@ fn only(subject: &InspectedHost<'_>, root: &Export) -> Finding {
 /// Judges exports that the root hides: each mounted share separately, all others together.
 fn hidden(subject: &InspectedHost<'_>, exports: &[Export], root: &Export) -> Vec<Finding> {
     let top = &root.entry.path;
-    let mut hidden: Vec<&Export> =
-        exports.iter().filter(|export| !export.entry.path.starts_with(top)).collect();
-    export::keep_one_a_directory(&mut hidden);
+    let hidden = export::one_a_directory(exports.iter().filter(|export| !export.entry.path.starts_with(top)));
     let is_mounted = |export: &&Export| {
         let mut shares = subject.serves();
         export.wanted && shares.any(|share| share.path == export.entry.path && share.mount.is_some())
@@ -54,7 +51,7 @@ fn hidden(subject: &InspectedHost<'_>, exports: &[Export], root: &Export) -> Vec
         let message =
             format!("{paths} {verb} hidden from NFSv4 clients by {}, which has `fsid=0`", top.display());
         let finding = hidden.iter().fold(finding(message), |finding, export| export.seen(finding));
-        root.seen(finding).remedy(format!("remove `fsid=0` from {}; then `{}`", root.place(), root.then()))
+        root.seen(finding).remedy(without_fsid(root))
     };
     let mut findings: Vec<_> = mounted.iter().map(|export| judge(Finding::error, &[export])).collect();
     findings.extend((!others.is_empty()).then(|| judge(Finding::warning, &others)));

@@ -2,21 +2,23 @@
 
 use super::*;
 
+const DIFFERS: &str = "warning: the shares are not exported as the inventory wants";
+
 #[test]
 fn the_server() {
     let versions = |text: &str| nfs(healthy(), "n1", |nfs| nfs.versions = Some(text.to_owned()));
     for (audited, expected) in [
         (
             unit(healthy(), |unit| unit.active = "inactive".into()),
-            vec!["warning: the NFS server does not run: nfs-server.service is inactive"],
+            vec!["warning: the NFS server does not run"],
         ),
         (
             unit(healthy(), |unit| unit.enabled = "disabled".into()),
-            vec!["warning: the NFS server does not start at boot: nfs-server.service is disabled"],
+            vec!["warning: the NFS server does not start at boot"],
         ),
         (
             unit(healthy(), |unit| unit.load = "masked".into()),
-            vec!["error: nfs-server.service is masked, so nothing can start it"],
+            vec!["error: nfs-server.service is masked on the host, so it cannot start"],
         ),
         (
             nfs(healthy(), "n1", |nfs| nfs.threads = Some(0)),
@@ -52,7 +54,7 @@ fn the_server() {
         host.observed
             .insert(Key::Unit("nfs-server.service".to_owned()), Err(Fault::new("systemctl show", "no bus")));
     });
-    assert_eq!(said(&failed, &SERVER, "n1"), ["unknown: systemctl show: no bus"]);
+    assert_eq!(said(&failed, &SERVER, "n1"), ["unknown: systemctl show cannot be read"]);
     assert!(remedies(&versions("+3 +4 -4.2"), &SERVER)[0].contains("`vers4.2=y`"));
 }
 
@@ -63,21 +65,26 @@ fn exports_as_served() {
             observed.served = parse(text).entries.into_iter().map(|(_, entry)| entry).collect();
         })
     };
-    for (audited, expected) in [
-        (served(""), "warning: /srv/shared is not exported to 192.168.2.0/24"),
-        (
-            served(&format!("{SHARED} 10.0.0.0/8({TOLD})")),
-            "warning: /srv/shared is exported to 10.0.0.0/8, not to 192.168.2.0/24",
-        ),
-        (
-            served(&format!("{SHARED} 192.168.2.0/24(ro,sync,no_subtree_check,all_squash,anonuid=1000)")),
-            "warning: /srv/shared is exported to 192.168.2.0/24 with other options: anongid=65534, not 1000; rw is off",
-        ),
-        (exports(healthy(), |observed| observed.text = None), "note: the shares are not exported yet"),
+    for audited in [
+        served(""),
+        served(&format!("{SHARED} 10.0.0.0/8({TOLD})")),
+        served(&format!("{SHARED} 192.168.2.0/24(ro,sync,no_subtree_check,all_squash,anonuid=1000)")),
     ] {
-        assert_eq!(said(&audited, &EXPORTS, "n1").first().map(String::as_str), Some(expected));
-        assert!(remedies(&audited, &EXPORTS).contains(&"skep up".to_owned()), "{expected}");
+        assert_eq!(said(&audited, &EXPORTS, "n1")[0], DIFFERS);
+        assert_eq!(steps(&audited, &EXPORTS), ["export /srv/shared to 192.168.2.0/24 again"]);
+        let finding = &audited.verdicts(&EXPORTS)[0];
+        assert_eq!(finding.remedy, ["skep up"]);
+        assert_eq!(finding.evidence[1].text, format!("{SHARED} 192.168.2.0/24({OPTIONS})"));
     }
+    let new = exports(healthy(), |observed| observed.text = None);
+    assert_eq!(said(&new, &EXPORTS, "n1"), ["note: the shares are not exported yet"]);
+    assert_eq!(remedies(&new, &EXPORTS), ["skep up"]);
+    // A client that was taken out of the inventory is still in skep's file.
+    let old = format!("{SHARED} 10.9.9.9(rw)\n");
+    let left = exports(served(&format!("{SHARED} 192.168.2.0/24({TOLD})\n{old}")), |observed| {
+        observed.text.as_mut().expect("it was written").push_str(&old);
+    });
+    assert_eq!(said(&left, &EXPORTS, "n1"), [DIFFERS]);
     // The same network with a dotted mask.
     assert_eq!(served(&format!("{SHARED} 192.168.2.0/255.255.255.0({TOLD})")).said(&EXPORTS), [""; 0]);
     let own = format!("{SHARED} 192.168.2.0/24({TOLD})");
@@ -96,7 +103,7 @@ fn exports_as_served() {
     let unseen = healthy().host("n1", |host| {
         host.observed.insert(Key::Exports(FILE.into()), Err(Fault::new("exportfs -s", "killed")));
     });
-    assert_eq!(said(&unseen, &EXPORTS, "n1"), ["unknown: exportfs -s: killed"]);
+    assert_eq!(said(&unseen, &EXPORTS, "n1"), ["unknown: exportfs -s cannot be read"]);
     assert_eq!(lacking(served(""), "n1", "NFSD").said(&EXPORTS), [""; 0]);
 }
 

@@ -2,10 +2,14 @@
 
 use super::*;
 
+const DIFFERS: &str = "warning: /mnt/shared is stale, or has other options than the inventory wants";
+
 #[test]
 fn mounts_as_mounted() {
     let table = |lines: &[&str]| {
-        nfs(healthy(), "n2", |nfs| nfs.mounts = lines.iter().map(|line| row(line)).collect())
+        let audited = nfs(healthy(), "n2", |nfs| nfs.mounts = lines.iter().map(|line| row(line)).collect());
+        let top = lines.iter().rfind(|line| line.contains(" /mnt/shared "));
+        mounting(audited, |observed| observed.mounted = top.map(|line| row(line).info))
     };
     let other = |from: &str, to: &str| MOUNTED.replace(from, to);
     for (audited, expected) in [
@@ -24,16 +28,10 @@ fn mounts_as_mounted() {
         ),
         (
             table(&[MOUNTED, "41 40 0:60 / /mnt/shared rw - tmpfs tmpfs rw"]),
-            vec!["warning: tmpfs (tmpfs) is mounted at /mnt/shared over 192.168.2.1:/srv/shared"],
+            vec!["warning: tmpfs (tmpfs) is mounted at /mnt/shared instead of 192.168.2.1:/srv/shared"],
         ),
-        (
-            table(&[&other("vers=4.2", "vers=4.1")]),
-            vec!["warning: /mnt/shared is mounted with vers=4.1, not vers=4.2"],
-        ),
-        (
-            table(&[&other("vers=4.2", "vers=3")]),
-            vec!["warning: /mnt/shared is mounted with vers=3, not vers=4.2"],
-        ),
+        (table(&[&other("vers=4.2", "vers=4.1")]), vec![DIFFERS]),
+        (table(&[&other("vers=4.2", "vers=3")]), vec![DIFFERS]),
         (
             table(&[&other("hard", "soft")]),
             vec![
@@ -55,13 +53,7 @@ fn mounts_as_mounted() {
                 "warning: /mnt/shared is an automount, on which containers fail with \"Too many levels of symbolic links\"",
             ],
         ),
-        (
-            mounting(healthy(), |observed| observed.stale = true),
-            vec![
-                "warning: 192.168.2.1:/srv/shared at /mnt/shared is stale: the server no longer has the \
-                 directory that was mounted",
-            ],
-        ),
+        (mounting(healthy(), |observed| observed.stale = true), vec![DIFFERS]),
         (
             mounting(healthy(), |observed| observed.enabled = false),
             vec!["warning: /mnt/shared is mounted, but will not be at the next boot"],
@@ -76,6 +68,14 @@ fn mounts_as_mounted() {
         (lacking(table(&[]), "n2", "NFS_FS"), vec![]),
     ] {
         assert_eq!(said(&audited, &MOUNTS, "n2"), expected);
+    }
+    assert_eq!(steps(&table(&[]), &MOUNTS), ["mount 192.168.2.1:/srv/shared at /mnt/shared"]);
+    let older = table(&[&other("vers=4.2", "vers=4.1")]);
+    assert_eq!(steps(&older, &MOUNTS), ["mount 192.168.2.1:/srv/shared at /mnt/shared again"]);
+    // The plan mounts nothing from a server that cannot start.
+    for audited in [table(&[]), older] {
+        let audited = unit(audited, |unit| unit.load = "masked".into());
+        assert_eq!(remedies(&audited, &MOUNTS), ["`skep plan` shows why `skep up` cannot change this"]);
     }
     let by_hand =
         mounting(table(&["41 22 0:60 / /mnt/shared rw - tmpfs tmpfs rw"]), |observed| observed.text = None);
@@ -173,14 +173,13 @@ fn containers_on_shares() {
     for text in [None, Some("[Unit]\nWants=mnt-other.mount\n")] {
         assert_eq!(
             said(&dropin(text), &CONTAINERS, "n2"),
-            ["warning: Docker does not wait for mnt-shared.mount at boot: containers may start before it \
-                 is mounted"]
+            ["warning: the drop-in that makes Docker wait for the shares at boot is missing or outdated"]
         );
     }
     let unseen = healthy().host("n2", |host| {
         host.observed.insert(Key::Dropin(key()), Err(Fault::new("docker.service", "no bus")));
     });
-    assert_eq!(said(&unseen, &CONTAINERS, "n2"), ["unknown: docker.service: no bus"]);
+    assert_eq!(said(&unseen, &CONTAINERS, "n2"), ["unknown: docker.service cannot be read"]);
     let bare = dropin(None).facts("n2", |facts| facts.engine = Engine::Absent { swarm: false });
     assert_eq!(said(&bare, &CONTAINERS, "n2"), [""; 0]);
 }
