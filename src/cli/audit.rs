@@ -11,11 +11,11 @@ use clap_complete::engine::ArgValueCandidates;
 
 use super::complete;
 use crate::apply::Accounts;
-use crate::audit::{self, AUDIT_VERSION, AuditedNode, CheckInput, Report};
-use crate::cluster::Severity;
+use crate::audit::{self, AuditedNode, CheckInput, Report};
+
 use crate::cluster::health::Health;
-use crate::cluster::{Host, View};
-use crate::facts::Engine;
+use crate::cluster::{Choices, Severity, View};
+use crate::facts::{Kernel, System};
 use crate::inventory::model::Node;
 use crate::run::end::End;
 use crate::run::failure::Failure;
@@ -74,23 +74,15 @@ pub(super) async fn run(common: &Common, command: &Audit) -> Result<u8, Failure>
     };
     let (reach, services) = tokio::join!(reach, audit::services::read(&view, &observation.sessions));
     let services = services.as_ref();
-    let plan = Some(&crate::plan::make(&view));
+    let plan = Some(&crate::plan::make(&View { choices: Choices::default(), ..view.clone() }));
     let case = CheckInput { view: &view, plan, unreachable, reach: reach.as_ref(), deep: None, services };
     let deep = match command.deep {
         true => Some(audit::deep::drive(&case, &observation.sessions, run.id()).await),
         false => None,
     };
     let case = CheckInput { deep: deep.as_ref(), ..case };
-    let report = Report {
-        version: AUDIT_VERSION,
-        skep: env!("CARGO_PKG_VERSION").to_owned(),
-        cluster: inventory.name.clone(),
-        at: jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
-        nodes: nodes(&view),
-        unreachable: unreachable.clone(),
-        verdicts: audit::examine(&case),
-        reach,
-    };
+    let report = Report::new(inventory.name.clone(), nodes(&view), audit::examine(&case));
+    let report = Report { unreachable: unreachable.clone(), reach, ..report };
     let kept = files.tell(&run.reporter, run.id(), &report);
     let code = match () {
         () if report.worst() == Severity::Error => exit::FINDINGS,
@@ -107,31 +99,16 @@ pub(super) async fn run(common: &Common, command: &Audit) -> Result<u8, Failure>
 
 fn nodes(view: &View<'_>) -> Vec<AuditedNode> {
     let leader = Health::of(view).leader.and_then(|leader| leader.name);
-    let node = |node: &Node| AuditedNode {
-        leader: leader.as_ref() == Some(&node.name),
-        ..audited(node, view.hosts.get(&node.name))
+    let audited = |node: &Node| {
+        let mut audited = AuditedNode::new(node.name.clone(), node.role);
+        (audited.address, audited.labels) = (node.address.clone(), node.labels.clone());
+        audited.leader = leader.as_ref() == Some(&node.name);
+        let Some(host) = view.hosts.get(&node.name) else { return audited };
+        let (system, Kernel { machine, release, .. }) =
+            (host.facts.system.clone(), host.facts.kernel.clone());
+        let engine = host.engine().map(|running| running.version.clone()).unwrap_or_default();
+        let System { hostname, pretty_name: system, armbian_board: board, .. } = system;
+        AuditedNode { hostname, system, board, machine, kernel: release, engine, ..audited }
     };
-    view.inventory.nodes.iter().map(node).collect()
-}
-
-fn audited(node: &Node, host: Option<&Host>) -> AuditedNode {
-    let facts = host.map(|host| &host.facts);
-    let engine = facts.and_then(|facts| match &facts.engine {
-        Engine::Running(running) => Some(running.version.clone()),
-        _ => None,
-    });
-    let text = |part: fn(&crate::facts::Facts) -> &String| facts.map(part).cloned().unwrap_or_default();
-    AuditedNode {
-        name: node.name.clone(),
-        role: node.role,
-        address: node.address.clone(),
-        hostname: text(|facts| &facts.system.hostname),
-        system: text(|facts| &facts.system.pretty_name),
-        board: facts.and_then(|facts| facts.system.armbian_board.clone()),
-        machine: text(|facts| &facts.kernel.machine),
-        kernel: text(|facts| &facts.kernel.release),
-        engine: engine.unwrap_or_default(),
-        leader: false,
-        labels: node.labels.clone(),
-    }
+    view.inventory.nodes.iter().map(audited).collect()
 }

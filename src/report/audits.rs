@@ -15,11 +15,11 @@ pub use page::page;
 
 use super::errors::commands;
 use super::surface::{Surface, Tone};
-use super::text::wrapped;
-use super::text::{clean, clean_lines, fit, names, pad};
+use super::text::{clean, clean_lines, fit, names, pad, wrapped};
 use crate::audit::{Changes, Report};
 use crate::cluster::{Evidence, Severity};
 use crate::inventory::model::NodeName;
+use crate::rules::grouped;
 use crate::words::count;
 use findings::{Detail, Grouped, merged};
 use ports::Grid;
@@ -48,38 +48,29 @@ pub(super) fn text(report: &Report, since: Option<&Changes>, surface: &Surface) 
 
 /// Only the errors. Empty if there are none.
 pub(super) fn errors(report: &Report, surface: &Surface) -> String {
-    let mut groups = groups(report);
-    groups
-        .remove(&Severity::Error)
-        .and_then(|found| group(Severity::Error, &found, surface))
-        .unwrap_or_default()
+    let errors = groups(report).remove(&Severity::Error);
+    errors.and_then(|found| group(Severity::Error, &found, surface)).unwrap_or_default()
 }
 
 fn groups(report: &Report) -> BTreeMap<Severity, Vec<Grouped<'_>>> {
-    let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for finding in merged(&report.verdicts) {
-        groups.entry(finding.severity).or_default().push(finding);
-    }
-    groups
+    grouped(merged(&report.verdicts).into_iter().map(|finding| (finding.severity, finding)))
 }
 
 /// The number of findings by severity, of checks that passed, and the nodes that were not reached.
 fn headline(report: &Report, surface: &Surface) -> String {
     let counts = findings::counts(report);
-    let tone = |severity| surface.paint(tone(severity), &counted(severity, counts.findings[&severity]));
-    let bad = [Severity::Error, Severity::Warning, Severity::Unknown];
-    let bad: Vec<_> =
-        bad.into_iter().filter(|severity| counts.findings.contains_key(severity)).map(tone).collect();
+    let counted = |severity, number: usize| format!("{number} {}", noun(severity, number));
+    let bad = counts.findings.range(..Severity::Note);
+    let bad: Vec<_> = bad
+        .map(|(severity, number)| surface.paint(style(*severity).tone, &counted(*severity, *number)))
+        .collect();
     let mut parts = vec![surface.paint(Tone::Strong, &format!("audit of {}", clean(&report.cluster)))];
     parts.push(match bad.is_empty() {
         true => surface.paint(Tone::Good, "nothing is wrong"),
         false if counts.nodes == 0 => bad.join(", "),
         false => format!("{} on {}", bad.join(", "), count(counts.nodes, "node")),
     });
-    parts.push(match counts.well {
-        1 => "1 check passed".to_owned(),
-        well => format!("{well} checks passed"),
-    });
+    parts.push(counted(Severity::Ok, counts.well));
     if !report.unreachable.is_empty() {
         let down: Vec<NodeName> = report.unreachable.keys().cloned().collect();
         let verb = if down.len() == 1 { "is" } else { "are" };
@@ -107,42 +98,35 @@ fn in_a_row(parts: &[String], surface: &Surface) -> String {
     lines.join("\n")
 }
 
-/// `2 errors`, `2 unknown`.
-fn counted(severity: Severity, number: usize) -> String {
-    match severity {
-        Severity::Unknown => format!("{number} unknown"),
-        severity => count(number, word(severity)),
-    }
+/// How findings of one severity are shown.
+struct Style {
+    /// The word for one finding.
+    word: &'static str,
+    /// The heading above all of them.
+    title: &'static str,
+    tone: Tone,
+    /// The sign on the page: a character that browsers do not replace with an emoji.
+    glyph: &'static str,
 }
 
-/// The word for one finding of this severity.
-fn word(severity: Severity) -> &'static str {
-    match severity {
-        Severity::Error => "error",
-        Severity::Warning => "warning",
-        Severity::Unknown => "unknown",
-        Severity::Note => "note",
-        Severity::Ok => "ok",
-    }
+fn style(severity: Severity) -> Style {
+    let (word, title, tone, glyph) = match severity {
+        Severity::Error => ("error", "errors", Tone::Bad, "\u{2715}"),
+        Severity::Warning => ("warning", "warnings", Tone::Warn, "!"),
+        Severity::Unknown => ("unknown", "could not be checked", Tone::Accent, "?"),
+        Severity::Note => ("note", "notes", Tone::Accent, "i"),
+        Severity::Ok => ("ok", "passed", Tone::Good, "\u{2713}"),
+    };
+    Style { word, title, tone, glyph }
 }
 
-/// The heading above the findings of this severity.
-fn title(severity: Severity) -> &'static str {
-    match severity {
-        Severity::Error => "errors",
-        Severity::Warning => "warnings",
-        Severity::Unknown => "could not be checked",
-        Severity::Note => "notes",
-        Severity::Ok => "passed",
-    }
-}
-
-fn tone(severity: Severity) -> Tone {
-    match severity {
-        Severity::Error => Tone::Bad,
-        Severity::Warning => Tone::Warn,
-        Severity::Unknown | Severity::Note => Tone::Accent,
-        Severity::Ok => Tone::Good,
+/// The word after a number of findings: `errors` of `2 errors`. That of [`Severity::Ok`] counts checks.
+fn noun(severity: Severity, number: usize) -> &'static str {
+    match (severity, number) {
+        (Severity::Ok, 1) => "check passed",
+        (Severity::Ok, _) => "checks passed",
+        (Severity::Unknown, _) | (_, 1) => style(severity).word,
+        _ => style(severity).title,
     }
 }
 
@@ -151,8 +135,8 @@ fn group(severity: Severity, found: &[Grouped<'_>], surface: &Surface) -> Option
     if severity == Severity::Ok && !surface.verbose {
         return None;
     }
-    let width = names_width(found.iter().map(|finding| about(finding, surface)));
-    let heading = surface.paint(tone(severity), title(severity));
+    let width = names_width(found.iter().map(|finding| whom(&finding.nodes, surface)));
+    let heading = surface.paint(style(severity).tone, style(severity).title);
     let lines = found.iter().flat_map(|finding| block(finding, width, surface));
     Some(std::iter::once(heading).chain(lines).collect::<Vec<_>>().join("\n"))
 }
@@ -162,10 +146,6 @@ fn names_width(names: impl Iterator<Item = String>) -> usize {
     names.map(|names| console::measure_text_width(&names)).max().unwrap_or_default().min(NAMES)
 }
 
-fn about(finding: &Grouped<'_>, surface: &Surface) -> String {
-    whom(&finding.nodes, surface)
-}
-
 /// The nodes by name, or the cluster as a whole.
 fn whom(nodes: &[NodeName], surface: &Surface) -> String {
     if nodes.is_empty() { "cluster".to_owned() } else { names(nodes, surface) }
@@ -173,8 +153,8 @@ fn whom(nodes: &[NodeName], surface: &Surface) -> String {
 
 /// The lines of a finding: its nodes and message, then the evidence and the fixes.
 fn block(finding: &Grouped<'_>, width: usize, surface: &Surface) -> Vec<String> {
-    let row = Row {
-        about: about(finding, surface),
+    let row = MessageRow {
+        about: whom(&finding.nodes, surface),
         lead: (Tone::Dim, String::new()),
         message: finding.message,
         check: finding.check,
@@ -195,7 +175,7 @@ fn room(width: usize, surface: &Surface) -> Option<usize> {
 }
 
 /// A message about some nodes.
-struct Row<'a> {
+struct MessageRow<'a> {
     about: String,
     /// The start of the message, and its colour.
     lead: (Tone, String),
@@ -204,7 +184,7 @@ struct Row<'a> {
     check: &'a str,
 }
 
-impl Row<'_> {
+impl MessageRow<'_> {
     /// The names, and the message beside them, on one or more lines.
     fn lines(&self, width: usize, surface: &Surface) -> Vec<String> {
         let Self { about, lead: (tone, lead), message, check } = self;
@@ -241,14 +221,10 @@ fn details(finding: &Grouped<'_>, room: Option<usize>, surface: &Surface) -> Vec
     let dim = |line: &str| surface.paint(Tone::Dim, line);
     let seen: Vec<_> = finding.evidence.iter().flat_map(|said| evidence(said, surface)).collect();
     let shown = if surface.verbose || seen.len() <= FEW + 1 { seen.len() } else { FEW };
-    let mut lines: Vec<_> = seen[..shown]
-        .iter()
-        .map(|line| {
-            dim(&room
-                .filter(|_| !surface.verbose)
-                .map_or_else(|| line.clone(), |room| fit(line, room, surface)))
-        })
-        .collect();
+    let cut = |line: &String| {
+        room.filter(|_| !surface.verbose).map_or_else(|| line.clone(), |room| fit(line, room, surface))
+    };
+    let mut lines: Vec<_> = seen[..shown].iter().map(|line| dim(&cut(line))).collect();
     if shown < seen.len() {
         lines.push(dim(&format!("{} {} more: -v shows all", surface.symbols().ellipsis, seen.len() - shown)));
     }

@@ -8,7 +8,7 @@ use flate2::read::MultiGzDecoder;
 
 use super::files::AuditFiles;
 use crate::audit::kernel::{ConfigError, judge_file};
-use crate::audit::{AUDIT_VERSION, AuditedNode, Report};
+use crate::audit::{AuditedNode, Report};
 use crate::cli::audit::Audit;
 use crate::cluster::Severity;
 use crate::inventory::model::{NodeName, Role};
@@ -28,16 +28,8 @@ pub(super) fn run(common: &Common, command: &Audit, path: &Path) -> Result<u8, F
     let node = NodeName(name.clone());
     let (release, verdicts) =
         judge_file(&text, version, &shown, &node).map_err(|error| refused(&shown, &error))?;
-    let report = Report {
-        version: AUDIT_VERSION,
-        skep: env!("CARGO_PKG_VERSION").to_owned(),
-        cluster: name,
-        at: jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
-        nodes: vec![audited(node, release)],
-        unreachable: Default::default(),
-        verdicts,
-        reach: None,
-    };
+    let node = AuditedNode { kernel: release, ..AuditedNode::new(node, Role::Manager) };
+    let report = Report::new(name, vec![node], verdicts);
     let printer = common.printer();
     let reporter = SharedReporter::new(report::reporter(&printer));
     let lines = files.tell(&reporter, &run_id(), &report)?;
@@ -47,15 +39,10 @@ pub(super) fn run(common: &Common, command: &Audit, path: &Path) -> Result<u8, F
 
 /// The text of a file, which may be compressed like /proc/config.gz.
 fn read(path: &Path) -> std::io::Result<String> {
-    let bytes = fs::read(path)?;
-    let bytes = match bytes.starts_with(&[0x1f, 0x8b]) {
-        true => {
-            let mut plain = Vec::new();
-            MultiGzDecoder::new(bytes.as_slice()).read_to_end(&mut plain)?;
-            plain
-        }
-        false => bytes,
-    };
+    let mut bytes = fs::read(path)?;
+    if bytes.starts_with(&[0x1f, 0x8b]) {
+        MultiGzDecoder::new(std::mem::take(&mut bytes).as_slice()).read_to_end(&mut bytes)?;
+    }
     // A configuration is ASCII. A line with other characters is reported later.
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
@@ -67,25 +54,9 @@ fn refused(path: &str, error: &ConfigError) -> Failure {
             failure.help("name the kernel's version, as in `uname -r`: --kernel-version 6.1.0")
         }
         ConfigError::Reduced => failure.help(
-            "give the whole one: `/boot/config-$(uname -r)` or /proc/config.gz of the running kernel, or the \
+            "name a complete configuration: `/boot/config-$(uname -r)` or /proc/config.gz of the running kernel, or the \
              `.config` that `make olddefconfig` completes in the kernel's sources",
         ),
-        _ => failure.help("give the kernel's .config, or a copy of /proc/config.gz or of /boot/config-*"),
-    }
-}
-
-fn audited(name: NodeName, kernel: String) -> AuditedNode {
-    AuditedNode {
-        name,
-        role: Role::Manager,
-        leader: false,
-        labels: Default::default(),
-        address: String::new(),
-        hostname: String::new(),
-        system: String::new(),
-        board: None,
-        machine: String::new(),
-        kernel,
-        engine: String::new(),
+        _ => failure.help("name the kernel's .config, or a copy of /proc/config.gz or of /boot/config-*"),
     }
 }

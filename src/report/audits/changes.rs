@@ -1,39 +1,59 @@
 //! What changed since an earlier audit, as text.
 
-use super::{Row, names_width, tone, whom, word};
+use super::{MessageRow, names_width, style, whom};
 use crate::audit::{Change, ChangeKind, Changes, NodeChange, NodeChanged};
-use crate::cluster::Severity;
+use crate::inventory::model::NodeName;
 use crate::report::surface::{Surface, Tone};
 use crate::report::text::clean;
 
 /// The block of changes, which is shown above the findings.
-pub(super) fn text(changes: &Changes, surface: &Surface) -> String {
+pub(super) fn text<'a>(changes: &'a Changes, surface: &Surface) -> String {
     let heading = surface.paint(Tone::Strong, &format!("since {}", when(&changes.since)));
     if changes.is_empty() {
         return format!("{heading}: nothing changed");
     }
-    let nodes = changes.nodes.iter().map(|NodeChanged { node, change }| {
-        let (tone, lead) = of_node(*change);
-        Row { about: clean(&node.0), lead: (tone, lead.to_owned()), message: "", check: "" }
-    });
-    let findings = changes.findings.iter().map(|change| {
-        let (tone, lead) = of_finding(change);
-        let lead = (tone, format!("{lead}:"));
-        Row { about: whom(&change.nodes, surface), lead, message: &change.message, check: &change.check }
-    });
-    let rows: Vec<_> = nodes.chain(findings).collect();
+    let row = |change: ChangeRow<'a>| {
+        let ChangeRow { nodes, tone, what, message, check } = change;
+        let lead = (tone, if check.is_empty() { what } else { what + ":" });
+        MessageRow { about: whom(nodes, surface), lead, message, check }
+    };
+    let rows: Vec<_> = rows(changes).map(row).collect();
     let width = names_width(rows.iter().map(|row| row.about.clone()));
     let lines = rows.iter().flat_map(|row| row.lines(width, surface));
     std::iter::once(heading).chain(lines).collect::<Vec<_>>().join("\n")
 }
 
+/// One change, for the text and for the page.
+pub(super) struct ChangeRow<'a> {
+    pub(super) nodes: &'a [NodeName],
+    pub(super) tone: Tone,
+    /// How it changed.
+    pub(super) what: String,
+    /// Empty for a change of a node, like `check`.
+    pub(super) message: &'a str,
+    pub(super) check: &'a str,
+}
+
+/// The changes of nodes, then those of findings.
+pub(super) fn rows(changes: &Changes) -> impl Iterator<Item = ChangeRow<'_>> {
+    let nodes = changes.nodes.iter().map(|NodeChanged { node, change }| {
+        let (tone, what) = of_node(*change);
+        ChangeRow { nodes: std::slice::from_ref(node), tone, what: what.to_owned(), message: "", check: "" }
+    });
+    nodes.chain(changes.findings.iter().map(|change @ Change { nodes, message, check, .. }| {
+        let (tone, what) = of_finding(change);
+        ChangeRow { nodes, tone, what, message, check }
+    }))
+}
+
 /// How a finding changed, in words: `new error`, `now warning, was error`.
-pub(super) fn of_finding(change: &Change) -> (Tone, String) {
-    let name = |severity: Option<Severity>| severity.map_or("", word);
-    let (before, after) = (name(change.before), name(change.after));
+fn of_finding(change: &Change) -> (Tone, String) {
+    let [before, after] =
+        [change.before, change.after].map(|severity| severity.map_or("", |it| style(it).word));
+    let tone = change.after.map_or(Tone::Dim, |after| style(after).tone);
     match change.kind {
-        ChangeKind::New => (change.after.map_or(Tone::Dim, tone), format!("new {after}")),
-        ChangeKind::Worse => (change.after.map_or(Tone::Dim, tone), format!("now {after}, was {before}")),
+        ChangeKind::New => (tone, format!("new {after}")),
+        ChangeKind::Worse => (tone, format!("now {after}, was {before}")),
         ChangeKind::Better => (Tone::Good, format!("now {after}, was {before}")),
         ChangeKind::Unseen => (Tone::Warn, format!("now unknown, was {before}")),
         // The check may report something else now, so it is not necessarily ok.
@@ -43,7 +63,7 @@ pub(super) fn of_finding(change: &Change) -> (Tone, String) {
 }
 
 /// How a node changed, in words.
-pub(super) fn of_node(change: NodeChange) -> (Tone, &'static str) {
+fn of_node(change: NodeChange) -> (Tone, &'static str) {
     match change {
         NodeChange::Lost => (Tone::Bad, "does not answer any more"),
         NodeChange::Answers => (Tone::Good, "answers again"),
@@ -63,6 +83,7 @@ pub(super) fn when(timestamp: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::Severity;
 
     #[test]
     fn what_is_gone_is_well_only_where_its_check_says_so() {

@@ -1,9 +1,12 @@
 //! `skep audit --explain`: explains a check.
 
+use std::collections::BTreeMap;
+
 use crate::audit::{Check, Family};
 use crate::report::surface::{Surface, Tone};
 use crate::report::table::{Cell, Table};
 use crate::report::text::wrap;
+use crate::rules::grouped;
 
 /// Maximum width of an explanation.
 const READABLE: usize = 80;
@@ -50,10 +53,6 @@ pub(super) fn markdown(checks: &[&Check]) -> String {
     format!("| | check | what it checks |\n|---|---|---|\n{}", rows.collect::<String>())
 }
 
-fn families<'a>(checks: &[&'a Check]) -> Vec<(Family, Vec<&'a Check>)> {
-    let mut families: Vec<_> = checks.iter().map(|check| check.family).collect();
-    families.sort_unstable();
-    families.dedup();
-    let of = |family| checks.iter().copied().filter(|check| check.family == family).collect();
-    families.into_iter().map(|family| (family, of(family))).collect()
+fn families<'a>(checks: &[&'a Check]) -> BTreeMap<Family, Vec<&'a Check>> {
+    grouped(checks.iter().map(|check| (check.family, *check)))
 }

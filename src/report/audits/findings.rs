@@ -23,6 +23,13 @@ pub(super) struct Grouped<'a> {
     pub(super) remedy: Vec<Detail<'a, String>>,
 }
 
+impl Grouped<'_> {
+    /// Its nodes, or one `None` for the cluster as a whole.
+    pub(super) fn subjects(&self) -> impl Iterator<Item = Option<&NodeName>> {
+        self.nodes.iter().map(Some).chain(self.nodes.is_empty().then_some(None))
+    }
+}
+
 /// Evidence or fixes for some nodes of a finding.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Detail<'a, T> {
@@ -49,18 +56,19 @@ pub(super) fn merged(verdicts: &[Finding]) -> Vec<Grouped<'_>> {
         add(&mut finding.remedy, nodes, remedy);
     }
     for finding in &mut findings {
-        if let [only] = &mut finding.evidence[..]
-            && only.nodes == finding.nodes
-        {
-            only.nodes.clear();
-        }
-        if let [only] = &mut finding.remedy[..]
-            && only.nodes == finding.nodes
-        {
-            only.nodes.clear();
-        }
+        shorten(&mut finding.evidence, &finding.nodes);
+        shorten(&mut finding.remedy, &finding.nodes);
     }
     findings
+}
+
+/// Leaves out the names if all nodes have the same details.
+fn shorten<T>(details: &mut [Detail<'_, T>], all: &[NodeName]) {
+    if let [only] = details
+        && only.nodes == all
+    {
+        only.nodes.clear();
+    }
 }
 
 fn add<'a, T: PartialEq>(said: &mut Vec<Detail<'a, T>>, nodes: &[NodeName], items: &'a [T]) {

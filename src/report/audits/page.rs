@@ -9,27 +9,30 @@ mod matrix;
 mod network;
 mod parts;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use comb::Honeycomb;
 use matrix::Matrix;
 use minijinja::syntax::SyntaxConfig;
 use minijinja::value::Serde;
 use minijinja::{AutoEscape, Environment, UndefinedBehavior};
-use network::Network;
-use parts::{PageFinding, Sign, Span, sign, spans};
+use network::PortTables;
+use parts::{LOST, PageFinding, Sign, Span, sign, spans};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
+use super::changes::ChangeRow;
 use super::findings::{Grouped, counts, merged};
-use super::{changes, title, word};
-use crate::audit::{Change, Changes, Check, NodeChanged, Report};
+use super::{changes, noun, style};
+use crate::audit::{AuditedNode, Changes, Check, Report};
 use crate::cluster::Severity;
 use crate::host::Fault;
-use crate::inventory::model::NodeName;
 use crate::mask::masked;
 use crate::report::surface::Tone;
 use crate::report::text::printable;
+use crate::rules::grouped;
+use crate::words::count;
 
 const TEMPLATE: &str = include_str!("page/page.html");
 const STYLE: &str = include_str!("page/page.css");
@@ -57,10 +60,10 @@ struct Page<'a> {
     counts: Vec<Count>,
     combs: Vec<Honeycomb>,
     nodes: Vec<PageNode<'a>>,
-    groups: Vec<Group>,
+    groups: Vec<SeverityGroup>,
     changes: Option<PageChanges>,
     matrix: Matrix,
-    network: Option<Network>,
+    network: Option<PortTables>,
 }
 
 /// A number in the header of the page, such as `2 errors`.
@@ -68,38 +71,24 @@ struct Page<'a> {
 struct Count {
     sign: Sign,
     number: usize,
-    word: String,
+    word: &'static str,
 }
 
 /// A node and what is known about it.
 #[derive(Serialize)]
 struct PageNode<'a> {
+    #[serde(flatten)]
+    node: &'a AuditedNode,
     key: usize,
-    name: &'a str,
-    role: String,
-    leader: bool,
-    address: &'a str,
-    hostname: &'a str,
-    system: &'a str,
-    board: &'a str,
-    machine: &'a str,
-    kernel: &'a str,
-    engine: &'a str,
-    labels: Vec<String>,
     sign: Sign,
     /// Why the node was not reached.
-    fault: Option<PageFault>,
-}
-
-#[derive(Serialize)]
-struct PageFault {
-    text: String,
+    fault: Option<String>,
     help: Vec<Span>,
 }
 
 /// The findings of one severity.
 #[derive(Serialize)]
-struct Group {
+struct SeverityGroup {
     sign: Sign,
     title: &'static str,
     findings: Vec<PageFinding>,
@@ -137,11 +126,11 @@ pub fn page(report: &Report, since: Option<&Changes>, checks: &[&Check]) -> Stri
         headline: headline(&report),
         counts: tally(&report),
         combs: combs(&report),
-        nodes: report.nodes.iter().enumerate().map(|(key, _)| node(&report, key)).collect(),
+        nodes: (0..report.nodes.len()).map(|key| node(&report, key)).collect(),
         groups: groups(&report, &found, checks),
         changes: since.as_ref().map(page_changes),
         matrix: Matrix::of(&report, &found, checks),
-        network: report.reach.as_ref().map(|reach| Network::of(&report, reach, &found)),
+        network: report.reach.as_ref().map(|reach| PortTables::of(&report, reach, &found)),
     };
     let mut environment = Environment::new();
     environment.set_undefined_behavior(UndefinedBehavior::Strict);
@@ -186,35 +175,21 @@ fn headline(report: &Report) -> String {
         Severity::Unknown => "Nothing is wrong, but skep could not check everything.",
         Severity::Note | Severity::Ok => "Nothing is wrong.",
     };
-    let nodes = if report.nodes.len() == 1 { "node" } else { "nodes" };
-    format!("{what} {seen} of {} {nodes} answered.", report.nodes.len())
+    format!("{what} {seen} of {} answered.", count(report.nodes.len(), "node"))
 }
 
 fn tally(report: &Report) -> Vec<Count> {
     let counts = counts(report);
+    let count = |severity, number| Count { sign: sign(severity), number, word: noun(severity, number) };
     let kinds = [Severity::Error, Severity::Warning, Severity::Unknown, Severity::Note];
-    let mut tally: Vec<_> = kinds
+    let found =
+        kinds.map(|severity| count(severity, counts.findings.get(&severity).copied().unwrap_or_default()));
+    let lost = Count { sign: LOST, number: report.unreachable.len(), word: LOST.word };
+    found
         .into_iter()
-        .map(|severity| {
-            let number = counts.findings.get(&severity).copied().unwrap_or_default();
-            let word = match (severity, number) {
-                (Severity::Unknown, _) => "unknown".to_owned(),
-                (severity, 1) => word(severity).to_owned(),
-                (severity, _) => format!("{}s", word(severity)),
-            };
-            Count { sign: sign(severity), number, word }
-        })
-        .collect();
-    let word = if counts.well == 1 { "check passed" } else { "checks passed" };
-    tally.push(Count { sign: sign(Severity::Ok), number: counts.well, word: word.to_owned() });
-    if !report.unreachable.is_empty() {
-        tally.push(Count {
-            sign: parts::LOST,
-            number: report.unreachable.len(),
-            word: "not reached".to_owned(),
-        });
-    }
-    tally
+        .chain([count(Severity::Ok, counts.well)])
+        .chain((lost.number > 0).then_some(lost))
+        .collect()
 }
 
 fn combs(report: &Report) -> Vec<Honeycomb> {
@@ -229,41 +204,18 @@ fn combs(report: &Report) -> Vec<Honeycomb> {
 
 fn node(report: &Report, key: usize) -> PageNode<'_> {
     let node = &report.nodes[key];
-    let fault = report.unreachable.get(&node.name).map(|fault: &Fault| PageFault {
-        text: fault.to_string(),
-        help: spans(fault.help.as_deref().unwrap_or_default()),
-    });
-    PageNode {
-        key,
-        name: &node.name.0,
-        role: node.role.to_string(),
-        leader: node.leader,
-        address: &node.address,
-        hostname: &node.hostname,
-        system: &node.system,
-        board: node.board.as_deref().unwrap_or_default(),
-        machine: &node.machine,
-        kernel: &node.kernel,
-        engine: &node.engine,
-        labels: node.labels.iter().map(|(label, value)| format!("{label}={value}")).collect(),
-        sign: parts::of_node(report, &node.name),
-        fault,
-    }
+    let fault = report.unreachable.get(&node.name);
+    let help = spans(fault.and_then(|fault| fault.help.as_deref()).unwrap_or_default());
+    PageNode { node, key, sign: parts::of_node(report, &node.name), fault: fault.map(Fault::to_string), help }
 }
 
-fn groups(report: &Report, found: &[Grouped<'_>], checks: &[&Check]) -> Vec<Group> {
-    let kinds = [Severity::Error, Severity::Warning, Severity::Unknown, Severity::Note, Severity::Ok];
-    let group = |severity| Group {
-        sign: sign(severity),
-        title: title(severity),
-        findings: found
-            .iter()
-            .enumerate()
-            .filter(|(_, finding)| finding.severity == severity)
-            .map(|(number, finding)| PageFinding::of(report, number, finding, checks))
-            .collect(),
-    };
-    kinds.into_iter().map(group).filter(|group| !group.findings.is_empty()).collect()
+fn groups(report: &Report, found: &[Grouped<'_>], checks: &[&Check]) -> Vec<SeverityGroup> {
+    let found = found.iter().enumerate();
+    let groups =
+        grouped(found.map(|(number, one)| (one.severity, PageFinding::of(report, number, one, checks))));
+    let group =
+        |(severity, findings)| SeverityGroup { sign: sign(severity), title: style(severity).title, findings };
+    groups.into_iter().map(group).collect()
 }
 
 fn page_changes(changes: &Changes) -> PageChanges {
@@ -273,42 +225,16 @@ fn page_changes(changes: &Changes) -> PageChanges {
         Tone::Good => "ok",
         _ => "note",
     };
-    let nodes = changes.nodes.iter().map(|NodeChanged { node, change }| {
-        let (colour, what) = changes::of_node(*change);
-        let (tone, what) = (tone(colour), what.to_owned());
-        PageChange { tone, what, nodes: node.0.clone(), message: Vec::new(), check: String::new() }
+    let rows = changes::rows(changes).map(|ChangeRow { nodes, tone: colour, what, message, check }| {
+        let (nodes, message) = (parts::names(nodes), spans(message));
+        PageChange { tone: tone(colour), what, nodes, message, check: check.to_owned() }
     });
-    let findings = changes.findings.iter().map(|change: &Change| {
-        let (colour, what) = changes::of_finding(change);
-        let nodes = parts::names(&change.nodes);
-        PageChange {
-            tone: tone(colour),
-            what,
-            nodes,
-            message: spans(&change.message),
-            check: change.check.clone(),
-        }
-    });
-    PageChanges { since: changes::when(&changes.since), rows: nodes.chain(findings).collect() }
+    PageChanges { since: changes::when(&changes.since), rows: rows.collect() }
 }
 
 /// How a content security policy names a text: its SHA-256, in base64.
 fn hash(text: &str) -> String {
-    const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let digest = Sha256::digest(text.as_bytes());
-    let mut encoded = String::from("sha256-");
-    for chunk in digest.chunks(3) {
-        let bits = chunk.iter().fold(0_usize, |bits, byte| bits << 8 | usize::from(*byte))
-            << (8 * (3 - chunk.len()));
-        let letters = (0..=chunk.len()).map(|at| char::from(LETTERS[bits >> (18 - 6 * at) & 63]));
-        encoded.extend(letters);
-    }
-    // The last group has only two of the 32 bytes, so it needs one padding character.
-    encoded + "="
-}
-
-fn key(report: &Report, name: &NodeName) -> Option<usize> {
-    report.nodes.iter().position(|node| node.name == *name)
+    format!("sha256-{}", BASE64_STANDARD.encode(Sha256::digest(text)))
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{tone, wrapped};
+use super::{style, wrapped};
 use crate::audit::{PathMtu, Protocol, Reach, Report, Try, TryResult};
 use crate::inventory::model::NodeName;
 use crate::report::surface::{Surface, Tone};
@@ -17,11 +17,11 @@ pub(super) struct Grid<'a> {
     /// The ports, in the order in which they were tried.
     pub(super) ports: Vec<(u16, Protocol)>,
     /// The pairs, in the order of the inventory.
-    pub(super) pairs: Vec<Pair<'a>>,
+    pub(super) pairs: Vec<PairResults<'a>>,
 }
 
 /// The results from one node to another.
-pub(super) struct Pair<'a> {
+pub(super) struct PairResults<'a> {
     /// The node that tried to reach the other one.
     pub(super) from: &'a NodeName,
     /// The node that it tried to reach.
@@ -36,10 +36,10 @@ impl<'a> Grid<'a> {
     pub(super) fn of(report: &'a Report, reach: &'a Reach) -> Self {
         let place = |name: &NodeName| report.nodes.iter().position(|node| node.name == *name);
         let mut ports = Vec::new();
-        let mut pairs: BTreeMap<_, Pair<'a>> = BTreeMap::new();
-        let mut pair = |from: &'a NodeName, to: &'a NodeName, add: &mut dyn FnMut(&mut Pair<'a>)| {
+        let mut pairs: BTreeMap<_, PairResults<'a>> = BTreeMap::new();
+        let mut pair = |from: &'a NodeName, to: &'a NodeName, add: &mut dyn FnMut(&mut PairResults<'a>)| {
             let known = pairs.entry((place(from), place(to), from, to));
-            add(known.or_insert_with(|| Pair { from, to, tries: BTreeMap::new(), mtu: None }));
+            add(known.or_insert_with(|| PairResults { from, to, tries: BTreeMap::new(), mtu: None }));
         };
         for one in &reach.tries {
             let port = (one.port, one.protocol);
@@ -93,7 +93,7 @@ impl<'a> Grid<'a> {
         }
     }
 
-    fn row(&self, pair: &Pair<'_>, surface: &Surface) -> Vec<Cell> {
+    fn row(&self, pair: &PairResults<'_>, surface: &Surface) -> Vec<Cell> {
         let symbols = surface.symbols();
         let mark = |port| match pair.tries.get(port).map(|one| &one.result) {
             None => Cell::from(""),
@@ -105,7 +105,7 @@ impl<'a> Grid<'a> {
             None => Cell::from(""),
             Some(PathMtu { bytes: None, .. }) => Cell::new("none", Tone::Bad),
             Some(mtu @ PathMtu { bytes: Some(bytes), interface, .. }) => match mtu.loss() {
-                Some(severity) => Cell::new(format!("{bytes} of {interface}"), tone(severity)),
+                Some(severity) => Cell::new(format!("{bytes} of {interface}"), style(severity).tone),
                 None => Cell::from(bytes.to_string()),
             },
         };
@@ -114,7 +114,7 @@ impl<'a> Grid<'a> {
     }
 
     /// Why ports are not open. Each cause appears once, with the ports and pairs that share it.
-    fn causes(&self, shown: &[&Pair<'_>], surface: &Surface) -> Vec<String> {
+    fn causes(&self, shown: &[&PairResults<'_>], surface: &Surface) -> Vec<String> {
         let mut causes: Vec<(&str, Vec<String>)> = Vec::new();
         for one in shown.iter().flat_map(|pair| self.ports.iter().filter_map(|port| pair.tries.get(port))) {
             let (TryResult::Blocked(cause) | TryResult::Untried(cause)) = &one.result else { continue };
@@ -144,7 +144,7 @@ impl<'a> Grid<'a> {
     }
 }
 
-impl Pair<'_> {
+impl PairResults<'_> {
     /// Whether every port that was tried is open, and large packets arrive.
     pub(super) fn is_clear(&self) -> bool {
         let is_lossy = self.mtu.is_some_and(|mtu| mtu.loss().is_some());

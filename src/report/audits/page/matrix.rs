@@ -1,14 +1,15 @@
 //! Every check on every node at a glance.
 
-use std::collections::HashMap;
+use std::collections::HashSet;
 
 use serde::Serialize;
 
-use super::parts::{LOST, Sign, Whom, sign, whom};
-use crate::audit::{Check, Family, Report};
+use super::parts::{LOST, Sign, Subject, sign, whom};
+use crate::audit::{Check, Report};
 use crate::cluster::Severity;
 use crate::inventory::model::NodeName;
 use crate::report::audits::findings::Grouped;
+use crate::rules::grouped;
 
 /// If there are more columns than this, their headings are vertical.
 const LEVEL: usize = 10;
@@ -16,34 +17,34 @@ const LEVEL: usize = 10;
 /// Checks by nodes.
 #[derive(Debug, Serialize)]
 pub(super) struct Matrix {
-    columns: Vec<Column>,
+    columns: Vec<MatrixColumn>,
     upright: bool,
     families: Vec<MatrixFamily>,
 }
 
 #[derive(Debug, Serialize)]
-struct Column {
-    whom: Whom,
+struct MatrixColumn {
+    whom: Subject,
     lost: bool,
 }
 
 #[derive(Debug, Serialize)]
 struct MatrixFamily {
     title: &'static str,
-    rows: Vec<Row>,
+    rows: Vec<MatrixRow>,
 }
 
 #[derive(Debug, Serialize)]
-struct Row {
+struct MatrixRow {
     check: String,
     title: String,
     /// The CSS class of the worst finding in the row.
     class: &'static str,
-    cells: Vec<Cell>,
+    cells: Vec<MatrixCell>,
 }
 
 #[derive(Debug, Serialize)]
-struct Cell {
+struct MatrixCell {
     key: String,
     /// None if the check does not apply, or the node was not reached.
     sign: Option<Sign>,
@@ -62,18 +63,16 @@ impl Matrix {
             cluster.then_some(None).into_iter().chain(report.nodes.iter().map(|node| Some(&node.name)));
         let names: Vec<Option<&NodeName>> = names.collect();
         let columns: Vec<_> = names.iter().map(|name| column(report, *name)).collect();
-        let mut cells: HashMap<(&str, Option<&NodeName>), Vec<usize>> = HashMap::new();
-        for (number, finding) in found.iter().enumerate() {
-            let whom = finding.nodes.iter().map(Some).chain(finding.nodes.is_empty().then_some(None));
-            whom.for_each(|node| cells.entry((finding.check, node)).or_default().push(number));
-        }
+        let cells = grouped(found.iter().enumerate().flat_map(|(number, finding)| {
+            finding.subjects().map(move |node| ((finding.check, node), number))
+        }));
         let row = |id: &str| {
-            let cell = |(name, column): (&Option<&NodeName>, &Column)| {
+            let cell = |(name, column): (&Option<&NodeName>, &MatrixColumn)| {
                 cell(column, id, cells.get(&(id, *name)).map_or(&[][..], Vec::as_slice), found)
             };
             let worst =
                 found.iter().filter(|finding| finding.check == id).map(|finding| finding.severity).min();
-            Row {
+            MatrixRow {
                 check: id.to_owned(),
                 title: checks.iter().find(|check| check.id == id).map_or(id, |check| check.title).to_owned(),
                 class: sign(worst.unwrap_or(Severity::Ok)).class,
@@ -87,14 +86,14 @@ impl Matrix {
     }
 }
 
-fn column(report: &Report, name: Option<&NodeName>) -> Column {
-    match name {
-        None => Column { whom: Whom { key: "c".to_owned(), name: "cluster".to_owned() }, lost: false },
-        Some(name) => Column { whom: whom(report, name), lost: report.unreachable.contains_key(name) },
+fn column(report: &Report, name: Option<&NodeName>) -> MatrixColumn {
+    MatrixColumn {
+        whom: whom(report, name),
+        lost: name.is_some_and(|name| report.unreachable.contains_key(name)),
     }
 }
 
-fn cell(column: &Column, id: &str, numbers: &[usize], found: &[Grouped<'_>]) -> Cell {
+fn cell(column: &MatrixColumn, id: &str, numbers: &[usize], found: &[Grouped<'_>]) -> MatrixCell {
     let worst = numbers.iter().min_by_key(|number| found[**number].severity).copied();
     let name = &column.whom.name;
     let told = match worst {
@@ -102,7 +101,7 @@ fn cell(column: &Column, id: &str, numbers: &[usize], found: &[Grouped<'_>]) -> 
         None if column.lost => format!("{name}: {}", LOST.word),
         None => format!("{name}, {id}: does not apply"),
     };
-    Cell {
+    MatrixCell {
         key: column.whom.key.clone(),
         sign: worst.map(|worst| sign(found[worst].severity)),
         lost: column.lost,
@@ -114,17 +113,11 @@ fn cell(column: &Column, id: &str, numbers: &[usize], found: &[Grouped<'_>]) -> 
 
 /// The checks with findings, by family and in the order of all checks. Checks that skep does not know come last.
 fn by_family<'a>(found: &[Grouped<'a>], checks: &[&'a Check]) -> Vec<(&'static str, Vec<&'a str>)> {
-    let mut families: Vec<(Option<Family>, Vec<&str>)> = Vec::new();
-    let mut add = |family, id| match families.iter_mut().find(|(known, _)| *known == family) {
-        Some((_, ids)) if ids.contains(&id) => {}
-        Some((_, ids)) => ids.push(id),
-        None => families.push((family, vec![id])),
-    };
-    for check in checks.iter().filter(|check| found.iter().any(|finding| finding.check == check.id)) {
-        add(Some(check.family), check.id);
-    }
-    for finding in found.iter().filter(|finding| checks.iter().all(|check| check.id != finding.check)) {
-        add(None, finding.check);
-    }
-    families.into_iter().map(|(family, ids)| (family.map_or("Other checks", Family::title), ids)).collect()
+    let known = checks.iter().filter(|check| found.iter().any(|finding| finding.check == check.id));
+    let known = grouped(known.map(|check| (check.family, check.id)));
+    let mut others: Vec<_> = found.iter().map(|finding| finding.check).collect();
+    let mut listed: HashSet<_> = checks.iter().map(|check| check.id).collect();
+    others.retain(|id| listed.insert(id));
+    let others = (!others.is_empty()).then_some(("Other checks", others));
+    known.into_iter().map(|(family, ids)| (family.title(), ids)).chain(others).collect()
 }

@@ -9,7 +9,7 @@ use crate::audit::{Protocol, Reach, Report, Try, TryResult};
 use crate::cluster::Severity;
 use crate::inventory::model::NodeName;
 use crate::report::audits::findings::Grouped;
-use crate::report::audits::ports::{Grid, Pair};
+use crate::report::audits::ports::{Grid, PairResults};
 
 /// If there are more nodes than this, only nodes with a problem are shown.
 const MANY: usize = 40;
@@ -21,7 +21,7 @@ type Findings<'a> = HashMap<(&'a str, &'a str), usize>;
 
 /// Ports and packet sizes.
 #[derive(Debug, Serialize)]
-pub(super) struct Network {
+pub(super) struct PortTables {
     tables: Vec<PortTable>,
     /// The number of nodes that are left out because they have no problem.
     left_out: usize,
@@ -55,7 +55,7 @@ struct PortCell {
     finding: Option<usize>,
 }
 
-impl Network {
+impl PortTables {
     pub(super) fn of(report: &Report, reach: &Reach, found: &[Grouped<'_>]) -> Self {
         let findings = by_way(found);
         let grid = Grid::of(report, reach);
@@ -68,7 +68,7 @@ impl Network {
             let bad: Vec<_> = grid.pairs.iter().filter(|pair| !pair.is_clear()).collect();
             nodes.retain(|name| bad.iter().any(|pair| pair.from == *name || pair.to == *name));
         }
-        let table = |(name, purpose), cell: &dyn Fn(&Pair<'_>) -> PortCell| {
+        let table = |(name, purpose), cell: &dyn Fn(&PairResults<'_>) -> PortCell| {
             let cells = |from: &NodeName| {
                 let cell = |to: &&NodeName| {
                     pairs.get(&(from, *to)).map_or_else(|| empty(from == *to), |pair| cell(pair))
@@ -107,8 +107,7 @@ impl Network {
 fn purpose(port: (u16, Protocol)) -> &'static str {
     match port {
         (2377, Protocol::Tcp) => "joining, and communication between managers",
-        (7946, Protocol::Tcp) => "communication between nodes",
-        (7946, Protocol::Udp) => "communication between nodes",
+        (7946, _) => "communication between nodes",
         (4789, Protocol::Udp) => "overlay networks",
         // All other ports that are tried are those of NFS servers: 2049, or the port in `mount.options`.
         (_, Protocol::Tcp) => "NFS",
@@ -132,7 +131,7 @@ fn by_way<'a>(found: &'a [Grouped<'_>]) -> Findings<'a> {
     ways.rev().collect()
 }
 
-fn of_port(pair: &Pair<'_>, port: (u16, Protocol), findings: &Findings<'_>) -> PortCell {
+fn of_port(pair: &PairResults<'_>, port: (u16, Protocol), findings: &Findings<'_>) -> PortCell {
     let Some(one) = pair.tries.get(&port) else { return empty(false) };
     let way = format!("{} to {} at {}", one.from, one.to, one.address);
     let (class, text, told) = match &one.result {
@@ -149,7 +148,7 @@ fn finding_of(one: &Try, findings: &Findings<'_>) -> Option<usize> {
     not_open.then(|| findings.get(&("ports", one.way().as_str())).copied()).flatten()
 }
 
-fn of_mtu(pair: &Pair<'_>, findings: &Findings<'_>) -> PortCell {
+fn of_mtu(pair: &PairResults<'_>, findings: &Findings<'_>) -> PortCell {
     let Some(mtu) = pair.mtu else { return empty(false) };
     let way = format!("{} to {}", mtu.from, mtu.to);
     let (loss, interface) = (mtu.loss(), mtu.interface);
@@ -204,7 +203,7 @@ mod tests {
         };
         let verdicts = [said("ports"), said("mtu")].concat();
         let found = merged(&verdicts);
-        let network = Network::of(&sample(), &reach, &found);
+        let network = PortTables::of(&sample(), &reach, &found);
         let mut problems = Vec::new();
         for table in &network.tables {
             for (row, cell) in table.rows.iter().flat_map(|row| row.cells.iter().map(move |cell| (row, cell)))

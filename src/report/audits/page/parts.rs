@@ -2,12 +2,11 @@
 
 use serde::Serialize;
 
-use super::key;
 use crate::audit::{Check, Report};
 use crate::cluster::{Evidence, Severity};
 use crate::inventory::model::NodeName;
 use crate::report::audits::findings::{Detail, Grouped};
-use crate::report::audits::word;
+use crate::report::audits::{Style, style};
 use crate::report::errors::quoted;
 
 /// The sign of a severity. Signs do not differ by colour alone.
@@ -25,14 +24,8 @@ pub(super) struct Sign {
 pub(super) const LOST: Sign = Sign { class: "lost", glyph: "\u{2205}", word: "not reached" };
 
 pub(super) fn sign(severity: Severity) -> Sign {
-    let (class, glyph) = match severity {
-        Severity::Error => ("error", "\u{2715}"),
-        Severity::Warning => ("warning", "!"),
-        Severity::Unknown => ("unknown", "?"),
-        Severity::Note => ("note", "i"),
-        Severity::Ok => ("ok", "\u{2713}"),
-    };
-    Sign { class, glyph, word: word(severity) }
+    let Style { word, glyph, .. } = style(severity);
+    Sign { class: word, glyph, word }
 }
 
 /// The sign of the worst finding about a node.
@@ -71,7 +64,7 @@ pub(super) fn spans(text: &str) -> Vec<Span> {
 
 /// A node, or the cluster as a whole, with its key in the page's filter.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub(super) struct Whom {
+pub(super) struct Subject {
     pub(super) key: String,
     pub(super) name: String,
 }
@@ -89,14 +82,14 @@ pub(super) struct PageFinding {
     number: usize,
     sign: Sign,
     check: String,
-    title: String,
-    nodes: Vec<Whom>,
+
+    nodes: Vec<Subject>,
     /// The keys of the nodes in the filter, separated by spaces.
     keys: String,
     message: Vec<Span>,
-    evidence: Vec<PageDetail<Seen>>,
+    evidence: Vec<PageDetail<Evidence>>,
     remedy: Vec<PageDetail<Remedy>>,
-    why: String,
+    why: &'static str,
 }
 
 /// Evidence or fixes for some of the nodes.
@@ -108,12 +101,6 @@ struct PageDetail<T> {
 }
 
 #[derive(Serialize)]
-struct Seen {
-    place: String,
-    text: String,
-}
-
-#[derive(Serialize)]
 struct Remedy {
     spans: Vec<Span>,
     /// The text for the copy button: the commands, or the whole text if it has none.
@@ -122,28 +109,19 @@ struct Remedy {
 
 impl PageFinding {
     pub(super) fn of(report: &Report, number: usize, finding: &Grouped<'_>, checks: &[&Check]) -> Self {
-        let check = checks.iter().find(|check| check.id == finding.check);
-        let nodes: Vec<_> = match finding.nodes.is_empty() {
-            true => vec![Whom { key: "c".to_owned(), name: "cluster".to_owned() }],
-            false => finding.nodes.iter().map(|name| whom(report, name)).collect(),
-        };
+        let check = checks.iter().find(|check| check.id == finding.check && finding.severity != Severity::Ok);
+        let nodes: Vec<_> = finding.subjects().map(|name| whom(report, name)).collect();
         Self {
             number,
             sign: sign(finding.severity),
             check: finding.check.to_owned(),
-            title: check.map_or_else(String::new, |check| check.title.to_owned()),
+
             keys: nodes.iter().map(|node| node.key.as_str()).collect::<Vec<_>>().join(" "),
             nodes,
             message: spans(finding.message),
-            evidence: finding.evidence.iter().map(|said| PageDetail::of(said, seen)).collect(),
-            remedy: finding
-                .remedy
-                .iter()
-                .map(|said| PageDetail::of(said, |text: &String| remedy(text)))
-                .collect(),
-            why: check
-                .filter(|_| finding.severity != Severity::Ok)
-                .map_or_else(String::new, |check| check.explanation.to_owned()),
+            evidence: finding.evidence.iter().map(|said| PageDetail::of(said, Evidence::clone)).collect(),
+            remedy: finding.remedy.iter().map(|said| PageDetail::of(said, |text| remedy(text))).collect(),
+            why: check.map_or("", |check| check.explanation),
         }
     }
 }
@@ -155,10 +133,6 @@ impl<T> PageDetail<T> {
     }
 }
 
-fn seen(evidence: &Evidence) -> Seen {
-    Seen { place: evidence.place.clone(), text: evidence.text.clone() }
-}
-
 fn remedy(text: &str) -> Remedy {
     let spans = spans(text);
     let commands: Vec<_> = spans.iter().filter(|span| span.code).map(|span| span.text.as_str()).collect();
@@ -166,8 +140,9 @@ fn remedy(text: &str) -> Remedy {
     Remedy { spans, copy }
 }
 
-/// A node with its key in the filter.
-pub(super) fn whom(report: &Report, name: &NodeName) -> Whom {
-    let key = key(report, name).map_or_else(|| "none".to_owned(), |key| key.to_string());
-    Whom { key, name: name.0.clone() }
+/// A node with its key in the filter. Without a name, the cluster as a whole.
+pub(super) fn whom(report: &Report, name: Option<&NodeName>) -> Subject {
+    let Some(name) = name else { return Subject { key: "c".to_owned(), name: "cluster".to_owned() } };
+    let key = report.nodes.iter().position(|node| node.name == *name);
+    Subject { key: key.map_or_else(|| "none".to_owned(), |key| key.to_string()), name: name.0.clone() }
 }

@@ -1,6 +1,7 @@
 use super::*;
 use crate::audit::{Family, TryResult};
 use crate::cluster::Evidence;
+use crate::inventory::model::NodeName;
 use crate::report::audits::tests::{day_before, sample};
 
 const OVERLAY: &Check = &Check {
@@ -97,9 +98,8 @@ fn an_audit_of_nothing_and_a_large_one_are_pages_too() {
 
     let mut report = sample();
     let one = report.nodes[1].clone();
-    report.nodes = (0..200)
-        .map(|n| crate::audit::AuditedNode { name: NodeName(format!("board-{n:03}")), ..one.clone() })
-        .collect();
+    report.nodes =
+        (0..200).map(|n| AuditedNode { name: NodeName(format!("board-{n:03}")), ..one.clone() }).collect();
     let bad = report.verdicts[0].clone();
     report.verdicts = report
         .nodes
