@@ -3,10 +3,11 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use serde_json::Value;
 use skep::apply::{Ending, Record};
 use skep::event::Event;
 use skep::plan::swarm::{SwarmAction, SwarmReceipt};
-use skep::plan::undo::What;
+use skep::plan::undo::PastAction;
 
 fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/journal")
@@ -45,8 +46,10 @@ fn what_was_done_is_known_with_what_was_there_before() {
     assert!(past_run.open.is_empty() && past_run.machines.len() == 2 && past_run.made_a_swarm());
     for done in &past_run.list {
         match &done.what {
-            What::Change(receipt) => assert!(receipt.undo().is_some_and(|change| change.key().is_some())),
-            What::Swarm(action, receipt) => assert!(receipt.is_some(), "{action:?}"),
+            PastAction::Change(receipt) => {
+                assert!(receipt.undo().is_some_and(|change| change.key().is_some()))
+            }
+            PastAction::Swarm(action, receipt) => assert!(receipt.is_some(), "{action:?}"),
         }
     }
     let keys = past_run.keys();
@@ -57,7 +60,7 @@ fn what_was_done_is_known_with_what_was_there_before() {
 fn an_undo_is_a_run_with_receipts_of_its_own() {
     let record = record("undo.jsonl");
     assert!(matches!(record.started(), Some(Event::Started { undoes: Some(_), .. })));
-    let left = |what: &What| matches!(what, What::Swarm(_, Some(SwarmReceipt::Left { .. })));
+    let left = |what: &PastAction| matches!(what, PastAction::Swarm(_, Some(SwarmReceipt::Left { .. })));
     let past_run = record.past_run();
     assert_eq!((record.ending(), past_run.list.len()), (Ending::Ok, 10));
     assert_eq!(past_run.list.iter().filter(|done| left(&done.what)).count(), 2);
@@ -67,8 +70,9 @@ fn an_undo_is_a_run_with_receipts_of_its_own() {
 fn an_older_journal_tells_the_steps_but_not_the_members() {
     let past_run = record("up-0.1-without-swarm.jsonl").past_run();
     assert_eq!((past_run.cluster.as_str(), past_run.list.len()), ("", 12));
-    let told =
-        |what: &What| matches!(what, What::Swarm(SwarmAction::Init { .. } | SwarmAction::Join { .. }, None));
+    let told = |what: &PastAction| {
+        matches!(what, PastAction::Swarm(SwarmAction::Init { .. } | SwarmAction::Join { .. }, None))
+    };
     assert_eq!(past_run.list.iter().filter(|done| told(&done.what)).count(), 2);
 }
 
@@ -87,4 +91,24 @@ fn a_journal_cut_anywhere_tells_what_came_before() {
     let middle = text.find("\"step_done\"").unwrap();
     let past_run = Record::parse("r1", &text[..middle]).past_run();
     assert_eq!(past_run.open.values().next().map(String::as_str), Some("write /etc/docker/daemon.json"));
+}
+
+#[test]
+fn old_plans_have_turns_and_are_written_as_the_same_steps() {
+    let steps = |event: &Value| -> Vec<(Value, Value, Value)> {
+        let of_phase = |phase: &Value| {
+            let step =
+                |step: &Value| (phase["name"].clone(), step["node"].clone(), step["action"]["swarm"].clone());
+            phase["steps"].as_array().unwrap().iter().map(step).collect::<Vec<_>>()
+        };
+        event["plan"]["phases"].as_array().unwrap().iter().flat_map(of_phase).collect()
+    };
+    let text = text("undo.jsonl");
+    let line = text.lines().find(|line| line.contains(r#""event":"planned""#)).unwrap();
+    let event: Event = serde_json::from_str(line).unwrap();
+    assert_eq!(steps(&serde_json::to_value(&event).unwrap()), steps(&serde_json::from_str(line).unwrap()));
+
+    let Event::Planned { plan } = event else { panic!("{event:?}") };
+    let alone: Vec<_> = plan.phases[0].steps.turns().iter().map(|turn| turn.node.clone()).collect();
+    assert_eq!(alone, [Some("n2".into()), Some("n1".into())]);
 }

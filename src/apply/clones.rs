@@ -4,6 +4,7 @@
 //! trusts both. So the next run can continue if this one is killed at any moment.
 
 use super::Executor;
+use super::recover::observe;
 use super::script::Script;
 use crate::fleet::{HostSession, SessionError};
 use crate::host::Fault;
@@ -24,14 +25,14 @@ impl Executor<'_> {
         match repair {
             Repair::MachineId { fingerprint } => {
                 let values = [("@FINGERPRINT@", fingerprint.as_str()), ("@MARK@", NEW_MACHINE_ID)];
-                self.run_script(node, "machine-id", MACHINE_ID, &values).await
+                self.script(node, &script("machine-id", MACHINE_ID, &values)).await
             }
             Repair::Hostname(change) => self.change(node, change).await.map(drop),
             Repair::HostKeys => self.host_keys(node).await,
             Repair::Engine { root, member } => {
                 let member = member.as_ref().map_or("", |member| &member.id);
                 let values = [("@ROOT@", root.as_str()), ("@MEMBER@", member)];
-                self.run_script(node, "engine", ENGINE, &values).await
+                self.script(node, &script("engine", ENGINE, &values)).await
             }
         }
     }
@@ -39,37 +40,28 @@ impl Executor<'_> {
     async fn host_keys(&self, node: &NodeName) -> Result<(), Fault> {
         let session = self.session(node)?;
         let keys = [("@KEYS@", KEYS)];
-        self.run_script(node, "make-keys", MAKE_KEYS, &keys).await?;
+        self.script(node, &script("make-keys", MAKE_KEYS, &keys)).await?;
         let (old, new) = (lines(session, "old").await?, lines(session, "new").await?);
         session.replace_host_keys(new.clone(), Vec::new()).await?;
-        self.run_script(node, "use-keys", USE_KEYS, &keys).await?;
+        self.script(node, &script("use-keys", USE_KEYS, &keys)).await?;
         session.replace_host_keys(new, old).await?;
-        self.run_script(node, "end-keys", "rm -rf @KEYS@; sync\n", &keys).await
-    }
-
-    async fn run_script(
-        &self,
-        node: &NodeName,
-        name: &str,
-        text: &str,
-        values: &[(&str, &str)],
-    ) -> Result<(), Fault> {
-        let help = "fix this on the host, then run `skep up --repair-clones` again to continue";
-        self.script(node, &Script { name, text, values, limit: LIMIT, help }).await
+        self.script(node, &script("end-keys", "rm -rf @KEYS@; sync\n", &keys)).await
     }
 }
 
 /// Reads one of the lists of keys (`old`, `new`) that the script `make-keys` leaves on the host.
 async fn lines(session: &HostSession, name: &str) -> Result<Vec<String>, Fault> {
-    let key = Key::File(format!("{KEYS}/{name}").into());
-    let survey = session.survey(vec![key.clone()]).await?;
-    match survey.observed.get(&key) {
-        Some(Ok(Observed::File(file::Observed::File(file::FileState { text: Some(text), .. })))) => {
+    match observe(session, Key::File(format!("{KEYS}/{name}").into())).await? {
+        Some(Observed::File(file::Observed::File(file::FileState { text: Some(text), .. }))) => {
             Ok(text.lines().map(str::to_owned).collect())
         }
-        Some(Err(fault)) => Err(fault.clone()),
         _ => Err(SessionError::Unexpected { node: session.node().to_string() }.into()),
     }
+}
+
+fn script<'a>(name: &'a str, text: &'a str, values: &'a [(&'a str, &'a str)]) -> Script<'a> {
+    let help = "fix this on the host, then run `skep up --repair-clones` again to continue";
+    Script { name, text, values, limit: LIMIT, help }
 }
 
 #[cfg(test)]

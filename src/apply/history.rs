@@ -12,7 +12,7 @@ use nix::fcntl::{Flock, FlockArg};
 
 use crate::event::{Event, Outcome, Summary};
 use crate::inventory::model::NodeName;
-use crate::plan::undo::{PastRun, PastStep, What};
+use crate::plan::undo::{PastAction, PastRun, PastStep};
 use crate::plan::{Action, PhaseName, Plan};
 
 /// The end of a journal's file name, after the run's ID.
@@ -214,9 +214,9 @@ impl Record {
                     let title = begun.remove(node);
                     let action = action_without_receipt(plan, *phase, *step);
                     let what = match (receipt, action) {
-                        (Some(receipt), _) => Some(What::Change(receipt.clone())),
+                        (Some(receipt), _) => Some(PastAction::Change(receipt.clone())),
                         (None, Some(Action::Swarm(action))) => {
-                            Some(What::Swarm(action.clone(), swarm.clone()))
+                            Some(PastAction::Swarm(action.clone(), swarm.clone()))
                         }
                         (None, Some(other)) => {
                             let title = title.map_or_else(|| other.describe().title, str::to_owned);
@@ -241,7 +241,7 @@ impl Record {
 fn action_without_receipt(plan: Option<&Plan>, phase: PhaseName, step: usize) -> Option<&Action> {
     // The plan of an undo may have two phases of the same name.
     let phases = plan?.phases.iter().filter(|found| found.name == phase);
-    let mut actions = phases.filter_map(|found| found.steps.get(step)).map(|step| &step.action);
+    let mut actions = phases.filter_map(|found| found.steps.iter().nth(step)).map(|step| &step.action);
     actions.find(|action| !matches!(action, Action::Change(_)))
 }
 

@@ -73,7 +73,7 @@ impl Journal {
         let Ok(text) = serde_json::to_string(event) else { return };
         // An undo needs the exact text of a receipt, so secrets are masked in all other events only.
         let line = if matches!(event, Event::StepDone { .. }) { text } else { masked(&text) } + "\n";
-        let mut file = self.file.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let mut file = super::locked(&self.file);
         let written = file.write_all(line.as_bytes());
         let lasting =
             matches!(event, Event::StepDone { .. } | Event::StepFailed { .. } | Event::Finished { .. });

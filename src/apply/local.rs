@@ -9,14 +9,13 @@ use crate::resource::{Progress, hook};
 /// Fails if the hook cannot be started, does not end in time, or ends with an exit code other than 0.
 pub(super) async fn run(
     hook: &hook::Change,
-    on_progress: impl FnMut(Progress) + Send + 'static,
+    mut report: impl FnMut(Progress) + Send + 'static,
 ) -> Result<(), Fault> {
-    let (hook, mut on_progress) = (hook.clone(), on_progress);
-    let what = hook.id.name.clone();
+    let (hook, what) = (hook.clone(), hook.id.name.clone());
     let done = tokio::task::spawn_blocking(move || {
         // On hosts, programs get a plain environment. On this computer, a hook needs the user's own programs.
         let own = ["PATH", "LC_ALL"].map(|name| (name, std::env::var(name).unwrap_or_default()));
-        hook::run_to_success(&hook, &Host::real(), &own, &mut on_progress)
+        hook::run_to_success(&hook, &Host::real(), &own, &mut report)
     });
     done.await.map_err(|error| Fault::new(what, error))?
 }

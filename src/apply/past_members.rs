@@ -6,7 +6,7 @@ use std::path::Path;
 use super::history::{Record, list};
 use crate::inventory::model::NodeName;
 use crate::plan::swarm::SwarmAction;
-use crate::plan::undo::{PastRun, What};
+use crate::plan::undo::{PastAction, PastRun};
 
 /// The nodes that were members of the swarm with this name after the last run from this computer. Journals that cannot
 /// be read are skipped.
@@ -31,7 +31,7 @@ fn runs_of(state: &Path, swarm: &str) -> (Vec<PastRun>, BTreeSet<String>) {
         let run = record.past_run();
         if names.contains(&run.cluster) {
             names.extend(run.list.iter().filter_map(|step| match &step.what {
-                What::Swarm(SwarmAction::Rename { from, .. }, _) => Some(from.clone()),
+                PastAction::Swarm(SwarmAction::Rename { from, .. }, _) => Some(from.clone()),
                 _ => None,
             }));
             runs.push(run);
@@ -43,7 +43,7 @@ fn runs_of(state: &Path, swarm: &str) -> (Vec<PastRun>, BTreeSet<String>) {
 /// Repeats what a run did to the members.
 fn follow(members: &mut BTreeSet<NodeName>, run: &PastRun) {
     for step in &run.list {
-        let What::Swarm(action, _) = &step.what else { continue };
+        let PastAction::Swarm(action, _) = &step.what else { continue };
         match action {
             SwarmAction::Leave { .. } | SwarmAction::Dissolve { .. } => drop(members.remove(&step.node)),
             SwarmAction::Remove { name, .. } => drop(members.remove(&NodeName(name.clone()))),
@@ -67,7 +67,7 @@ mod tests {
         let step = |node: &str, action| PastStep {
             node: node.into(),
             phase: PhaseName::Swarm,
-            what: What::Swarm(action, None),
+            what: PastAction::Swarm(action, None),
         };
         let join = || SwarmAction::Join { role: Role::Worker, advertise: [10, 0, 0, 2].into() };
         let remove = SwarmAction::Remove {

@@ -29,11 +29,8 @@ impl SwarmExecutor<'_> {
     pub(super) async fn managers_reach(&self, node: &NodeName, address: IpAddr) -> Result<(), Fault> {
         let Some(candidate) = self.sessions.get(node) else { return Ok(()) };
         let managers = self.managers.lock().await.clone();
-        let managers: Vec<&HostSession> = managers
-            .iter()
-            .filter(|manager| *manager != node)
-            .filter_map(|manager| self.sessions.get(manager).filter(|session| !session.is_away()))
-            .collect();
+        let others = managers.iter().filter(|name| *name != node).filter_map(|name| self.sessions.get(name));
+        let managers: Vec<&HostSession> = others.filter(|session| !session.is_away()).collect();
         if managers.is_empty() {
             return Ok(());
         }
@@ -56,10 +53,7 @@ impl SwarmExecutor<'_> {
         };
         let blocked = managers.iter().zip(&outcomes).filter(|(_, outcome)| blocked(outcome));
         let blocked: Vec<String> = blocked.map(|(manager, _)| manager.node().to_string()).collect();
-        match blocked.is_empty() {
-            true => Ok(()),
-            false => Err(unreached(node, address, &blocked.join(", "))),
-        }
+        if blocked.is_empty() { Ok(()) } else { Err(unreached(node, address, &blocked.join(", "))) }
     }
 
     /// Lets a node connect to the managers at `addresses` (`IP:port`). Fails if none of them accepts.
@@ -103,11 +97,8 @@ async fn has_seen(candidate: &HostSession, expected: usize) -> bool {
 }
 
 fn unreached(node: &NodeName, address: IpAddr, managers: &str) -> Fault {
-    Fault::new(
-        node,
-        format!("cannot become a manager: {managers} cannot connect to {address}, port {PORT}/tcp"),
-    )
-    .help(format!(
-        "open {PORT}/tcp for the managers in the packet filter of {node}, then run `skep up` again"
-    ))
+    let cause = format!("cannot become a manager: {managers} cannot connect to {address}, port {PORT}/tcp");
+    let help =
+        format!("open {PORT}/tcp for the managers in the packet filter of {node}, then run `skep up` again");
+    Fault::new(node, cause).help(help)
 }

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 use super::Executor;
+use super::recover::observe;
 use crate::fleet::{HostSession, SessionError};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
@@ -24,9 +25,8 @@ impl Executor<'_> {
         session.back().await?;
         let member = self.swarm.before_restart(node).await;
         let body = Body::apply(Change::Reboot(change.clone()), session.next_step());
-        let report =
-            |progress| (self.sink)(crate::event::Event::StepProgress { node: node.clone(), progress });
-        match session.request(body, report).await {
+
+        match session.request(body, self.reporter(node)).await {
             // The host may shut down before its answer arrives.
             Ok(Answer::Applied(_)) | Err(SessionError::Gone { .. }) => {}
             Ok(other) => return Err(session.unexpected(other).into()),
@@ -35,8 +35,7 @@ impl Executor<'_> {
         self.await_reboot(session, &change.boot_id).await?;
         if change.engine {
             self.swarm.await_engine(node).await;
-            self.through(node, async |again| self.swarm.await_back(node, member.as_deref(), again).await)
-                .await?;
+            self.await_member(node, member.as_deref()).await?;
         }
         Ok(Receipt::Reboot(change.clone()))
     }
@@ -58,11 +57,8 @@ impl Executor<'_> {
 }
 
 async fn boot_id(session: &HostSession) -> Result<String, SessionError> {
-    let key = Key::Reboot(());
-    let survey = session.survey(vec![key.clone()]).await?;
-    match survey.observed.get(&key) {
-        Some(Ok(Observed::Reboot(observed))) => Ok(observed.boot_id.clone()),
-        Some(Err(fault)) => Err(SessionError::Fault(Box::new(fault.clone()))),
+    match observe(session, Key::Reboot(())).await? {
+        Some(Observed::Reboot(observed)) => Ok(observed.boot_id),
         _ => Err(SessionError::Unexpected { node: session.node().to_string() }),
     }
 }

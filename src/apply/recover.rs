@@ -6,7 +6,7 @@ use crate::event::Event;
 use crate::fleet::{HostSession, SessionError};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
-use crate::resource::{Change, Receipt};
+use crate::resource::{Change, Key, Observed, Receipt};
 use crate::wire::{Answer, Body, Outcome};
 
 /// How often skep tries one step. If the connection is lost at the same step each time, the host has another problem.
@@ -28,8 +28,8 @@ impl Executor<'_> {
         for _ in 0..TRIES {
             let step = session.next_step();
             let body = Body::apply(change.clone(), step);
-            let report = |progress| (self.sink)(Event::StepProgress { node: node.clone(), progress });
-            match session.request(body, report).await {
+
+            match session.request(body, self.reporter(node)).await {
                 Ok(Answer::Applied(receipt)) => return Ok(Some(receipt)),
                 Ok(other) => return Err(session.unexpected(other).into()),
                 Err(SessionError::Gone { .. }) => {}
@@ -79,8 +79,11 @@ impl Executor<'_> {
 
     /// Looks at the changed resource itself, because the agent does not know how the step ended.
     async fn look(&self, session: &HostSession, change: &Change) -> Result<Recovery, SessionError> {
-        let node = session.node();
-        let stuck = |fault: Fault| SessionError::Fault(Box::new(fault));
+        let stuck = |why: &str| {
+            let cause = format!("the connection was lost during `{}`, and {why}", change.describe().title);
+            let help = "check it on the host, then run the same command again";
+            SessionError::Fault(Box::new(Fault::new(session.node(), cause).help(help)))
+        };
         // The host makes sure that a run never starts a hook twice.
         if matches!(change, Change::Hook(_)) {
             self.resumed(session, "connected again; asking the host how the hook ended");
@@ -90,15 +93,10 @@ impl Executor<'_> {
             // Such a change leaves nothing to look at, and is safe to repeat.
             None => true,
             Some(key) => {
-                let survey = session.survey(vec![key.clone()]).await?;
-                let observed = match survey.observed.get(&key) {
-                    Some(Ok(observed)) => observed,
-                    Some(Err(fault)) => return Err(stuck(fault.clone())),
-                    None => return Err(stuck(unknown(node, change))),
-                };
-                let rest = change.rest(observed);
+                let unknown = || stuck("skep does not know how far it got");
+                let rest = change.rest(&observe(session, key).await?.ok_or_else(unknown)?);
                 if !rest.foreign.is_empty() {
-                    return Err(stuck(meddled(node, change, &rest.foreign)));
+                    return Err(stuck(&format!("somebody else made changes: {}", rest.foreign.join("; "))));
                 }
                 rest.change.is_some()
             }
@@ -132,23 +130,10 @@ impl Executor<'_> {
     }
 }
 
-fn unknown(node: &NodeName, change: &Change) -> Fault {
-    let title = change.describe().title;
-    Fault::new(
-        node,
-        format!("the connection was lost during `{title}`, and skep does not know how far it got"),
-    )
-    .help("check it on the host, then run the same command again")
-}
-
-fn meddled(node: &NodeName, change: &Change, foreign: &[String]) -> Fault {
-    let title = change.describe().title;
-    let what = foreign.join("; ");
-    Fault::new(
-        node,
-        format!("the connection was lost during `{title}`, and somebody else made changes: {what}"),
-    )
-    .help("check it on the host, then run the same command again")
+/// Reads the state of one resource. None if the agent does not report it.
+pub(super) async fn observe(session: &HostSession, key: Key) -> Result<Option<Observed>, SessionError> {
+    let observed = session.survey(vec![key.clone()]).await?.observed.remove(&key);
+    observed.transpose().map_err(|fault| SessionError::Fault(Box::new(fault)))
 }
 
 fn lost_each_time(node: &NodeName) -> Fault {

@@ -1,7 +1,6 @@
 //! Restarts the engine of a member that the managers do not hear from.
 
 use super::Executor;
-use super::swarm::stuck;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::resource::{Change, daemon};
@@ -13,10 +12,10 @@ impl Executor<'_> {
     pub(super) async fn restart_engine(&self, node: &NodeName, node_id: &str) -> Result<(), Fault> {
         let is_ready_again = async |again| {
             let (_, manager) = self.swarm.manager(node, again).await?;
-            if manager.sees_ready(node_id).await.map_err(|error| stuck(node, error))? {
+            if manager.sees_ready(node_id).await? {
                 return Ok(true);
             }
-            let addresses = manager.manager_addresses().await.map_err(|error| stuck(node, error))?;
+            let addresses = manager.manager_addresses().await?;
             self.swarm.reaches_a_manager(node, &addresses).await?;
             Ok(false)
         };
@@ -25,7 +24,6 @@ impl Executor<'_> {
         }
         self.swarm.before_restart(node).await;
         self.change(node, &Change::Daemon(daemon::Change::restart())).await?;
-        let back = async |again| self.swarm.await_back(node, Some(node_id), again).await;
-        self.through(node, back).await
+        self.await_member(node, Some(node_id)).await
     }
 }

@@ -56,9 +56,9 @@ impl Manager {
     pub async fn observe(&self) -> Result<Observed, Error> {
         let networks = format!("/networks?filters={}", query(r#"{"scope":["swarm"]}"#));
         let mut observed = Observed {
-            networks: self.list("list the networks", &networks).await?,
-            configs: self.list("list the configs", "/configs").await?,
-            secrets: self.list("list the secrets", "/secrets").await?,
+            networks: self.api.list("list the networks", &networks).await?,
+            configs: self.api.list("list the configs", "/configs").await?,
+            secrets: self.api.list("list the secrets", "/secrets").await?,
             ..self.running().await?
         };
         let unlisted = self.unlisted_networks(&observed).await?;
@@ -69,13 +69,11 @@ impl Manager {
     /// Reads the networks that every node has by default, such as `host`. Services refer to them by ID, but the swarm
     /// does not list them.
     async fn unlisted_networks(&self, observed: &Observed) -> Result<Vec<Value>, Error> {
-        let networks = |service: &'_ Value| {
-            let networks =
-                service["Spec"]["TaskTemplate"]["Networks"].as_array().cloned().unwrap_or_default();
-            networks.into_iter().filter_map(|network| network["Target"].as_str().map(str::to_owned))
-        };
-        let targets: BTreeSet<String> = observed.services.iter().flat_map(networks).collect();
-        let is_listed = |id: &String| observed.networks.iter().any(|network| network["Id"] == id.as_str());
+        let lists =
+            observed.services.iter().filter_map(|one| one["Spec"]["TaskTemplate"]["Networks"].as_array());
+        let targets: BTreeSet<&str> =
+            lists.flatten().filter_map(|network| network["Target"].as_str()).collect();
+        let is_listed = |id: &str| observed.networks.iter().any(|network| network["Id"] == id);
         let mut unlisted = Vec::new();
         for id in targets.iter().filter(|id| !is_listed(id)) {
             match self.api.get("read a network", &format!("/networks/{}", query(id))).await {
@@ -93,9 +91,9 @@ impl Manager {
     /// As [`Manager::observe`].
     pub async fn running(&self) -> Result<Observed, Error> {
         Ok(Observed {
-            services: self.list("list the services", "/services").await?,
-            tasks: self.list("list the tasks", "/tasks").await?,
-            nodes: self.list("list the nodes", "/nodes").await?,
+            services: self.api.list("list the services", "/services").await?,
+            tasks: self.api.list("list the tasks", "/tasks").await?,
+            nodes: self.api.list("list the nodes", "/nodes").await?,
             at: jiff::Timestamp::now(),
             ..Observed::default()
         })
@@ -104,24 +102,13 @@ impl Manager {
     /// The same, and asks which tasks of these services are up to date. Tasks do not show all that this depends on.
     async fn look(&self, ids: &[&str]) -> Result<Observed, Error> {
         let mut observed = self.running().await?;
-        let ids: Vec<_> = observed
-            .services
-            .iter()
-            .map(|service| text(&service["ID"]))
-            .filter(|id| ids.contains(id))
-            .collect();
+        let known = observed.services.iter().map(|service| text(&service["ID"]));
+        let ids: Vec<_> = known.filter(|id| ids.contains(id)).collect();
         if !ids.is_empty() {
             let filters = query(&json!({ "service": ids, "_up-to-date": ["true"] }).to_string());
-            let current = self.list("list the tasks", &format!("/tasks?filters={filters}")).await?;
+            let current = self.api.list("list the tasks", &format!("/tasks?filters={filters}")).await?;
             observed.current = Some(current.iter().map(|task| text(&task["ID"]).to_owned()).collect());
         }
         Ok(observed)
-    }
-
-    async fn list(&self, doing: &'static str, path: &str) -> Result<Vec<Value>, Error> {
-        match self.api.get(doing, path).await? {
-            Value::Array(items) => Ok(items),
-            _ => Ok(Vec::new()),
-        }
     }
 }

@@ -5,7 +5,6 @@ use std::path::Path;
 
 use super::Executor;
 use super::script::Script;
-use super::swarm::{StepError, SwarmExecutor, stuck};
 use crate::engine::{OPTIONS_KEPT, forced_request};
 use crate::fleet::HostSession;
 use crate::host::Fault;
@@ -36,35 +35,33 @@ impl Executor<'_> {
     /// Copies the state of a manager into [`ARCHIVE`], and waits until the manager is back.
     pub(super) async fn save_state(&self, node: &NodeName, root: &Path) -> Result<(), Fault> {
         let member = self.swarm.before_restart(node).await;
-        self.stop_for(node, "copy the swarm", SAVE, &[("@ROOT@", root), ("@ARCHIVE@", ARCHIVE.as_ref())])
-            .await?;
-        self.through(node, async |again| self.swarm.await_back(node, member.as_deref(), again).await).await
+        let values = [("@ROOT@", &*root.to_string_lossy()), ("@ARCHIVE@", ARCHIVE)];
+        self.stop_for(node, "copy the swarm", SAVE, &values).await?;
+        self.await_member(node, member.as_deref()).await
     }
 
     /// Makes an old manager forget its swarm. Its state stays beside the old place.
     pub(super) async fn set_aside(&self, node: &NodeName, root: &Path) -> Result<(), Fault> {
-        self.stop_for(node, "set the old swarm aside", SET_ASIDE, &[("@ROOT@", root)]).await
+        self.stop_for(node, "set the old swarm aside", SET_ASIDE, &[("@ROOT@", &root.to_string_lossy())])
+            .await
     }
 
     /// Starts a swarm with this node as its only manager.
     pub(super) async fn revive(
         &self,
         node: &NodeName,
-        files: &StateFiles<'_>,
+        StateFiles { root, from_backup, locked }: StateFiles<'_>,
         advertise: IpAddr,
     ) -> Result<(), Fault> {
-        let archive = if files.from_backup { ARCHIVE } else { "" };
-        let key = if files.locked { NODE_KEY } else { "" };
-        let request = forced_request(advertise);
         let values = [
-            ("@ROOT@", files.root),
-            ("@ARCHIVE@", archive.as_ref()),
-            ("@KEY@", key.as_ref()),
-            ("@REQUEST@", request.as_ref()),
-            ("@KEPT@", OPTIONS_KEPT.as_ref()),
+            ("@ROOT@", &*root.to_string_lossy()),
+            ("@ARCHIVE@", if from_backup { ARCHIVE } else { "" }),
+            ("@KEY@", if locked { NODE_KEY } else { "" }),
+            ("@REQUEST@", &forced_request(advertise)),
+            ("@KEPT@", OPTIONS_KEPT),
         ];
         self.stop_for(node, "start the swarm again", REVIVE, &values).await?;
-        self.through(node, async |_| self.swarm.lead_alone(node, advertise).await).await
+        self.on_node(node, async |at| at.lead_alone(advertise).await).await
     }
 
     /// Runs a script that stops the engine and starts it again, then waits for the engine.
@@ -73,31 +70,12 @@ impl Executor<'_> {
         node: &NodeName,
         name: &str,
         text: &str,
-        values: &[(&str, &Path)],
+        values: &[(&str, &str)],
     ) -> Result<(), Fault> {
-        let values: Vec<(&str, std::borrow::Cow<'_, str>)> =
-            values.iter().map(|(name, value)| (*name, value.to_string_lossy())).collect();
-        let values: Vec<(&str, &str)> = values.iter().map(|(name, value)| (*name, value.as_ref())).collect();
         let help = "look at `journalctl -u docker -e` there, then run the same command again";
         // A slow card may need minutes for a large state.
-        self.script(node, &Script { name, text, values: &values, limit: 900, help }).await?;
+        self.script(node, &Script { name, text, values, limit: 900, help }).await?;
         self.swarm.await_engine(node).await;
-        Ok(())
-    }
-}
-
-impl SwarmExecutor<'_> {
-    /// Makes sure that a node leads the swarm as its only manager. This may be done already, if the connection was lost
-    /// after it.
-    pub(super) async fn lead_alone(&self, node: &NodeName, advertise: IpAddr) -> Result<(), StepError> {
-        let own = self.engine(node).await?;
-        let led = async {
-            if own.manages().await?.is_none() {
-                own.recover(advertise).await?;
-            }
-            own.manages().await
-        };
-        *self.ours.lock().await = led.await.map_err(|error| stuck(node, error))?;
         Ok(())
     }
 }

@@ -1,21 +1,17 @@
 //! Lets the user stop a run.
 
+use std::pin::pin;
 use std::sync::Arc;
 
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use futures_util::future::select;
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
 use crate::event::{Event, Sink};
 
 /// Whether the user asked to stop. Cheap to clone.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Stop(Arc<watch::Sender<bool>>);
-
-impl Default for Stop {
-    fn default() -> Self {
-        Self(Arc::new(watch::Sender::new(false)))
-    }
-}
 
 impl Stop {
     /// Whether no further step should begin.
@@ -38,10 +34,12 @@ impl Stop {
     /// others. The second signal ends the process at once with `code`; the agents still finish their current steps.
     pub fn on_signals(&self, sink: Sink, code: i32) {
         let stop = self.clone();
-        let Ok(mut signals) = Signals::new() else { return };
+        // Both streams stay open, so a second signal that follows quickly is not lost.
+        let Ok(mut interrupt) = signal(SignalKind::interrupt()) else { return };
+        let Ok(mut terminate) = signal(SignalKind::terminate()) else { return };
         tokio::spawn(async move {
             loop {
-                signals.next().await;
+                select(pin!(interrupt.recv()), pin!(terminate.recv())).await;
                 if stop.is_asked() {
                     std::process::exit(code);
                 }
@@ -49,24 +47,5 @@ impl Stop {
                 sink(Event::Stopping);
             }
         });
-    }
-}
-
-/// The signals that ask to stop. Both streams stay open, so a second signal that follows quickly is not lost.
-struct Signals {
-    interrupt: Signal,
-    terminate: Signal,
-}
-
-impl Signals {
-    fn new() -> std::io::Result<Self> {
-        Ok(Self { interrupt: signal(SignalKind::interrupt())?, terminate: signal(SignalKind::terminate())? })
-    }
-
-    async fn next(&mut self) {
-        tokio::select! {
-            _ = self.interrupt.recv() => (),
-            _ = self.terminate.recv() => (),
-        }
     }
 }

@@ -4,7 +4,8 @@ use futures_util::future::join_all;
 
 use super::Executor;
 use super::recover::TRIES;
-use super::swarm::StepError;
+use super::swarm::Attempt;
+use crate::engine;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 
@@ -20,14 +21,13 @@ impl Executor<'_> {
         // The agent answers only while this run holds the run lock. An engine would also obey a run that has lost it.
         session.probe().await;
         self.back(session).await?;
-        let mut again = false;
         let mut tried = 0;
         loop {
             tried += 1;
             let marks: Vec<_> = self.sessions.values().map(|session| (session, session.mark())).collect();
-            let StepError { fault, broken } = match act(again).await {
+            let (fault, broken) = match act(tried > 1).await {
                 Ok(done) => return Ok(done),
-                Err(stuck) => stuck,
+                Err(error) => error.on(node),
             };
             if tried == TRIES {
                 return Err(fault);
@@ -42,7 +42,61 @@ impl Executor<'_> {
             self.back(session).await?;
             self.resumed(session, "connected again; checking how far the step got");
             self.swarm.await_engine(node).await;
-            again = true;
         }
+    }
+
+    /// Like [`Self::through`], with the node's own engine.
+    pub(super) async fn on_node<T>(
+        &self,
+        node: &NodeName,
+        act: impl AsyncFn(Attempt<'_>) -> Result<T, StepError>,
+    ) -> Result<T, Fault> {
+        let swarm = &self.swarm;
+        let attempt =
+            async |again| act(Attempt { swarm, node, own: &*swarm.engine(node).await?, again }).await;
+        Box::pin(self.through(node, attempt)).await
+    }
+}
+
+/// Why a step failed.
+
+pub(super) enum StepError {
+    /// An engine did not do what the step asked for its node.
+    Engine(engine::Error),
+    Failed(Fault),
+    /// A connection broke, so skep does not know what was done.
+    Broken(Fault),
+}
+
+impl StepError {
+    /// The fault for a step on this node, and whether a connection broke.
+    pub(super) fn on(self, node: &NodeName) -> (Fault, bool) {
+        match self {
+            Self::Engine(error) => {
+                let help = error.help().map(str::to_owned);
+                (Fault { help, ..Fault::new(format!("{node}'s engine"), &error) }, error.is_relay())
+            }
+            Self::Failed(fault) => (fault, false),
+            Self::Broken(fault) => (fault, true),
+        }
+    }
+
+    /// The error of this node's engine, with other help if there is any.
+    pub(super) fn of(node: &NodeName, error: engine::Error, help: Option<String>) -> Self {
+        let (fault, broken) = Self::Engine(error).on(node);
+        let fault = Fault { help: help.or(fault.help), ..fault };
+        if broken { Self::Broken(fault) } else { Self::Failed(fault) }
+    }
+}
+
+impl From<Fault> for StepError {
+    fn from(fault: Fault) -> Self {
+        Self::Failed(fault)
+    }
+}
+
+impl From<engine::Error> for StepError {
+    fn from(error: engine::Error) -> Self {
+        Self::Engine(error)
     }
 }

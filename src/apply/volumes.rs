@@ -2,7 +2,8 @@
 
 use super::Executor;
 use super::script::Script;
-use super::swarm::stuck;
+use super::swarm::Attempt;
+use super::through::StepError;
 use crate::engine::Plugin;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
@@ -22,24 +23,22 @@ impl Executor<'_> {
     pub(super) async fn volumes(&self, node: &NodeName, action: &VolumeAction) -> Result<(), Fault> {
         match action {
             VolumeAction::Forget { names } => {
-                let forget = async |_| {
-                    let engine = self.swarm.engine(node).await?;
+                let forget = async |at: Attempt<'_>| {
                     for name in names {
-                        engine.api().remove_volume(name).await.map_err(|error| stuck(node, error))?;
+                        at.own.api().remove_volume(name).await?;
                     }
                     Ok(())
                 };
-                self.through(node, forget).await
+                self.on_node(node, forget).await
             }
             VolumeAction::Plugin { name, image, settings, rights, update } => {
                 let login = Logins::of_environment().to(&Image::read(image).registry);
                 let plugin = Plugin { name, image, settings, rights, update: *update };
-                let add = async |_| {
-                    let engine = self.swarm.engine(node).await?;
-                    let added = engine.api().add_plugin(&plugin, login.as_ref()).await;
-                    added.map_err(|error| stuck(node, error).help(PLUGIN_HELP.to_owned()))
+                let add = async |at: Attempt<'_>| {
+                    let added = at.own.api().add_plugin(&plugin, login.as_ref()).await;
+                    added.map_err(|error| StepError::of(node, error, Some(PLUGIN_HELP.to_owned())))
                 };
-                self.through(node, add).await
+                self.on_node(node, add).await
             }
             VolumeAction::Program { name, url, sha256, arguments, .. } => {
                 let [unit, first_use] = program::units(name, arguments);

@@ -16,8 +16,10 @@ use crate::run::members::Remains;
 use crate::run::options::Common;
 use crate::run::{candidates, exit, members, up};
 
+pub(super) use NodeCommand as Node;
+
 #[derive(Debug, Subcommand)]
-pub(super) enum Node {
+pub(super) enum NodeCommand {
     /// Add nodes to the inventory, then set them up
     #[command(
         after_help = "Examples:\n  skep node add pi@192.168.2.4\n  skep node add pi@192.168.2.4 pi@192.168.2.5 --role manager   from one manager to three"
@@ -41,7 +43,7 @@ pub(super) enum Node {
     )]
     Rm {
         #[command(flatten)]
-        nodes: Nodes,
+        nodes: NodeArgs,
         /// Also undo everything that skep did on these hosts
         #[arg(long)]
         purge: bool,
@@ -57,17 +59,17 @@ pub(super) enum Node {
     },
     /// Make nodes managers, in the inventory and in the swarm
     #[command(after_help = "Example:\n  skep node promote n2 n3   from one manager to three")]
-    Promote(Nodes),
+    Promote(NodeArgs),
     /// Make nodes workers, in the inventory and in the swarm
-    Demote(Nodes),
+    Demote(NodeArgs),
     /// Move the tasks of nodes to others, for example before you switch a node off
-    Drain(Nodes),
+    Drain(NodeArgs),
     /// Let drained nodes run tasks again
-    Activate(Nodes),
+    Activate(NodeArgs),
 }
 
 #[derive(Debug, Args)]
-pub(super) struct Nodes {
+pub(super) struct NodeArgs {
     /// Names of nodes in the inventory
     #[arg(required = true, value_name = "NODE", add = ArgValueCandidates::new(candidates::nodes))]
     nodes: Vec<NodeName>,
@@ -81,26 +83,27 @@ fn role(text: &str) -> Result<Role, String> {
     }
 }
 
-pub(super) async fn run(common: &Common, command: Node) -> Result<u8, Failure> {
+pub(super) async fn run(common: &Common, command: NodeCommand) -> Result<u8, Failure> {
     match command {
-        Node::Add { hosts, name, role } => add(common, hosts, name, role).await,
-        Node::Ls => super::status::run(common, &Default::default()).await,
-        Node::Rm { nodes: Nodes { nodes }, purge } => {
-            let remains = if purge { Remains::Foreign } else { Remains::All };
-            members::remove(common, &nodes, remains).await
+        NodeCommand::Add { hosts, name, role } => add(common, hosts, name, role).await,
+        NodeCommand::Ls => super::status::run(common, &Default::default()).await,
+        NodeCommand::Rm { nodes: NodeArgs { nodes }, purge } => {
+            members::remove(common, &nodes, if purge { Remains::Foreign } else { Remains::All }).await
         }
-        Node::Replace { node, host } => replace(common, node, host).await,
-        Node::Promote(Nodes { nodes }) => change_roles(common, nodes, Role::Manager).await,
-        Node::Demote(Nodes { nodes }) => change_roles(common, nodes, Role::Worker).await,
-        Node::Drain(Nodes { nodes }) => members::set_availability(common, &nodes, "drain").await,
-        Node::Activate(Nodes { nodes }) => members::set_availability(common, &nodes, "active").await,
+        NodeCommand::Replace { node, host } => replace(common, node, host).await,
+        NodeCommand::Promote(NodeArgs { nodes }) => change_roles(common, nodes, Role::Manager).await,
+        NodeCommand::Demote(NodeArgs { nodes }) => change_roles(common, nodes, Role::Worker).await,
+        NodeCommand::Drain(NodeArgs { nodes }) => members::set_availability(common, &nodes, "drain").await,
+        NodeCommand::Activate(NodeArgs { nodes }) => {
+            members::set_availability(common, &nodes, "active").await
+        }
     }
 }
 
 /// Adds nodes to the inventory, then sets them up.
 async fn add(common: &Common, hosts: Vec<HostArg>, name: Option<String>, role: Role) -> Result<u8, Failure> {
     if name.is_some() && hosts.len() > 1 {
-        let failure = Failure::new(exit::USAGE, "`--name` names one node, but there are several hosts");
+        let failure = Failure::usage("`--name` names one node, but there are several hosts");
         return Err(failure.help("leave it out: skep uses the next free names"));
     }
     let inventory = load_without_files(common)?;

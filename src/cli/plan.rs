@@ -2,15 +2,12 @@
 
 use clap::Args;
 
-use crate::apply::Accounts;
 use crate::event::Command;
-use crate::event::Event;
 use crate::plan;
-use crate::run::end::End;
 use crate::run::failure::Failure;
 use crate::run::inputs::{WholeInventory, choices};
 use crate::run::options::{Changing, Common};
-use crate::run::up::name_interrupted;
+use crate::run::workflow::Workflow;
 use crate::run::{Run, exit, managers, plugins, stack};
 
 #[derive(Debug, Default, Args)]
@@ -30,19 +27,16 @@ pub(super) async fn run(common: &Common, arguments: Plan) -> Result<u8, Failure>
         return Ok(code);
     }
     let run = Run::begin(common, &inventory, choices, Command::Plan, false)?;
-    let observation = run.observe(false).await?;
-    let mut plan = plan::make(&run.view(&observation));
-    name_interrupted(&run, &observation, &mut plan).await;
-    (run.sink)(Event::Planned { plan: plan.clone() });
-    let lacks_plugins = plugins::plan(&run, &observation).await.is_some();
-    let pending = stacks.plan(&run, &observation).await? || !plan.is_empty() || lacks_plugins;
-
-    let code = match () {
-        () if !plan.refusals.is_empty() => Some(exit::REFUSED),
-        () if !observation.unreachable.is_empty() => Some(exit::UNREACHABLE),
-        () if arguments.exit_code && pending => Some(exit::PENDING),
-        () => Some(exit::OK),
-    };
-    let end = End { unreachable: &observation.unreachable, accounts: &Accounts::new(), findings: &[], code };
-    Ok(run.finish(&end))
+    let mut flow = Workflow::open(run, false).await?;
+    let plan = flow.name_interrupted(plan::make(&flow.view())).await;
+    flow.show(&plan);
+    let plugins = plugins::plan(&flow).await.inspect(|plugins| flow.show(plugins));
+    let pending = stacks.plan(&flow.run, &flow.observation).await? || !plan.is_empty() || plugins.is_some();
+    flow.code = Some(match () {
+        () if !plan.refusals.is_empty() => exit::REFUSED,
+        () if !flow.observation.unreachable.is_empty() => exit::UNREACHABLE,
+        () if arguments.exit_code && pending => exit::PENDING,
+        () => exit::OK,
+    });
+    Ok(flow.finish())
 }

@@ -44,24 +44,19 @@ pub(super) fn run(common: &Common, arguments: &Runs) -> Result<u8, Failure> {
 
 impl From<FindRunError> for Failure {
     fn from(error: FindRunError) -> Self {
-        match error {
-            FindRunError::Folder { .. } => {
-                Self::new(exit::FAILED, error).help("check the folder's permissions")
-            }
-            FindRunError::Empty { .. } => {
-                Self::new(exit::USAGE, error).help("`skep up` starts the first one")
-            }
-            FindRunError::Unknown { .. } => Self::new(exit::USAGE, error).help("`skep runs` lists them"),
-            FindRunError::Ambiguous { .. } => Self::new(exit::USAGE, error).help("type more of its ID"),
-        }
+        let (code, help) = match error {
+            FindRunError::Folder { .. } => (exit::FAILED, "check the folder's permissions"),
+            FindRunError::Empty { .. } => (exit::USAGE, "`skep up` starts the first one"),
+            FindRunError::Unknown { .. } => (exit::USAGE, "`skep runs` lists them"),
+            FindRunError::Ambiguous { .. } => (exit::USAGE, "type more of its ID"),
+        };
+        Self::new(code, error).help(help)
     }
 }
 
 /// A run in the list.
 struct Row {
     record: Record,
-    /// The first event. None if the journal does not have it.
-    began: Option<Event>,
 }
 
 fn overview(common: &Common, number: usize) -> Result<u8, Failure> {
@@ -69,10 +64,7 @@ fn overview(common: &Common, number: usize) -> Result<u8, Failure> {
     let mut ids = list(&state_dir())?;
     let all = ids.len();
     ids.truncate(number);
-    let rows = ids.iter().map(|id| {
-        let record = undo::read(id)?;
-        Ok(Row { began: record.started().cloned(), record })
-    });
+    let rows = ids.iter().map(|id| Ok(Row { record: undo::read(id)? }));
     let rows = rows.collect::<Result<Vec<Row>, Failure>>()?;
     if common.json {
         rows.iter().for_each(|row| printer.result(&row.json().to_string()));
@@ -93,7 +85,7 @@ fn overview(common: &Common, number: usize) -> Result<u8, Failure> {
 
 impl Row {
     fn command(&self) -> String {
-        match &self.began {
+        match self.record.started() {
             Some(Event::Started { command, undoes: Some(undoes), .. }) => format!("{command} {undoes}"),
             Some(Event::Started { command, .. }) => command.to_string(),
             _ => String::new(),
@@ -107,7 +99,7 @@ impl Row {
     }
 
     fn cells(&self) -> Vec<Cell> {
-        let (cluster, nodes) = match &self.began {
+        let (cluster, nodes) = match self.record.started() {
             Some(Event::Started { cluster, nodes, .. }) => (cluster.as_str(), nodes.len()),
             _ => ("", 0),
         };
@@ -132,7 +124,8 @@ impl Row {
             "exit_code": self.record.summary().map(|summary| summary.exit_code),
             "changes": self.changes(),
         });
-        if let Some(Event::Started { command, nodes, inventory, cluster, undoes, version, .. }) = &self.began
+        if let Some(Event::Started { command, nodes, inventory, cluster, undoes, version, .. }) =
+            self.record.started()
         {
             row["command"] = json!(command);
             row["undoes"] = json!(undoes);
@@ -167,8 +160,7 @@ fn local(when: Timestamp) -> String {
 
 fn show(common: &Common, sought: &str) -> Result<u8, Failure> {
     let printer = common.printer();
-    let row = undo::read(&find(&state_dir(), sought)?)?;
-    let row = Row { began: row.started().cloned(), record: row };
+    let row = Row { record: undo::read(&find(&state_dir(), sought)?)? };
     if !common.json {
         printer.result(&row.heading());
     }
@@ -183,7 +175,7 @@ fn show(common: &Common, sought: &str) -> Result<u8, Failure> {
 impl Row {
     /// Which command ran, when, and how it ended.
     fn heading(&self) -> String {
-        let on = match &self.began {
+        let on = match self.record.started() {
             Some(Event::Started { cluster, inventory, .. }) if !cluster.is_empty() => {
                 format!(" on {cluster} ({})", inventory.display())
             }

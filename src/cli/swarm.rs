@@ -5,12 +5,16 @@ use std::path::PathBuf;
 use clap::Subcommand;
 use clap_complete::ArgValueCandidates;
 
+use crate::cluster::View;
 use crate::event::Command;
 use crate::inventory::model::NodeName;
+use crate::plan::Plan;
 use crate::plan::swarm::secrets::{new_root, new_tokens};
 use crate::run::failure::Failure;
+use crate::run::inputs::load_without_files;
 use crate::run::options::{Common, node_name};
 use crate::run::swarm_keys::{self, Lock};
+use crate::run::workflow::one_plan;
 use crate::run::{backup, candidates, members};
 
 #[derive(Debug, Subcommand)]
@@ -83,9 +87,12 @@ pub(super) enum Swarm {
 }
 
 pub(super) async fn run(common: &Common, command: Swarm) -> Result<u8, Failure> {
+    let rotate = async |command, plan: fn(&View<'_>) -> Plan| {
+        one_plan(common, &load_without_files(common)?, command, &[], plan).await
+    };
     match command {
-        Swarm::RotateTokens => swarm_keys::replace(common, Command::SwarmRotateTokens, new_tokens).await,
-        Swarm::RotateCa => swarm_keys::replace(common, Command::SwarmRotateCa, new_root).await,
+        Swarm::RotateTokens => rotate(Command::SwarmRotateTokens, new_tokens).await,
+        Swarm::RotateCa => rotate(Command::SwarmRotateCa, new_root).await,
         Swarm::Lock { rotate: true, .. } => swarm_keys::lock(common, Lock::NewKey).await,
         Swarm::Lock { off: true, .. } => swarm_keys::lock(common, Lock::Off).await,
         Swarm::Lock { .. } => swarm_keys::lock(common, Lock::On).await,

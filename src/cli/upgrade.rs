@@ -1,6 +1,6 @@
 //! `skep upgrade`: upgrades the packages of all nodes.
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 
 use crate::plan::upgrade::Scope;
 use crate::run::failure::Failure;
@@ -10,25 +10,12 @@ use crate::run::upgrade;
 #[derive(Debug, Args)]
 pub(super) struct Upgrade {
     /// Which packages [default: all]
-    what: Option<What>,
+    what: Option<Scope>,
     /// Only show the plan
     #[arg(long)]
     plan: bool,
 }
 
-#[derive(Debug, Clone, Copy, ValueEnum)]
-enum What {
-    /// Only Docker
-    Engine,
-    /// All packages but Docker
-    System,
-}
-
 pub(super) async fn run(common: &Common, command: Upgrade) -> Result<u8, Failure> {
-    let scope = match command.what {
-        None => Scope::All,
-        Some(What::Engine) => Scope::Engine,
-        Some(What::System) => Scope::System,
-    };
-    upgrade::run(common, scope, command.plan).await
+    upgrade::run(common, command.what.unwrap_or(Scope::All), command.plan).await
 }

@@ -32,44 +32,31 @@ pub type Address = IpNet;
 /// Fails if the host does not have the address in the inventory, or if the choice is not clear. The finding lists the
 /// host's addresses and the line to write.
 pub fn choose(node: &Node, interfaces: &[Interface]) -> Result<Address, Finding> {
+    let (Node { name, address, .. }, all) = (node, list(interfaces));
     if let Some(wanted) = node.advertise {
-        return on_host(wanted, interfaces).ok_or_else(|| {
-            Finding::of(
-                &node.name,
+        let message =
+            format!("{name} should advertise {wanted}, but none of its interfaces has this address");
+        let help = format!("it has {all}; correct `advertise:` of {name}");
+        return on_host(wanted, interfaces).ok_or_else(|| Finding::of(name, message, help));
+    }
+    let (has, help) = match (held(address, interfaces), candidates(interfaces).as_slice()) {
+        (Some(own), _) | (None, &[own]) => return Ok(own),
+        (None, []) => ("no other", format!("give {name} an address on a network that the other nodes reach")),
+        (None, [first, ..]) => {
+            let example = format!("such as `advertise: {}`", first.addr());
+            (
+                "several",
                 format!(
-                    "{} should advertise {wanted}, but none of its interfaces has this address",
-                    node.name
+                    "add the address that the other nodes reach, {example}, to {name} in the inventory; the host has {all}"
                 ),
-                format!("it has {}; correct `advertise:` of {}", list(interfaces), node.name),
             )
-        });
-    }
-    if let Some(address) = node.address.parse().ok().and_then(|ip| on_host(ip, interfaces)) {
-        return Ok(address);
-    }
-    match candidates(interfaces).as_slice() {
-        [only] => Ok(*only),
-        several => Err(Finding::of(
-            &node.name,
-            format!(
-                "it is not clear which address {} should advertise: SSH connects to {}, which is not an \
-                 address of the host, and the host has {}",
-                node.name,
-                node.address,
-                if several.is_empty() { "no other" } else { "several" },
-            ),
-            match several.first() {
-                Some(first) => format!(
-                    "add the address that the other nodes reach, such as `advertise: {}`, to {} in the \
-                     inventory; the host has {}",
-                    first.addr(),
-                    node.name,
-                    list(interfaces)
-                ),
-                None => format!("give {} an address on a network that the other nodes reach", node.name),
-            },
-        )),
-    }
+        }
+    };
+    let message = format!(
+        "it is not clear which address {name} should advertise: SSH connects to {address}, which is not an \
+         address of the host, and the host has {has}"
+    );
+    Err(Finding::of(name, message, help))
 }
 
 /// The address at which other nodes reach `node` now: the one that it advertises as a member, else the result of
@@ -91,11 +78,13 @@ pub fn duplicates(addresses: &BTreeMap<NodeName, Address>) -> Vec<Finding> {
     for (name, address) in addresses {
         holders.entry(address.addr()).or_default().push(name.clone());
     }
-    holders
-        .into_iter()
-        .filter(|(_, names)| names.len() > 1)
-        .map(|(ip, nodes)| Finding::new(&nodes, format!("{} would all advertise {ip}", join(&nodes)), format!("if they are one host, remove all but one from the inventory; else give each its own `advertise:`, other than {ip}")))
-        .collect()
+    let finding = |(ip, nodes): (IpAddr, Vec<NodeName>)| {
+        let help = format!(
+            "if they are one host, remove all but one from the inventory; else give each its own `advertise:`, other than {ip}"
+        );
+        Finding::new(&nodes, format!("{} would all advertise {ip}", join(&nodes)), help)
+    };
+    holders.into_iter().filter(|(_, names)| names.len() > 1).map(finding).collect()
 }
 
 /// Returns a warning if the nodes' addresses are in separate networks.
@@ -188,19 +177,9 @@ pub(crate) fn is_containers(name: &str) -> bool {
 /// The addresses to choose from: those of the best kind that the host has.
 fn candidates(interfaces: &[Interface]) -> Vec<Address> {
     let own = || addresses(interfaces).filter(|(name, _)| !is_containers(name));
-    let kinds = [(false, true), (false, false), (true, true), (true, false)];
-    kinds
-        .into_iter()
-        .map(|(tunnel, ipv4)| {
-            own()
-                .filter(|(name, address)| {
-                    starts_with(name, TUNNEL) == tunnel && address.addr().is_ipv4() == ipv4
-                })
-                .map(|(_, address)| address)
-                .collect::<Vec<_>>()
-        })
-        .find(|kind| !kind.is_empty())
-        .unwrap_or_default()
+    let rank = |(name, address): &(&str, Address)| (starts_with(name, TUNNEL), address.addr().is_ipv6());
+    let best = own().map(|one| rank(&one)).min();
+    own().filter(|one| Some(rank(one)) == best).map(|(_, address)| address).collect()
 }
 
 fn starts_with(name: &str, starts: &[&str]) -> bool {

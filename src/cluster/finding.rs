@@ -37,7 +37,7 @@ pub struct Finding {
     pub check: String,
     /// The nodes that it is about. Empty if it is about the whole swarm.
     pub nodes: Vec<NodeName>,
-    /// How bad it is. A plan does not store this: it lists its findings by what they stop.
+    /// How bad it is. The JSON of a plan shows this by the list that has the finding.
     pub severity: Severity,
     /// What was found, and why.
     pub message: String,
@@ -56,6 +56,11 @@ impl Finding {
     /// An error about one node.
     pub fn of(node: &NodeName, message: impl Into<String>, help: impl Into<String>) -> Self {
         Self::new(std::slice::from_ref(node), message, help)
+    }
+
+    /// A warning about one node.
+    pub fn warning_of(node: &NodeName, message: impl Into<String>, help: impl Into<String>) -> Self {
+        Self::of(node, message, help).counted_as(Severity::Warning)
     }
 
     /// A finding without nodes, evidence and remedies.
@@ -113,6 +118,15 @@ impl Finding {
     #[must_use]
     pub fn counted_as(self, severity: Severity) -> Self {
         Self { severity, ..self }
+    }
+
+    /// Adds the finding to a list. If one there has the same message, that one gets its nodes instead.
+    pub fn merge_into(mut self, findings: &mut Vec<Self>) {
+        let Some(known) = findings.iter_mut().find(|known| known.message == self.message) else {
+            return findings.push(self);
+        };
+        self.nodes.retain(|node| !known.nodes.contains(node));
+        known.nodes.append(&mut self.nodes);
     }
 
     /// All remedies, one on each line.

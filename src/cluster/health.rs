@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::membership::{CutOff, Membership, NodeStanding, Unknown, is_manager};
+use crate::cluster::membership::{CutOff, Membership, NodeStanding, Unknown, role};
 use crate::cluster::quorum::{Managers, quorum, tolerance};
 use crate::cluster::remedy::{other_name, remedy};
 use crate::cluster::{Finding, View, disk};
@@ -85,22 +85,17 @@ impl Health {
     /// The swarm's health, as seen by the hosts that answered.
     pub fn of(view: &View<'_>) -> Self {
         let (inventory, membership) = (view.inventory, view.membership());
-        let records = membership.ours.as_ref().map_or(&[][..], |roster| &roster.nodes);
+        let managers = Managers::on_record(membership.records().as_slice());
         let place = |name: Option<&NodeName>| {
             let place = name.and_then(|name| inventory.nodes.iter().position(|node| node.name == *name));
             place.unwrap_or(usize::MAX)
         };
-        let mut records: Vec<_> = records.iter().map(|record| (membership.name_of(record), record)).collect();
+        let mut records: Vec<_> =
+            membership.records().map(|record| (membership.name_of(record), record)).collect();
         records.sort_by_key(|(name, record)| (place(*name), record.hostname.clone(), record.id.clone()));
         let nodes: Vec<NodeHealth> =
             records.into_iter().map(|(name, record)| node_health(name, record)).collect();
-        let count = |counts: fn(&NodeHealth) -> bool| nodes.iter().filter(|node| counts(node)).count();
-        let managers = Managers {
-            total: count(|node| node.role == Role::Manager),
-            reachable: count(|node| {
-                node.role == Role::Manager && node.reachability.as_deref() == Some("reachable")
-            }),
-        };
+
         let leader = nodes.iter().find(|node| node.leader);
         let is_member = |name: &NodeName| nodes.iter().any(|node| node.name.as_ref() == Some(name));
         let missing = inventory.nodes.iter().filter(|node| !is_member(&node.name));
@@ -151,45 +146,29 @@ impl Health {
     /// Returns a finding if the swarm has no leader, or if it can lose fewer managers than planned.
     pub(crate) fn leadership(&self, inventory: &Inventory) -> Option<Finding> {
         let Managers { total, reachable } = self.managers;
+        let (needed, spare, planned) = (self.quorum, self.tolerance, tolerance(inventory.managers().count()));
         if self.leader.is_none() {
-            return Some(Finding::new(
-                &[],
-                format!(
-                    "the swarm has no leader: {reachable} of {total} managers answer, {} are needed",
-                    self.quorum
-                ),
-                "bring back the managers that are off".to_owned(),
-            ));
+            let message = format!(
+                "the swarm has no leader: {reachable} of {total} managers answer, {needed} are needed"
+            );
+            return Some(Finding::new(&[], message, "bring back the managers that are off"));
         }
-        let planned = tolerance(inventory.managers().count());
-        (self.tolerance < planned).then(|| {
-            Finding::new(
-                &[],
-                format!(
-                    "the swarm survives the loss of {} more managers, not {planned} as planned: {reachable} \
-                     of {total} answer, {} are needed",
-                    self.tolerance, self.quorum
-                ),
-                "bring back the managers that are off, or run `skep up`".to_owned(),
-            )
-        })
+        let message = format!(
+            "the swarm survives the loss of {spare} more managers, not {planned} as planned: {reachable} \
+             of {total} answer, {needed} are needed"
+        );
+        (spare < planned)
+            .then(|| Finding::new(&[], message, "bring back the managers that are off, or run `skep up`"))
     }
 
     /// What differs from the inventory for one node. None if the node is as planned.
     pub(crate) fn node_finding(&self, node: &Node, membership: &Membership) -> Option<Finding> {
         let name = &node.name;
         let (message, help) = match self.nodes.iter().find(|member| member.name.as_ref() == Some(name)) {
-            None => {
-                let why = self
-                    .missing
-                    .iter()
-                    .find(|missing| missing.name == *name)
-                    .map(|missing| missing.why.as_str());
-                (
-                    format!("{name} is {}", why.unwrap_or("not in the swarm")),
-                    remedy(&name.0, membership.standing(name), membership),
-                )
-            }
+            None => (
+                format!("{name} is {}", missing_node(node, membership).why),
+                remedy(&name.0, membership.standing(name), membership),
+            ),
             Some(member) if member.state != "ready" => (
                 format!("{name} is {}, not ready", member.state),
                 format!("check that {name} is on and its engine runs: `systemctl status docker` there"),
@@ -197,17 +176,10 @@ impl Health {
             Some(member) if member.role != node.role => {
                 (format!("{name} is a {}, not a {}", member.role, node.role), "run `skep up`".to_owned())
             }
-            Some(member)
-                if member.role == Role::Manager && member.reachability.as_deref() != Some("reachable") =>
-            {
-                (
-                    format!(
-                        "the other managers see {name} as {}",
-                        member.reachability.as_deref().unwrap_or("unknown")
-                    ),
-                    format!("check that they and {name} reach each other on 2377/tcp"),
-                )
-            }
+            Some(NodeHealth { reachability: Some(seen), .. }) if seen != "reachable" => (
+                format!("the other managers see {name} as {seen}"),
+                format!("check that they and {name} reach each other on 2377/tcp"),
+            ),
             Some(_) => return None,
         };
         Some(Finding::of(name, message, help))
@@ -219,7 +191,7 @@ fn node_health(name: Option<&NodeName>, record: &SwarmNode) -> NodeHealth {
         name: name.cloned(),
         node_id: record.id.clone(),
         hostname: record.hostname.clone(),
-        role: if is_manager(record) { Role::Manager } else { Role::Worker },
+        role: role(record),
         availability: record.availability.clone(),
         state: record.state.clone(),
         addr: record.addr.clone(),
@@ -237,7 +209,7 @@ fn missing_node(node: &Node, membership: &Membership) -> Missing {
         // A member is missing only if two hosts have the same node ID.
         NodeStanding::Member { node_id, .. } => format!("a clone of the member {node_id}"),
         NodeStanding::Pending => "still joining".to_owned(),
-        NodeStanding::CutOff { why: CutOff::Broken { cause }, .. } => {
+        NodeStanding::CutOff { why: CutOff::Broken { cause }, .. } | NodeStanding::Error { cause } => {
             format!("in a swarm but cannot work ({cause})")
         }
         NodeStanding::CutOff { why: CutOff::Removed, .. } => {
@@ -251,7 +223,7 @@ fn missing_node(node: &Node, membership: &Membership) -> Missing {
             "in a swarm whose managers do not answer".to_owned()
         }
         NodeStanding::Unplaced { cause, .. } => format!("in a swarm whose managers do not answer ({cause})"),
-        NodeStanding::Error { cause } => format!("in a swarm but cannot work ({cause})"),
+
         NodeStanding::Locked => "locked: it waits for its unlock key".to_owned(),
         NodeStanding::Unknown(Unknown::Unreachable) => "not reached".to_owned(),
         NodeStanding::Unknown(Unknown::Absent) => {

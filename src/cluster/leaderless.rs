@@ -43,16 +43,15 @@ pub(crate) fn help(membership: &Membership, managers: &BTreeSet<&String>) -> Str
             list(&names)
         );
     }
+    let known = managers.iter().map(|addr| addr.as_str()).collect::<Vec<_>>().join(", ");
     if own.is_empty() {
-        let known: Vec<&str> = managers.iter().map(|addr| addr.as_str()).collect();
         return format!(
-            "switch on its managers ({}); if one of them is not in the inventory, add it, at least until \
-             others have its role",
-            known.join(", ")
+            "switch on its managers ({known}); if one of them is not in the inventory, add it, at least until \
+             others have its role"
         );
     }
-    let known: Vec<&str> = managers.iter().map(|addr| addr.as_str()).collect();
-    let known = if known.is_empty() { String::new() } else { format!(" ({})", known.join(", ")) };
+
+    let known = if known.is_empty() { String::new() } else { format!(" ({known})") };
     format!(
         "bring back enough of its managers{known}: {} of {total} have to run; only if they are lost for good: {RECOVER}",
         quorum(total)

@@ -15,9 +15,8 @@ use standing::{
 };
 
 use super::quorum::Managers;
-use crate::cluster::labelled_name;
 use crate::cluster::on_disk::OnDisk;
-use crate::cluster::{AVAILABILITY_LABEL, SWARM_LABEL, View, leaderless};
+use crate::cluster::{AVAILABILITY_LABEL, Host, SWARM_LABEL, View, labelled_name, leaderless};
 use crate::facts::SwarmNode;
 use crate::facts::engine::Cluster;
 use crate::facts::unmounted::Unmounted;
@@ -208,18 +207,11 @@ impl Membership {
                 let hidden = hidden(&host.facts).filter(|unknown| !unwanted(unknown));
                 standing = hidden.map_or(standing, NodeStanding::Unknown);
             }
-            if let (NodeStanding::Member { node_id, ready: false, .. }, Some(roster)) = (&standing, &ours)
-                && has_other_root(view, host, roster)
+            if let (NodeStanding::Member { node_id, role, ready }, Some(roster)) = (&standing, &ours)
+                && let Some(cause) = why_broken(view, host, roster, *role, *ready)
             {
-                let cause = "it trusts another root certificate than the managers".to_owned();
-                standing = NodeStanding::CutOff { node_id: node_id.clone(), why: CutOff::Broken { cause } };
-            }
-            if let (NodeStanding::Member { node_id, role: Role::Manager, .. }, Some(roster)) =
-                (&standing, &ours)
-                && leaderless::takes_no_part(host, view.hosts.get(&roster.via))
-            {
-                let cause = "it lost power while it became a manager, and takes no part since".to_owned();
-                standing = NodeStanding::CutOff { node_id: node_id.clone(), why: CutOff::Broken { cause } };
+                let why = CutOff::Broken { cause: cause.to_owned() };
+                standing = NodeStanding::CutOff { node_id: node_id.clone(), why };
             }
             if !matches!(standing, NodeStanding::Outside | NodeStanding::Member { .. })
                 && let Some(files) = OnDisk::read(host)
@@ -296,13 +288,12 @@ impl Membership {
     /// Nodes whose engine is in a swarm, but whose managers do not see them as working, or have no leader. This passes
     /// if a manager has just joined, left or become the leader. It lasts if the nodes cannot reach each other.
     pub fn unsettled_nodes(&self) -> Vec<NodeName> {
-        let record = |id: &str| self.records().find(|record| record.id == id);
         let at_rest = |standing: &NodeStanding| match standing {
             NodeStanding::Member { node_id, ready, .. } => {
                 let settled = |record: &SwarmNode| {
                     !role_differs(record) && (!is_manager(record) || is_reachable(record))
                 };
-                *ready && record(node_id).is_none_or(settled)
+                *ready && self.by_id(node_id).is_none_or(settled)
             }
             NodeStanding::Pending
             | NodeStanding::Unplaced { .. }
@@ -332,14 +323,39 @@ impl Membership {
     /// The record of a node of the inventory. None if the node is not a member.
     pub(crate) fn record(&self, name: &NodeName) -> Option<&SwarmNode> {
         let NodeStanding::Member { node_id, .. } = self.standing(name) else { return None };
-        self.records().find(|record| record.id == *node_id)
+        self.by_id(node_id)
     }
+
+    /// The record with this node ID.
+    pub(crate) fn by_id(&self, node_id: &str) -> Option<&SwarmNode> {
+        self.records().find(|record| record.id == node_id)
+    }
+}
+
+/// Why a member does not work, although its engine and the managers' records agree.
+fn why_broken(
+    view: &View<'_>,
+    host: &Host,
+    roster: &OurSwarm,
+    role: Role,
+    ready: bool,
+) -> Option<&'static str> {
+    if !ready && has_other_root(view, host, roster) {
+        return Some("it trusts another root certificate than the managers");
+    }
+    let is_mute = role == Role::Manager && leaderless::takes_no_part(host, view.hosts.get(&roster.via));
+    is_mute.then_some("it lost power while it became a manager, and takes no part since")
 }
 
 /// Whether a member takes part in the managers' decisions and counts for their quorum. The role on record only says
 /// what it should be. The two differ after a demotion or a join has failed.
 pub fn is_manager(node: &SwarmNode) -> bool {
     node.reachability.is_some()
+}
+
+/// The role that a member really has; see [`is_manager`].
+pub fn role(node: &SwarmNode) -> Role {
+    if is_manager(node) { Role::Manager } else { Role::Worker }
 }
 
 /// Whether a member's role on record differs from its real role. While a role changes, this passes within seconds. If

@@ -22,6 +22,7 @@ pub mod revisions;
 mod services;
 pub(crate) mod twins;
 mod view;
+pub mod waits;
 #[cfg(test)]
 pub(crate) mod world;
 

@@ -6,6 +6,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::Finding;
+use crate::cluster::membership::{is_manager, is_reachable};
+use crate::facts::SwarmNode;
 use crate::inventory::model::{Inventory, Node, NodeName, Role};
 use crate::words::even_managers;
 
@@ -47,7 +49,23 @@ pub enum Shift {
     Forget,
 }
 
+impl Shift {
+    /// The loss of a manager that answers, or of one that does not.
+    pub const fn loss(answers: bool) -> Self {
+        if answers { Self::Demote } else { Self::Forget }
+    }
+}
+
 impl Managers {
+    /// The managers according to the records alone.
+    pub fn on_record(records: &[SwarmNode]) -> Self {
+        let managers = || records.iter().filter(|record| is_manager(record));
+        Self {
+            total: managers().count(),
+            reachable: managers().filter(|record| is_reachable(record)).count(),
+        }
+    }
+
     /// Whether they have a quorum.
     pub const fn decide(self) -> bool {
         self.total > 0 && self.reachable >= quorum(self.total)

@@ -6,12 +6,11 @@ use std::sync::OnceLock;
 
 use jiff::Timestamp;
 
-use super::Host;
 use super::membership::Membership;
+use super::{Finding, Host};
 use crate::cluster::revisions::FileState;
 use crate::host::Fault;
-use crate::inventory::model::Node;
-use crate::inventory::model::{Inventory, NodeName};
+use crate::inventory::model::{Inventory, Node, NodeName};
 
 /// Everything a plan is made from: the inventory, the state of the hosts, and what the user allowed for this run.
 #[derive(Debug, Clone)]
@@ -45,6 +44,11 @@ impl<'a> View<'a> {
     /// The manager that answers for our swarm.
     pub fn manager(&self) -> Option<NodeName> {
         self.membership().ours.as_ref().map(|swarm| swarm.via.clone())
+    }
+
+    /// Nodes that may be changed, in the order of the inventory.
+    pub fn chosen(&self) -> impl Iterator<Item = &'a Node> {
+        self.inventory.nodes.iter().filter(|node| self.choices.includes(&node.name))
     }
 
     /// Nodes that answered, in the order of the inventory.
@@ -88,6 +92,11 @@ pub struct Choices {
 }
 
 impl Choices {
+    /// Whether a finding is about the whole swarm, or about a node that may be changed.
+    pub fn concerns(&self, finding: &Finding) -> bool {
+        finding.nodes.is_empty() || finding.nodes.iter().any(|node| self.includes(node))
+    }
+
     /// Whether a node may be changed.
     pub fn includes(&self, node: &NodeName) -> bool {
         self.limit.as_ref().is_none_or(|limit| limit.contains(node))

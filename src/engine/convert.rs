@@ -2,6 +2,7 @@
 
 use bollard::models::{LocalNodeState, Node, ObjectVersion};
 
+use super::Error;
 use crate::facts::engine::Trust;
 use crate::facts::{SwarmNode, SwarmState};
 
@@ -47,6 +48,7 @@ pub(super) fn manager_address(node: &Node) -> Option<String> {
 }
 
 /// The version number that an update must name, so that it does not overwrite another update.
-pub(super) fn version(version: Option<ObjectVersion>) -> Option<i64> {
-    i64::try_from(version?.index?).ok()
+pub(super) fn version(doing: &'static str, version: Option<ObjectVersion>) -> Result<i64, Error> {
+    let index = version.and_then(|version| i64::try_from(version.index?).ok());
+    index.ok_or_else(|| Error::answer(doing, "it has no version"))
 }

@@ -16,11 +16,11 @@ impl Engine {
     pub async fn holdings(&self) -> Result<Holdings, Error> {
         const DOING: &str = "list what the swarm holds";
         let services = self.docker.list_services(None::<ListServicesOptions>);
-        let services = self.patience.request(DOING, services).await?.len();
+        let services = self.limits.request(DOING, services).await?.len();
         let secrets = self.docker.list_secrets(None::<ListSecretsOptions>);
-        let secrets = self.patience.request(DOING, secrets).await?.len();
+        let secrets = self.limits.request(DOING, secrets).await?.len();
         let configs = self.docker.list_configs(None::<ListConfigsOptions>);
-        let configs = self.patience.request(DOING, configs).await?.len();
+        let configs = self.limits.request(DOING, configs).await?.len();
         Ok(Holdings { services, secrets, configs })
     }
 
@@ -31,12 +31,12 @@ impl Engine {
     /// Fails if the engine refuses.
     pub async fn leave(&self, force: bool) -> Result<(), Error> {
         const DOING: &str = "leave the swarm";
-        let left = self.patience.poll_through(DOING, self.patience.settle, async || {
+        let left = self.limits.settled(DOING, async || {
             if self.local().await?.state == SwarmState::Inactive {
                 return Ok(Some(()));
             }
             let options = LeaveSwarmOptionsBuilder::default().force(force).build();
-            match self.patience.request(DOING, self.docker.leave_swarm(Some(options))).await {
+            match self.limits.request(DOING, self.docker.leave_swarm(Some(options))).await {
                 // The next look shows whether the node has left.
                 Ok(()) => Ok(None),
                 Err(error) if error.is_still_manager() && !force => Ok(None),

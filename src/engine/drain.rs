@@ -10,7 +10,7 @@ use bollard::query_parameters::ListTasksOptionsBuilder;
 
 use super::{Engine, Error, Running};
 use crate::cluster::AVAILABILITY_LABEL;
-use crate::cluster::membership::{is_manager, is_reachable};
+use crate::cluster::membership::is_manager;
 use crate::cluster::quorum::{Managers, can_lose};
 
 impl Engine {
@@ -39,10 +39,8 @@ impl Engine {
 
     /// Waits until no task runs on a drained member.
     pub(super) async fn await_no_tasks(&self, node_id: &str) -> Result<(), Error> {
-        let ended = self.patience.poll_through("end the node's tasks", self.patience.drain, async || {
-            Ok((self.tasks_at_work(node_id).await? == 0).then_some(()))
-        });
-        ended.await
+        let have_ended = async || Ok((self.tasks_at_work(node_id).await? == 0).then_some(()));
+        self.limits.drained("end the node's tasks", have_ended).await
     }
 
     /// Waits until a member is back, and gives it the availability that it had before it was drained. The engine must
@@ -79,10 +77,7 @@ impl Engine {
     /// have failed since.
     async fn others_suffice(&self, node_id: &str) -> Result<(), Error> {
         let nodes = self.nodes().await?;
-        let managers = Managers {
-            total: nodes.iter().filter(|node| is_manager(node)).count(),
-            reachable: nodes.iter().filter(|node| is_manager(node) && is_reachable(node)).count(),
-        };
+        let managers = Managers::on_record(&nodes);
         let is_one = nodes.iter().any(|node| node.id == node_id && is_manager(node));
         // If there is only one manager, the swarm always stops with its engine. The plan says so.
         match is_one && managers.total > 1 && !can_lose(managers.reachable, managers.total) {
@@ -95,7 +90,7 @@ impl Engine {
         const DOING: &str = "list the node's tasks";
         let filters = HashMap::from([("node", vec![node_id])]);
         let options = ListTasksOptionsBuilder::default().filters(&filters).build();
-        let tasks = self.patience.request(DOING, self.docker.list_tasks(Some(options))).await?;
+        let tasks = self.limits.request(DOING, self.docker.list_tasks(Some(options))).await?;
         let states = tasks.into_iter().filter_map(|task| task.status?.state);
         Ok(states.filter(|state| is_at_work(*state)).count())
     }
@@ -232,9 +227,9 @@ mod tests {
 
     #[tokio::test]
     async fn tasks_that_do_not_end_are_told() {
-        let patience = super::super::Patience { drain: std::time::Duration::ZERO, ..EAGER };
+        let limits = super::super::TimeLimits { drain: std::time::Duration::ZERO, ..EAGER };
         let fake = swarm(&[true], "active", json!({}));
-        let error = fake.connect(patience).await.unwrap().drain("m0").await.unwrap_err();
+        let error = fake.connect(limits).await.unwrap().drain("m0").await.unwrap_err();
         assert!(error.to_string().contains("end the node's tasks"), "{error}");
     }
 }

@@ -80,10 +80,7 @@ impl Error {
             ),
             ("needs to be unlocked", "run `skep swarm unlock`"),
             ("invalid key", "look for the right unlock key: an older one may still be needed"),
-            (
-                "certificates have expired",
-                "run `skep status`, which says how the node gets a new certificate",
-            ),
+            ("certificates have expired", "`skep status` shows how the node gets a new certificate"),
             ("already part of a swarm", "run `skep plan` to see which swarm it is in"),
             ("not a swarm manager", "run `skep status` to see who manages the swarm"),
             ("not yet valid", "set the clocks right: `timedatectl` on both nodes"),
@@ -145,6 +142,11 @@ impl Error {
             "result in a loss of quorum",
         ];
         passing.iter().any(|part| self.says(part))
+    }
+
+    /// Whether a later look may succeed.
+    pub(super) fn may_pass(&self) -> bool {
+        self.is_relay() || self.is_unsettled()
     }
 
     /// Whether the engine keeps a record because it belongs to a manager.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, DuplexStream};
 
-use super::{Engine, Error, Patience};
+use super::{Api, Engine, Error, TimeLimits};
 
 /// A request.
 #[derive(Debug, Clone, PartialEq)]
@@ -54,7 +54,7 @@ pub(super) fn info(state: &str, error: &str) -> Answer {
 }
 
 /// Waiting times for fast tests. What they wait for is there at the next look, or never.
-pub(super) const EAGER: Patience = Patience {
+pub(super) const EAGER: TimeLimits = TimeLimits {
     request: Duration::from_secs(600),
     join: Duration::from_secs(600),
     begin: Duration::ZERO,
@@ -64,8 +64,8 @@ pub(super) const EAGER: Patience = Patience {
 };
 
 /// Waiting times that allow only one look.
-pub(super) const ONCE: Patience =
-    Patience { join: Duration::ZERO, settle: Duration::ZERO, drain: Duration::ZERO, ..EAGER };
+pub(super) const ONCE: TimeLimits =
+    TimeLimits { join: Duration::ZERO, settle: Duration::ZERO, drain: Duration::ZERO, ..EAGER };
 
 impl Fake {
     pub(super) fn new(script: impl FnMut(&Asked) -> Answer + Send + 'static) -> Self {
@@ -76,7 +76,7 @@ impl Fake {
         }
     }
 
-    pub(super) async fn connect(&self, patience: Patience) -> Result<Engine, Error> {
+    pub(super) async fn connect(&self, limits: TimeLimits) -> Result<Engine, Error> {
         let fake = self.clone();
         let dial = move || {
             let fake = fake.clone();
@@ -87,7 +87,7 @@ impl Fake {
                 io::Result::Ok(ours)
             }
         };
-        Engine::connect_with(dial, patience).await
+        Engine::connect(Api { limits, ..Api::new(dial) }).await
     }
 
     /// The requests after the version was negotiated.

@@ -49,10 +49,9 @@ impl Engine {
     /// Fails if the engine is not a manager, or if the swarm has no leader.
     pub async fn tokens(&self) -> Result<Tokens, Error> {
         const DOING: &str = "return the join tokens";
-        let swarm = self.patience.poll_through(DOING, self.patience.settle, async || {
-            self.patience.request(DOING, self.docker.inspect_swarm()).await.map(Some)
-        });
-        let tokens = swarm.await?.join_tokens.and_then(|tokens| tokens.worker.zip(tokens.manager));
+        let inspect = async || self.limits.request(DOING, self.docker.inspect_swarm()).await.map(Some);
+        let swarm = self.limits.settled(DOING, inspect).await?;
+        let tokens = swarm.join_tokens.and_then(|tokens| tokens.worker.zip(tokens.manager));
         let (worker, manager) = tokens.ok_or_else(|| Error::answer(DOING, "it has no join tokens"))?;
         Ok(Tokens { worker: worker.into(), manager: manager.into() })
     }
@@ -98,10 +97,8 @@ impl Engine {
     pub async fn unlock_key(&self) -> Result<Option<SecretString>, Error> {
         const DOING: &str = "return the unlock key";
         // bollard has no request for the key.
-        let answer = self.patience.poll_through(DOING, self.patience.settle, async || {
-            self.api.get(DOING, "/swarm/unlockkey").await.map(Some)
-        });
-        let answer = answer.await?;
+        let ask = async || self.api.get(DOING, "/swarm/unlockkey").await.map(Some);
+        let answer = self.limits.settled(DOING, ask).await?;
         let key = answer.get("UnlockKey").and_then(|key| key.as_str()).filter(|key| !key.is_empty());
         Ok(key.map(SecretString::from))
     }
@@ -129,7 +126,7 @@ impl Engine {
     pub async fn replace_root(&self) -> Result<String, Error> {
         const DOING: &str = "replace the root certificate";
         let (issuer, now) = (self.issuer().await?, jiff::Timestamp::now().as_second());
-        let swarm = self.patience.request(DOING, self.docker.inspect_swarm()).await?;
+        let swarm = self.limits.request(DOING, self.docker.inspect_swarm()).await?;
         let begun =
             swarm.spec.as_ref().and_then(|spec| spec.labels.as_ref()?.get(ROOT_LABEL)?.split_once(' '));
         if let Some((at, old)) = begun
@@ -167,7 +164,7 @@ impl Engine {
     /// Fails if the engine does not answer.
     pub async fn root_change(&self, before: &str) -> Result<RootChange, Error> {
         const DOING: &str = "report the root certificate";
-        let swarm = self.patience.request(DOING, self.docker.inspect_swarm()).await?;
+        let swarm = self.limits.request(DOING, self.docker.inspect_swarm()).await?;
         let nodes = self.list(DOING).await?;
         let is_new = |info: &TlsInfo| info.cert_issuer_public_key.as_deref().is_some_and(|key| key != before);
         let certificates = nodes.iter().filter_map(|node| node.description.as_ref()?.tls_info.as_ref());
@@ -185,7 +182,7 @@ impl Engine {
     /// Fails if the engine does not answer.
     pub async fn issuer(&self) -> Result<String, Error> {
         const DOING: &str = "report the root certificate";
-        let swarm = self.patience.request(DOING, self.docker.inspect_swarm()).await?;
+        let swarm = self.limits.request(DOING, self.docker.inspect_swarm()).await?;
         let key = swarm.tls_info.and_then(|info| info.cert_issuer_public_key);
         key.ok_or_else(|| Error::answer(DOING, "it has no certificate"))
     }

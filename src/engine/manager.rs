@@ -24,11 +24,7 @@ impl Engine {
         const DOING: &str = "list the managers";
         let nodes = self.list(DOING).await?;
         let addresses: Vec<String> = nodes.iter().filter_map(convert::manager_address).collect();
-        if addresses.is_empty() {
-            Err(Error::answer(DOING, "no manager is reachable"))
-        } else {
-            Ok(addresses)
-        }
+        (!addresses.is_empty()).then_some(addresses).ok_or(Error::answer(DOING, "no manager is reachable"))
     }
 
     /// All members of the swarm. The engine must be a manager.
@@ -37,6 +33,14 @@ impl Engine {
     /// Fails if the engine is not a manager, or if the swarm has no leader.
     pub async fn nodes(&self) -> Result<Vec<SwarmNode>, Error> {
         Ok(self.list("list the nodes").await?.into_iter().map(convert::node).collect())
+    }
+
+    /// The record of a member. None if the swarm has none with this ID.
+    ///
+    /// # Errors
+    /// Fails like [`Self::nodes`].
+    pub async fn record(&self, node_id: &str) -> Result<Option<SwarmNode>, Error> {
+        Ok(self.nodes().await?.into_iter().find(|record| record.id == node_id))
     }
 
     /// Whether a member is ready. A manager must also be reachable for the other managers. The engine must be a manager.
@@ -55,7 +59,7 @@ impl Engine {
     /// Fails if the member is not ready in time.
     pub async fn await_ready(&self, node_id: &str) -> Result<(), Error> {
         let is_ready = async || Ok(self.sees_ready(node_id).await?.then_some(()));
-        self.patience.poll_through("report the node as ready", self.patience.settle, is_ready).await
+        self.limits.settled("report the node as ready", is_ready).await
     }
 
     /// Sets node labels, and removes those in `remove`. Other labels stay. Returns all labels that the node had before.
@@ -84,47 +88,35 @@ impl Engine {
     /// # Errors
     /// Fails if the engine refuses, or if a demotion would leave too few managers that answer.
     pub async fn set_role(&self, node_id: &str, role: Role) -> Result<Role, Error> {
-        match role {
-            Role::Manager => {
-                let promoted = |spec: &mut NodeSpec| spec.role = Some(NodeSpecRoleEnum::MANAGER);
-                let before = self.update_node("promote the node", node_id, promoted).await?;
-                self.await_ready(node_id).await?;
-                let was_manager = before.role == Some(NodeSpecRoleEnum::MANAGER);
-                Ok(if was_manager { Role::Manager } else { Role::Worker })
-            }
-            Role::Worker => self.demote(node_id).await,
+        if role == Role::Worker {
+            return self.demote(node_id).await;
         }
+        let promoted = |spec: &mut NodeSpec| spec.role = Some(NodeSpecRoleEnum::MANAGER);
+        let before = self.update_node("promote the node", node_id, promoted).await?;
+        self.await_ready(node_id).await?;
+        Ok(if before.role == Some(NodeSpecRoleEnum::MANAGER) { Role::Manager } else { Role::Worker })
     }
 
     /// Demotes a manager, if the others then have a quorum. The plan checked this too, but an earlier step may have
     /// failed since.
     async fn demote(&self, node_id: &str) -> Result<Role, Error> {
         let nodes = self.nodes().await?;
-        let managers = Managers {
-            total: nodes.iter().filter(|node| is_manager(node)).count(),
-            reachable: nodes.iter().filter(|node| is_manager(node) && is_reachable(node)).count(),
-        };
+        let managers = Managers::on_record(&nodes);
         let Some(record) = nodes.iter().find(|node| node.id == node_id && is_manager(node)) else {
             return Ok(Role::Worker);
         };
-        let shift = if is_reachable(record) { Shift::Demote } else { Shift::Forget };
-        if managers.after(shift).is_none() {
+        if managers.after(Shift::loss(is_reachable(record))).is_none() {
             return Err(Error::Quorum { managers });
         }
-        let demoted = |spec: &mut NodeSpec| spec.role = Some(NodeSpecRoleEnum::WORKER);
         self.update_node("demote the node", node_id, demoted).await?;
-        let stepped_down = self.patience.poll_through("demote the node", self.patience.settle, async || {
-            match self.nodes().await {
-                Ok(nodes) => Ok(nodes
-                    .iter()
-                    .all(|node| node.id != node_id || node.reachability.is_none())
-                    .then_some(())),
-                // The engine has demoted its own node.
-                Err(error) if error.is_no_manager() => Ok(Some(())),
-                Err(error) => Err(error),
-            }
-        });
-        stepped_down.await.map(|()| Role::Manager)
+        let is_it = |node: &SwarmNode| node.id == node_id && is_manager(node);
+        let has_stepped_down = async || match self.nodes().await {
+            Ok(nodes) => Ok((!nodes.iter().any(is_it)).then_some(Role::Manager)),
+            // The engine has demoted its own node.
+            Err(error) if error.is_no_manager() => Ok(Some(Role::Manager)),
+            Err(error) => Err(error),
+        };
+        self.limits.settled("demote the node", has_stepped_down).await
     }
 
     /// Removes the record of a member that is not a manager, as soon as the managers see it as down. `force` is for a
@@ -135,14 +127,13 @@ impl Engine {
     /// Fails if the engine refuses.
     pub async fn remove_node(&self, node_id: &str, force: bool) -> Result<(), Error> {
         const DOING: &str = "remove the node's record";
-        let removed = self.patience.poll_through(DOING, self.patience.settle, async || {
+        let removed = self.limits.settled(DOING, async || {
             let options = DeleteNodeOptionsBuilder::default().force(force).build();
-            match self.patience.request(DOING, self.docker.delete_node(node_id, Some(options))).await {
+            match self.limits.request(DOING, self.docker.delete_node(node_id, Some(options))).await {
                 Ok(()) => Ok(Some(())),
                 Err(error) if error.is_unknown() => Ok(Some(())),
                 // The node has left and will never notice its demotion, so skep does not wait for that.
                 Err(error) if force && error.wants_a_worker() => {
-                    let demoted = |spec: &mut NodeSpec| spec.role = Some(NodeSpecRoleEnum::WORKER);
                     self.update_node(DOING, node_id, demoted).await.map(|_| None)
                 }
                 Err(error) => Err(error),
@@ -175,9 +166,7 @@ impl Engine {
     /// # Errors
     /// Fails if the engine refuses.
     pub async fn release(&self) -> Result<(), Error> {
-        let unlabel = |spec: &mut SwarmSpec| {
-            spec.labels.get_or_insert_default().remove(SWARM_LABEL);
-        };
+        let unlabel = |spec: &mut SwarmSpec| drop(spec.labels.get_or_insert_default().remove(SWARM_LABEL));
         self.update_swarm("remove the label of the swarm", Replace::default(), unlabel).await.map(drop)
     }
 
@@ -196,9 +185,8 @@ impl Engine {
     /// The records of all members. A manager that is just becoming or no longer the leader may return an empty list
     /// without an error. The list must contain at least that manager, so skep asks again.
     pub(super) async fn list(&self, doing: &'static str) -> Result<Vec<Node>, Error> {
-        let listed = self.patience.poll_through(doing, self.patience.settle, async || {
-            let nodes =
-                self.patience.request(doing, self.docker.list_nodes(None::<ListNodesOptions>)).await?;
+        let listed = self.limits.settled(doing, async || {
+            let nodes = self.limits.request(doing, self.docker.list_nodes(None::<ListNodesOptions>)).await?;
             Ok((!nodes.is_empty()).then_some(nodes))
         });
         listed.await
@@ -212,10 +200,9 @@ impl Engine {
         node_id: &str,
         change: impl Fn(&mut NodeSpec),
     ) -> Result<NodeSpec, Error> {
-        let updated = self.patience.poll_through(doing, self.patience.settle, async || {
-            let node = self.patience.request(doing, self.docker.inspect_node(node_id)).await?;
-            let version =
-                convert::version(node.version).ok_or_else(|| Error::answer(doing, "it has no version"))?;
+        let updated = self.limits.settled(doing, async || {
+            let node = self.limits.request(doing, self.docker.inspect_node(node_id)).await?;
+            let version = convert::version(doing, node.version)?;
             let before = node.spec.unwrap_or_default();
             let mut spec = before.clone();
             change(&mut spec);
@@ -224,7 +211,7 @@ impl Engine {
             }
             let options = UpdateNodeOptionsBuilder::default().version(version).build();
             let update = self.docker.update_node(node_id, spec, options);
-            self.patience.request(doing, update).await.map(|()| Some(before))
+            self.limits.request(doing, update).await.map(|()| Some(before))
         });
         updated.await
     }
@@ -237,10 +224,9 @@ impl Engine {
         replace: Replace,
         change: impl Fn(&mut SwarmSpec),
     ) -> Result<SwarmSpec, Error> {
-        let updated = self.patience.poll_through(doing, self.patience.settle, async || {
-            let swarm = self.patience.request(doing, self.docker.inspect_swarm()).await?;
-            let version =
-                convert::version(swarm.version).ok_or_else(|| Error::answer(doing, "it has no version"))?;
+        let updated = self.limits.settled(doing, async || {
+            let swarm = self.limits.request(doing, self.docker.inspect_swarm()).await?;
+            let version = convert::version(doing, swarm.version)?;
             let before = swarm.spec.unwrap_or_default();
             let mut spec = before.clone();
             change(&mut spec);
@@ -254,8 +240,12 @@ impl Engine {
                 .rotate_manager_unlock_key(replace.unlock_key)
                 .build();
             let update = self.docker.update_swarm(spec, options);
-            self.patience.request(doing, update).await.map(|()| Some(before))
+            self.limits.request(doing, update).await.map(|()| Some(before))
         });
         updated.await
     }
+}
+
+fn demoted(spec: &mut NodeSpec) {
+    spec.role = Some(NodeSpecRoleEnum::WORKER);
 }

@@ -11,7 +11,7 @@ mod error;
 mod exec;
 mod keys;
 mod manager;
-mod networks;
+
 mod pause;
 mod plugins;
 mod services;
@@ -20,8 +20,6 @@ mod time_limits;
 mod transport;
 mod volumes;
 
-use std::future::Future;
-use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
@@ -30,7 +28,6 @@ use bollard::models::{
 };
 use bollard::{API_DEFAULT_VERSION, Docker};
 use secrecy::{ExposeSecret, SecretString};
-use tokio::io::{AsyncRead, AsyncWrite};
 
 pub use api::{Api, query};
 pub use error::Error;
@@ -38,7 +35,7 @@ pub use exec::take_frame;
 pub use keys::{RootChange, Tokens};
 pub use plugins::Plugin;
 pub use tasks::Running;
-pub use time_limits::Patience;
+pub use time_limits::TimeLimits;
 
 use crate::cluster::{PORT, SWARM_LABEL};
 use crate::facts::SwarmState;
@@ -50,11 +47,12 @@ pub const SOCKET: &str = "/var/run/docker.sock";
 const SUBNET_SIZE: u8 = 24;
 
 /// The Docker engine of one node.
+#[derive(Debug)]
 pub struct Engine {
     docker: Docker,
     /// For requests that bollard does not have.
     api: Api,
-    patience: Patience,
+    limits: TimeLimits,
 }
 
 /// A swarm to make.
@@ -89,47 +87,24 @@ pub struct Local {
     pub cluster: String,
 }
 
-impl std::fmt::Debug for Engine {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Engine").finish_non_exhaustive()
-    }
-}
-
 impl Engine {
-    /// Connects, and checks that an engine answers. One relay serves all requests, one after another. If it breaks,
-    /// `dial` opens the next one. Requests name no API version, so each engine uses its newest one.
+    /// Checks that an engine answers. All requests share the relay of `api`.
     ///
     /// # Errors
     /// Fails if the relay cannot be opened, or if the engine does not answer.
-    pub async fn connect<S, F, Dialing>(dial: F) -> Result<Self, Error>
-    where
-        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-        F: Fn() -> Dialing + Send + Sync + 'static,
-        Dialing: Future<Output = io::Result<S>> + Send + 'static,
-    {
-        Self::connect_with(dial, Patience::default()).await
-    }
-
-    /// The same, with other waiting times.
-    ///
-    /// # Errors
-    /// As [`Engine::connect`].
-    pub async fn connect_with<S, F, Dialing>(dial: F, patience: Patience) -> Result<Self, Error>
-    where
-        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-        F: Fn() -> Dialing + Send + Sync + 'static,
-        Dialing: Future<Output = io::Result<S>> + Send + 'static,
-    {
+    pub async fn connect(api: Api) -> Result<Self, Error> {
         const DOING: &str = "answer";
-        let relay = Arc::new(transport::Relay::new(dial));
-        let api = Api::through(&relay, patience);
+        let relay = Arc::clone(&api.relay);
         let send = move |request| Arc::clone(&relay).request(request);
-        let seconds = patience.request.as_secs().max(1);
+        let seconds = api.limits.request.as_secs().max(1);
         let docker =
             Docker::connect_with_custom_transport(send, Some(transport::BASE), seconds, API_DEFAULT_VERSION)
                 .map_err(|error| Error::from_api(DOING, error))?;
-        let docker = patience.request(DOING, docker.negotiate_version()).await?;
-        Ok(Self { docker, api, patience })
+        Ok(Self {
+            docker: api.limits.request(DOING, docker.negotiate_version()).await?,
+            limits: api.limits,
+            api,
+        })
     }
 
     /// The same engine, for requests that are answered in JSON.
@@ -160,7 +135,7 @@ impl Engine {
             }),
             ..SwarmInitRequest::default()
         };
-        self.patience.request("make a swarm", self.docker.init_swarm(request)).await?;
+        self.limits.request("make a swarm", self.docker.init_swarm(request)).await?;
         Ok(())
     }
 
@@ -170,14 +145,11 @@ impl Engine {
     /// If the engine refuses, or does not lead in time.
     pub async fn recover(&self, advertise: IpAddr) -> Result<(), Error> {
         const DOING: &str = "start the swarm again";
-        match self.patience.request(DOING, self.docker.init_swarm(forced(advertise))).await {
+        match self.limits.request(DOING, self.docker.init_swarm(forced(advertise))).await {
             Err(Error::Refused { message, .. }) if message.contains(OPTIONS_KEPT) => {}
             answer => drop(answer?),
         }
-        let leads = self
-            .patience
-            .poll_through(DOING, self.patience.settle, async || Ok(self.manages().await?.map(drop)));
-        leads.await
+        self.limits.settled(DOING, async || Ok(self.manages().await?.map(drop))).await
     }
 
     /// Joins the swarm of the managers at `remotes`, and waits until the node is a member. After 20 s, the engine stops
@@ -198,7 +170,7 @@ impl Engine {
             join_token: Some(token.expose_secret().to_owned()),
             ..SwarmJoinRequest::default()
         };
-        match self.patience.request("join", self.docker.join_swarm(request)).await {
+        match self.limits.request("join", self.docker.join_swarm(request)).await {
             Ok(()) => self.await_active().await,
             Err(error) if error.leaves_join_open() => match self.await_active().await {
                 // The join has not started at all. The first error says why.
@@ -214,7 +186,7 @@ impl Engine {
     /// # Errors
     /// Fails if the join fails, or does not finish in time.
     pub async fn await_active(&self) -> Result<(), Error> {
-        let joined = self.patience.poll("join", self.patience.join, async || {
+        let joined = self.limits.poll("join", self.limits.join, async || {
             let local = self.local().await?;
             match local.state {
                 SwarmState::Active => Ok(Some(())),
@@ -233,7 +205,7 @@ impl Engine {
     /// # Errors
     /// Fails if the engine does not answer.
     pub async fn begun(&self) -> Result<bool, Error> {
-        let begun = self.patience.poll("report its state", self.patience.begin, async || {
+        let begun = self.limits.poll("report its state", self.limits.begin, async || {
             let state = self.local().await?.state;
             Ok((state != SwarmState::Inactive).then_some(true))
         });
@@ -249,7 +221,7 @@ impl Engine {
     /// Fails if the engine does not answer.
     pub async fn local(&self) -> Result<Local, Error> {
         const DOING: &str = "report its state";
-        let info = self.patience.request(DOING, self.docker.info()).await?;
+        let info = self.limits.request(DOING, self.docker.info()).await?;
         let swarm: SwarmInfo = info.swarm.unwrap_or_default();
         Ok(Local {
             state: convert::state(swarm.local_node_state)
@@ -268,11 +240,7 @@ impl Engine {
     /// Fails if the node is in no swarm, or if the engine does not answer.
     pub async fn node_id(&self) -> Result<String, Error> {
         let local = self.local().await?;
-        if local.node_id.is_empty() {
-            Err(Error::NotJoined { cause: local.error })
-        } else {
-            Ok(local.node_id)
-        }
+        Some(local.node_id).filter(|id| !id.is_empty()).ok_or(Error::NotJoined { cause: local.error })
     }
 
     /// The ID of the swarm that this engine manages. None if it is not a manager, or if its swarm has no leader.

@@ -34,10 +34,8 @@ impl Engine {
         let nodes = self.nodes().await?;
         let is_back = |node: &&SwarmNode| is_ready(node) && node_ids.contains(&node.id);
         let back = nodes.iter().filter(is_back);
-        let updates =
-            join_all(back.map(|node| self.update_node("make the node available again", &node.id, undrained)))
-                .await;
-        updates.into_iter().map(|update| update.map(drop)).chain(waits).collect()
+        let updates = back.map(|node| self.update_node("make the node available again", &node.id, undrained));
+        join_all(updates).await.into_iter().map(|update| update.map(drop)).chain(waits).collect()
     }
 }
 

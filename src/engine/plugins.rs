@@ -6,7 +6,8 @@ use hyper::Method;
 use secrecy::SecretString;
 use serde_json::Value;
 
-use super::{Api, Error, query};
+use super::api::request;
+use super::{Api, Error, TimeLimits, query};
 
 /// How long a plugin may take to arrive.
 const PULL: Duration = Duration::from_secs(600);
@@ -36,7 +37,7 @@ impl Api {
     /// If the engine does not answer, or the registry refuses.
     pub async fn plugin_rights(&self, plugin: &str, login: Option<&SecretString>) -> Result<Value, Error> {
         let path = format!("/plugins/privileges?remote={}", query(plugin));
-        self.call("ask the registry for the plugin", Method::GET, &path, None, login).await
+        self.json("ask the registry for the plugin", request(Method::GET, &path, None, login)).await
     }
 
     /// Installs a plugin or another version of it, and starts it. The engine refuses if the plugin wants other rights by
@@ -52,16 +53,16 @@ impl Api {
             true => {
                 // It may be stopped already, if an earlier run was interrupted.
                 let stop = format!("/plugins/{name}/disable?force=1");
-                let _ = self.text("stop the plugin", Method::POST, &stop, None, None).await;
+                let _ = self.text("stop the plugin", request(Method::POST, &stop, None, None)).await;
                 format!("/plugins/{name}/upgrade?remote={}", query(image))
             }
         };
-        match self.clone().waiting(PULL).text(DOING, Method::POST, &path, Some(rights), login).await {
+        let patient = Self { limits: TimeLimits { request: PULL, ..self.limits }, ..self.clone() };
+        match patient.text(DOING, request(Method::POST, &path, Some(rights), login)).await {
             Ok(said) => {
                 // The engine answers before it begins, and reports failures in the lines that follow.
-                let lines = said.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-                if let Some(error) = lines.filter_map(|line| Some(line["error"].as_str()?.to_owned())).next()
-                {
+                let mut lines = said.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+                if let Some(error) = lines.find_map(|line| Some(line["error"].as_str()?.to_owned())) {
                     return Err(Error::answer(DOING, &error));
                 }
             }
@@ -71,10 +72,10 @@ impl Api {
         }
         if !settings.is_empty() {
             let set = format!("/plugins/{name}/set");
-            self.text("set up the plugin", Method::POST, &set, Some(&settings.into()), None).await?;
+            self.text("set up the plugin", request(Method::POST, &set, Some(&settings.into()), None)).await?;
         }
         let start = format!("/plugins/{name}/enable?timeout={START}");
-        match self.text("start the plugin", Method::POST, &start, None, None).await {
+        match self.text("start the plugin", request(Method::POST, &start, None, None)).await {
             Err(Error::Refused { message, .. }) if message.contains("already enabled") => Ok(()),
             other => other.map(|_| ()),
         }

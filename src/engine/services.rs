@@ -1,25 +1,37 @@
-//! The services of the swarm and where their tasks run.
+//! The services and networks of the swarm, and where tasks run.
 
 use std::collections::BTreeMap;
 
 use bollard::models::{MountType, Service as Model, TaskState};
-use bollard::query_parameters::{ListServicesOptions, ListTasksOptions};
+use bollard::query_parameters::ListServicesOptions;
+use serde_json::Value;
 
-use super::{Engine, Error};
+use super::{Engine, Error, query};
 use crate::cluster::Service;
 
 impl Engine {
+    /// The names of the encrypted overlay networks. The engine must be a manager.
+    ///
+    /// # Errors
+    /// If the engine does not answer.
+    pub async fn encrypted_networks(&self) -> Result<Vec<String>, Error> {
+        const DOING: &str = "list the networks";
+        let filters = query(r#"{"driver":["overlay"]}"#);
+        let networks = self.api.get(DOING, &format!("/networks?filters={filters}")).await?;
+        let is_encrypted = |network: &&Value| network["Options"].get("encrypted").is_some();
+        let networks = networks.as_array().into_iter().flatten().filter(is_encrypted);
+        Ok(networks.filter_map(|network| Some(network["Name"].as_str()?.to_owned())).collect())
+    }
+
     /// The services and where their tasks run. The engine must be a manager.
     ///
     /// # Errors
     /// If the engine is not a manager or the swarm has no leader.
     pub async fn services(&self) -> Result<Vec<Service>, Error> {
         let services = self.docker.list_services(None::<ListServicesOptions>);
-        let services = self.patience.request("list the services", services).await?;
-        let tasks =
-            self.patience.request("list the tasks", self.docker.list_tasks(None::<ListTasksOptions>)).await?;
+        let services = self.limits.request("list the services", services).await?;
         let mut running: BTreeMap<String, BTreeMap<String, usize>> = BTreeMap::new();
-        for task in tasks {
+        for task in self.tasks().await? {
             let runs = task.status.and_then(|status| status.state) == Some(TaskState::RUNNING);
             if let (Some(service), Some(node), true) = (task.service_id, task.node_id, runs) {
                 *running.entry(service).or_default().entry(node).or_default() += 1;

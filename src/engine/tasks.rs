@@ -26,16 +26,12 @@ impl Engine {
     /// # Errors
     /// Fails if the tasks do not run in time.
     pub async fn await_tasks(&self, before: &Running, moved: bool) -> Result<(), Error> {
-        const DOING: &str = "run the services' tasks again";
-        let back = self.patience.poll_through(DOING, self.patience.drain, async || {
-            let tasks = self.tasks().await?;
-            Ok(missing(before, &tasks, moved).is_empty().then_some(()))
-        });
-        back.await
+        let are_back = async || Ok(missing(before, &self.tasks().await?, moved).is_empty().then_some(()));
+        self.limits.drained("run the services' tasks again", are_back).await
     }
 
-    async fn tasks(&self) -> Result<Vec<Task>, Error> {
-        self.patience.request("list the tasks", self.docker.list_tasks(None::<ListTasksOptions>)).await
+    pub(super) async fn tasks(&self) -> Result<Vec<Task>, Error> {
+        self.limits.request("list the tasks", self.docker.list_tasks(None::<ListTasksOptions>)).await
     }
 }
 

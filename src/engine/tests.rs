@@ -1,4 +1,5 @@
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 
 use serde_json::{Value, json};
 
@@ -73,7 +74,7 @@ async fn a_change_that_may_have_arrived_is_not_sent_again() {
 async fn an_engine_that_never_answers_is_given_up_with_its_relay() {
     let fake = script(vec![("GET /info", || Answer::Silence), ("GET /info", || info("inactive", ""))]);
     let engine = fake.connect(EAGER).await.unwrap();
-    let given_up = Patience { request: std::time::Duration::ZERO, ..EAGER };
+    let given_up = TimeLimits { request: std::time::Duration::ZERO, ..EAGER };
     let silent = given_up.request("answer", async { engine.docker.info().await }).await;
     assert!(matches!(silent, Err(Error::Timeout { .. })));
     assert_eq!(engine.local().await.unwrap().state, SwarmState::Inactive);
@@ -82,7 +83,7 @@ async fn an_engine_that_never_answers_is_given_up_with_its_relay() {
 #[tokio::test]
 async fn where_nobody_can_be_dialled_the_systems_words_are_kept() {
     let dial = || async { io::Result::<tokio::io::DuplexStream>::Err(io::Error::other("no docker.sock")) };
-    let error = Engine::connect(dial).await.unwrap_err();
+    let error = Engine::connect(Api::new(dial)).await.unwrap_err();
     assert!(error.to_string().contains("no docker.sock"), "{error}");
 }
 
@@ -168,14 +169,14 @@ async fn a_join_whose_relay_broke_is_waited_for() {
 #[tokio::test]
 async fn whether_something_was_begun_is_told_by_the_engine_alone() {
     let broken = || Answer::Broken;
-    let table: Vec<(&str, Patience, Fake, bool)> = vec![
+    let table: Vec<(&str, TimeLimits, Fake, bool)> = vec![
         ("never heard of it", ONCE, script(vec![("GET /info", || info("inactive", ""))]), false),
         ("at it", ONCE, script(vec![("GET /info", || info("pending", ""))]), true),
         ("done", ONCE, script(vec![("GET /info", || info("active", ""))]), true),
         ("failed", ONCE, script(vec![("GET /info", || info("error", "x509"))]), true),
         (
             "late",
-            Patience { begin: std::time::Duration::from_secs(600), ..EAGER },
+            TimeLimits { begin: std::time::Duration::from_secs(600), ..EAGER },
             script(vec![
                 ("GET /info", || info("inactive", "")),
                 ("GET /info", broken),
@@ -184,8 +185,8 @@ async fn whether_something_was_begun_is_told_by_the_engine_alone() {
             true,
         ),
     ];
-    for (name, patience, fake, begun) in table {
-        let engine = fake.connect(patience).await.unwrap();
+    for (name, limits, fake, begun) in table {
+        let engine = fake.connect(limits).await.unwrap();
         assert_eq!(engine.begun().await.unwrap(), begun, "{name}");
     }
     // If the engine cannot be asked, the result is an error, not `false`.

@@ -7,10 +7,11 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::Error;
 use super::error::redact;
+use crate::cluster::waits;
 
 /// How long skep waits for engines.
 #[derive(Debug, Clone, Copy)]
-pub struct Patience {
+pub struct TimeLimits {
     /// For the answer to one request. The engine itself gives up on a join after 20 s.
     pub request: Duration,
     /// For a join that goes on in the background.
@@ -26,20 +27,20 @@ pub struct Patience {
     pub pause: Duration,
 }
 
-impl Default for Patience {
+impl Default for TimeLimits {
     fn default() -> Self {
         Self {
             request: Duration::from_secs(60),
             join: Duration::from_secs(120),
             begin: Duration::from_secs(3),
-            settle: Duration::from_secs(60),
+            settle: waits::NOTICE,
             drain: Duration::from_secs(300),
             pause: Duration::from_millis(250),
         }
     }
 }
 
-impl Patience {
+impl TimeLimits {
     /// Waits for the answer to one request, its body included.
     pub(super) async fn request<T>(
         &self,
@@ -69,14 +70,22 @@ impl Patience {
         self.look(doing, limit, look, Error::is_relay).await
     }
 
-    /// The same, but also tries again while the managers do not agree yet.
-    pub(super) async fn poll_through<T>(
+    /// Waits for the managers to agree on something. Also tries again while they do not agree yet.
+    pub(super) async fn settled<T>(
         &self,
         doing: &'static str,
-        limit: Duration,
         look: impl AsyncFn() -> Result<Option<T>, Error>,
     ) -> Result<T, Error> {
-        self.look(doing, limit, look, |error| error.is_relay() || error.is_unsettled()).await
+        self.look(doing, self.settle, look, Error::may_pass).await
+    }
+
+    /// The same, with the time that tasks need to end or to start.
+    pub(super) async fn drained(
+        &self,
+        doing: &'static str,
+        look: impl AsyncFn() -> Result<Option<()>, Error>,
+    ) -> Result<(), Error> {
+        self.look(doing, self.drain, look, Error::may_pass).await
     }
 
     async fn look<T>(

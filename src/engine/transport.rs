@@ -3,12 +3,12 @@
 //! A relay needs an SSH channel and a process on the host. It costs about ten times as much as a request. So skep opens
 //! it once, and again only if it breaks.
 
-use std::future::Future;
 use std::io;
 use std::sync::Arc;
 
 use bollard::BollardRequest;
 use bollard::errors::Error as ApiError;
+use futures_util::future::BoxFuture;
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper::header::{HOST, HeaderValue};
@@ -31,19 +31,27 @@ impl<B> HasBody for Request<B> {
 
 type Body = <BollardRequest as HasBody>::Body;
 
+/// A connection to an engine.
+pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send + 'static {}
+
+impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Stream for S {}
+
+type Dial = Box<dyn Fn() -> BoxFuture<'static, io::Result<Box<dyn Stream>>> + Send + Sync>;
+
 /// A relay to an engine. It is opened when it is first needed, and again if it breaks.
-pub(super) struct Relay<F> {
-    dial: F,
+pub(super) struct Relay {
+    dial: Dial,
     open: Mutex<Option<SendRequest<Body>>>,
 }
 
-impl<S, F, Dialing> Relay<F>
-where
-    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    F: Fn() -> Dialing + Send + Sync + 'static,
-    Dialing: Future<Output = io::Result<S>> + Send + 'static,
-{
-    pub(super) fn new(dial: F) -> Self {
+impl std::fmt::Debug for Relay {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Relay").finish_non_exhaustive()
+    }
+}
+
+impl Relay {
+    pub(super) fn new(dial: Dial) -> Self {
         Self { dial, open: Mutex::default() }
     }
 

@@ -41,8 +41,6 @@ impl Api {
 
     async fn containers_with(&self, volume: &str, ended: bool) -> Result<Vec<Value>, Error> {
         let filters = query(&serde_json::json!({"volume": [volume]}).to_string());
-        let path = format!("/containers/json?all={ended}&filters={filters}");
-        let found = self.get("list the containers", &path).await?;
-        Ok(found.as_array().cloned().unwrap_or_default())
+        self.list("list the containers", &format!("/containers/json?all={ended}&filters={filters}")).await
     }
 }

@@ -51,7 +51,7 @@ pub(super) fn there(facts: &Facts, path: &Path, at: &Path) -> PathState {
 
 /// The mount that binds a shared directory.
 pub(super) fn mounted(share: &Share, mount: &ShareMount) -> Resource {
-    let value = |path: &Path| path.to_string_lossy().replace('%', "%%");
+    let value = |path: &Path| super::desire::systemd_value(&path.to_string_lossy());
     let text = format!(
         "# Written by skep from its inventory; `skep up` puts it back.\n\
          [Unit]\n\

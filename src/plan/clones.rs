@@ -12,15 +12,13 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use super::draft::{Draft, keep_to_limit};
-use crate::cluster::labelled_name;
-use crate::cluster::membership::{Membership, NodeStanding, is_manager};
+use crate::cluster::membership::{NodeStanding, is_manager};
 use crate::cluster::twins::{Duplicates, HOST_KEYS, Identity};
-use crate::cluster::{Choices, Finding, Host, NODE_LABEL, View};
+use crate::cluster::{Choices, Finding, Host, NODE_LABEL, View, labelled_name};
 use crate::host::engine_data;
 use crate::inventory::model::{Node, NodeName};
 use crate::plan::{Action, PhaseName, Plan, Step, validate};
-use crate::resource::Effect;
-use crate::resource::{Change, Description, Key, Resource, basics};
+use crate::resource::{Change, Key, Resource, basics};
 use crate::words::list;
 
 /// Gives a host an identity of its own. A repair that was interrupted can be done again.
@@ -68,24 +66,15 @@ pub(super) struct Repairs {
 }
 
 impl Repair {
-    pub(crate) fn describe(&self) -> Description {
+    pub(super) fn title(&self) -> String {
+        const OWN_ID: &str = "give the engine an ID of its own";
         match self {
-            Self::MachineId { .. } => Description::line("make a machine-id of its own"),
-            Self::Hostname(change) => change.describe(),
-            Self::HostKeys => {
-                Description::line("make SSH host keys of its own, and record them on this computer")
-            }
-            Self::Engine { member, .. } => {
-                let own = "give the engine an ID of its own";
-                Description {
-                    effect: Effect::RestartsEngine,
-                    ..Description::line(match member {
-                        Some(CopiedMembership { id, of }) => {
-                            format!("forget the copied membership of {id}, which {of} keeps, and {own}")
-                        }
-                        None => own.to_owned(),
-                    })
-                }
+            Self::MachineId { .. } => "make a machine-id of its own".to_owned(),
+            Self::Hostname(change) => change.describe().title,
+            Self::HostKeys => "make SSH host keys of its own, and record them on this computer".to_owned(),
+            Self::Engine { member: None, .. } => OWN_ID.to_owned(),
+            Self::Engine { member: Some(CopiedMembership { id, of }), .. } => {
+                format!("forget the copied membership of {id}, which {of} keeps, and {OWN_ID}")
             }
         }
     }
@@ -110,28 +99,23 @@ pub(super) fn awaits_reboot(host: &Host) -> bool {
 /// Warns of hosts that may already have new host keys while their old keys are still trusted. A comparison of keys no
 /// longer finds these hosts.
 pub(super) fn cut_short(view: &View<'_>) -> Vec<Finding> {
-    let nodes = view.inventory.nodes.iter().map(|node| &node.name);
-    let begun = nodes.filter(|name| view.hosts.get(*name).is_some_and(|host| host.text(&begun()).is_some()));
-    let told = begun.map(|name| {
-        Finding::of(
-            name,
-            format!(
-                "{name} was getting new SSH host keys when the run was interrupted: its old keys are still \
-             trusted"
-            ),
-            "run `skep up --repair-clones`, which finishes this",
-        )
-    });
-    told.collect()
+    let finding = |name: &NodeName| {
+        let message = format!(
+            "{name} was getting new SSH host keys when the run was interrupted: its old keys are still trusted"
+        );
+        Finding::of(name, message, "run `skep up --repair-clones`, which finishes this")
+    };
+    let begun = view.seen().filter(|(_, host)| host.text(&begun()).is_some());
+    begun.map(|(node, _)| finding(&node.name)).collect()
 }
 
 /// The repairs, which are done before everything else. Empty if there are no clones, or if the user did not ask for
 /// repairs.
 pub fn repairs(view: &View<'_>) -> Plan {
-    let (steps, mut draft) = (read(view).steps, Draft::new());
+    let (steps, mut draft) = (read(view).steps, Draft::default());
     if !steps.is_empty() {
         draft.plan.refusals = validate::refusals(view);
-        draft.plan.warnings.push(more_later(&steps));
+        draft.plan.warn([more_later(&steps)]);
     }
     steps.into_iter().for_each(|(phase, step)| draft.phase(phase).push(step));
     keep_to_limit(view, &mut draft);
@@ -155,9 +139,9 @@ pub(super) fn read(view: &View<'_>) -> Repairs {
     if !view.choices.repair_clones {
         return repairs;
     }
-    let membership = view.membership();
-    let copies = copies(view, membership, &mut repairs);
-    let rank = |name: &NodeName| match membership.standing(name) {
+
+    let copies = copies(view, &mut repairs);
+    let rank = |name: &NodeName| match view.membership().standing(name) {
         _ if copies.contains_key(name) => 2,
         NodeStanding::Member { .. } => 0,
         _ => 1,
@@ -172,34 +156,29 @@ pub(super) fn read(view: &View<'_>) -> Repairs {
             // The repair of a copied membership also gives the engine a new ID.
             let done = |node: &&Node| identity == Identity::Engine && copies.contains_key(&node.name);
             for node in others.filter(|node| Some(&node.name) != keeper && !done(node)) {
-                repairs.repair(view, identity, node, membership);
+                repairs.repair(view, identity, node);
             }
         }
     }
-    for node in &view.inventory.nodes {
-        let Some(host) = view.hosts.get(&node.name) else { continue };
+    for (node, host) in view.seen() {
         if let Some(member) = copies.get(&node.name) {
             repairs.engine(view, node, Some(member.clone()));
         }
         if host.text(&begun()).is_some() && view.choices.includes(&node.name) {
-            repairs.step(view, PhaseName::FirstLogin, node, Action::Repair(Repair::HostKeys));
+            repairs.step(view, node, Repair::HostKeys);
         }
     }
     repairs
 }
 
 /// The hosts that have copied the swarm membership of another host, each with that membership.
-fn copies(
-    view: &View<'_>,
-    membership: &Membership,
-    repairs: &mut Repairs,
-) -> BTreeMap<NodeName, CopiedMembership> {
+fn copies(view: &View<'_>, repairs: &mut Repairs) -> BTreeMap<NodeName, CopiedMembership> {
     let mut copies = BTreeMap::new();
     for twins in Identity::Member.twins(view).into_iter().filter(|twins| concerns(view, twins)) {
         if repairs.is_one_machine(view, &twins) {
             continue;
         }
-        match member(view, membership, &twins) {
+        match member(view, &twins) {
             Ok(member) => {
                 let copied = CopiedMembership { id: twins.value.clone(), of: member.clone() };
                 let others = twins.nodes.iter().filter(|name| *name != member);
@@ -226,18 +205,14 @@ fn copies(
 /// the same lease to hosts with the same machine-id. Therefore the MAC address in the inventory must confirm the host,
 /// and the swarm's record must not have another name. A membership that is taken from the wrong host cannot be
 /// restored.
-fn member<'a>(
-    view: &View<'_>,
-    membership: &Membership,
-    twins: &'a Duplicates,
-) -> Result<&'a NodeName, String> {
+fn member<'a>(view: &View<'_>, twins: &'a Duplicates) -> Result<&'a NodeName, String> {
     let has_address = |name: &&NodeName| view.hosts.get(*name).is_some_and(has_its_address);
     let name = match twins.nodes.iter().filter(has_address).collect::<Vec<_>>()[..] {
         [name] => name,
         [] => return Err("none of them has the address under which it joined".to_owned()),
         _ => return Err("more than one of them has the address under which it joined".to_owned()),
     };
-    let mut records = membership.records();
+    let mut records = view.membership().records();
     let Some(record) = records.find(|record| record.id == twins.value) else {
         return Err("no manager of the inventory's swarm has it in its records".to_owned());
     };
@@ -301,25 +276,22 @@ impl Repairs {
             return false;
         };
         let message = format!("{} are the same machine: they have the same boot ID", list(&nodes));
-        if !self.refusals.iter().any(|refusal| refusal.message == message) {
-            let help = "remove all but one of them from the inventory".to_owned();
-            self.refusals.push(Finding::new(&nodes, message, help));
-        }
+        Finding::new(&nodes, message, "remove all but one of them from the inventory")
+            .merge_into(&mut self.refusals);
         true
     }
 
-    fn repair(&mut self, view: &View<'_>, identity: Identity, node: &Node, membership: &Membership) {
+    fn repair(&mut self, view: &View<'_>, identity: Identity, node: &Node) {
+        let name = &node.name;
         let Some(host) = view.hosts.get(&node.name) else { return };
         let repair = match identity {
             Identity::Machine => Repair::MachineId { fingerprint: host.facts.system.fingerprint() },
             Identity::HostKey if node.login.host_key.is_some() => {
                 let message = format!(
-                    "{} gets no host key of its own: `host_key` in the inventory requires its present key",
-                    node.name
+                    "{name} gets no host key of its own: `host_key` in the inventory requires its current key"
                 );
-                let help =
-                    format!("remove `host_key` of {}: the new key is recorded in known_hosts", node.name);
-                return self.refuse(node, message, help);
+                let help = format!("remove `host_key` of {name}: the new key is recorded in known_hosts");
+                return self.refusals.push(Finding::of(name, message, help));
             }
             Identity::HostKey => Repair::HostKeys,
             Identity::Hostname => {
@@ -327,57 +299,45 @@ impl Repairs {
                 let resource = Resource::Basics(desired);
                 let observed = host.observed.get(&resource.key()).and_then(|observed| observed.as_ref().ok());
                 let change = observed.and_then(|observed| resource.diff(observed).ok().flatten());
-                if let Some(change) = change {
-                    let repair = Repair::Hostname(Box::new(change));
-                    self.step(view, PhaseName::FirstLogin, node, Action::Repair(repair));
-                }
-                return;
+                let Some(change) = change else { return };
+                Repair::Hostname(Box::new(change))
+            }
+            Identity::Engine | Identity::Member
+                if *view.membership().standing(name) == NodeStanding::Outside =>
+            {
+                return self.engine(view, node, None);
             }
             Identity::Engine | Identity::Member => {
-                return match membership.standing(&node.name) {
-                    NodeStanding::Outside => self.engine(view, node, None),
-                    _ => self.refuse(
-                        node,
-                        format!("{} gets no engine ID of its own: its engine is in a swarm", node.name),
-                        format!(
-                            "drain it (`docker node update --availability drain`), then run `systemctl stop docker && rm \
-                             /var/lib/docker/engine-id /etc/docker/key.json; systemctl start docker` on {}",
-                            node.name
-                        ),
-                    ),
-                };
+                let message = format!("{name} gets no engine ID of its own: its engine is in a swarm");
+                let help = format!(
+                    "drain it (`docker node update --availability drain`), then run `systemctl stop docker && rm \
+                     /var/lib/docker/engine-id /etc/docker/key.json; systemctl start docker` on {name}"
+                );
+                return self.refusals.push(Finding::of(name, message, help));
             }
         };
-        self.step(view, PhaseName::FirstLogin, node, Action::Repair(repair));
+        self.step(view, node, repair);
     }
 
     fn engine(&mut self, view: &View<'_>, node: &Node, member: Option<CopiedMembership>) {
-        let root =
-            view.hosts.get(&node.name).and_then(Host::engine).map(|running| running.settings.root.clone());
-        let root = root
-            .filter(|root| root.starts_with('/'))
-            .unwrap_or_else(|| engine_data::DEFAULT_DATA_ROOT.to_owned());
-        self.step(view, PhaseName::Engine, node, Action::Repair(Repair::Engine { root, member }));
+        let engine = view.hosts.get(&node.name).and_then(Host::engine);
+        let root = engine.map(|running| running.settings.root.as_str()).filter(|root| root.starts_with('/'));
+        let root = root.unwrap_or(engine_data::DEFAULT_DATA_ROOT).to_owned();
+        self.step(view, node, Repair::Engine { root, member });
     }
 
-    fn refuse(&mut self, node: &Node, message: String, help: String) {
-        self.refusals.push(Finding::of(&node.name, message, help));
-    }
-
-    fn step(&mut self, view: &View<'_>, phase: PhaseName, node: &Node, action: Action) {
-        if !view.choices.includes(&node.name) {
-            let message =
-                format!("{} is a copy of another node's card, and `--limit` leaves it out", node.name);
-            if !self.refusals.iter().any(|refusal| refusal.message == message) {
-                // The finding names no nodes, because `--limit` would hide it otherwise.
-                let help = format!("add {} to `--limit`", node.name);
-                self.refusals.push(Finding::new(&[], message, help));
-            }
-            return;
+    fn step(&mut self, view: &View<'_>, Node { name, .. }: &Node, repair: Repair) {
+        if !view.choices.includes(name) {
+            let message = format!("{name} is a copy of another node's card, and `--limit` leaves it out");
+            // The finding names no nodes, because `--limit` would hide it otherwise.
+            return Finding::new(&[], message, format!("add {name} to `--limit`"))
+                .merge_into(&mut self.refusals);
         }
-        let step = Step { node: node.name.clone(), action };
-        if !self.steps.iter().any(|(_, known)| *known == step) {
-            self.steps.push((phase, step));
+        let phase =
+            if matches!(repair, Repair::Engine { .. }) { PhaseName::Engine } else { PhaseName::FirstLogin };
+        let step = (phase, Step { node: name.clone(), action: Action::Repair(repair) });
+        if !self.steps.contains(&step) {
+            self.steps.push(step);
         }
     }
 }

@@ -12,10 +12,9 @@ use crate::cluster::{Choices, Host};
 use crate::facts::{Facts, Support};
 use crate::inventory::model::{Inventory, Node, Share, ShareMount};
 use crate::inventory::sharing::{entries, mount_options, mounts, needs_nfs, required, served, source};
-use crate::resource::file;
 use crate::resource::{
-    Key, Problem, Resource, daemon, directory, dropin, exports, iptables, module, mount, packages, sysctl,
-    unit,
+    Key, Problem, Resource, daemon, directory, dropin, exports, file, iptables, module, mount, packages,
+    sysctl, unit,
 };
 use crate::rules::distribution;
 use crate::rules::kernel::missing_nfs;
@@ -32,6 +31,7 @@ const MODULES: &[(&str, &str)] = &[
 pub(super) const NFS_UNIT: &str = "nfs-server.service";
 
 /// The properties of a host that decide which resources it should have.
+#[derive(Default)]
 pub(super) struct Traits {
     /// Whether the host already has an engine, from any source.
     engine_present: bool,
@@ -57,17 +57,7 @@ impl Traits {
     /// The traits for which `want` returns all resources that any host may need.
     fn bare() -> Self {
         let modules = MODULES.iter().map(|(name, _)| *name).collect();
-        Self {
-            engine_present: false,
-            data: None,
-            in_swarm: false,
-            apparmor: true,
-            nfs: true,
-            bound: None,
-            modules,
-            controllers: Vec::new(),
-            iptables: iptables::Desired::default(),
-        }
+        Self { apparmor: true, nfs: true, modules, ..Self::default() }
     }
 
     /// The traits of a host.
@@ -193,19 +183,19 @@ fn want(
 }
 
 fn packages(inventory: &Inventory, node: &Node, traits: &Traits) -> packages::Desired {
-    let mut install = distribution::BESIDES.to_vec();
-    if traits.apparmor {
-        install.push(distribution::APPARMOR);
-    }
-    if mounts(inventory, &node.name).any(|(share, _)| share.is_smb()) {
-        install.push(distribution::SMB_CLIENT);
-    }
-    if traits.nfs && needs_nfs(inventory) {
-        install.push(distribution::NFS_CLIENT);
-        let serves = served(inventory, &node.name).next().is_some();
-        install.extend(serves.then_some(distribution::NFS_SERVER));
-    }
-    let install = install.into_iter().map(str::to_owned).collect();
+    let has_nfs = traits.nfs && needs_nfs(inventory);
+    let needed = [
+        traits.apparmor.then_some(distribution::APPARMOR),
+        mounts(inventory, &node.name).any(|(share, _)| share.is_smb()).then_some(distribution::SMB_CLIENT),
+        has_nfs.then_some(distribution::NFS_CLIENT),
+        (has_nfs && served(inventory, &node.name).next().is_some()).then_some(distribution::NFS_SERVER),
+    ];
+    let install = distribution::BESIDES
+        .iter()
+        .copied()
+        .chain(needed.into_iter().flatten())
+        .map(str::to_owned)
+        .collect();
     packages::Desired { install, asked: distribution::asked(), ..packages::Desired::default() }
 }
 
@@ -242,15 +232,12 @@ fn exporting(inventory: &Inventory, node: &Node, texts: &Texts<'_>) -> Vec<Resou
 
 /// The file with all exports of a server. It is removed if the server has no shares.
 fn exports(shares: &[&Share], texts: &Texts<'_>) -> exports::Desired {
-    let lines: Vec<_> = shares
-        .iter()
-        .map(|share| {
-            let lines: Vec<_> = entries(share).map(|entry| entry.to_string()).collect();
-            json!({ "name": share.name, "path": share.path, "entries": lines })
-        })
-        .collect();
-    let context = json!({ "shares": lines });
-    let text = if lines.is_empty() { String::new() } else { texts.render("exports.j2", context) };
+    let described = |share: &&Share| {
+        let lines: Vec<_> = entries(share).map(|entry| entry.to_string()).collect();
+        json!({ "name": share.name, "path": share.path, "entries": lines })
+    };
+    let context = json!({ "shares": shares.iter().map(described).collect::<Vec<_>>() });
+    let text = if shares.is_empty() { String::new() } else { texts.render("exports.j2", context) };
     let entries = shares.iter().flat_map(|share| entries(share)).collect();
     exports::Desired { path: exports::FILE.into(), text, entries }
 }
@@ -304,6 +291,6 @@ fn mounted(inventory: &Inventory, share: &Share, mount: &ShareMount, texts: &Tex
 }
 
 /// Escapes text as a value in a unit file, where `%` begins a specifier.
-fn systemd_value(text: &str) -> String {
+pub(super) fn systemd_value(text: &str) -> String {
     text.replace('%', "%%")
 }

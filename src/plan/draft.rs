@@ -7,6 +7,7 @@ use crate::cluster::{Finding, View};
 use crate::inventory::model::NodeName;
 
 /// A plan whose phases can still get or lose steps.
+#[derive(Default)]
 pub(super) struct Draft {
     pub(super) phases: BTreeMap<PhaseName, Vec<Step>>,
     /// Everything but the phases.
@@ -14,10 +15,6 @@ pub(super) struct Draft {
 }
 
 impl Draft {
-    pub(super) fn new() -> Self {
-        Self { phases: BTreeMap::new(), plan: Plan::new(Vec::new()) }
-    }
-
     pub(super) fn phase(&mut self, name: PhaseName) -> &mut Vec<Step> {
         self.phases.entry(name).or_default()
     }
@@ -28,8 +25,8 @@ impl Draft {
 
     /// The plan, without empty phases.
     pub(super) fn finish(self) -> Plan {
-        let phases = self.phases.into_iter().filter(|(_, steps)| !steps.is_empty());
-        Plan { phases: phases.map(|(name, steps)| Phase { name, steps }).collect(), ..self.plan }
+        let phases = self.phases.into_iter().map(|(name, steps)| Phase { name, steps });
+        Plan { phases: Plan::new(phases.collect()).phases, ..self.plan }
     }
 }
 
@@ -38,9 +35,7 @@ pub(super) fn keep_to_limit(view: &View<'_>, Draft { phases, plan }: &mut Draft)
     for steps in phases.values_mut() {
         steps.retain(|step| view.choices.includes(&step.node));
     }
-    let concerns = |finding: &Finding| {
-        finding.nodes.is_empty() || finding.nodes.iter().any(|node| view.choices.includes(node))
-    };
+    let concerns = |finding: &Finding| view.choices.concerns(finding);
     plan.origins.retain(|origin| view.choices.includes(&origin.node));
     plan.refusals.retain(concerns);
     plan.problems.retain(concerns);

@@ -55,15 +55,9 @@ pub(super) fn keys(inventory: &Inventory, texts: &Texts<'_>) -> Vec<Key> {
 /// The resources that the engine of this host needs.
 pub(super) fn part(inventory: &Inventory, host: &Host, choices: &Choices, texts: &Texts<'_>) -> Part {
     let proxy = &inventory.engine.proxy;
-    let mut part = Part {
-        ways: vec![apt_proxy(proxy, texts)],
-        settings: vec![engine_proxy(proxy, texts)],
-        users: users(inventory),
-        ..Part::default()
-    };
-    if let Err(problem) = add_packages(inventory, host, choices, texts, &mut part) {
-        part.problem = Some(problem);
-    }
+    let (ways, settings) = (vec![apt_proxy(proxy, texts)], vec![engine_proxy(proxy, texts)]);
+    let mut part = Part { ways, settings, users: users(inventory), ..Part::default() };
+    part.problem = add_packages(inventory, host, choices, texts, &mut part).err();
     part
 }
 
@@ -79,7 +73,7 @@ pub(crate) fn package_problem(
 
 /// Where the packages of an installed engine come from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Origin {
+enum PackageOrigin {
     /// No engine is installed.
     NotInstalled,
     Docker,
@@ -89,12 +83,12 @@ enum Origin {
 }
 
 /// The installed packages of the engine, as dpkg reports them.
-struct Found {
+struct InstalledEngine {
     installed: BTreeMap<String, String>,
-    origin: Origin,
+    origin: PackageOrigin,
 }
 
-impl Found {
+impl InstalledEngine {
     fn on(host: &Host) -> Self {
         let observed = match host.observed.get(&Key::Packages(distribution::engines().into())) {
             Some(Ok(Observed::Packages(observed))) => observed.clone(),
@@ -107,10 +101,10 @@ impl Found {
             observed.installed.contains_key(name) || observed.unfinished.iter().any(|half| half == name)
         };
         let origin = match () {
-            () if has(DOCKER_ENGINE) => Origin::Docker,
-            () if has(distribution::ENGINE) => Origin::Distro,
-            () if host.facts.engine.is_installed() => Origin::Other,
-            () => Origin::NotInstalled,
+            () if has(DOCKER_ENGINE) => PackageOrigin::Docker,
+            () if has(distribution::ENGINE) => PackageOrigin::Distro,
+            () if host.facts.engine.is_installed() => PackageOrigin::Other,
+            () => PackageOrigin::NotInstalled,
         };
         Self { installed: observed.installed, origin }
     }
@@ -129,13 +123,13 @@ fn add_packages(
     part: &mut Part,
 ) -> Result<(), Problem> {
     let engine = &inventory.engine;
-    let found = Found::on(host);
+    let found = InstalledEngine::on(host);
     let named = engine.source_is_named && engine.source != EngineSource::Keep;
     let source = match (engine.source, found.origin) {
         (source, _) if named => source,
-        (_, Origin::Docker) => EngineSource::Docker,
-        (EngineSource::Keep, Origin::NotInstalled) | (_, Origin::Other) => return Ok(()),
-        (_, Origin::Distro | Origin::NotInstalled) => EngineSource::Distro,
+        (_, PackageOrigin::Docker) => EngineSource::Docker,
+        (EngineSource::Keep, PackageOrigin::NotInstalled) | (_, PackageOrigin::Other) => return Ok(()),
+        (_, PackageOrigin::Distro | PackageOrigin::NotInstalled) => EngineSource::Distro,
     };
     let install = match (engine.source, source) {
         (EngineSource::Keep, _) => Vec::new(),
@@ -193,7 +187,7 @@ fn in_the_way_of(source: EngineSource) -> &'static [&'static str] {
 /// package, because skep cannot remove such an engine.
 fn refuse_replacement(
     source: EngineSource,
-    found: &Found,
+    found: &InstalledEngine,
     in_the_way: &[&str],
     replace: bool,
 ) -> Result<(), Problem> {
@@ -201,7 +195,7 @@ fn refuse_replacement(
         EngineSource::Docker => "Docker's packages",
         _ => "the distribution's engine",
     };
-    if found.origin == Origin::Other {
+    if found.origin == PackageOrigin::Other {
         return Err(Problem {
             message: format!(
                 "the installed engine comes from no known package, and is in the way of {wanted}"
@@ -223,7 +217,7 @@ fn refuse_replacement(
     })
 }
 
-fn refuse_downgrade(versions: &BTreeMap<String, String>, found: &Found) -> Result<(), Problem> {
+fn refuse_downgrade(versions: &BTreeMap<String, String>, found: &InstalledEngine) -> Result<(), Problem> {
     let newer = versions.iter().find_map(|(name, wanted)| {
         let installed = found.installed.get(name)?;
         is_older(wanted, installed)

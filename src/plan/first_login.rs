@@ -8,8 +8,8 @@ use crate::cluster::{Finding, Host, View};
 use crate::host::Fault;
 use crate::inventory::SecretSource;
 use crate::inventory::model::{Login, Node, NodeName};
-use crate::plan::{Action, Phase, PhaseName, Plan, Step};
-use crate::resource::{Description, Key, Observed, Resource, account, basics, file, sshd, wizard};
+use crate::plan::{Action, PhaseName, Plan, Step};
+use crate::resource::{Key, Observed, Resource, account, basics, file, sshd, wizard};
 use crate::words::list;
 
 /// The first login to a freshly flashed host.
@@ -22,16 +22,16 @@ pub struct FirstLogin {
 }
 
 impl FirstLogin {
-    pub(super) fn describe(&self) -> Description {
+    pub(super) fn title(&self) -> String {
         const WIZARD: &str = "; on Armbian, finish the wizard and close the consoles";
         let user = &self.user;
-        Description::line(match self.begun {
+        match self.begun {
             false => format!(
                 "log in for the first time as {user} with the image's password, install keys, change the password (reboots \
                  if the image asks for it){WIZARD}"
             ),
             true => format!("replace the password of {user}, if it is the image's{WIZARD}"),
-        })
+        }
     }
 }
 
@@ -87,24 +87,20 @@ pub(super) fn wanted(node: &Node) -> Vec<Resource> {
 
 /// The first logins, in the order of the inventory.
 pub(super) fn steps(view: &View<'_>) -> Vec<Step> {
-    let nodes = view.inventory.nodes.iter().filter(|node| view.choices.includes(&node.name));
     let step = |node: &Node| {
         let user = node.first_login.as_ref()?.user.clone();
         let begun = is_begun(view, node);
         let action = Action::FirstLogin(FirstLogin { user, begun });
         (begun || view.fresh.contains(&node.name)).then(|| Step { node: node.name.clone(), action })
     };
-    nodes.filter_map(step).collect()
+    view.chosen().filter_map(step).collect()
 }
 
 /// Warns of image passwords that this run could not replace. The run continues nevertheless.
 pub fn passwords_owed(view: &View<'_>) -> Vec<Finding> {
     let finding = |(node, fault): (&NodeName, &Fault)| {
-        Finding::of(
-            node,
-            format!("the image's password of {node} may still be valid: {}", fault.cause),
-            fault.help.clone().unwrap_or_else(|| "fix this, then run `skep up` again".to_owned()),
-        )
+        let help = fault.help.as_deref().unwrap_or("fix this, then run `skep up` again");
+        Finding::of(node, format!("the image's password of {node} may still be valid: {}", fault.cause), help)
     };
     view.owed.iter().map(finding).collect()
 }
@@ -145,19 +141,16 @@ pub(super) fn preset_passwords(view: &View<'_>) -> Vec<Finding> {
 /// The first logins, which `skep up` does before anything else. Empty if there are none.
 pub fn first_logins(view: &View<'_>) -> Plan {
     let steps = steps(view);
-    let warnings = if steps.is_empty() { Vec::new() } else { vec![more_later(&steps)] };
-    let phase = Phase { name: PhaseName::FirstLogin, steps };
-    let phases = Some(phase).filter(|phase| !phase.steps.is_empty());
-    Plan { warnings, ..Plan::new(phases.into_iter().collect()) }
+    let warning = (!steps.is_empty()).then(|| more_later(&steps));
+    let mut plan = Plan::of(PhaseName::FirstLogin, steps);
+    plan.warn(warning);
+    plan
 }
 
 pub(super) fn more_later(steps: &[Step]) -> Finding {
     let nodes: Vec<NodeName> = steps.iter().map(|step| step.node.clone()).collect();
-    Finding::new(
-        &nodes,
-        format!("skep plans the other steps after the first login to {}", list(&nodes)),
-        "`skep up` then shows the other steps and asks again",
-    )
+    let message = format!("skep plans the other steps after the first login to {}", list(&nodes));
+    Finding::new(&nodes, message, "`skep up` then shows the other steps and asks again")
 }
 
 #[cfg(test)]

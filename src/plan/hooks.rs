@@ -16,17 +16,10 @@ const ALL: &str = "all";
 /// Adds the hooks. Hooks that run at the same point are in the order of the inventory.
 pub(super) fn insert(inventory: &Inventory, run: &str, phases: &mut BTreeMap<PhaseName, Vec<Step>>) {
     phases.retain(|_, steps| !steps.is_empty());
+    let nodes = |steps: &[Step]| steps.iter().map(|step| step.node.clone()).collect::<BTreeSet<_>>();
     // First logins come before all hooks, because a hook needs access to its host.
-    let first = phases.remove(&PhaseName::FirstLogin);
-    insert_after(inventory, run, phases);
-    phases.extend(first.map(|steps| (PhaseName::FirstLogin, steps)));
-}
-
-fn insert_after(inventory: &Inventory, run: &str, phases: &mut BTreeMap<PhaseName, Vec<Step>>) {
-    let busy: BTreeMap<PhaseName, BTreeSet<NodeName>> = phases
-        .iter()
-        .map(|(phase, steps)| (*phase, steps.iter().map(|step| step.node.clone()).collect()))
-        .collect();
+    let busy = phases.iter().filter(|(phase, _)| **phase != PhaseName::FirstLogin);
+    let busy: BTreeMap<_, _> = busy.map(|(phase, steps)| (*phase, nodes(steps))).collect();
     let (Some(first), Some(last)) = (busy.keys().next(), busy.keys().next_back()) else { return };
     for (phase, nodes) in &busy {
         let steps = |when: When| -> Vec<Step> {
@@ -50,7 +43,7 @@ fn insert_after(inventory: &Inventory, run: &str, phases: &mut BTreeMap<PhaseNam
 
 impl Plan {
     /// Removes the hooks that come after everything else, and returns them. None if there are none.
-    pub fn take_last_hooks(&mut self) -> Option<Phase> {
+    pub fn take_last_hooks(&mut self) -> Option<Phase<Vec<Step>>> {
         let is_last = |step: &Step| match &step.action {
             Action::Local(hook) | Action::Change(Change::Hook(hook)) => {
                 hook.id.phase == ALL && hook.id.when == When::After.to_string()
@@ -58,8 +51,10 @@ impl Plan {
             _ => false,
         };
         let phase = self.phases.last_mut()?;
-        let first = phase.steps.iter().position(is_last)?;
-        Some(Phase { name: phase.name, steps: phase.steps.split_off(first) })
+        let mut steps = Vec::from(phase.steps.clone());
+        let hooks = steps.split_off(steps.iter().position(is_last)?);
+        phase.steps = steps.into();
+        Some(Phase { name: phase.name, steps: hooks })
     }
 }
 
@@ -85,27 +80,18 @@ fn on(hook: &Hook, busy: &BTreeSet<NodeName>, run: &str) -> Vec<Step> {
             let node = NodeName::from(CONTROLLER);
             vec![Step { action: Action::Local(change(hook, &node, run)), node }]
         }
-        HookPlace::Nodes(nodes) => nodes
-            .iter()
-            .filter(|node| busy.contains(*node))
-            .map(|node| Step {
-                node: node.clone(),
-                action: Action::Change(Change::Hook(change(hook, node, run))),
-            })
-            .collect(),
+        HookPlace::Nodes(nodes) => {
+            let nodes = nodes.iter().filter(|node| busy.contains(*node));
+            nodes.map(|node| Step::change(node, Change::Hook(change(hook, node, run)))).collect()
+        }
     }
 }
 
 fn change(hook: &Hook, node: &NodeName, run: &str) -> hook::Change {
     let phase = name(hook.phase).map_or_else(|| ALL.to_owned(), |phase| phase.to_string());
     let id = hook::Id { run: run.to_owned(), name: hook.name.clone(), when: hook.when.to_string(), phase };
-    hook::Change {
-        id,
-        node: node.0.clone(),
-        text: hook.text.clone(),
-        script: hook.script.clone(),
-        limit: hook.limit.as_secs(),
-    }
+    let (text, script) = (hook.text.clone(), hook.script.clone());
+    hook::Change { id, node: node.0.clone(), text, script, limit: hook.limit.as_secs() }
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use super::draft::Draft;
 use crate::cluster::membership::{Membership, NodeStanding, Unknown, is_ready};
 use crate::cluster::quorum::{Managers, can_lose, quorum};
-use crate::cluster::{AVAILABILITY_LABEL, Finding, View};
+use crate::cluster::{AVAILABILITY_LABEL, Finding, Severity, View};
 use crate::facts::SwarmNode;
 use crate::inventory::model::{NodeName, Role};
 use crate::plan::swarm::SwarmAction;
@@ -33,8 +33,7 @@ pub(super) fn in_turn(
 ) -> Vec<Step> {
     let membership = view.membership();
     let leads = |name: &NodeName| record(name, membership).is_some_and(|record| record.leader);
-    let mut names: Vec<&NodeName> = view.inventory.nodes.iter().map(|node| &node.name).collect();
-    names.retain(|name| view.hosts.contains_key(*name));
+    let mut names: Vec<&NodeName> = view.seen().map(|(node, _)| &node.name).collect();
     let replaces = steps.iter().any(replaces_engine);
     let is_worker = |name: &NodeName| {
         matches!(membership.standing(name), NodeStanding::Member { role: Role::Worker, .. })
@@ -62,17 +61,11 @@ pub(super) fn in_turn(
 /// Makes nodes available that an earlier run left drained. If there are several, all get tasks at the same moment.
 /// Otherwise most tasks would start on the first.
 fn undrain(mut drained: Vec<(&NodeName, String)>, membership: &Membership) -> Option<Step> {
-    let (node, action) = match (drained.len(), &membership.ours) {
-        (2.., Some(roster)) => {
-            let node_ids = drained.into_iter().map(|(_, node_id)| node_id).collect();
-            (roster.via.clone(), SwarmAction::ResumeTasks { node_ids })
-        }
-        _ => {
-            let (node, node_id) = drained.pop()?;
-            (node.clone(), SwarmAction::Undrain { node_id })
-        }
-    };
-    Some(Step { node, action: Action::Swarm(action) })
+    if let (2.., Some(roster)) = (drained.len(), &membership.ours) {
+        let node_ids = drained.into_iter().map(|(_, node_id)| node_id).collect();
+        return Some(Step::swarm(&roster.via, SwarmAction::ResumeTasks { node_ids }));
+    }
+    drained.pop().map(|(node, node_id)| Step::swarm(node, SwarmAction::Undrain { node_id }))
 }
 
 /// One node's steps.
@@ -102,14 +95,10 @@ fn turn(
         return steps.into_iter().chain(back).collect();
     }
     let reboots = |step: &Step| matches!(step.action, Action::Change(Change::Reboot(_)));
-    let words = if steps.iter().any(reboots) { &stays_away::REBOOT } else { &stays_away::ENGINE };
-    match in_the_way(node, membership, words) {
-        Ok(warning) => plan.warnings.extend(warning),
-        Err(problem) => {
-            plan.problems.push(problem);
-            let stays = |step: &Step| !concerns_packages(step) && !stops_engine(step);
-            return steps.into_iter().filter(stays).collect();
-        }
+    let why = if steps.iter().any(reboots) { Absence::Reboot } else { Absence::NewEngine };
+    if !may_be_away(node, why, membership, plan) {
+        steps.retain(|step| !concerns_packages(step) && !stops_engine(step));
+        return steps;
     }
     while_drained(node, steps, membership)
 }
@@ -135,7 +124,7 @@ fn can_give_away_tasks(node: &NodeName, membership: &Membership) -> bool {
 }
 
 /// The node's record in our swarm, even if its engine is not running.
-pub(super) fn record<'m>(node: &NodeName, membership: &'m Membership) -> Option<&'m SwarmNode> {
+fn record<'m>(node: &NodeName, membership: &'m Membership) -> Option<&'m SwarmNode> {
     membership.records().find(|record| membership.name_of(record) == Some(node))
 }
 
@@ -161,68 +150,48 @@ pub(super) fn warn_of_lock(node: &NodeName, membership: &Membership, plan: &mut 
     if !locks || !matches!(membership.standing(node), NodeStanding::Member { role: Role::Manager, .. }) {
         return;
     }
-    match plan.warnings.iter_mut().find(|warning| warning.message == MESSAGE) {
-        Some(warning) if warning.nodes.contains(node) => {}
-        Some(warning) => warning.nodes.push(node.clone()),
-        None => plan.warnings.push(Finding::of(
-            node,
-            MESSAGE,
-            "have the key at hand in case skep is interrupted: `skep swarm lock` shows it, `skep swarm \
-                   unlock` asks for it",
-        )),
-    }
+    let help = "have the key at hand in case skep is interrupted: `skep swarm lock` shows it, `skep swarm \
+                unlock` asks for it";
+    Finding::warning_of(node, MESSAGE, help).merge_into(&mut plan.warnings);
 }
 
 fn concerns_packages(step: &Step) -> bool {
     matches!(&step.action, Action::Change(Change::Packages(_) | Change::Hold(_)))
 }
 
-/// The reasons why a node is away for a while, as parts of messages.
-pub(super) mod stays_away {
-    /// The parts of messages for one reason.
-    pub(in super::super) struct Words {
-        /// What skep does not do, to follow the node's name: `n1's engine is not replaced`.
-        pub(in super::super) not: &'static str,
-        /// When the node is away: `while its engine is replaced`.
-        pub(in super::super) meanwhile: &'static str,
-    }
-
-    /// The node's engine is replaced.
-    pub(in super::super) const ENGINE: Words =
-        Words { not: "'s engine is not replaced", meanwhile: "while its engine is replaced" };
-
-    /// The node is rebooted.
-    pub(in super::super) const REBOOT: Words =
-        Words { not: " is not rebooted", meanwhile: "while it is rebooted" };
+/// Why a node is away for a while.
+#[derive(Clone, Copy)]
+pub(super) enum Absence {
+    NewEngine,
+    Reboot,
 }
 
-/// Whether a node may be away for a while. Returns a warning if the swarm has no manager during that time. Fails if the
-/// node must not be away.
-pub(super) fn in_the_way(
-    node: &NodeName,
-    membership: &Membership,
-    words: &stays_away::Words,
-) -> Result<Option<Finding>, Finding> {
-    let stays_away::Words { not, meanwhile } = words;
-    let finding = |message: String, help: String| Finding::of(node, message, help);
-    let role = match membership.standing(node) {
-        NodeStanding::Outside | NodeStanding::Unknown(Unknown::Absent | Unknown::Stopped) => return Ok(None),
-        NodeStanding::Member { role, ready: true, .. } => *role,
+/// Whether a node may be away for a while. Reports why not, or warns if the swarm has no manager during that time.
+pub(super) fn may_be_away(node: &NodeName, why: Absence, membership: &Membership, plan: &mut Plan) -> bool {
+    let (not, meanwhile) = match why {
+        Absence::NewEngine => ("'s engine is not replaced", "while its engine is replaced"),
+        Absence::Reboot => (" is not rebooted", "while it is rebooted"),
+    };
+    let finding = match membership.standing(node) {
+        NodeStanding::Outside | NodeStanding::Unknown(Unknown::Absent | Unknown::Stopped) => None,
+        NodeStanding::Member { role: Role::Worker, ready: true, .. } => None,
+        NodeStanding::Member { ready: true, .. } if membership.managers().total == 1 => {
+            let message = format!("{node} is the only manager: {meanwhile}, the swarm cannot be changed");
+            Some(Finding::warning_of(
+                node,
+                message,
+                "a swarm with 3 managers can be changed during that time",
+            ))
+        }
+        NodeStanding::Member { ready: true, .. } => costs_quorum(node, membership, not),
         _ => {
-            return Err(finding(
-                format!("{node}{not}: skep cannot tell whether the swarm works without it"),
-                "fix its swarm with the help of `skep status`, then run `skep up` again".to_owned(),
-            ));
+            let message = format!("{node}{not}: skep cannot tell whether the swarm works without it");
+            Some(Finding::of(node, message, "fix what `skep status` reports, then run `skep up` again"))
         }
     };
-    match (role, membership.managers().total) {
-        (Role::Worker, _) => Ok(None),
-        (Role::Manager, 1) => Ok(Some(finding(
-            format!("{node} is the only manager: {meanwhile}, the swarm cannot be changed"),
-            "a swarm with 3 managers can be changed during that time".to_owned(),
-        ))),
-        _ => costs_quorum(node, membership, not).map_or(Ok(None), Err),
-    }
+    let may = finding.as_ref().is_none_or(|finding| finding.severity != Severity::Error);
+    plan.report(finding);
+    may
 }
 
 /// The problem if the other managers are too few for a quorum without this one. None for the only manager of a swarm,
@@ -231,13 +200,10 @@ fn costs_quorum(node: &NodeName, membership: &Membership, not: &str) -> Option<F
     let Managers { total, reachable } = membership.managers();
     let counts = record(node, membership).is_some_and(|record| membership.answers(record));
     (counts && total > 1 && !can_lose(reachable, total)).then(|| {
-        Finding::of(
-            node,
-            format!(
-                "{node}{not}: {reachable} of {total} managers answer, and {} are needed without it",
-                quorum(total)
-            ),
-            "bring the other managers back, then run `skep up` again",
-        )
+        let needed = quorum(total);
+        let message = format!(
+            "{node}{not}: {reachable} of {total} managers answer, and {needed} are needed without it"
+        );
+        Finding::of(node, message, "bring the other managers back, then run `skep up` again")
     })
 }

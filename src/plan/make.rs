@@ -4,17 +4,15 @@ use std::collections::BTreeMap;
 
 use super::draft::{Draft, keep_to_limit};
 use super::engine::obstacles;
-use super::host;
-use super::{clones, first_login, hooks, in_turn, reboot, shares, underlay, validate};
+use super::{clones, first_login, hooks, host, in_turn, reboot, shares, underlay, validate};
 use crate::cluster::twins::Identity;
-use crate::cluster::{Finding, View};
+use crate::cluster::{Finding, Severity, View};
 use crate::inventory::model::NodeName;
 use crate::plan::swarm::{old_inventory, steps};
 use crate::plan::{Action, PhaseName, Plan, Step};
 use crate::resource::Change;
 use crate::resource::daemon::relocation::{OLD, Relocation};
-use crate::rules::kernel;
-use crate::rules::{architecture, moved, pools};
+use crate::rules::{architecture, kernel, moved, pools};
 use crate::words::list;
 
 /// What makes a plan, in this order. Each pass sees the steps of those before it.
@@ -50,7 +48,7 @@ pub fn make(view: &View<'_>) -> Plan {
     if !repairs.is_empty() {
         return repairs;
     }
-    let mut draft = Draft::new();
+    let mut draft = Draft::default();
     PASSES.iter().for_each(|pass| pass(view, &mut draft));
     draft.finish()
 }
@@ -60,8 +58,8 @@ fn refuse_unfit_hosts(view: &View<'_>, draft: &mut Draft) {
 }
 
 fn warn(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
-    plan.warnings.extend(WARNINGS.iter().flat_map(|rule| rule(view)).chain(old_data(phases)));
-    plan.problems.extend(kernel::nfs_problems(view));
+    plan.warn(WARNINGS.iter().flat_map(|rule| rule(view)).chain(old_data(phases)));
+    plan.report(kernel::nfs_problems(view));
 }
 
 /// The swarm is only planned once skep can log in to all new hosts.
@@ -69,14 +67,14 @@ fn first_logins_or_swarm(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
     let taken_in = first_login::steps(view);
     if taken_in.is_empty() {
         let swarm = steps::steps(view);
-        plan.warnings.extend(underlay::warnings(view, &swarm.steps));
+        plan.warn(underlay::warnings(view, &swarm.steps));
         phases.insert(PhaseName::Swarm, swarm.steps);
         phases.insert(PhaseName::Labels, swarm.labels);
         plan.refusals.extend(swarm.refusals);
-        plan.problems.extend(swarm.problems);
-        plan.warnings.extend(swarm.warnings);
+        plan.report(swarm.problems);
+        plan.warn(swarm.warnings);
     } else {
-        plan.warnings.push(first_login::more_later(&taken_in));
+        plan.warn([first_login::more_later(&taken_in)]);
         phases.entry(PhaseName::FirstLogin).or_default().splice(..0, taken_in);
     }
 }
@@ -89,8 +87,11 @@ fn doubt_old_inventory(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
     let has_steps = phases.values().any(|steps| !steps.is_empty());
     // Stacks and plugins follow the plan, even if it has no steps.
     let changes = has_steps || !view.inventory.stacks.is_empty() || !view.inventory.plugins.is_empty();
-    let findings = if changes { &mut plan.refusals } else { &mut plan.warnings };
-    findings.splice(..0, old_inventory::doubt(view));
+    let Some(doubt) = old_inventory::doubt(view) else { return };
+    match changes {
+        true => plan.refusals.insert(0, doubt),
+        false => plan.warnings.insert(0, doubt.counted_as(Severity::Warning)),
+    }
 }
 
 /// Warns of the old data that stay if the data directories of engines move.
@@ -102,14 +103,9 @@ fn old_data(phases: &BTreeMap<PhaseName, Vec<Step>>) -> Option<Finding> {
     let moving: Vec<(NodeName, Relocation)> = phases.values().flatten().filter_map(relocation).collect();
     let (_, first) = moving.first()?;
     let nodes: Vec<NodeName> = moving.iter().map(|(node, _)| node.clone()).collect();
-    Some(Finding::new(
-        &nodes,
-        format!(
-            "all engine data of {} are copied to the new directory, which may take long; the old data stay \
-             in {}",
-            list(&nodes),
-            first.from.join(OLD).display()
-        ),
-        format!("once everything works, remove the old data: `rm -r {}`", first.from.join(OLD).display()),
-    ))
+    let (names, old) = (list(&nodes), first.from.join(OLD).display().to_string());
+    let message = format!(
+        "all engine data of {names} are copied to the new directory, which may take long; the old data stay in {old}"
+    );
+    Some(Finding::new(&nodes, message, format!("once everything works, remove the old data: `rm -r {old}`")))
 }

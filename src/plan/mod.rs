@@ -24,6 +24,7 @@ mod systems;
 pub mod templates;
 #[cfg(test)]
 mod tests;
+mod turns;
 pub(crate) mod underlay;
 pub mod undo;
 mod unmounted;
@@ -36,12 +37,11 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::Finding;
+use crate::cluster::{Finding, Severity};
 use crate::inventory::model::NodeName;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::volumes::VolumeAction;
-use crate::resource::Effect;
-use crate::resource::{Change, Description, Kind, hook};
+use crate::resource::{Change, Description, Effect, Kind, hook};
 
 pub use clones::{CopiedMembership, Repair, repairs};
 pub(crate) use clones::{KEYS, NEW_MACHINE_ID};
@@ -51,6 +51,7 @@ pub(crate) use first_login::{password_note, password_that_stays};
 pub use hooks::CONTROLLER;
 pub use make::make;
 pub use reboot::due as reboots_due;
+pub use turns::{Exclusion, Turn, Turns};
 pub(crate) use validate::nothing_to_keep;
 
 /// Version of the plan's JSON form. Raise it when an old reader would misread a new plan.
@@ -68,24 +69,75 @@ pub struct Plan {
     /// What cannot be done on some nodes. The rest is done, and the run ends with a non-zero exit code.
     pub problems: Vec<Finding>,
     /// What the user should know.
+    #[serde(deserialize_with = "stored_warnings")]
     pub warnings: Vec<Finding>,
     /// The template lines of the texts that the plan writes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub origins: Vec<Origin>,
 }
 
+impl Default for Plan {
+    fn default() -> Self {
+        let (phases, refusals, problems, warnings, origins) = Default::default();
+        Self { version: VERSION, phases, refusals, problems, warnings, origins }
+    }
+}
+
 impl Plan {
-    /// A plan with these phases and without findings.
-    pub fn new(phases: Vec<Phase>) -> Self {
-        Self {
-            version: VERSION,
-            phases,
-            refusals: Vec::new(),
-            problems: Vec::new(),
-            warnings: Vec::new(),
-            origins: Vec::new(),
+    /// A plan without findings. Divides the steps of each phase into turns, and leaves out phases without steps.
+    pub fn new(phases: Vec<Phase<Vec<Step>>>) -> Self {
+        let phases = phases.into_iter().filter(|phase| !phase.steps.is_empty());
+        let phases = phases.map(|Phase { name, steps }| Phase { name, steps: steps.into() }).collect();
+        Self { phases, ..Self::default() }
+    }
+
+    /// A plan with at most one phase.
+    pub fn of(name: PhaseName, steps: Vec<Step>) -> Self {
+        Self::new(vec![Phase { name, steps }])
+    }
+
+    /// A plan that does nothing, for these reasons.
+    pub fn refused(refusals: Vec<Finding>) -> Self {
+        Self { refusals, ..Self::default() }
+    }
+
+    /// Adds findings by their severity: errors are problems, and what needs no action is left out.
+    pub fn report(&mut self, findings: impl IntoIterator<Item = Finding>) {
+        for finding in findings {
+            match finding.severity {
+                Severity::Error => self.problems.push(finding),
+                Severity::Warning | Severity::Unknown => self.warnings.push(finding),
+                Severity::Note | Severity::Ok => {}
+            }
         }
     }
+
+    /// The same for findings that stop no step. An error among them counts as a warning.
+    pub fn warn(&mut self, findings: impl IntoIterator<Item = Finding>) {
+        let at_most =
+            |finding: Finding| Finding { severity: finding.severity.max(Severity::Warning), ..finding };
+        self.report(findings.into_iter().map(at_most));
+    }
+
+    /// Whether there is nothing to do.
+    pub fn is_empty(&self) -> bool {
+        self.phases.is_empty()
+    }
+
+    /// All steps with their phase, in order.
+    pub fn steps(&self) -> impl Iterator<Item = (PhaseName, &Step)> {
+        self.phases.iter().flat_map(|phase| phase.steps.iter().map(|step| (phase.name, step)))
+    }
+
+    /// All changes of the swarm with their nodes, in order.
+    pub fn swarm_actions(&self) -> impl Iterator<Item = (&NodeName, &SwarmAction)> {
+        self.steps().filter_map(|(_, step)| Some((&step.node, step.action.of_swarm()?)))
+    }
+}
+
+fn stored_warnings<'de, D: serde::Deserializer<'de>>(stored: D) -> Result<Vec<Finding>, D::Error> {
+    let findings = Vec::<Finding>::deserialize(stored)?;
+    Ok(findings.into_iter().map(|finding| finding.counted_as(Severity::Warning)).collect())
 }
 
 /// The template lines of a text that the plan writes.
@@ -99,13 +151,13 @@ pub struct Origin {
     pub lines: Vec<String>,
 }
 
-/// Steps that several nodes may do at the same time. The next phase begins when all steps have ended.
+/// The steps of one stage of a run. The next phase begins when all steps have ended.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Phase {
+pub struct Phase<Steps = Turns> {
     /// Which phase this is.
     pub name: PhaseName,
-    /// The steps of all nodes. Each node does its own steps in this order.
-    pub steps: Vec<Step>,
+    /// The steps of all nodes: a list while the plan is made, and turns in the finished plan.
+    pub steps: Steps,
 }
 
 /// One step on one node.
@@ -118,6 +170,11 @@ pub struct Step {
 }
 
 impl Step {
+    /// A step in which the agent changes a resource.
+    pub fn change(node: &NodeName, change: Change) -> Self {
+        Self { node: node.clone(), action: Action::Change(change) }
+    }
+
     /// A step that changes the swarm.
     pub fn swarm(node: &NodeName, action: SwarmAction) -> Self {
         Self { node: node.clone(), action: Action::Swarm(action) }
@@ -144,19 +201,12 @@ pub enum Action {
     PowerOff,
 }
 
-impl Plan {
-    /// Whether there is nothing to do.
-    pub fn is_empty(&self) -> bool {
-        self.phases.is_empty()
-    }
-
-    /// All steps with their phase, in order.
-    pub fn steps(&self) -> impl Iterator<Item = (PhaseName, &Step)> {
-        self.phases.iter().flat_map(|phase| phase.steps.iter().map(|step| (phase.name, step)))
-    }
-}
-
 impl Action {
+    /// The change of the swarm, if the action is one.
+    pub fn of_swarm(&self) -> Option<&SwarmAction> {
+        if let Self::Swarm(action) = self { Some(action) } else { None }
+    }
+
     /// Whether the action is a hook, which is a command of the user.
     pub fn is_hook(&self) -> bool {
         matches!(self, Self::Local(_) | Self::Change(Change::Hook(_)))
@@ -164,22 +214,28 @@ impl Action {
 
     /// What the action does to the containers of its node.
     pub fn effect(&self) -> Effect {
-        self.describe().effect
+        match self {
+            Self::Change(change) => change.describe().effect,
+            Self::Swarm(action) => action.impact().0,
+            Self::Repair(Repair::Engine { .. }) => Effect::RestartsEngine,
+            Self::PowerOff => Effect::SwitchesOff,
+            Self::Volumes(_) | Self::Local(_) | Self::FirstLogin(_) | Self::Repair(_) => Effect::None,
+        }
     }
 
     /// Describes the action for the user.
     pub fn describe(&self) -> Description {
-        match self {
-            Self::Change(change) => change.describe(),
-            Self::Swarm(action) => action.describe(),
-            Self::Volumes(action) => action.describe(),
-            Self::Local(change) => hook::Hook::describe(change),
-            Self::FirstLogin(first) => first.describe(),
-            Self::Repair(repair) => repair.describe(),
-            Self::PowerOff => {
-                Description { effect: Effect::SwitchesOff, ..Description::line("switch the host off") }
-            }
-        }
+        let title = match self {
+            Self::Change(change) => return change.describe(),
+            Self::Local(change) => return hook::Hook::describe(change),
+            Self::Repair(Repair::Hostname(change)) => return change.describe(),
+            Self::Swarm(action) => action.title(),
+            Self::Volumes(action) => action.title(),
+            Self::FirstLogin(first) => first.title(),
+            Self::Repair(repair) => repair.title(),
+            Self::PowerOff => "switch the host off".to_owned(),
+        };
+        Description { title, text: None, effect: self.effect() }
     }
 }
 

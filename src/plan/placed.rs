@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::templates;
 use crate::cluster::Host;
 use crate::inventory::model::{Inventory, LocalFile, Node, NodeName, Placed};
-use crate::plan::{Action, Step};
+use crate::plan::Step;
 use crate::resource::file::sha256;
 use crate::resource::tree::{self, Entry, WHOLE};
 use crate::resource::{Change, Resource};
@@ -26,10 +26,7 @@ pub(super) fn wanted(inventory: &Inventory, node: &Node, credentials: bool) -> V
 fn desired(inventory: &Inventory, node: &Node, placed: &Placed) -> tree::Desired {
     let entry = |file: &LocalFile| {
         let text = rendered(inventory, node, placed, file);
-        let sha256 = match &text {
-            Some(text) => sha256(text.as_bytes()),
-            None => file.sha256.clone(),
-        };
+        let sha256 = text.map_or_else(|| file.sha256.clone(), |text| sha256(text.as_bytes()));
         let mode = match placed.mode {
             Some(mode) if !file.folder => mode,
             // Users who may read the files must get through the folders.
@@ -110,8 +107,7 @@ pub(super) fn removals(inventory: &Inventory, node: &Node, host: &Host) -> Vec<S
     };
     let left = host.facts.placed.iter().filter(|path| !is_wanted(path));
     let change = |path: &PathBuf| tree::Change { path: path.clone(), remove_all: true, ..Default::default() };
-    let step = |path| Step { node: node.name.clone(), action: Action::Change(Change::Tree(change(path))) };
-    left.map(step).collect()
+    left.map(|path| Step::change(&node.name, Change::Tree(change(path)))).collect()
 }
 
 /// The compressed archive with the new files of a change.
@@ -123,25 +119,21 @@ pub fn archive(inventory: &Inventory, node: &NodeName, change: &tree::Change) ->
     let mut archive = tar::Builder::new(GzEncoder::new(Vec::new(), Compression::fast()));
     let placed =
         inventory.files.iter().find(|placed| placed.to == change.path && placed.on.contains(&node.name));
-    for file in placed.iter().flat_map(|placed| &placed.files) {
+    let Some(placed) = placed else { return archive.into_inner()?.finish() };
+    for file in &placed.files {
         let Some(entry) = change.put.get(&file.name).filter(|entry| !entry.sha256.is_empty()) else {
             continue;
         };
         if change.before.get(&file.name).is_some_and(|before| before.sha256 == entry.sha256) {
             continue;
         }
-        let text = placed.and_then(|placed| rendered(inventory, node, placed, file));
-        let content = match text {
+        let content = match rendered(inventory, node, placed, file) {
             Some(text) => text.into_owned().into_bytes(),
-            None => placed
-                .map_or(Ok(Vec::new()), |placed| placed.content(&file.path))
-                .map_err(io::Error::other)?,
+            None => placed.content(&file.path).map_err(io::Error::other)?,
         };
         if sha256(&content) != entry.sha256 {
-            return Err(io::Error::other(format!(
-                "{} was changed since the plan was made",
-                file.path.display()
-            )));
+            let path = file.path.display();
+            return Err(io::Error::other(format!("{path} was changed since the plan was made")));
         }
         let mut header = tar::Header::new_gnu();
         header.set_size(content.len() as u64);
@@ -176,15 +168,8 @@ pub fn on_nodes(files: &[Placed], local: &Path) -> Option<(PathBuf, Option<Strin
     let concerns = |file: &&LocalFile| {
         below == WHOLE || file.name == below || file.name.starts_with(&format!("{below}/"))
     };
-    let content = || {
-        let all: String = placed
-            .files
-            .iter()
-            .filter(concerns)
-            .map(|file| format!("{}:{}\n", file.name, file.sha256))
-            .collect();
-        sha256(all.as_bytes())[..16].to_owned()
-    };
+    let sums = placed.files.iter().filter(concerns).map(|file| format!("{}:{}\n", file.name, file.sha256));
+    let content = || sha256(sums.collect::<String>().as_bytes())[..16].to_owned();
     Some((tree::below(&placed.to, &below), placed.restart.then(content)))
 }
 

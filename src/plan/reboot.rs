@@ -7,8 +7,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::draft::Draft;
-use super::in_turn::while_drained;
-use super::in_turn::{in_the_way, stays_away, warn_of_lock};
+use super::in_turn::{Absence, may_be_away, warn_of_lock, while_drained};
 use crate::cluster::membership::Membership;
 use crate::cluster::{Finding, Host, View};
 use crate::facts::kernel_options::built_without;
@@ -42,15 +41,12 @@ pub(super) fn possible(facts: &Facts) -> Vec<&'static str> {
 
 /// The nodes that need a reboot, now or after a change of their boot files, each with the reason.
 pub fn due(view: &View<'_>) -> BTreeMap<NodeName, Due> {
-    let nodes = view.inventory.nodes.iter().filter(|node| view.choices.includes(&node.name));
     let due = |host: &Host| Due {
         controllers: lacking(host).unwrap_or_default(),
         machine_id: clones::awaits_reboot(host),
     };
-    nodes
-        .filter_map(|node| Some((node.name.clone(), due(view.hosts.get(&node.name)?))))
-        .filter(|(_, due)| *due != Due::default())
-        .collect()
+    let all = view.chosen().filter_map(|node| Some((node.name.clone(), due(view.hosts.get(&node.name)?))));
+    all.filter(|(_, due)| *due != Due::default()).collect()
 }
 
 impl Due {
@@ -90,25 +86,19 @@ fn outlook_of(host: &Host) -> Option<BootAction> {
 /// Adds the reboots to the end of the kernel phase. A node is drained before its reboot and made available again
 /// afterwards.
 pub(super) fn arrange(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
-    plan.warnings.extend(hopeless(view));
+    plan.warn(hopeless(view));
     let due = due(view);
     if !allowed(view) {
-        return plan.warnings.extend(put_off(view, &due));
+        return plan.warn(put_off(view, &due));
     }
     let membership = view.membership();
-    for node in &view.inventory.nodes {
-        let (Some(due), Some(host)) = (due.get(&node.name), view.hosts.get(&node.name)) else {
-            continue;
-        };
-        match in_the_way(&node.name, membership, &stays_away::REBOOT) {
-            Ok(warning) => plan.warnings.extend(warning),
-            Err(problem) => {
-                plan.problems.push(problem);
-                continue;
-            }
+    for (node, host) in view.seen() {
+        if let Some(due) = due.get(&node.name)
+            && may_be_away(&node.name, Absence::Reboot, membership, plan)
+        {
+            warn_of_lock(&node.name, membership, plan);
+            phases.entry(PhaseName::Kernel).or_default().extend(turn(node, host, due, membership));
         }
-        warn_of_lock(&node.name, membership, plan);
-        phases.entry(PhaseName::Kernel).or_default().extend(turn(node, host, due, membership));
     }
 }
 
@@ -140,13 +130,8 @@ fn put_off(view: &View<'_>, due: &BTreeMap<NodeName, Due>) -> Vec<Finding> {
         let nodes: Vec<NodeName> =
             due.iter().filter(|(_, due)| whose(due)).map(|(name, _)| name.clone()).collect();
         let verb = if nodes.len() == 1 { "has" } else { "have" };
-        (!nodes.is_empty()).then(|| {
-            Finding::new(
-                &nodes,
-                format!("{} {verb} to be rebooted before {}", list(&nodes), what(nodes.len() == 1)),
-                help,
-            )
-        })
+        let message = format!("{} {verb} to be rebooted before {}", list(&nodes), what(nodes.len() == 1));
+        (!nodes.is_empty()).then(|| Finding::new(&nodes, message, help))
     };
     let controllers: BTreeSet<&String> = due.values().flat_map(|due| &due.controllers).collect();
     let controllers: Vec<String> = controllers.into_iter().cloned().collect();

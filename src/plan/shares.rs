@@ -5,13 +5,14 @@ use std::path::{Path, PathBuf};
 
 use super::bound::{self, PathState};
 use super::desire;
+use super::engine::UNIT;
 use crate::cluster::{Finding, Host, View};
 use crate::facts::Inspection;
 use crate::inventory::model::{Inventory, Node, Share, ShareMount};
 use crate::inventory::sharing;
-use crate::plan::{Action, PhaseName, Step};
+use crate::plan::{PhaseName, Step};
 use crate::resource::exports::options::{effective, is_nfs4_root};
-use crate::resource::{Change, TextChange, dropin, exports, mount};
+use crate::resource::{Change, Problem, TextChange, dropin, exports, mount};
 use crate::rules::InspectedHost;
 use crate::words::{shell_word, typed_word};
 
@@ -37,15 +38,10 @@ pub(super) fn remove_old_mounts(inventory: &Inventory, node: &Node, host: &Host)
         }));
     }
     if let Some(text) = own.dropin.as_ref().filter(|_| wanted.is_empty()) {
-        let file = Some(gone(crate::facts::OwnMounts::dropin_path(), text));
-        changes.push(Change::Dropin(dropin::Change {
-            unit: "docker.service".to_owned(),
-            file,
-            restart: false,
-        }));
+        let (unit, file) = (UNIT.to_owned(), Some(gone(crate::facts::OwnMounts::dropin_path(), text)));
+        changes.push(Change::Dropin(dropin::Change { unit, file, restart: false }));
     }
-    let step = |change| (phase, Step { node: node.name.clone(), action: Action::Change(change) });
-    changes.into_iter().map(step).collect()
+    changes.into_iter().map(|change| (phase, Step::change(&node.name, change))).collect()
 }
 
 /// The paths at which a node has shares, including the shares that it serves.
@@ -62,36 +58,24 @@ pub(super) fn is_not_served(view: &View<'_>, node: &Node, at: &Path) -> bool {
     server.and_then(|server| server.unit(desire::NFS_UNIT)).is_some_and(|unit| unit.is_masked())
 }
 
-/// The message and the help if a step will fail to mount a share, because another exports file of its server sets the
+/// The problem if a step will fail to mount a share, because another exports file of its server sets the
 /// root of NFSv4. Clients then do not find the share by its path, even if it is below that root.
-pub(super) fn cannot_be_mounted(view: &View<'_>, node: &Node, action: &Action) -> Option<(String, String)> {
-    let Action::Change(Change::Mount(mount::Change {
-        at,
-        action: mount::Action::Mount | mount::Action::Remount,
-        ..
-    })) = action
-    else {
-        return None;
-    };
+pub(super) fn cannot_be_mounted(view: &View<'_>, node: &Node, change: &Change) -> Option<Problem> {
+    use mount::Action::{Mount, Remount};
+    let Change::Mount(mount::Change { at, action: Mount | Remount, .. }) = change else { return None };
     let (share, _) = sharing::mounts(view.inventory, &node.name).find(|(_, mount)| mount.at == *at)?;
     let server = view.hosts.get(&share.server).filter(|_| share.elsewhere.is_none())?;
     let hides = |other: &&exports::Located| {
         other.entry.path != Path::new("/") && is_nfs4_root(&effective(&other.entry.options))
     };
     let exports::Located { file, line, entry } = server.exports()?.other.iter().find(hides)?;
-    Some((
-        format!(
-            "the share {} is not mounted: {} on {} has `fsid=0`, which hides it",
-            share.name,
-            entry.path.display(),
-            share.server
+    let (name, server, root, file) = (&share.name, &share.server, entry.path.display(), file.display());
+    Some(Problem {
+        message: format!("the share {name} is not mounted: {root} on {server} has `fsid=0`, which hides it"),
+        help: format!(
+            "remove `fsid=0` from {file}:{line} on {server}, run `exportfs -ra` there, then `skep up`"
         ),
-        format!(
-            "remove `fsid=0` from {}:{line} on {}, run `exportfs -ra` there, then `skep up`",
-            file.display(),
-            share.server
-        ),
-    ))
+    })
 }
 
 /// Whether a path lies in an old mount that [`remove_old_mounts`] unmounts.
@@ -118,14 +102,12 @@ pub(crate) fn judge(
 
 /// Warns of files that the user has to move, because skep does not move files.
 pub(super) fn warnings(view: &View<'_>) -> Vec<Finding> {
-    view.seen()
-        .flat_map(|(node, host)| {
-            let moved = exported(host)
-                .into_iter()
-                .filter_map(|(name, path)| left_behind(view.inventory, node, &name, &path));
-            moved.chain(taken(view.inventory, node, host)).collect::<Vec<_>>()
-        })
-        .collect()
+    let mut found = Vec::new();
+    for (node, host) in view.seen() {
+        let moved = |(name, path): (String, PathBuf)| left_behind(view.inventory, node, &name, &path);
+        found.extend(exported(host).into_iter().filter_map(moved).chain(taken(view.inventory, node, host)));
+    }
+    found
 }
 
 /// Warns of servers that have other files at the path at which the other nodes mount a share.
@@ -149,12 +131,9 @@ fn taken(inventory: &Inventory, node: &Node, host: &Host) -> Vec<Finding> {
 
 /// The shares that a host exports now because of skep, with their names and directories.
 fn exported(host: &Host) -> Vec<(String, PathBuf)> {
-    let Some(observed) = host.exports() else {
-        return Vec::new();
-    };
     let mut shares: Vec<(String, PathBuf)> = Vec::new();
     let mut name = None;
-    for line in observed.text.as_deref().unwrap_or_default().lines() {
+    for line in host.exports().and_then(|observed| observed.text.as_deref()).unwrap_or_default().lines() {
         match line.strip_prefix("# ") {
             Some(comment) => name = Some(comment.to_owned()),
             None => {
@@ -212,8 +191,8 @@ mod tests {
     use crate::facts::own_mounts::OwnMount;
     use crate::host::mounts;
     use crate::inventory::model::{Owner, Place};
-    use crate::plan::Plan;
     use crate::plan::tests::bare;
+    use crate::plan::{Action, Plan};
     use crate::resource::Observed;
     use crate::resource::directory;
 

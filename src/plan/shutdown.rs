@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::cluster::is_labelled;
-use crate::cluster::{AVAILABILITY_LABEL, Finding, View, join};
+use crate::cluster::{AVAILABILITY_LABEL, Finding, View, is_labelled, join};
 use crate::facts::SwarmNode;
 use crate::inventory::model::{Node, NodeName, Role};
 use crate::plan::swarm::SwarmAction;
@@ -23,24 +22,20 @@ pub fn shutdown(view: &View<'_>) -> Plan {
         view.inventory.nodes.iter().partition(|node| view.hosts.contains_key(&node.name));
     let phase = |wanted: u8| {
         let nodes = on.iter().filter(|node| rank(node) == wanted);
-        let steps: Vec<Step> =
-            nodes.map(|node| Step { node: node.name.clone(), action: Action::PowerOff }).collect();
-        (!steps.is_empty()).then_some(Phase { name: PhaseName::Engine, steps })
+        let steps = nodes.map(|node| Step { node: node.name.clone(), action: Action::PowerOff });
+        Phase { name: PhaseName::Engine, steps: steps.collect() }
     };
     let services = view.membership().ours.as_ref().map(|roster| Phase {
         name: PhaseName::Swarm,
         steps: vec![Step::swarm(&roster.via, SwarmAction::PauseTasks)],
     });
     let missed: Vec<NodeName> = off.iter().map(|node| node.name.clone()).collect();
-    let warnings = (!missed.is_empty()).then(|| {
-        Finding::new(
-            &missed,
-            format!("{} did not answer, so skep cannot switch it off", join(&missed)),
-            "switch it off by hand if it is still on",
-        )
-    });
-    let phases = services.into_iter().chain((0..=2).filter_map(phase)).collect();
-    Plan { warnings: warnings.into_iter().collect(), ..Plan::new(phases) }
+    let mut plan = Plan::new(services.into_iter().chain((0..=2).map(phase)).collect());
+    if !missed.is_empty() {
+        let message = format!("{} did not answer, so skep cannot switch it off", join(&missed));
+        plan.warn([Finding::new(&missed, message, "switch it off by hand if it is still on")]);
+    }
+    plan
 }
 
 /// Lets the nodes run tasks again that [`shutdown`] has drained. Those that are still off stay drained.
@@ -58,7 +53,7 @@ pub fn start(view: &View<'_>) -> Plan {
     });
     if !off.is_empty() && !plan.is_empty() {
         let message = format!("the services start without {}, which did not answer", join(&off));
-        plan.warnings.push(Finding::new(&off, message, "once it is on, run `skep start` again"));
+        plan.warn([Finding::new(&off, message, "once it is on, run `skep start` again")]);
     }
     plan
 }

@@ -5,7 +5,7 @@
 //! template may change how a file is written, but not what it says: see [`guard`].
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use minijinja::syntax::SyntaxConfig;
@@ -197,13 +197,8 @@ fn keep_last_newline() -> SyntaxConfig {
 
 /// Whether a context has exactly the variables that the template lists.
 fn fits(template: &Template, context: &Value) -> bool {
-    let given = context.as_object().map(|names| names.keys().map(String::as_str).collect::<Vec<_>>());
-    given.is_some_and(|mut given| {
-        let mut listed: Vec<_> = template.names().collect();
-        given.sort_unstable();
-        listed.sort_unstable();
-        given == listed
-    })
+    let given = context.as_object().into_iter().flat_map(|names| names.keys().map(String::as_str));
+    given.collect::<BTreeSet<_>>() == template.names().collect()
 }
 
 /// Finds the errors in the user's templates that do not depend on the hosts, before skep connects to any. Checks the

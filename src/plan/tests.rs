@@ -533,3 +533,24 @@ fn a_clock_that_lags_and_that_nobody_keeps_is_set_before_anything_is_fetched() {
     assert_eq!(set(&kept), Vec::<String>::new());
     assert_eq!(make(&kept.view()).refusals.len(), 1);
 }
+
+#[test]
+fn findings_are_listed_by_their_severity() {
+    use crate::cluster::Finding;
+    let all = [
+        Finding::error("e"),
+        Finding::warning("w"),
+        Finding::unknown("u"),
+        Finding::note("n"),
+        Finding::ok("o"),
+    ];
+    let messages = |list: &[Finding]| list.iter().map(|finding| finding.message.as_str()).collect::<String>();
+    let (mut reported, mut warned) = (Plan::default(), Plan::default());
+    reported.report(all.clone());
+    warned.warn(all);
+    assert_eq!([messages(&reported.problems), messages(&reported.warnings)], ["e", "wu"]);
+    assert_eq!([messages(&warned.problems), messages(&warned.warnings)], ["", "ewu"]);
+
+    let stored: Plan = serde_json::from_value(serde_json::to_value(&warned).unwrap()).unwrap();
+    assert_eq!(stored.warnings[0].severity, warned.warnings[0].severity);
+}

@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use crate::cluster::{Finding, Host, View, advertise};
 use crate::facts::Engine;
 use crate::inventory::model::{EngineSource, Inventory, Node};
+use crate::plan::Step;
 use crate::plan::swarm::SwarmAction;
-use crate::plan::{Action, Step};
 use crate::resource::packages::version::is_older;
 use crate::rules::distribution;
 
@@ -18,8 +18,8 @@ const FIRST: &str = "25.0.0";
 /// Warns of nodes that are about to advertise an IPv6 address, although their engine has overlay networks over IPv4
 /// only.
 pub(super) fn warnings(view: &View<'_>, steps: &[Step]) -> Vec<Finding> {
-    let joins = steps.iter().filter_map(|step| match &step.action {
-        Action::Swarm(SwarmAction::Init { advertise, .. } | SwarmAction::Join { advertise, .. }) => {
+    let joins = steps.iter().filter_map(|step| match step.action.of_swarm()? {
+        SwarmAction::Init { advertise, .. } | SwarmAction::Join { advertise, .. } => {
             Some((&step.node, *advertise))
         }
         _ => None,
@@ -29,10 +29,7 @@ pub(super) fn warnings(view: &View<'_>, steps: &[Step]) -> Vec<Finding> {
         let (Some(node), Some(host)) = (view.inventory.node(name), view.hosts.get(name)) else { continue };
         let Some(found) = finding(view.inventory, node, host, address) else { continue };
         // One finding is enough for all nodes: the help for one shows what to write for the others.
-        match warnings.iter_mut().find(|known| known.message == found.message) {
-            Some(known) => known.nodes.extend(found.nodes),
-            None => warnings.push(found),
-        }
+        found.merge_into(&mut warnings);
     }
     warnings
 }

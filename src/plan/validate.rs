@@ -24,19 +24,11 @@ pub(super) fn refusals(view: &View<'_>) -> Vec<Finding> {
 
 /// Why skep cannot work with a host.
 fn unsupported(view: &View<'_>, node: &NodeName, host: &Host) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    let mut refuse = |message: String, help: &str| {
-        findings.push(Finding::of(node, message, help));
-    };
-    for (cause, help) in unfit(host) {
-        refuse(format!("{node} {cause}"), help);
-    }
-    if let Some(Problem { message, help }) = obstacles::snap(host) {
-        refuse(format!("{node} {message}"), &help);
-    } else if let Some(Problem { message, help }) = nothing_to_keep(view.inventory, host) {
-        refuse(format!("{node} has {message}"), &help);
-    }
-    findings
+    let refusal = |(cause, help): (String, String)| Finding::of(node, format!("{node} {cause}"), help);
+    let unfit = unfit(host).into_iter().map(|(cause, help)| (cause, help.to_owned()));
+    let snap = obstacles::snap(host).map(|problem| (problem.message, problem.help));
+    let no_engine = nothing_to_keep(view.inventory, host).map(|it| (format!("has {}", it.message), it.help));
+    unfit.chain(snap.or(no_engine)).map(refusal).collect()
 }
 
 /// Why skep cannot work with a host, whatever the inventory wants of it, and what the user can do.

@@ -6,11 +6,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::in_turn::while_drained;
-use super::{Action, Phase, PhaseName, Plan, Step};
+use super::{Action, PhaseName, Plan, Step};
 use crate::cluster::{Finding, View};
 use crate::inventory::model::NodeName;
 use crate::mask::{masked, masked_arguments};
-use crate::resource::Description;
 use crate::words::list;
 
 /// A change of a node's volumes or volume plugins.
@@ -59,10 +58,9 @@ fn without_secrets<S: serde::Serializer>(arguments: &[String], serializer: S) ->
 }
 
 impl VolumeAction {
-    /// Describes the action for the user.
-    pub fn describe(&self) -> Description {
+    pub(super) fn title(&self) -> String {
         let verb = |update: &bool| if *update { "update" } else { "install" };
-        Description::line(match self {
+        match self {
             Self::Forget { names } => {
                 format!("remove {}: the next container creates it with the new options", list(names))
             }
@@ -74,7 +72,7 @@ impl VolumeAction {
             Self::Program { name, url, update, .. } => {
                 format!("{} the volume plugin {name} from {}", verb(update), masked(url))
             }
-        })
+        }
     }
 
     /// Whether the node's tasks would notice the change.
@@ -111,15 +109,14 @@ pub enum OldVolume {
 
 /// Removes volumes with old options. Nodes whose containers use them are drained, one after another.
 pub fn recreate(view: &View<'_>, old: &BTreeMap<NodeName, BTreeMap<String, OldVolume>>) -> Plan {
-    let mut plan = Plan::new(Vec::new());
-    let mut changes = Vec::new();
+    let (mut problems, mut changes) = (Vec::new(), Vec::new());
     for (node, volumes) in old {
         let of = |wanted: &OldVolume| {
             let names = volumes.iter().filter(|(_, volume)| *volume == wanted);
             names.map(|(name, _)| name.clone()).collect::<Vec<_>>()
         };
         for name in of(&OldVolume::Directory) {
-            plan.problems.push(Finding::of(node, format!("the volume {name} on {node} is a local directory, and may have files"), format!(
+            problems.push(Finding::of(node, format!("the volume {name} on {node} is a local directory, and may have files"), format!(
                     "copy what you need from `docker volume inspect -f '{{{{.Mountpoint}}}}' {name}`, then run \
                      `docker volume rm {name}` on {node}"
                 )));
@@ -127,34 +124,30 @@ pub fn recreate(view: &View<'_>, old: &BTreeMap<NodeName, BTreeMap<String, OldVo
         let (used, unused) = (of(&OldVolume::Used), of(&OldVolume::Unused));
         let both = [used.clone(), unused].concat();
         if !both.is_empty() {
-            changes.push((node.clone(), VolumeAction::Forget { names: both }, !used.is_empty()));
+            changes.push((!used.is_empty(), node.clone(), VolumeAction::Forget { names: both }));
         }
     }
-    plan.phases = arranged(view, changes);
-    plan
+    Plan { problems, ..arranged(view, changes) }
 }
 
 /// Plans changes of plugins. Nodes that have a plugin already are drained while it is replaced.
-pub fn plugins(view: &View<'_>, changes: Vec<(NodeName, VolumeAction)>) -> Vec<Phase> {
-    let changes = changes.into_iter().map(|(node, action)| {
-        let disturbs = action.disturbs();
-        (node, action, disturbs)
-    });
+pub fn plugins(view: &View<'_>, changes: Vec<(NodeName, VolumeAction)>) -> Plan {
+    let changes = changes.into_iter().map(|(node, action)| (action.disturbs(), node, action));
     arranged(view, changes.collect())
 }
 
 /// First the nodes whose tasks notice nothing, all at once. Then the others, one after another.
-fn arranged(view: &View<'_>, changes: Vec<(NodeName, VolumeAction, bool)>) -> Vec<Phase> {
+fn arranged(view: &View<'_>, changes: Vec<(bool, NodeName, VolumeAction)>) -> Plan {
     let membership = view.membership();
     let disturbed: BTreeSet<NodeName> =
-        changes.iter().filter(|(_, _, disturbs)| *disturbs).map(|(node, _, _)| node.clone()).collect();
-    let steps = changes.into_iter().map(|(node, action, _)| Step { node, action: Action::Volumes(action) });
+        changes.iter().filter(|(disturbs, ..)| *disturbs).map(|(_, node, _)| node.clone()).collect();
+    let steps = changes.into_iter().map(|(_, node, action)| Step { node, action: Action::Volumes(action) });
     let (in_turn, mut steps): (Vec<_>, Vec<_>) = steps.partition(|step| disturbed.contains(&step.node));
     for node in &disturbed {
         let own = in_turn.iter().filter(|step| step.node == *node).cloned().collect();
         steps.extend(while_drained(node, own, membership));
     }
-    if steps.is_empty() { Vec::new() } else { vec![Phase { name: PhaseName::Mounts, steps }] }
+    Plan::of(PhaseName::Mounts, steps)
 }
 
 #[cfg(test)]
@@ -200,7 +193,7 @@ mod tests {
         };
         let changes = vec![plugin("n1", true), plugin("n2", false), plugin("n3", true)];
         let mut plan = Plan::new(Vec::new());
-        plan.phases = plugins(&world.view(), changes);
+        plan.phases = plugins(&world.view(), changes).phases;
         let titles = titles(&plan);
         let nodes: Vec<_> = titles.iter().map(|title| &title[7..9]).collect();
         assert_eq!(nodes, ["n2", "n1", "n1", "n1", "n3", "n3", "n3"]);

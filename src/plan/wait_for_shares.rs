@@ -3,8 +3,7 @@
 use crate::inventory::model::{Inventory, Share, ShareMount};
 use crate::inventory::sharing::{mount_options, server_address, source};
 use crate::resource::mount::unit_name;
-use crate::words::shell_word;
-use crate::words::typed_word;
+use crate::words::{shell_word, typed_word};
 
 /// The port of NFS servers, unless the mount options name another one.
 const PORT: &str = "2049";

@@ -11,7 +11,7 @@ use super::surface::{Surface, Tone};
 use super::text::{clean, names, pad, wrap};
 use crate::inventory::model::NodeName;
 use crate::plan::swarm::SwarmAction;
-use crate::plan::{Action, CONTROLLER, Origin, PhaseName, Plan, Step};
+use crate::plan::{Action, CONTROLLER, Origin, Phase, PhaseName, Plan, Step};
 use crate::resource::Description;
 use crate::words::count;
 
@@ -42,9 +42,7 @@ struct Row {
 /// The same step on one or several nodes.
 struct Group<'a> {
     nodes: Vec<NodeName>,
-    what: &'a Description,
-    origin: &'a [String],
-    later: Option<&'static str>,
+    row: &'a Row,
 }
 
 fn sections(plan: &Plan) -> Vec<Section> {
@@ -52,10 +50,8 @@ fn sections(plan: &Plan) -> Vec<Section> {
         let what = action.describe();
         Row { origin: origin(plan, node, &what), node: node.clone(), what, later: later(action) }
     };
-    plan.phases
-        .iter()
-        .map(|phase| Section { name: phase.name, rows: phase.steps.iter().map(row).collect() })
-        .collect()
+    let section = |phase: &Phase| Section { name: phase.name, rows: phase.steps.iter().map(row).collect() };
+    plan.phases.iter().map(section).collect()
 }
 
 fn origin(plan: &Plan, node: &NodeName, what: &Description) -> Vec<String> {
@@ -94,10 +90,10 @@ fn render(sections: &[Section], plan: &Plan, nodes: &Nodes, surface: &Surface) -
 
 fn groups<'a>(rows: &'a [Row], all: &[NodeName]) -> Vec<Group<'a>> {
     let mut groups: Vec<Group<'a>> = vec![];
-    for Row { node, what, origin, later } in rows {
-        match groups.iter_mut().find(|group| (group.what, group.later) == (what, *later)) {
-            Some(group) => group.nodes.push(node.clone()),
-            None => groups.push(Group { nodes: vec![node.clone()], what, origin, later: *later }),
+    for row in rows {
+        match groups.iter_mut().find(|group| (&group.row.what, group.row.later) == (&row.what, row.later)) {
+            Some(group) => group.nodes.push(row.node.clone()),
+            None => groups.push(Group { nodes: vec![row.node.clone()], row }),
         }
     }
     for group in &mut groups {
@@ -122,7 +118,7 @@ fn who(nodes: &[NodeName], all: &[NodeName], surface: &Surface) -> String {
 fn group_lines(group: &Group<'_>, who: &str, width: usize, surface: &Surface) -> Vec<String> {
     let indent = 2 + width + 2;
     let room = surface.width.map_or(usize::MAX, |columns| columns.saturating_sub(indent).max(30));
-    let mut titles = title(group, room, surface).into_iter();
+    let mut titles = title(group.row, room, surface).into_iter();
     let mut who = wrap(who, width).into_iter();
     let mut lines = vec![];
     loop {
@@ -133,24 +129,24 @@ fn group_lines(group: &Group<'_>, who: &str, width: usize, surface: &Surface) ->
         let left = surface.paint(Tone::Accent, &pad(&left.unwrap_or_default(), width));
         lines.push(format!("  {left}  {}", right.unwrap_or_default()).trim_end().to_owned());
     }
-    let diff =
-        group.what.text.iter().flat_map(|text| diff::lines(text, &group.what.title, group.origin, surface));
+    let Row { what, origin, .. } = group.row;
+    let diff = what.text.iter().flat_map(|text| diff::lines(text, &what.title, origin, surface));
     lines.extend(diff.map(|line| format!("{}{line}", " ".repeat(indent + 2))));
     lines
 }
 
-fn title(group: &Group<'_>, room: usize, surface: &Surface) -> Vec<String> {
-    let mut lines = wrap(&clean(&group.what.title), room);
+fn title(row: &Row, room: usize, surface: &Surface) -> Vec<String> {
+    let mut lines = wrap(&clean(&row.what.title), room);
     let mut note = |tone, text: &str| {
         let last = lines.last_mut().expect("wrapping gives at least one line");
         let fits = measure_text_width(last).saturating_add(3 + measure_text_width(text)) <= room;
         let painted = surface.paint(tone, &format!("({text})"));
         if fits { *last = format!("{last} {painted}") } else { lines.push(painted) }
     };
-    if let Some(disrupts) = &group.what.effect.warning() {
+    if let Some(disrupts) = &row.what.effect.warning() {
         note(Tone::Warn, &clean(disrupts));
     }
-    if let Some(later) = group.later {
+    if let Some(later) = row.later {
         note(Tone::Dim, later);
     }
     lines

@@ -177,7 +177,10 @@ pub(super) fn calm_run() -> Vec<Event> {
         Event::Connected { node: "n1".into(), ms: 400 },
         Event::Surveyed { node: "n1".into(), machine: None },
         Event::Planned {
-            plan: Plan { warnings: vec![finding(&[], "one manager", "make it 3")], ..swarm_plan() },
+            plan: Plan {
+                warnings: vec![Finding::warning("one manager").remedy("make it 3")],
+                ..swarm_plan()
+            },
         },
         Event::PhaseStarted { phase: PhaseName::Swarm },
         Event::StepStarted {

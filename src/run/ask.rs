@@ -7,11 +7,11 @@ use secrecy::ExposeSecret;
 
 use crate::event::Event;
 use crate::host::Fault;
+use crate::run::Run;
 use crate::run::failure::Failure;
 use crate::run::hidden_input::read_line;
 use crate::run::options::Common;
 use crate::run::shared_reporter::SharedReporter;
-use crate::run::{Run, exit};
 use crate::ssh::{AskHostKey, AskSecret, Question, UnknownKey};
 
 /// Asks for confirmation. With `--yes`, the answer is yes without a question. Prints a message if the answer is no, or
@@ -20,18 +20,17 @@ pub(crate) fn go_ahead(run: &Run<'_>, question: &str) -> bool {
     if run.common.yes {
         return true;
     }
-    let printer = run.common.printer();
-    if !can_ask(run.common) {
-        nobody().print(&printer);
-        (run.sink)(Event::Declined);
-        return false;
+    let (printer, can_ask) = (run.common.printer(), can_ask(run.common));
+    if can_ask && confirm(&run.reporter, question) {
+        return true;
     }
-    let yes = confirm(&run.reporter, question);
-    if !yes {
-        printer.note("nothing was changed");
-        (run.sink)(Event::Declined);
+    if can_ask {
+        printer.note("nothing was changed")
+    } else {
+        nobody().print(&printer)
     }
-    yes
+    (run.sink)(Event::Declined);
+    false
 }
 
 /// Asks whether to reboot nodes. The answer is no if skep cannot ask. It is also no with `--yes`, which confirms only
@@ -49,13 +48,7 @@ pub(crate) fn reboots(run: &Run<'_>, nodes: &[String]) -> bool {
 /// # Errors
 /// Fails if skep cannot ask.
 pub(crate) fn plainly(common: &Common, question: &str) -> Result<bool, Failure> {
-    if common.yes {
-        return Ok(true);
-    }
-    if !can_ask(common) {
-        return Err(nobody());
-    }
-    Ok(prompt(question))
+    if common.yes || can_ask(common) { Ok(common.yes || prompt(question)) } else { Err(nobody()) }
 }
 
 /// Reads a whole line, so that its Enter does not answer the next question. Without an answer, returns false.
@@ -72,7 +65,7 @@ fn prompt(question: &str) -> bool {
 }
 
 fn nobody() -> Failure {
-    Failure::new(exit::FAILED, "nothing was changed: skep cannot ask for confirmation without a terminal, nor with `--json` or `--quiet`")
+    Failure::failed("nothing was changed: skep cannot ask for confirmation without a terminal, nor with `--json` or `--quiet`")
         .help("add `--yes` to continue without confirmation")
 }
 

@@ -20,7 +20,7 @@ impl Run<'_> {
         observation: &Observation,
         missed: &BTreeMap<NodeName, Unobserved>,
     ) -> BTreeSet<NodeName> {
-        if !self.makes_plan() || missed.is_empty() {
+        if !self.command.follows_inventory() || missed.is_empty() {
             return BTreeSet::new();
         }
         let members = match self.view(observation).membership().ours.as_ref() {

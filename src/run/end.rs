@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use crate::apply::{Accounts, millis};
 use crate::cluster::Finding;
-use crate::event::Command;
-use crate::event::{Event, NodeSummary, Outcome, Summary};
+use crate::event::{Command, Event, NodeSummary, Outcome, Summary};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::inventory::nearest;

@@ -1,17 +1,20 @@
 //! Why a command ends early.
 
+use crate::engine;
+use crate::host::Fault;
 use crate::report::{self, Printer};
+use crate::run::exit;
 
 /// Why a command ends early.
 #[derive(Debug)]
 pub(crate) struct Failure {
     /// skep's exit code.
     pub(crate) code: u8,
-    what: What,
+    report: Report,
 }
 
 #[derive(Debug)]
-enum What {
+enum Report {
     /// An error that is not formatted yet.
     Error { message: String, help: Option<String> },
     /// Text that is already formatted.
@@ -21,17 +24,27 @@ enum What {
 impl Failure {
     /// A failure in one sentence.
     pub(crate) fn new(code: u8, message: impl ToString) -> Self {
-        Self { code, what: What::Error { message: message.to_string(), help: None } }
+        Self { code, report: Report::Error { message: message.to_string(), help: None } }
+    }
+
+    /// Something failed.
+    pub(crate) fn failed(message: impl ToString) -> Self {
+        Self::new(exit::FAILED, message)
+    }
+
+    /// The command line or a file of the user is wrong.
+    pub(crate) fn usage(message: impl ToString) -> Self {
+        Self::new(exit::USAGE, message)
     }
 
     /// A failure that is printed as it is.
     pub(crate) fn told(code: u8, text: String) -> Self {
-        Self { code, what: What::Formatted(text) }
+        Self { code, report: Report::Formatted(text) }
     }
 
     /// The same failure with what to do about it.
     pub(crate) fn help(mut self, text: impl ToString) -> Self {
-        if let What::Error { help, .. } = &mut self.what {
+        if let Report::Error { help, .. } = &mut self.report {
             *help = Some(text.to_string());
         }
         self
@@ -39,11 +52,23 @@ impl Failure {
 
     /// Prints the failure.
     pub(crate) fn print(&self, printer: &Printer) {
-        match &self.what {
-            What::Error { message, help } => {
+        match &self.report {
+            Report::Error { message, help } => {
                 printer.error(&report::error(message, help.as_deref(), printer.stderr()));
             }
-            What::Formatted(text) => printer.error(text),
+            Report::Formatted(text) => printer.error(text),
         }
+    }
+}
+
+impl From<Fault> for Failure {
+    fn from(fault: Fault) -> Self {
+        Self { code: exit::FAILED, report: Report::Error { message: fault.to_string(), help: fault.help } }
+    }
+}
+
+impl From<engine::Error> for Failure {
+    fn from(error: engine::Error) -> Self {
+        error.help().into_iter().fold(Self::failed(&error), Self::help)
     }
 }

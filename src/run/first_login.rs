@@ -1,102 +1,80 @@
 //! The first part of `skep up`: first logins to freshly flashed hosts. skep can plan the rest only after them.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use crate::apply::{Account, Accounts, millis};
 use crate::event::Event;
 use crate::fleet;
-use crate::host::Fault;
-use crate::inventory::model::{Node, NodeName};
-use crate::plan::{self, Action, Plan};
-use crate::run::{Observation, Run, ask, exit};
+use crate::plan::{self, Action, PhaseName, Plan, Step};
+use crate::run::workflow::Workflow;
+use crate::run::{Observation, Run, exit};
 
 /// Shows which hosts need a first login, asks for confirmation, and does the first logins. If one fails, skep reports
-/// the host and leaves it out of the rest of the run.
-///
-/// # Errors
-/// Returns the exit code if the run has to end here.
-pub(crate) async fn take_in(run: &mut Run<'_>, observation: &mut Observation) -> Result<Accounts, u8> {
-    let plan = plan::first_logins(&run.view(observation));
+/// the host and leaves it out of the rest of the run. Returns whether the run continues.
+pub(super) async fn take_in(flow: &mut Workflow<'_>) -> bool {
+    let plan = plan::first_logins(&flow.view());
     if plan.is_empty() {
-        return Ok(Accounts::new());
+        return true;
     }
-    (run.sink)(Event::Planned { plan: plan.clone() });
-    if run.stop.is_asked() || !ask::go_ahead(run, "Do the first logins?") {
-        return Err(exit::FAILED);
-    }
-    run.write_edit()?;
-    carry_out(run, &plan, observation).await.map_err(|fault| {
-        (run.sink)(Event::Retrying { node: NodeName::from(fault.what.as_str()), cause: fault.cause.clone() });
-        exit::USAGE
-    })
-}
-
-async fn carry_out(run: &Run<'_>, plan: &Plan, observation: &mut Observation) -> Result<Accounts, Fault> {
-    let places: BTreeMap<NodeName, usize> =
-        plan.steps().enumerate().map(|(place, (_, step))| (step.node.clone(), place)).collect();
-    for phase in &plan.phases {
-        (run.sink)(Event::PhaseStarted { phase: phase.name });
-        for (place, step) in phase.steps.iter().enumerate() {
-            let (node, title) = (step.node.clone(), step.action.describe().title);
-            (run.sink)(Event::StepStarted { node: node.clone(), phase: phase.name, step: place, title });
-            // A host that accepts a key already has an agent. Its session ends before the first login.
-            if let Some(session) = observation.sessions.remove(&node) {
-                session.finish().await;
+    if flow.agree("Do the first logins?", &plan) && flow.write_edit() {
+        match carry_out(&flow.run, &plan, &mut flow.observation).await {
+            Ok(accounts) if accounts.is_empty() => {}
+            Ok(accounts) => {
+                flow.accounts = accounts;
+                // First logins take minutes. The other hosts may have changed in that time.
+                flow.look_again().await;
             }
-            observation.hosts.remove(&node);
-            observation.fresh.remove(&node);
+            Err(error) => {
+                (flow.run.sink)(Event::Retrying { node: "agents".into(), cause: error.to_string() });
+                flow.code = Some(exit::USAGE);
+            }
         }
     }
-    let nodes: Vec<Node> =
-        run.inventory.nodes.iter().filter(|node| places.contains_key(&node.name)).cloned().collect();
-    let first_logins = plan.steps().filter_map(|(_, step)| match &step.action {
-        Action::FirstLogin(first) => Some((step.node.clone(), first.begun)),
-        _ => None,
-    });
-    let options = fleet::Options { first_logins: first_logins.collect(), ..run.fleet_options() };
-    let begun = Instant::now();
+    flow.code.is_none()
+}
+
+async fn carry_out(run: &Run<'_>, plan: &Plan, observation: &mut Observation) -> io::Result<Accounts> {
+    let (phase, mut places, mut options) = (PhaseName::FirstLogin, BTreeMap::new(), run.fleet_options());
+    (run.sink)(Event::PhaseStarted { phase });
+    for (step, (_, Step { node, action })) in plan.steps().enumerate() {
+        (run.sink)(Event::StepStarted { node: node.clone(), phase, step, title: action.describe().title });
+        // A host that accepts a key already has an agent. Its session ends before the first login.
+        if let Some(session) = observation.sessions.remove(node) {
+            session.finish().await;
+        }
+        observation.hosts.remove(node);
+        observation.fresh.remove(node);
+        places.insert(node, step);
+        options.first_logins.insert(node.clone(), matches!(action, Action::FirstLogin(first) if first.begun));
+    }
+    let (nodes, begun) = (run.nodes(|name| places.contains_key(name)), Instant::now());
     let see = |node, session| run.see(node, session, true);
-    let seen = fleet::connect_each(&nodes, &options, Arc::clone(&run.sink), see).await;
-    let seen = seen.map_err(|error| Fault::new("agents", error))?;
     let mut accounts = Accounts::new();
-    for (node, seen, at) in seen {
-        let (phase, step) = (plan::PhaseName::FirstLogin, places[&node]);
-        let time = at.saturating_duration_since(begun);
-        let account = match seen {
+    for (node, seen, at) in fleet::connect_each(&nodes, &options, Arc::clone(&run.sink), see).await? {
+        let (step, time) = (places[&node], at.saturating_duration_since(begun));
+        let fault = match seen {
             Ok((session, host)) => {
                 let owed = session.password_fault().cloned();
                 observation.sessions.insert(node.clone(), session);
                 observation.hosts.insert(node.clone(), host);
-                if let Some(fault) = owed {
-                    (run.sink)(Event::StepFailed { node: node.clone(), phase, step, fault: fault.clone() });
-                    observation.owed.insert(node, fault);
-                    continue;
-                }
-                let ms = millis(time);
-                (run.sink)(Event::StepDone {
-                    node: node.clone(),
-                    phase,
-                    step,
-                    ms,
-                    receipt: None,
-                    swarm: None,
-                });
-                done(time)
+                observation.owed.extend(owed.clone().map(|fault| (node.clone(), fault)));
+                owed
             }
-            Err(missed) => {
-                let fault = missed.fault(&node);
-                (run.sink)(Event::StepFailed { node: node.clone(), phase, step, fault: fault.clone() });
-                Account { time, fault: Some(fault), ..Account::default() }
-            }
+            Err(missed) => Some(missed.fault(&node)),
         };
-        accounts.insert(node, account);
+        // A host whose password stays takes part in the rest of the run.
+        if !observation.owed.contains_key(&node) {
+            let changed = usize::from(fault.is_none());
+            accounts.insert(node.clone(), Account { changed, time, fault: fault.clone(), stopped: false });
+        }
+        (run.sink)(match fault {
+            None => Event::StepDone { node, phase, step, ms: millis(time), receipt: None, swarm: None },
+            Some(fault) => Event::StepFailed { node, phase, step, fault },
+        });
     }
-    (run.sink)(Event::PhaseDone { phase: plan::PhaseName::FirstLogin, ms: millis(begun.elapsed()) });
+    (run.sink)(Event::PhaseDone { phase, ms: millis(begun.elapsed()) });
     Ok(accounts)
-}
-
-fn done(time: Duration) -> Account {
-    Account { changed: 1, time, ..Account::default() }
 }

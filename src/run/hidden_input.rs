@@ -37,30 +37,30 @@ pub(crate) fn read_line(
     drop(raw);
     writeln!(screen)?;
     Ok(match line? {
-        Line::Answer(bytes) if !bytes.is_empty() => text(bytes),
-        Line::Answer(_) | Line::Ended => None,
-        Line::Interrupted => {
+        Typed::Answer(bytes) if !bytes.is_empty() => text(bytes),
+        Typed::Answer(_) | Typed::Ended => None,
+        Typed::Interrupted => {
             raise(Signal::SIGINT)?;
             None
         }
     })
 }
 
-enum Line {
+enum Typed {
     Answer(Vec<u8>),
     Ended,
     Interrupted,
 }
 
-fn edit(mut keys: impl Read, screen: &mut impl Write, echo: bool) -> io::Result<Line> {
+fn edit(mut keys: impl Read, screen: &mut impl Write, echo: bool) -> io::Result<Typed> {
     // Large enough for any answer: if the buffer had to grow, a copy of the secret would stay in memory.
     let (mut line, mut key) = (Vec::with_capacity(1024), [0]);
     // Reads one key at a time, because keys after the end of the line belong to the next reader.
     while keys.read(&mut key)? == 1 {
         match key[0] {
-            b'\n' | b'\r' => return Ok(Line::Answer(line)),
-            CTRL_C => return Ok(Line::Interrupted),
-            CTRL_D => return Ok(Line::Ended),
+            b'\n' | b'\r' => return Ok(Typed::Answer(line)),
+            CTRL_C => return Ok(Typed::Interrupted),
+            CTRL_D => return Ok(Typed::Ended),
             CTRL_U => erase(&mut line, usize::MAX, screen, echo)?,
             CTRL_H | DELETE => erase(&mut line, 1, screen, echo)?,
             key => {
@@ -72,7 +72,7 @@ fn edit(mut keys: impl Read, screen: &mut impl Write, echo: bool) -> io::Result<
             }
         }
     }
-    Ok(Line::Ended)
+    Ok(Typed::Ended)
 }
 
 /// Removes the last `count` characters. They are in UTF-8.
@@ -148,12 +148,12 @@ mod tests {
             let mut screen = Vec::new();
             let line = edit(typed.as_bytes(), &mut screen, echo).unwrap();
             let answer = match line {
-                Line::Answer(bytes) => Some(String::from_utf8(bytes).unwrap()),
+                Typed::Answer(bytes) => Some(String::from_utf8(bytes).unwrap()),
                 _ => None,
             };
             assert_eq!((answer.as_deref(), String::from_utf8(screen).unwrap().as_str()), (expected, shown));
         }
-        assert!(matches!(edit(&b"abc\x03"[..], &mut Vec::new(), false).unwrap(), Line::Interrupted));
+        assert!(matches!(edit(&b"abc\x03"[..], &mut Vec::new(), false).unwrap(), Typed::Interrupted));
     }
 
     #[test]

@@ -12,7 +12,7 @@ use crate::cluster::{LocalHistory, REVISIONS_LABEL};
 use crate::event::Event;
 use crate::inventory::model::Inventory;
 use crate::plan::swarm::{SwarmAction, old_inventory, outsiders};
-use crate::plan::undo::What;
+use crate::plan::undo::PastAction;
 use crate::resource::file::sha256;
 use crate::run::{Observation, Run, backup};
 
@@ -90,7 +90,7 @@ fn read_journals(history: &mut LocalHistory) {
             history.nodes.extend(nodes.iter().cloned());
             history.names.insert(cluster.clone());
             history.removed.extend(record.past_run().list.into_iter().filter_map(|step| match step.what {
-                What::Swarm(SwarmAction::Remove { node_id, labels, .. }, _) => Some((node_id, labels)),
+                PastAction::Swarm(SwarmAction::Remove { node_id, labels, .. }, _) => Some((node_id, labels)),
                 _ => None,
             }));
         }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::cluster::Choices;
 use crate::fleet::aliases;
-use crate::inventory::model::Inventory;
+use crate::inventory::model::{Inventory, NodeName};
 use crate::inventory::{self, Diagnostics, Loaded, import};
 use crate::plan::{placed, templates};
 use crate::report::Printer;
@@ -56,14 +56,21 @@ fn complete(common: &Common, mut inventory: Inventory) -> Result<Inventory, Fail
     }
     inventory::attach(&mut inventory).map_err(|wrong| failure(common, &wrong))?;
     check_templates(&inventory, &common.printer())?;
-    for name in &common.limit {
-        if inventory.node(name).is_none() {
-            let names: Vec<_> = inventory.nodes.iter().map(|node| node.name.0.as_str()).collect();
-            let message = format!("--limit names {name}, which is not in the inventory");
-            return Err(Failure::new(exit::USAGE, message).help(format!("it has {}", names.join(", "))));
-        }
-    }
+    known_nodes(&inventory, &common.limit, |name| {
+        format!("--limit names {name}, which is not in the inventory")
+    })?;
     Ok(inventory)
+}
+
+/// Fails with the message of `unknown` if the inventory lacks one of these nodes.
+pub(super) fn known_nodes(
+    inventory: &Inventory,
+    names: &[NodeName],
+    unknown: fn(&NodeName) -> String,
+) -> Result<(), Failure> {
+    let Some(name) = names.iter().find(|name| inventory.node(name).is_none()) else { return Ok(()) };
+    let known: Vec<_> = inventory.nodes.iter().map(|node| node.name.0.as_str()).collect();
+    Err(Failure::usage(unknown(name)).help(format!("it has {}", known.join(", "))))
 }
 
 /// An inventory with everything that it names: files, templates, and the addresses of file servers. `up` takes no other
@@ -105,9 +112,8 @@ fn check_templates(inventory: &Inventory, printer: &Printer) -> Result<(), Failu
         blocks.join("\n")
     };
     printer.note(&render(warnings));
-    placed::check(inventory).map_err(|error| {
-        Failure::new(exit::USAGE, error).help("the template can use `node`, `nodes` and `cluster`")
-    })?;
+    placed::check(inventory)
+        .map_err(|error| Failure::usage(error).help("the template can use `node`, `nodes` and `cluster`"))?;
     if errors.is_empty() { Ok(()) } else { Err(Failure::told(exit::USAGE, render(errors))) }
 }
 

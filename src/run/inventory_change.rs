@@ -9,7 +9,8 @@ use crate::inventory::edit::EditError;
 use crate::inventory::{self, Inventory, Surroundings, write_atomically};
 use crate::run::failure::Failure;
 use crate::run::options::Common;
-use crate::run::{Run, exit, history};
+use crate::run::workflow::Workflow;
+use crate::run::{exit, history};
 
 /// A change of the inventory file that is not written yet.
 pub(crate) struct InventoryChange<'a> {
@@ -35,22 +36,15 @@ impl<'a> InventoryChange<'a> {
         let path = common.inventory.as_path();
         let before = String::from_utf8(std::fs::read(path).map_err(|error| failed(path, &error))?);
         let before = before.map_err(|_| {
-            Failure::new(exit::USAGE, format!("{}: skep only changes inventories in UTF-8", path.display()))
+            Failure::usage(format!("{}: skep only changes inventories in UTF-8", path.display()))
                 .help("save the file as UTF-8 in your editor, then run this command again")
         })?;
-        let text = edit(path, &before).map_err(|error| Failure::new(exit::USAGE, error))?;
-        let usage = |diagnostics| Failure::new(exit::USAGE, diagnostics);
-        let changed = inventory::read(path, &text, &Surroundings::of(path)).map_err(usage)?;
+        let text = edit(path, &before).map_err(Failure::usage)?;
+        let usage = Failure::usage;
+        let inventory = inventory::read(path, &text, &Surroundings::of(path)).map_err(usage)?.inventory;
         let refusal = |finding: Finding| Failure::new(exit::REFUSED, &finding.message).help(finding.help());
-        quorum::check_inventory(&changed.inventory).map_err(refusal)?;
-        Ok(Self {
-            path,
-            text,
-            before,
-            command: Command::Up,
-            note: String::new(),
-            inventory: changed.inventory,
-        })
+        quorum::check_inventory(&inventory).map_err(refusal)?;
+        Ok(Self { path, text, before, command: Command::Up, note: String::new(), inventory })
     }
 
     /// The same change by `command`, which prints `note` once it is written.
@@ -71,28 +65,31 @@ impl<'a> InventoryChange<'a> {
         if std::fs::read(self.path).is_ok_and(|now| now != self.before.as_bytes()) {
             let message =
                 format!("{} was changed while skep ran, so skep does not write it", self.path.display());
-            return Err(Failure::new(exit::FAILED, message).help("run the same command again"));
+            return Err(Failure::failed(message).help("run the same command again"));
         }
         write_atomically(self.path, &self.text).map_err(|error| failed(self.path, &error))?;
         Ok(&self.note)
     }
 }
 
-impl Run<'_> {
-    /// Writes the run's change of the inventory, once the user has agreed. Returns the exit code if that fails.
-    pub(super) fn write_edit(&mut self) -> Result<(), u8> {
-        let Some(edit) = self.edit else { return Ok(()) };
-        let (written, printer) = (edit.write(), self.common.printer());
-        self.reporter.pause(|| match &written {
-            Ok(note) => printer.note(note),
-            Err(failure) => failure.print(&printer),
-        });
-        written.map_err(|failure| failure.code)?;
-        (self.edit, self.file) = (None, history::file_state(edit.path));
-        Ok(())
+impl Workflow<'_> {
+    /// Writes the run's change of the inventory, once the user has agreed. Returns whether the run continues.
+    pub(super) fn write_edit(&mut self) -> bool {
+        let Some(edit) = self.run.edit else { return true };
+        match edit.write() {
+            Ok(note) => {
+                self.run.note(note);
+                (self.run.edit, self.run.file) = (None, history::file_state(edit.path));
+            }
+            Err(failure) => {
+                self.run.reporter.pause(|| failure.print(&self.run.common.printer()));
+                self.code = Some(failure.code);
+            }
+        }
+        self.code.is_none()
     }
 }
 
 fn failed(path: &Path, error: &std::io::Error) -> Failure {
-    Failure::new(exit::FAILED, format!("{}: {error}", path.display()))
+    Failure::failed(format!("{}: {error}", path.display()))
 }

@@ -7,20 +7,16 @@ use futures_util::future::join_all;
 use crate::audit;
 use crate::cluster::Finding;
 use crate::inventory::model::NodeName;
+use crate::plan::Plan;
 use crate::plan::swarm::SwarmAction;
-use crate::plan::{Action, Plan};
 use crate::run::{Observation, Run};
 
 /// The nodes that join the swarm in a plan.
 pub(crate) fn newcomers(plan: &Plan) -> impl Iterator<Item = NodeName> {
-    let joins = |action: &Action| {
-        use SwarmAction::{AwaitJoin, FinishJoin, Init, Join, Rejoin};
-        matches!(
-            action,
-            Action::Swarm(Init { .. } | Join { .. } | Rejoin { .. } | AwaitJoin | FinishJoin { .. })
-        )
+    let joins = |action: &SwarmAction| {
+        action.joins() || matches!(action, SwarmAction::Init { .. } | SwarmAction::Rejoin { .. })
     };
-    plan.steps().filter(move |(_, step)| joins(&step.action)).map(|(_, step)| step.node.clone())
+    plan.swarm_actions().filter(move |(_, action)| joins(action)).map(|(node, _)| node.clone())
 }
 
 /// What stops containers on new members and on other members from reaching each other. Does nothing if no node has

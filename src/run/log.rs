@@ -16,7 +16,6 @@ use tracing_subscriber::fmt::{MakeWriter, layer};
 use tracing_subscriber::layer::SubscriberExt;
 
 use crate::mask::masked;
-use crate::run::exit;
 use crate::run::failure::Failure;
 
 /// The variable that names a file for the log.
@@ -38,7 +37,7 @@ pub(crate) fn begin(stderr: bool) -> Result<(), Failure> {
     }
     let Some(path) = std::env::var_os(VARIABLE).filter(|path| !path.is_empty()) else { return Ok(()) };
     write_to(Path::new(&path)).map_err(|error| {
-        Failure::new(exit::USAGE, format!("cannot write the log to {}: {error}", Path::new(&path).display()))
+        Failure::usage(format!("cannot write the log to {}: {error}", Path::new(&path).display()))
             .help(format!("set {VARIABLE} to a file that you can write to"))
     })
 }

@@ -3,8 +3,7 @@
 use crate::apply::Accounts;
 use crate::cluster::quorum::{MOST_MANAGERS, check_inventory};
 use crate::cluster::{Choices, Finding};
-use crate::event::Command;
-use crate::event::Event;
+use crate::event::{Command, Event};
 use crate::inventory::Inventory;
 use crate::inventory::model::Node;
 use crate::plan::Plan;
@@ -38,7 +37,7 @@ pub(crate) fn refuse(
     };
     let place = format!("{}:{}:{}", inventory.path.display(), node.place.line, node.place.column);
     let refusals = vec![Finding { message: format!("{} ({place})", refusal.message), ..refusal }];
-    (run.sink)(Event::Planned { plan: Plan { refusals, ..Plan::new(Vec::new()) } });
+    (run.sink)(Event::Planned { plan: Plan::refused(refusals) });
     let (unreachable, accounts) = (&Default::default(), &Accounts::new());
     Ok(Some(run.finish(&End { unreachable, accounts, findings: &[], code: Some(exit::REFUSED) })))
 }

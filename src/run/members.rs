@@ -5,13 +5,13 @@ use crate::event::Command;
 use crate::inventory::edit::remove_node;
 use crate::inventory::model::NodeName;
 use crate::plan::swarm::removal::{availability, removal};
-use crate::run::change::Change;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load;
 use crate::run::inventory_change::InventoryChange;
 use crate::run::options::Common;
 use crate::run::undo::purge;
+use crate::run::workflow::{DO_THIS, Workflow, one_plan};
 use crate::words::count;
 
 /// What stays on a host that leaves the inventory.
@@ -29,12 +29,12 @@ pub(crate) async fn remove(common: &Common, nodes: &[NodeName], remains: Remains
     let edit = InventoryChange::prepare(common, |path, text| {
         nodes.iter().try_fold(text.to_owned(), |text, name| remove_node(path, &text, &name.0))
     })?;
-    let mut change = Change::begin(common, &inventory, Command::NodeRm, nodes).await?;
-    let is_done = change.make("Do this?", |view| removal(view, nodes)).await;
+    let mut flow = Workflow::begin(common, &inventory, Command::NodeRm, nodes).await?;
+    let is_done = flow.make(DO_THIS, |view| removal(view, nodes)).await;
     if is_done {
-        change.run.remember(&change.observation, &edit.inventory, edit.file_state().as_ref()).await;
+        flow.run.remember(&flow.observation, &edit.inventory, edit.file_state().as_ref()).await;
     }
-    let code = change.end().await;
+    let code = flow.end().await;
     if !is_done {
         return Ok(code);
     }
@@ -55,10 +55,7 @@ pub(crate) async fn remove(common: &Common, nodes: &[NodeName], remains: Remains
 
 /// Lets nodes leave the swarm. They stay in the inventory.
 pub(crate) async fn leave(common: &Common, nodes: &[NodeName]) -> Result<u8, Failure> {
-    let inventory = load(common)?;
-    let mut change = Change::begin(common, &inventory, Command::SwarmLeave, nodes).await?;
-    change.make("Do this?", |view| removal(view, nodes)).await;
-    Ok(change.end().await)
+    one_plan(common, &load(common)?, Command::SwarmLeave, nodes, |view| removal(view, nodes)).await
 }
 
 /// Moves the tasks of nodes to others, or lets nodes run tasks again.
@@ -69,7 +66,5 @@ pub(crate) async fn set_availability(
 ) -> Result<u8, Failure> {
     let inventory = load(common)?;
     let command = if wanted == "drain" { Command::NodeDrain } else { Command::NodeActivate };
-    let mut change = Change::begin(common, &inventory, command, nodes).await?;
-    change.make("Do this?", |view| availability(view, nodes, wanted)).await;
-    Ok(change.end().await)
+    one_plan(common, &inventory, command, nodes, |view| availability(view, nodes, wanted)).await
 }

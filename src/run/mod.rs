@@ -7,7 +7,6 @@ pub(crate) mod ask;
 pub(crate) mod backup;
 mod booting;
 pub(crate) mod candidates;
-pub(crate) mod change;
 mod concurrent_runs;
 pub(crate) mod end;
 pub(crate) mod exit;
@@ -26,6 +25,7 @@ mod outdated;
 pub(crate) mod plugins;
 pub(crate) mod power;
 mod read_hosts;
+mod settle;
 pub(crate) mod shared_reporter;
 pub(crate) mod stack;
 pub(crate) mod swarm_keys;
@@ -34,6 +34,7 @@ pub(crate) mod undo;
 pub(crate) mod up;
 pub(crate) mod upgrade;
 pub(crate) mod watch;
+pub(crate) mod workflow;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -45,13 +46,11 @@ use futures_util::future::join_all;
 use crate::apply::{Journal, LOG, Sessions, Stop, state_dir};
 use crate::cluster::revisions::FileState;
 use crate::cluster::{Choices, Host, LocalHistory, View};
-use crate::event::Command;
-use crate::event::{Event, Sink};
+use crate::event::{Command, Event, Sink};
 use crate::fleet::{self, HostSession, NoSession, SessionError};
 use crate::host::Fault;
 use crate::inventory::Surroundings;
 use crate::inventory::model::{Inventory, Node, NodeName};
-use crate::plan::desire;
 use crate::plan::undo::PastRun;
 use crate::report;
 use crate::resource::Key;
@@ -84,8 +83,7 @@ pub(crate) struct Run<'a> {
     words: Vec<String>,
     /// The resources that this run reads on each node. None if they follow from the inventory.
     keys: Option<BTreeMap<NodeName, Vec<Key>>>,
-    /// Whether this run also reads what only an audit needs.
-    inspect: bool,
+
     id: String,
     /// The owner that its run locks name.
     owner: LockOwner,
@@ -156,20 +154,21 @@ impl<'a> Run<'a> {
         command: Command,
         journal: bool,
     ) -> Result<Self, Failure> {
-        Self::begin_as(common, inventory, choices, (command, None), journal)
+        Ok(Self::new(common, inventory, choices, command, journal)?.start(&inventory.nodes))
     }
 
     /// Begins a run that undoes another one. Without `journal`, it only shows the plan.
     pub(crate) fn undoing(
         common: &'a Common,
         inventory: &'a Inventory,
-        choices: Choices,
         past_run: &PastRun,
         journal: bool,
     ) -> Result<Self, Failure> {
         let command = if journal { Command::Undo } else { Command::UndoPlan };
-        let run = Self::begin_as(common, inventory, choices, (command, Some(past_run.run.clone())), journal)?;
-        Ok(Self { keys: Some(past_run.keys()), ..run })
+        let run =
+            Self::new(common, inventory, inputs::choices(common, &Default::default()), command, journal)?;
+        Ok(Self { keys: Some(past_run.keys()), undoes: Some(past_run.run.clone()), ..run }
+            .start(&inventory.nodes))
     }
 
     /// Begins an audit, which reads more from the hosts than a plan needs.
@@ -178,7 +177,7 @@ impl<'a> Run<'a> {
         inventory: &'a Inventory,
         choices: Choices,
     ) -> Result<Self, Failure> {
-        Ok(Self { inspect: true, ..Self::begin(common, inventory, choices, Command::Audit, false)? })
+        Self::begin(common, inventory, choices, Command::Audit, false)
     }
 
     /// Begins a run that is about services, so its output shows no nodes.
@@ -188,14 +187,8 @@ impl<'a> Run<'a> {
         command: Command,
         journal: bool,
     ) -> Result<Self, Failure> {
-        Self::begin_with(
-            common,
-            inventory,
-            inputs::choices(common, &Default::default()),
-            (command, None),
-            journal,
-            Vec::new(),
-        )
+        let choices = inputs::choices(common, &Default::default());
+        Ok(Self::new(common, inventory, choices, command, journal)?.start(&[]))
     }
 
     /// Begins a run that only reads. It sends no events, so the user sees only its result.
@@ -205,53 +198,35 @@ impl<'a> Run<'a> {
         choices: Choices,
         command: Command,
     ) -> Result<Self, Failure> {
-        let run = Self::new(common, inventory, choices, (command, None), false)?;
-        Ok(Self { sink: Arc::new(|_| ()), ..run })
+        Ok(Self { sink: Arc::new(|_| ()), ..Self::new(common, inventory, choices, command, false)? })
     }
 
-    fn begin_as(
-        common: &'a Common,
-        inventory: &'a Inventory,
-        choices: Choices,
-        command: (Command, Option<String>),
-        journal: bool,
-    ) -> Result<Self, Failure> {
-        let names = inventory.nodes.iter().map(|node| node.name.clone()).collect();
-        Self::begin_with(common, inventory, choices, command, journal, names)
-    }
-
-    fn begin_with(
-        common: &'a Common,
-        inventory: &'a Inventory,
-        choices: Choices,
-        command: (Command, Option<String>),
-        journal: bool,
-        nodes: Vec<NodeName>,
-    ) -> Result<Self, Failure> {
-        let run = Self::new(common, inventory, choices, command, journal)?;
-        (run.sink)(Event::Started {
-            run: run.id.clone(),
-            command: run.command.to_owned(),
+    /// Sends the first event, with the nodes that the output shows.
+    fn start(self, nodes: &[Node]) -> Self {
+        let path = &self.common.inventory;
+        (self.sink)(Event::Started {
+            run: self.id.clone(),
+            command: self.command.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            nodes,
-            inventory: std::path::absolute(&common.inventory).unwrap_or_else(|_| common.inventory.clone()),
-            cluster: inventory.name.clone(),
-            undoes: run.undoes.clone(),
+            nodes: nodes.iter().map(|node| node.name.clone()).collect(),
+            inventory: std::path::absolute(path).unwrap_or_else(|_| path.clone()),
+            cluster: self.inventory.name.clone(),
+            undoes: self.undoes.clone(),
         });
-        Ok(run)
+        self
     }
 
     fn new(
         common: &'a Common,
         inventory: &'a Inventory,
         choices: Choices,
-        (command, undoes): (Command, Option<String>),
+        command: Command,
         journal: bool,
     ) -> Result<Self, Failure> {
         let printer = common.printer();
         let id = run_id();
-        let journal = journal.then(|| Journal::begin(&state_dir(), &id)).transpose();
-        let journal = journal.map_err(|error| Failure::new(exit::FAILED, error))?;
+        let journal =
+            journal.then(|| Journal::begin(&state_dir(), &id)).transpose().map_err(Failure::failed)?;
         if let Some(journal) = &journal {
             // Only helps to find the cause of a later problem, so a run does not depend on it.
             let _ = log::write_to(&journal.path().with_extension(LOG));
@@ -275,12 +250,12 @@ impl<'a> Run<'a> {
             stop,
             begun: Instant::now(),
             identities: Arc::new(Identities::from_env()),
-            undoes,
+            undoes: None,
             file: history::file_state(&common.inventory),
             edit: None,
             words: Vec::new(),
             keys: None,
-            inspect: false,
+
             owner: owner(common, &command, &id),
             command,
             id,
@@ -295,7 +270,7 @@ impl<'a> Run<'a> {
     pub(crate) async fn observe(&self, lock: bool) -> Result<Observation, Failure> {
         tokio::select! {
             observation = self.look(lock) => observation,
-            () = self.stop.asked() => Err(Failure::new(exit::FAILED, "stopped before anything was changed")),
+            () = self.stop.asked() => Err(Failure::failed("stopped before anything was changed")),
         }
     }
 
@@ -312,16 +287,6 @@ impl<'a> Run<'a> {
             agent_dir: self.common.agent_dir.clone(),
             first_logins: BTreeMap::new(),
         }
-    }
-
-    /// Whether this run makes a plan for the whole inventory.
-    fn makes_plan(&self) -> bool {
-        self.command.follows_inventory()
-    }
-
-    /// Whether this run does the first login to a node, if the node is freshly flashed.
-    fn takes_in(&self, node: &NodeName) -> bool {
-        self.makes_plan() && self.choices.includes(node)
     }
 
     /// Reads the state of a host after connecting to it. Also returns the time.
@@ -356,15 +321,14 @@ impl<'a> Run<'a> {
         self.undoes.iter().chain(&self.words).map(|word| format!(" {word}")).collect()
     }
 
-    /// The resources that this run reads on a node.
-    fn keys(&self, name: &NodeName) -> Vec<Key> {
-        match &self.keys {
-            Some(keys) => keys.get(name).cloned().unwrap_or_default(),
-            None => {
-                let of = |node| desire::keys(self.inventory, node, &self.choices);
-                self.inventory.node(name).map(of).unwrap_or_default()
-            }
-        }
+    /// The nodes of the inventory with such names.
+    fn nodes(&self, which: impl Fn(&NodeName) -> bool) -> Vec<Node> {
+        self.inventory.nodes.iter().filter(|node| which(&node.name)).cloned().collect()
+    }
+
+    /// Prints a note between the events.
+    fn note(&self, text: &str) {
+        self.reporter.pause(|| self.common.printer().note(text));
     }
 
     /// The run's ID.

@@ -6,17 +6,13 @@ use futures_util::future::join_all;
 use serde_json::Value;
 
 use crate::apply::stack::Manager;
-use crate::apply::{self, Accounts};
-use crate::cluster::Finding;
-use crate::event::Event;
-use crate::facts::Engine;
+use crate::cluster::{Finding, Host};
 use crate::fleet::HostSession;
 use crate::inventory::model::{NodeName, PluginKind};
 use crate::plan::Plan;
 use crate::plan::volumes::{self, VolumeAction};
-use crate::run::up::{execute, name_interrupted};
-use crate::run::{Observation, Run, ask, exit};
-use crate::stack::image::Image;
+use crate::run::Run;
+use crate::run::workflow::{DO_THIS, Workflow};
 use crate::stack::kept_plugins::{Seen, missing};
 use crate::stack::login::Logins;
 use crate::stack::program;
@@ -24,21 +20,21 @@ use crate::stack::program;
 /// The most that the look at a node's programs may print, in bytes.
 const MOST_PRINTED: u64 = 1 << 20;
 
-/// Compares the plugins of the inventory with those of the nodes, and shows what is missing. None if nothing is.
-pub(crate) async fn plan(run: &Run<'_>, observation: &Observation) -> Option<Plan> {
+/// Compares the plugins of the inventory with those of the nodes, and plans what is missing. None if nothing is.
+pub(crate) async fn plan(flow: &Workflow<'_>) -> Option<Plan> {
+    let Workflow { run, observation, .. } = flow;
     if run.inventory.plugins.is_empty() {
         return None;
     }
     let is_ready = |name: &NodeName| {
-        let engine = observation.hosts.get(name).map(|host| &host.facts.engine);
-        run.choices.includes(name) && matches!(engine, Some(Engine::Running(_)))
+        run.choices.includes(name) && observation.hosts.get(name).and_then(Host::engine).is_some()
     };
     let sessions: Vec<_> = observation.sessions.iter().filter(|(name, _)| is_ready(name)).collect();
     let looks = sessions.iter().map(|(name, session)| async {
         let architecture = observation.hosts[*name].facts.system.architecture.clone();
         ((*name).clone(), look(run, session, architecture).await)
     });
-    let mut plan = Plan::new(Vec::new());
+    let mut plan = Plan::default();
     let mut changes = Vec::new();
     for (name, seen) in join_all(looks).await {
         match seen {
@@ -53,23 +49,15 @@ pub(crate) async fn plan(run: &Run<'_>, observation: &Observation) -> Option<Pla
     if let Some((_, session)) = sessions.first() {
         add_rights(session, &mut changes, &mut plan).await;
     }
-    plan.phases = volumes::plugins(&run.view(observation), changes);
-    name_interrupted(run, observation, &mut plan).await;
-    let is_shown = !plan.is_empty() || !plan.problems.is_empty();
-    if is_shown {
-        (run.sink)(Event::Planned { plan: plan.clone() });
-    }
-    is_shown.then_some(plan)
+    plan.phases = volumes::plugins(&flow.view(), changes).phases;
+    let plan = flow.name_interrupted(plan).await;
+    (!plan.is_empty() || !plan.problems.is_empty()).then_some(plan)
 }
 
-/// Installs what is missing. Returns the exit code if the run ends here.
-pub(crate) async fn set_up(run: &Run<'_>, observation: &Observation, accounts: &mut Accounts) -> Option<u8> {
-    let plan = plan(run, observation).await?;
-    if run.stop.is_asked() || (!plan.is_empty() && !ask::go_ahead(run, "Do this?")) {
-        return Some(exit::FAILED);
-    }
-    apply::add(accounts, execute(run, &plan, observation).await);
-    (apply::any_failed(accounts) || !plan.problems.is_empty()).then_some(exit::FAILED)
+/// Installs what is missing. Returns whether all nodes have their plugins.
+pub(super) async fn set_up(flow: &mut Workflow<'_>) -> bool {
+    let Some(plan) = plan(flow).await else { return true };
+    flow.agree(DO_THIS, &plan) && flow.execute(&plan).await && plan.problems.is_empty()
 }
 
 async fn look(run: &Run<'_>, session: &HostSession, architecture: String) -> Result<Seen, String> {
@@ -100,13 +88,8 @@ fn compare(
             Ok(action) => changes.extend(action.map(|action| (node.clone(), action))),
             Err(architecture) => {
                 let message = format!("the plugin {} has no program for {architecture}", plugin.name);
-                match plan.problems.iter_mut().find(|known| known.message == message) {
-                    Some(known) => known.nodes.push(node.clone()),
-                    None => {
-                        let help = "add it to `program` in the inventory";
-                        plan.problems.push(Finding::of(node, message, help));
-                    }
-                }
+                Finding::of(node, message, "add it to `program` in the inventory")
+                    .merge_into(&mut plan.problems);
             }
         }
     }
@@ -120,24 +103,17 @@ async fn add_rights(session: &HostSession, changes: &mut Vec<(NodeName, VolumeAc
     for (_, action) in changes.iter_mut() {
         let VolumeAction::Plugin { name, image, rights, .. } = action else { continue };
         if !known.contains_key(image) {
-            let found = async {
-                let login = logins.to(&Image::read(image).registry);
-                manager.api().plugin_rights(image, login.as_ref()).await.map_err(|error| error.to_string())
-            };
-            let found = found.await.unwrap_or_else(|cause| {
-                plan.problems.push(Finding::new(
-                    &[],
-                    format!("the plugin {name} cannot be installed: {cause}"),
-                    "check its `image`, and run `docker login` if its registry needs a login",
-                ));
-                Value::Null
-            });
+            let found =
+                super::stack::plugins::rights(&manager, image, &logins).await.unwrap_or_else(|cause| {
+                    let message = format!("the plugin {name} cannot be installed: {cause}");
+                    let help = "check its `image`, and run `docker login` if its registry needs a login";
+                    plan.problems.push(Finding::new(&[], message, help));
+                    Value::Null
+                });
             known.insert(image.clone(), found);
         }
         rights.clone_from(&known[image]);
     }
-    plan.warnings.extend(logins.warnings());
-    let is_known =
-        |action: &VolumeAction| !matches!(action, VolumeAction::Plugin { rights: Value::Null, .. });
-    changes.retain(|(_, action)| is_known(action));
+    plan.warn(logins.warnings());
+    changes.retain(|(_, action)| !matches!(action, VolumeAction::Plugin { rights: Value::Null, .. }));
 }

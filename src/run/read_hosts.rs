@@ -8,13 +8,14 @@ use futures_util::future::join_all;
 
 use crate::audit;
 use crate::cluster::Host;
-use crate::event::Event;
+use crate::event::{Command, Event};
 use crate::fleet::{self, HostSession, Locked, SessionError};
 use crate::host::Fault;
 use crate::inventory::model::{Node, NodeName};
+use crate::plan::desire;
 use crate::run::failure::Failure;
 use crate::run::outdated::outdated_hosts;
-use crate::run::{Observation, Run, Unobserved, ask, booting, concurrent_runs, exit};
+use crate::run::{Observation, Run, Unobserved, ask, booting, concurrent_runs};
 use crate::wire::{Claim, LockOwner};
 
 /// What was seen of the hosts so far.
@@ -35,10 +36,12 @@ impl<'a> Run<'a> {
         let Look { mut observation, looked_at, missed } = look;
         for (name, why) in missed {
             observation.busy |= matches!(why, Unobserved::Busy(_));
-            self.miss(&mut observation, name, why);
+            let fault = why.fault(&name);
+            (self.sink)(Event::Unreachable { node: name.clone(), fault: fault.clone() });
+            observation.unreachable.insert(name, fault);
         }
-        let history = outdated_hosts(&observation.hosts, &looked_at, Instant::now());
-        self.look_again_at(&mut observation, |name| history.contains(name)).await;
+        let outdated = outdated_hosts(&observation.hosts, &looked_at, Instant::now());
+        self.look_again_at(&mut observation, |name| outdated.contains(name)).await;
         observation.history = self.history(&observation);
         Ok(observation)
     }
@@ -70,10 +73,9 @@ impl<'a> Run<'a> {
     /// Waits for members that may be booting. With `--wait`, skep has waited already.
     async fn await_booting(&self, lock: bool, look: &mut Look) -> Result<(), Failure> {
         let members = &look.observation.missed_members;
-        let is_booting = |node: &&Node| {
-            members.contains(&node.name) && matches!(look.missed.get(&node.name), Some(Unobserved::Away(_)))
-        };
-        let booting: Vec<Node> = self.inventory.nodes.iter().filter(is_booting).cloned().collect();
+        let booting = self.nodes(|name| {
+            members.contains(name) && matches!(look.missed.get(name), Some(Unobserved::Away(_)))
+        });
         if booting.is_empty() || self.common.wait.is_some() {
             return Ok(());
         }
@@ -95,14 +97,16 @@ impl<'a> Run<'a> {
         let survey = |node, session| self.see(node, session, lock);
         let surveys = fleet::connect_each(nodes, options, Arc::clone(&self.sink), survey).await;
         let mut busy = Vec::new();
-        for (name, seen, at) in surveys.map_err(|error| Failure::new(exit::USAGE, error))? {
+        for (name, seen, at) in surveys.map_err(Failure::usage)? {
             match seen {
                 Ok((session, host)) => {
                     look.observation.sessions.insert(name.clone(), session);
                     look.observation.hosts.insert(name.clone(), host);
                     look.looked_at.insert(name, at);
                 }
-                Err(Unobserved::Fresh(_)) if self.takes_in(&name) => {
+                Err(Unobserved::Fresh(_))
+                    if self.command.follows_inventory() && self.choices.includes(&name) =>
+                {
                     look.observation.fresh.insert(name);
                 }
                 Err(Unobserved::Busy(owner)) => busy.push((name, owner)),
@@ -112,12 +116,6 @@ impl<'a> Run<'a> {
         Ok(busy)
     }
 
-    fn miss(&self, observation: &mut Observation, name: NodeName, missed: Unobserved) {
-        let fault = missed.fault(&name);
-        (self.sink)(Event::Unreachable { node: name.clone(), fault: fault.clone() });
-        observation.unreachable.insert(name, fault);
-    }
-
     /// Tries again to reach the hosts that did not answer. Each may take as long as `limit`.
     pub(crate) async fn look_for_missing(
         &self,
@@ -125,18 +123,16 @@ impl<'a> Run<'a> {
         limit: Option<Duration>,
         lock: bool,
     ) -> Result<(), Failure> {
-        let is_missing = |node: &&Node| !observation.hosts.contains_key(&node.name);
-        let nodes: Vec<Node> = self.inventory.nodes.iter().filter(is_missing).cloned().collect();
+        let nodes = self.nodes(|name| !observation.hosts.contains_key(name));
         let options = fleet::Options { connect_timeout: limit, ..self.fleet_options() };
         let mut look = Look { observation: std::mem::take(observation), ..Look::default() };
         let busy = self.look_at(&nodes, &options, lock, &mut look).await;
         *observation = look.observation;
         busy?;
         observation.unreachable.retain(|name, _| !observation.hosts.contains_key(name));
-        observation.unreachable.extend(look.missed.into_iter().map(|(name, why)| {
-            let fault = why.fault(&name);
-            (name, fault)
-        }));
+        observation
+            .unreachable
+            .extend(look.missed.into_iter().map(|(name, why)| (name.clone(), why.fault(&name))));
         Ok(())
     }
 
@@ -148,11 +144,11 @@ impl<'a> Run<'a> {
     /// The same, but does not wait longer than `limit` for any host.
     pub(crate) async fn look_again_within(&self, observation: &mut Observation, limit: Duration) {
         let surveys = observation.sessions.iter().map(|(name, session)| async move {
-            let host = match tokio::time::timeout(limit, self.survey_again(name, session)).await {
-                Ok(host) => host,
-                Err(_) => Err(Unobserved::Away(Fault::new(name, "it does not answer"))),
-            };
-            (name.clone(), host)
+            let host = tokio::time::timeout(limit, self.survey_again(name, session)).await;
+            (
+                name.clone(),
+                host.unwrap_or_else(|_| Err(Unobserved::Away(Fault::new(name, "it does not answer")))),
+            )
         });
         let seen = join_all(surveys).await;
         take_up(observation, seen);
@@ -208,7 +204,10 @@ impl<'a> Run<'a> {
         session: &HostSession,
         lock: Option<Claim>,
     ) -> Result<Host, Unobserved> {
-        let keys = || self.keys(name);
+        let keys = || match &self.keys {
+            Some(keys) => keys.get(name).cloned(),
+            None => self.inventory.node(name).map(|node| desire::keys(self.inventory, node, &self.choices)),
+        };
         // Both requests are sent at once, the lock first. So no other run can change the host after it was read.
         let take = async {
             match lock {
@@ -217,12 +216,13 @@ impl<'a> Run<'a> {
             }
         };
         let survey = || async {
-            match self.inspect {
-                true => session.inspect(keys(), audit::wanted(self.inventory, name)).await,
-                false if self.makes_plan() => {
-                    session.survey_shares(keys(), audit::shares_wanted(self.inventory, name)).await
+            let keys = keys().unwrap_or_default();
+            match self.command {
+                Command::Audit => session.inspect(keys, audit::wanted(self.inventory, name)).await,
+                _ if self.command.follows_inventory() => {
+                    session.survey_shares(keys, audit::shares_wanted(self.inventory, name)).await
                 }
-                false => session.survey(keys()).await,
+                _ => session.survey(keys).await,
             }
         };
         let (locked, mut seen) = futures_util::join!(take, survey());

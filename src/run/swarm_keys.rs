@@ -7,17 +7,17 @@ use secrecy::{ExposeSecret, SecretString};
 use serde_json::json;
 
 use crate::apply;
+use crate::cluster::join;
 use crate::cluster::membership::NodeStanding;
-use crate::cluster::{View, join};
+use crate::engine::Engine;
 use crate::event::Command;
 use crate::inventory::model::NodeName;
-use crate::plan::Plan;
 use crate::plan::swarm::secrets;
-use crate::run::change::Change;
+use crate::run::ask;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
-use crate::run::{ask, exit};
+use crate::run::workflow::{DO_THIS, Workflow};
 use crate::ssh::Question;
 
 /// What `skep swarm lock` does.
@@ -28,36 +28,21 @@ pub(crate) enum Lock {
     NewKey,
 }
 
-/// Makes one change of the swarm's secrets.
-pub(crate) async fn replace(
-    common: &Common,
-    command: Command,
-    plan: fn(&View<'_>) -> Plan,
-) -> Result<u8, Failure> {
-    let inventory = load_without_files(common)?;
-    let mut change = Change::begin(common, &inventory, command, &[]).await?;
-    change.make("Do this?", plan).await;
-    Ok(change.end().await)
-}
-
 /// Locks the swarm and prints its key, or unlocks it for good.
 pub(crate) async fn lock(common: &Common, wanted: Lock) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let mut change = Change::begin(common, &inventory, Command::SwarmLock, &[]).await?;
-    let is_done = change
-        .make("Do this?", |view| match wanted {
+    let mut flow = Workflow::begin(common, &inventory, Command::SwarmLock, &[]).await?;
+    let is_done = flow
+        .make(DO_THIS, |view| match wanted {
             Lock::On => secrets::lock(view, true),
             Lock::Off => secrets::lock(view, false),
             Lock::NewKey => secrets::new_unlock_key(view),
         })
         .await;
-    let via = change.run.view(&change.observation).manager();
-    let key = match via.filter(|_| is_done && wanted != Lock::Off) {
-        Some(via) => apply::unlock_key(&change.observation.sessions, &via).await,
-        None => Ok(None),
-    };
-    let code = change.end().await;
-    if let Some(key) = key.map_err(|fault| Failure::new(exit::FAILED, fault))? {
+    let key =
+        if is_done && wanted != Lock::Off { flow.ask_manager(Engine::unlock_key).await } else { Ok(None) };
+    let code = flow.end().await;
+    if let Some(key) = key.map_err(Failure::failed)?.flatten() {
         show(common, &key);
     }
     Ok(code)
@@ -79,9 +64,9 @@ fn show(common: &Common, key: &SecretString) {
 /// Gives all locked managers their key.
 pub(crate) async fn unlock(common: &Common) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let change = Change::begin(common, &inventory, Command::SwarmUnlock, &[]).await?;
-    let unlocked = unlock_managers(&change).await?;
-    let code = change.end().await;
+    let flow = Workflow::begin(common, &inventory, Command::SwarmUnlock, &[]).await?;
+    let unlocked = unlock_managers(&flow).await?;
+    let code = flow.end().await;
     let printer = common.printer();
     match unlocked.as_slice() {
         [] => printer.note("no manager is locked"),
@@ -91,38 +76,34 @@ pub(crate) async fn unlock(common: &Common) -> Result<u8, Failure> {
 }
 
 /// Gives all locked managers their key, and returns their names. Asks for the key only if a manager is locked.
-pub(crate) async fn unlock_managers(change: &Change<'_>) -> Result<Vec<NodeName>, Failure> {
-    let standings = change.run.view(&change.observation).membership().standings.clone();
+pub(crate) async fn unlock_managers(flow: &Workflow<'_>) -> Result<Vec<NodeName>, Failure> {
+    let standings = flow.view().membership().standings.clone();
     let is_locked = |(_, standing): &(NodeName, NodeStanding)| *standing == NodeStanding::Locked;
     let locked: Vec<NodeName> = standings.into_iter().filter(is_locked).map(|(name, _)| name).collect();
     if locked.is_empty() {
         return Ok(locked);
     }
-    let key = read_key(change).await?;
+    let key = read_key(flow).await?;
     // A manager answers only when the swarm has a leader, which may need the others.
-    let sessions = &change.observation.sessions;
-    let unlocked = join_all(locked.iter().map(|node| apply::unlock(sessions, node, &key))).await;
-    match unlocked.into_iter().collect::<Result<Vec<()>, _>>() {
-        Ok(_) => Ok(locked),
-        Err(fault) => Err(Failure::new(exit::FAILED, &fault).help(
-            fault
-                .help
-                .as_deref()
-                .unwrap_or("check the key; all managers that are on must be in the inventory"),
-        )),
-    }
+    let sessions = &flow.observation.sessions;
+    let unlock = |node| apply::ask_engine(sessions, node, async |engine| engine.unlock(&key).await);
+    let Some(fault) = join_all(locked.iter().map(unlock)).await.into_iter().find_map(Result::err) else {
+        return Ok(locked);
+    };
+    let help = "check the key; all managers that are on must be in the inventory";
+    Err(Failure::failed(&fault).help(fault.help.as_deref().unwrap_or(help)))
 }
 
 /// Reads the key from the terminal, or finds it in standard input.
-pub(crate) async fn read_key(change: &Change<'_>) -> Result<SecretString, Failure> {
+pub(crate) async fn read_key(flow: &Workflow<'_>) -> Result<SecretString, Failure> {
     let missing = |words: &str| {
-        Failure::new(exit::USAGE, words).help(
+        Failure::usage(words).help(
             "the key begins with SWMKEY-1-; without a terminal, pass it on standard input: `skep swarm unlock \
              <KEYFILE`",
         )
     };
     let key = if std::io::stdin().is_terminal() {
-        let asks = ask::secret(change.run.common, &change.run.reporter);
+        let asks = ask::secret(flow.run.common, &flow.run.reporter);
         let asks = asks.ok_or_else(|| missing("cannot ask for the unlock key with `--json` or `--quiet`"))?;
         let typed = asks(Question { prompt: "Unlock key of the swarm: ".to_owned(), echo: false }).await;
         typed.and_then(|typed| find_key(typed.expose_secret().as_bytes()))

@@ -2,61 +2,51 @@
 
 use std::collections::BTreeSet;
 
-use crate::apply::{Accounts, Record, find, former_names, holdings, list, state_dir};
+use crate::apply::{Record, find, former_names, list, state_dir};
 use crate::cluster::{Finding, Holdings};
+use crate::engine::Engine;
 use crate::event::Event;
 use crate::inventory::model::{Inventory, NodeName};
-use crate::plan::Plan;
 use crate::plan::undo::{self, PastRun};
 use crate::run::failure::Failure;
-use crate::run::inputs::{choices, load};
+use crate::run::inputs::load;
 use crate::run::options::Common;
-use crate::run::up::{Differences, execute, finish, verify};
-use crate::run::{Observation, Run, ask, exit};
+use crate::run::settle::Differences;
+use crate::run::workflow::Workflow;
+use crate::run::{Run, exit};
 
 pub(crate) async fn undo(common: &Common, sought_run: &str, plan_only: bool) -> Result<u8, Failure> {
     let record = sought(sought_run)?;
     let inventory = load(common)?;
     check(&record, &inventory)?;
     let past_run = record.past_run();
-    let run = Run::undoing(common, &inventory, choices(common, &Default::default()), &past_run, !plan_only)?;
-    let mut observation = run.observe(!plan_only).await?;
-    let code = carry_out(&run, &past_run, &mut observation, plan_only).await;
-    run.leave(&observation.sessions).await;
-    code
+    let run = Run::undoing(common, &inventory, &past_run, !plan_only)?;
+    let mut flow = Workflow::open(run, !plan_only).await?;
+    if flow.code.is_none()
+        && let Err(failure) = carry_out(&mut flow, &past_run, plan_only).await
+    {
+        flow.run.leave(&flow.observation.sessions).await;
+        return Err(failure);
+    }
+    Ok(flow.end_for_all().await)
 }
 
 /// Plans, asks, puts back and verifies. With `plan_only`, only shows the plan.
-async fn carry_out(
-    run: &Run<'_>,
-    past_run: &PastRun,
-    observation: &mut Observation,
-    plan_only: bool,
-) -> Result<u8, Failure> {
-    let mut accounts = Accounts::new();
-    if observation.busy {
-        return Ok(finish(run, observation, &accounts, &[], Some(exit::REFUSED)));
-    }
-    let held = held(run, past_run, observation).await?;
-    let plan = undo::make(past_run, &run.view(observation), held);
-    (run.sink)(Event::Planned { plan: plan.clone() });
-    if !plan.refusals.is_empty() {
-        return Ok(finish(run, observation, &accounts, &[], Some(exit::REFUSED)));
-    }
+async fn carry_out(flow: &mut Workflow<'_>, past_run: &PastRun, plan_only: bool) -> Result<(), Failure> {
+    let held = if past_run.made_a_swarm() { flow.ask_manager(Engine::holdings).await? } else { None };
+    let plan = undo::make(past_run, &flow.view(), held.unwrap_or_default());
     if plan_only {
-        let code = if observation.unreachable.is_empty() { exit::OK } else { exit::UNREACHABLE };
-        return Ok(finish(run, observation, &accounts, &[], Some(code)));
+        flow.show(&plan);
+        flow.code.get_or_insert(if flow.observation.unreachable.is_empty() {
+            exit::OK
+        } else {
+            exit::UNREACHABLE
+        });
+    } else if flow.agree("Put this back?", &plan) {
+        flow.execute(&plan).await;
+        flow.verify(|flow| left(flow, past_run)).await;
     }
-    if run.stop.is_asked() || (!plan.is_empty() && !ask::go_ahead(run, "Put this back?")) {
-        return Ok(finish(run, observation, &accounts, &[], Some(exit::FAILED)));
-    }
-    accounts = execute(run, &plan, observation).await;
-    let differences = |run: &Run<'_>, accounts: &Accounts, observation: &Observation| {
-        // skep checked before what the swarm held. That is gone with the swarm.
-        left(&undo::make(past_run, &run.view(observation), Holdings::default()), accounts)
-    };
-    let findings = verify(run, &accounts, observation, differences).await;
-    Ok(finish(run, observation, &accounts, &findings, None))
+    Ok(())
 }
 
 /// Undoes on these nodes what all past runs for this inventory did there, the newest first. Returns how many runs that
@@ -92,7 +82,7 @@ pub(crate) async fn purge(common: &Common, nodes: &[NodeName]) -> Result<(usize,
 pub(crate) fn read(id: &str) -> Result<Record, Failure> {
     let state = state_dir();
     Record::read(&state, id).map_err(|error| {
-        Failure::new(exit::FAILED, format!("the journal of {id} cannot be read: {error}"))
+        Failure::failed(format!("the journal of {id} cannot be read: {error}"))
             .help(format!("check who may read {}", state.join("runs").display()))
     })
 }
@@ -109,68 +99,38 @@ fn sought(name: &str) -> Result<Record, Failure> {
             return Ok(record);
         }
     }
-    Err(Failure::new(exit::USAGE, "no past run has changed anything").help("`skep runs` lists the past runs"))
+    Err(Failure::usage("no past run has changed anything").help("`skep runs` lists the past runs"))
 }
 
 /// Fails if the run is not over, or if it belongs to another inventory.
 fn check(record: &Record, inventory: &Inventory) -> Result<(), Failure> {
     let id = &record.id;
     if record.alive {
-        let message = format!("the run {id} is still going on, so it cannot be undone yet");
-        return Err(
-            Failure::new(exit::REFUSED, message).help("wait until it has ended, or stop it with Ctrl-C")
+        let failure = Failure::new(
+            exit::REFUSED,
+            format!("the run {id} is still going on, so it cannot be undone yet"),
         );
+        return Err(failure.help("wait until it has ended, or stop it with Ctrl-C"));
     }
-    match record.started() {
-        Some(Event::Started { cluster, inventory: path, .. })
-            if !cluster.is_empty() && !former_names(&state_dir(), &inventory.name).contains(cluster) =>
-        {
-            let message =
-                format!("the run {id} belongs to the inventory {cluster}, but this is {}", inventory.name);
-            Err(Failure::new(exit::USAGE, message)
-                .help(format!("run `skep -i {} undo {id}`", path.display())))
-        }
-        Some(_) => Ok(()),
-        None => Err(Failure::new(
-            exit::USAGE,
-            format!("the journal of {id} lacks its beginning, so the run cannot be undone"),
-        )
-        .help(format!("`skep runs show {id}` shows what is in it"))),
-    }
-}
-
-/// What the swarm holds, if the past run made the swarm. Otherwise empty.
-async fn held(run: &Run<'_>, past_run: &PastRun, observation: &Observation) -> Result<Holdings, Failure> {
-    let view = run.view(observation);
-    let membership = view.membership();
-    let Some(roster) = membership.ours.as_ref().filter(|_| past_run.made_a_swarm()) else {
-        return Ok(Holdings::default());
+    let Some(Event::Started { cluster, inventory: path, .. }) = record.started() else {
+        let message = format!("the journal of {id} lacks its beginning, so the run cannot be undone");
+        return Err(Failure::usage(message).help(format!("`skep runs show {id}` shows what is in it")));
     };
-    holdings(&observation.sessions, &roster.via).await.map_err(|fault| {
-        let failure = Failure::new(exit::FAILED, &fault);
-        match &fault.help {
-            Some(help) => failure.help(help),
-            None => failure,
-        }
-    })
+    if cluster.is_empty() || former_names(&state_dir(), &inventory.name).contains(cluster) {
+        return Ok(());
+    }
+    let message = format!("the run {id} belongs to the inventory {cluster}, but this is {}", inventory.name);
+    Err(Failure::usage(message).help(format!("run `skep -i {} undo {id}`", path.display())))
 }
 
 /// What skep still has to put back. Leaves out nodes that failed, because skep has already reported them.
-fn left(plan: &Plan, accounts: &Accounts) -> Differences {
-    let failed = |finding: &Finding| {
-        !finding.nodes.is_empty()
-            && finding
-                .nodes
-                .iter()
-                .all(|node| accounts.get(node).is_some_and(|account| account.fault.is_some()))
-    };
-    let undone = plan.steps().map(|(phase, step)| {
-        Finding::of(
-            &step.node,
-            format!("{} is not yet as before, in {phase}: {}", step.node, step.action.describe().title),
-            "run the undo again to continue",
-        )
+fn left(flow: &Workflow<'_>, past_run: &PastRun) -> Differences {
+    // skep checked before what the swarm held. That is gone with the swarm.
+    let plan = undo::make(past_run, &flow.view(), Holdings::default());
+    let undone = plan.steps().filter(|(_, step)| !flow.has_failed(&step.node)).map(|(phase, step)| {
+        let message =
+            format!("{} is not yet as before, in {phase}: {}", step.node, step.action.describe().title);
+        Finding::of(&step.node, message, "run the undo again to continue")
     });
-    let lasting = plan.problems.iter().chain(&plan.refusals).cloned();
-    Differences { lasting: lasting.collect(), passing: undone.filter(|finding| !failed(finding)).collect() }
+    Differences { passing: undone.collect(), lasting: [plan.problems, plan.refusals].concat() }
 }

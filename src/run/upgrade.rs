@@ -1,20 +1,17 @@
 //! `skep upgrade`: upgrades the packages of all nodes.
 
-use std::sync::Arc;
-
 use futures_util::future::join_all;
 
-use crate::apply;
-use crate::event::Command;
-use crate::event::Event;
+use crate::engine::Engine;
+use crate::event::{Command, Event};
 use crate::plan::upgrade::offers::{Offers, script};
-use crate::plan::upgrade::{Found, Scope, upgrade};
+use crate::plan::upgrade::{Scope, UpgradeFacts, upgrade};
 use crate::resource::Progress;
 use crate::rules::distribution::engines;
-use crate::run::change::Change;
 use crate::run::failure::Failure;
 use crate::run::inputs::load;
 use crate::run::options::Common;
+use crate::run::workflow::{DO_THIS, Workflow};
 
 /// How much apt may print about one host.
 const MOST: u64 = 8 << 20;
@@ -23,16 +20,17 @@ const MOST: u64 = 8 << 20;
 pub(crate) async fn run(common: &Common, scope: Scope, plan_only: bool) -> Result<u8, Failure> {
     let inventory = load(common)?;
     let command = if plan_only { Command::UpgradePlan } else { Command::Upgrade };
-    let mut change = Change::begin(common, &inventory, command, &[]).await?;
-    let found = look(&change).await?;
+    let mut flow = Workflow::begin(common, &inventory, command, &[]).await?;
+    let found = look(&flow).await;
     if plan_only {
-        change.show(|view| upgrade(view, &found, scope)).await;
-        return Ok(change.end_for_all().await);
+        let plan = flow.name_interrupted(upgrade(&flow.view(), &found, scope)).await;
+        flow.show(&plan);
+        return Ok(flow.end_for_all().await);
     }
-    let is_done = change.make("Do this?", |view| upgrade(view, &found, scope)).await;
-    let has_begun = change.has_begun();
-    let code = change.end_for_all().await;
-    if !is_done && has_begun {
+    let is_done = flow.make(DO_THIS, |view| upgrade(view, &found, scope)).await;
+    let is_half_done = !is_done && !flow.accounts.is_empty();
+    let code = flow.end_for_all().await;
+    if is_half_done {
         common
             .printer()
             .note("`skep undo last` installs the old versions again, if the sources still have them");
@@ -41,9 +39,9 @@ pub(crate) async fn run(common: &Common, scope: Scope, plan_only: bool) -> Resul
 }
 
 /// Asks all hosts at once what apt offers, and a manager which networks are encrypted.
-async fn look(change: &Change<'_>) -> Result<Found, Failure> {
-    let (run, observation) = (&change.run, &change.observation);
-    let sink = Arc::clone(&run.sink);
+async fn look(flow: &Workflow<'_>) -> UpgradeFacts {
+    let (run, observation) = (&flow.run, &flow.observation);
+    let sink = &run.sink;
     let sessions = observation.sessions.iter().filter(|(name, _)| run.choices.includes(name));
     let asked = sessions.map(|(name, session)| {
         sink(Event::StepProgress { node: name.clone(), progress: Progress::text("fetching package lists") });
@@ -56,10 +54,6 @@ async fn look(change: &Change<'_>) -> Result<Found, Failure> {
         }
     });
     let offers = join_all(asked).await.into_iter().collect();
-    let via = run.view(observation).manager();
-    let encrypted = match via {
-        Some(via) => apply::encrypted_networks(&observation.sessions, &via).await,
-        None => Vec::new(),
-    };
-    Ok(Found { offers, encrypted })
+    let encrypted = flow.ask_manager(Engine::encrypted_networks).await.ok().flatten().unwrap_or_default();
+    UpgradeFacts { offers, encrypted }
 }

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use tokio::time::sleep;
 
+use super::versions::ObjectKind;
 use super::wait::{Waiting, Watch};
 use super::{Contents, Manager};
 use crate::engine::Error;
@@ -44,12 +45,9 @@ pub struct Deploy<'a> {
 /// Fails if the engine refuses to make a network, config or secret, or to remove a service. If it refuses to change a
 /// service, only that service fails.
 pub async fn deploy(manager: &Manager, deploy: &Deploy<'_>) -> Result<bool, Error> {
-    for network in &deploy.stack.networks {
-        if let Some(spec) =
-            network.spec.as_ref().filter(|_| deploy.planned.shown.networks.contains(&network.name))
-        {
-            manager.make_network(spec).await?;
-        }
+    let new = deploy.stack.networks.iter().filter(|one| deploy.planned.shown.networks.contains(&one.name));
+    for spec in new.filter_map(|network| network.spec.as_ref()) {
+        manager.make_network(spec).await?;
     }
     let ids = manager.make(deploy.versions, deploy.contents).await?;
     let Planned { work, remove, .. } = deploy.planned;
@@ -87,8 +85,8 @@ impl Manager {
 struct Rollout<'a> {
     manager: &'a Manager,
     deploy: &'a Deploy<'a>,
-    /// The IDs of configs and secrets, by section and name.
-    ids: BTreeMap<(String, String), String>,
+    /// The IDs of configs and secrets, by [`ObjectKind::key`].
+    ids: BTreeMap<String, String>,
     unsent: Vec<ServiceChange>,
     watch: Watch<'a>,
 }
@@ -101,11 +99,8 @@ impl Rollout<'_> {
         }
         for health in &self.deploy.planned.shown.unsettled {
             if self.deploy.detach && health.condition == Condition::Stopped {
-                self.watch.fail(
-                    &health.service,
-                    format!("{}; only a deploy without `--detach` resumes it", health.reason),
-                    Vec::new(),
-                );
+                let cause = format!("{}; only a deploy without `--detach` resumes it", health.reason);
+                self.watch.fail(&health.service, cause);
             }
         }
         while !self.unsent.is_empty() {
@@ -127,12 +122,8 @@ impl Rollout<'_> {
 
     /// The services that have to run first. The files ask for this with `depends_on` and a condition.
     fn needed_by(&self, work: &ServiceChange) -> Vec<String> {
-        let service = self
-            .deploy
-            .stack
-            .services
-            .iter()
-            .filter(|service| service.key == work.key && !self.deploy.detach);
+        let services = self.deploy.stack.services.iter();
+        let service = services.filter(|service| service.key == work.key && !self.deploy.detach);
         service.flat_map(|service| &service.waits_for).map(|key| self.full_name(key)).collect()
     }
 
@@ -158,21 +149,16 @@ impl Rollout<'_> {
 
     async fn start(&mut self, position: usize) {
         let (work, begun) = (self.unsent.remove(position), Instant::now());
-        if let Some(failed) =
-            self.needed_by(&work).iter().find(|name| self.watch.ended.get(*name) == Some(&false))
-        {
-            return self.watch.fail(
-                work.name(),
-                format!("not deployed, because {failed} does not run"),
-                Vec::new(),
-            );
+        let needed = self.needed_by(&work);
+        if let Some(failed) = needed.iter().find(|name| self.watch.ended.get(*name) == Some(&false)) {
+            return self.watch.fail(work.name(), format!("not deployed, because {failed} does not run"));
         }
         self.watch.announce(work.name());
         let starts_tasks = work.running.is_none() || work.replace || work.restarts;
         match self.send(&work).await {
             Ok(_) if self.deploy.detach => self.watch.done(work.name(), "sent".to_owned(), begun.elapsed()),
             Ok(stored) => self.follow(stored, if starts_tasks { Sent::NewTasks } else { Sent::Settings }),
-            Err(error) => self.watch.fail(work.name(), error.to_string(), Vec::new()),
+            Err(error) => self.watch.fail(work.name(), error),
         }
     }
 
@@ -184,14 +170,10 @@ impl Rollout<'_> {
 
     async fn send(&self, work: &ServiceChange) -> Result<Value, Error> {
         let mut spec = work.spec.clone();
-        for (section, list, name, id) in [
-            ("configs", "Configs", "ConfigName", "ConfigID"),
-            ("secrets", "Secrets", "SecretName", "SecretID"),
-        ] {
-            for reference in spec["TaskTemplate"]["ContainerSpec"][list].as_array_mut().into_iter().flatten()
-            {
-                reference[id] =
-                    self.ids.get(&(section.to_owned(), text(&reference[name]).to_owned())).cloned().into();
+        for kind in ObjectKind::ALL {
+            let references = spec["TaskTemplate"]["ContainerSpec"][kind.list].as_array_mut();
+            for reference in references.into_iter().flatten() {
+                reference[kind.id] = self.ids.get(&kind.key(text(&reference[kind.name]))).cloned().into();
             }
         }
         let mut running = work.running.as_ref();

@@ -11,15 +11,15 @@ use crate::stack::image::Image;
 use crate::stack::login::Logins;
 use crate::stack::plan::{Images, Observed, Resolved};
 
-/// For which images the registry is asked.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+/// When to ask the registry about an image.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
 pub enum Resolve {
-    /// For all images.
+    /// At each deploy
     #[default]
     Always,
-    /// For images whose name has changed.
+    /// If the image's name has changed
     Changed,
-    /// For no image.
+    /// Never; each node asks the registry itself
     Never,
 }
 

@@ -6,7 +6,7 @@ use serde_json::Value;
 use tokio::time::sleep;
 
 use super::Manager;
-use super::versions::is_ours;
+use super::versions::ObjectKind;
 use crate::engine::{Error, query};
 use crate::event::{Event, Sink};
 use crate::stack::plan::{Observed, of_stack};
@@ -28,11 +28,8 @@ pub async fn remove(manager: &Manager, stack: &str, observed: &Observed, sink: &
     }
     manager.await_no_tasks(&services).await?;
     for service in services {
-        sink(Event::ServiceDone {
-            service: name(service).to_owned(),
-            how: "removed".to_owned(),
-            ms: crate::apply::millis(begun.elapsed()),
-        });
+        let ms = crate::apply::millis(begun.elapsed());
+        sink(Event::ServiceDone { service: name(service).to_owned(), how: "removed".to_owned(), ms });
     }
     for (path, list) in [("secrets", &observed.secrets), ("configs", &observed.configs)] {
         for one in of_stack(list, stack) {
@@ -53,18 +50,14 @@ pub async fn clean(manager: &Manager, stack: &str, observed: &Observed) {
     for service in &observed.services {
         needed.extend([&service["Spec"]["TaskTemplate"], &service["PreviousSpec"]["TaskTemplate"]]);
     }
-    for (path, list, reference, there) in [
-        ("configs", "Configs", "ConfigID", &observed.configs),
-        ("secrets", "Secrets", "SecretID", &observed.secrets),
-    ] {
-        let is_needed = |id: &str| {
-            needed.iter().any(|task| {
-                task["ContainerSpec"][list].as_array().into_iter().flatten().any(|one| one[reference] == id)
-            })
-        };
-        for one in there.iter().filter(|one| is_ours(one, stack) && !is_needed(id(one))) {
+    for (kind, there) in ObjectKind::ALL.into_iter().zip([&observed.configs, &observed.secrets]) {
+        let references =
+            needed.iter().filter_map(|task| task["ContainerSpec"][kind.list].as_array()).flatten();
+        let is_needed = |id: &str| references.clone().any(|one| one[kind.id] == id);
+        for one in of_stack(there, stack).filter(|one| !is_needed(id(one))) {
+            let path = format!("/{}/{}", kind.section, id(one));
             // If somebody has started to use it, the engine refuses, and it stays.
-            let _ = manager.api.delete("remove an old version", &format!("/{path}/{}", id(one))).await;
+            let _ = manager.api.delete("remove an old version", &path).await;
         }
     }
 }

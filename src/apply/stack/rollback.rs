@@ -33,7 +33,7 @@ async fn each(
         watch.announce(name(service));
         match send(service).await {
             Ok(stored) => _ = watch.follow(stored, Sent::NewTasks),
-            Err(error) => watch.fail(name(service), error.to_string(), Vec::new()),
+            Err(error) => watch.fail(name(service), error),
         }
     }
     watch.finish().await

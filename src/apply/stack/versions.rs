@@ -19,10 +19,11 @@ use super::Manager;
 use crate::engine::Error;
 use crate::resource::TextChange;
 use crate::stack::content;
-use crate::stack::convert::{FileObject, NAMESPACE, Stack};
+use crate::stack::convert::{FileObject, Stack};
 use crate::stack::load::Project;
 use crate::stack::plan::{Observed, Version, Versions, of_stack};
 use crate::stack::source::Problem;
+use crate::stack::tasks::text;
 
 /// The label of later versions. Its value is the name of the first version.
 pub(super) const VERSION_OF: &str = "skep.version-of";
@@ -30,9 +31,33 @@ pub(super) const VERSION_OF: &str = "skep.version-of";
 /// The longest name that engines accept.
 const LONGEST: usize = 64;
 
-/// The configs and secrets that have to be made: their specification and content, by section and name.
+/// Configs or secrets, with their names in the engine's API.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct ObjectKind {
+    /// The path of their requests, and their section in compose files.
+    pub(super) section: &'static str,
+    /// The list in which a container refers to them.
+    pub(super) list: &'static str,
+    /// The field of such a reference with the name.
+    pub(super) name: &'static str,
+    /// The field with the ID.
+    pub(super) id: &'static str,
+}
+
+impl ObjectKind {
+    const CONFIG: Self = Self { section: "configs", list: "Configs", name: "ConfigName", id: "ConfigID" };
+    const SECRET: Self = Self { section: "secrets", list: "Secrets", name: "SecretName", id: "SecretID" };
+    pub(super) const ALL: [Self; 2] = [Self::CONFIG, Self::SECRET];
+
+    /// What distinguishes a config and a secret of the same name.
+    pub(super) fn key(self, name: &str) -> String {
+        format!("{}/{name}", self.section)
+    }
+}
+
+/// The configs and secrets that have to be made: their specification and content, by [`ObjectKind::key`].
 #[derive(Default)]
-pub struct Contents(pub(super) BTreeMap<(String, String), (Value, SecretString)>);
+pub struct Contents(BTreeMap<String, (Value, SecretString)>);
 
 /// Shows names only, never the content.
 impl std::fmt::Debug for Contents {
@@ -53,40 +78,31 @@ pub async fn versions(
     observed: &Observed,
 ) -> Result<(Versions, Contents), Vec<Problem>> {
     let (mut versions, mut contents, mut problems) = (Versions::new(), Contents::default(), Vec::new());
-    let sections =
-        [("configs", &stack.configs, &observed.configs), ("secrets", &stack.secrets, &observed.secrets)];
-    for (section, objects, there) in sections {
-        for object in objects {
-            let key = format!("{section}/{}", object.name);
+    let configs = stack.configs.iter().map(|object| (ObjectKind::CONFIG, object, &observed.configs));
+    let secrets = stack.secrets.iter().map(|object| (ObjectKind::SECRET, object, &observed.secrets));
+    for (kind, object, there) in configs.chain(secrets) {
+        let found = async {
+            let named = there.iter().find(|there| there["Spec"]["Name"] == object.name.as_str());
             if object.content.is_none() {
-                match there.iter().find(|there| there["Spec"]["Name"] == object.name.as_str()) {
-                    Some(there) => drop(versions.insert(key, version(there))),
-                    None => problems.push(missing(section, object)),
-                }
-                continue;
+                return named.map(version).ok_or_else(|| missing(kind.section, object));
             }
-            match content::read(project, object, section == "secrets").await {
-                Err(problem) => problems.push(problem),
-                Ok(bytes) => {
-                    let known: Vec<&Value> = of_stack(there, &stack.name)
-                        .filter(|there| is_version(there, &object.name))
-                        .collect();
-                    match manager.holding(section, &known, object, &bytes).await {
-                        Err(error) => problems.push(Problem::error(&object.place, error.to_string(), "")),
-                        Ok(Some(there)) => drop(versions.insert(key, version(there))),
-                        Ok(None) => {
-                            let taken =
-                                there.iter().any(|there| there["Spec"]["Name"] == object.name.as_str());
-                            let (name, spec) = new(object, taken);
-                            let text =
-                                (section == "configs").then(|| change(&known, object, &bytes)).flatten();
-                            versions.insert(key, Version { name: name.clone(), id: None, text });
-                            let data = SecretString::from(STANDARD.encode(bytes.expose_secret()));
-                            contents.0.insert((section.to_owned(), name), (spec, data));
-                        }
-                    }
-                }
+            let bytes = content::read(project, object, kind == ObjectKind::SECRET).await?;
+            let known: Vec<_> =
+                of_stack(there, &stack.name).filter(|one| is_version(one, &object.name)).collect();
+            let holding = manager.holding(kind, &known, object, &bytes).await;
+            if let Some(there) =
+                holding.map_err(|error| Problem::error(&object.place, error.to_string(), ""))?
+            {
+                return Ok(version(there));
             }
+            let (name, spec) = new(object, named.is_some());
+            contents.0.insert(kind.key(&name), (spec, STANDARD.encode(bytes.expose_secret()).into()));
+            let text = (kind == ObjectKind::CONFIG).then(|| change(&known, object, &bytes)).flatten();
+            Ok(Version { name, id: None, text })
+        };
+        match found.await {
+            Ok(version) => drop(versions.insert(kind.key(&object.name), version)),
+            Err(problem) => problems.push(problem),
         }
     }
     if problems.is_empty() { Ok((versions, contents)) } else { Err(problems) }
@@ -100,8 +116,7 @@ fn missing(section: &str, object: &FileObject) -> Problem {
 }
 
 fn version(there: &Value) -> Version {
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    Version { name: text(&there["Spec"]["Name"]), id: Some(text(&there["ID"])), text: None }
+    Version { name: text(&there["Spec"]["Name"]).into(), id: Some(text(&there["ID"]).into()), text: None }
 }
 
 fn is_version(there: &Value, name: &str) -> bool {
@@ -150,21 +165,18 @@ impl Manager {
     /// Finds the object in `known` that has this content.
     async fn holding<'v>(
         &self,
-        section: &str,
+        kind: ObjectKind,
         known: &[&'v Value],
         object: &FileObject,
         bytes: &SecretSlice<u8>,
     ) -> Result<Option<&'v Value>, Error> {
         for there in known {
-            let same_driver = ["Driver", "Templating"].iter().all(|key| {
-                let name = |spec: &Value| spec[key]["Name"].as_str().unwrap_or_default().to_owned();
-                name(&there["Spec"]) == name(&object.driver)
-            });
-            if !same_driver {
+            let is_same = |key: &&str| text(&there["Spec"][key]["Name"]) == text(&object.driver[key]["Name"]);
+            if !["Driver", "Templating"].iter().all(is_same) {
                 continue;
             }
-            let same = match section {
-                "configs" => data(there).is_some_and(|data| data == bytes.expose_secret()),
+            let same = match kind {
+                ObjectKind::CONFIG => data(there).is_some_and(|data| data == bytes.expose_secret()),
                 _ if bytes.expose_secret().is_empty() => true,
                 _ => self.holds_secret(there, bytes).await?,
             };
@@ -189,36 +201,30 @@ impl Manager {
         }
     }
 
-    /// Makes the missing versions. Returns the IDs of all versions, by section and name.
+    /// Makes the missing versions. Returns the IDs of all versions, by [`ObjectKind::key`].
     pub(super) async fn make(
         &self,
         versions: &Versions,
         contents: &Contents,
-    ) -> Result<BTreeMap<(String, String), String>, Error> {
+    ) -> Result<BTreeMap<String, String>, Error> {
         let mut ids = BTreeMap::new();
         for (key, version) in versions {
-            let section = key.split_once('/').map_or("configs", |(section, _)| section).to_owned();
-            let place = (section.clone(), version.name.clone());
+            let (kind, doing) = match key.starts_with(ObjectKind::SECRET.section) {
+                true => (ObjectKind::SECRET, "make a secret"),
+                false => (ObjectKind::CONFIG, "make a config"),
+            };
+            let key = kind.key(&version.name);
             if let Some(id) = &version.id {
-                ids.insert(place, id.clone());
-            } else if let Some((spec, data)) = contents.0.get(&place) {
+                ids.insert(key, id.clone());
+            } else if let Some((spec, data)) = contents.0.get(&key) {
                 let mut spec = spec.clone();
                 spec["Data"] = data.expose_secret().into();
-                let (doing, path) = match section.as_str() {
-                    "configs" => ("make a config", "/configs/create"),
-                    _ => ("make a secret", "/secrets/create"),
-                };
-                let made = self.api.post(doing, path, &spec, None).await?;
-                ids.insert(place, made["ID"].as_str().unwrap_or_default().to_owned());
+                let made = self.api.post(doing, &format!("/{}/create", kind.section), &spec, None).await?;
+                ids.insert(key, text(&made["ID"]).to_owned());
             }
         }
         Ok(ids)
     }
-}
-
-/// Whether a config or secret belongs to the stack, so that skep may remove it when nothing needs it.
-pub(super) fn is_ours(there: &Value, stack: &str) -> bool {
-    there["Spec"]["Labels"][NAMESPACE] == stack
 }
 
 #[cfg(test)]

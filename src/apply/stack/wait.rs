@@ -71,7 +71,11 @@ impl<'a> Watch<'a> {
         (self.waiting.sink)(Event::ServiceDone { service: service.to_owned(), how, ms: millis(spent) });
     }
 
-    pub(super) fn fail(&mut self, service: &str, mut cause: String, log: Vec<String>) {
+    pub(super) fn fail(&mut self, service: &str, cause: impl ToString) {
+        self.fail_with_log(service, cause.to_string(), Vec::new());
+    }
+
+    fn fail_with_log(&mut self, service: &str, mut cause: String, log: Vec<String>) {
         cause.extend(log.iter().find_map(|line| hint(line)).map(|hint| format!("; {hint}")));
         self.ended.insert(service.to_owned(), false);
         (self.waiting.sink)(Event::ServiceFailed { service: service.to_owned(), cause, log });
@@ -103,28 +107,22 @@ impl<'a> Watch<'a> {
     async fn judge(&mut self, mut one: Followed, observed: &Observed) {
         let Some(service) = observed.services.iter().find(|service| service["ID"] == one.service["ID"])
         else {
-            return self.fail(name(&one.service), "somebody has removed the service".to_owned(), Vec::new());
+            return self.fail(name(&one.service), "somebody has removed the service");
         };
         match one.watcher.look(service, observed, one.begun.elapsed()) {
             State::Done(how) => self.done(name(service), how, one.begun.elapsed()),
-            State::Failed { cause, task: None } => self.fail(name(service), cause, Vec::new()),
+            State::Failed { cause, task: None } => self.fail(name(service), cause),
             State::Failed { cause, task: Some(task) } => {
-                self.fail(name(service), cause, self.manager.last_lines(&task).await)
+                self.fail_with_log(name(service), cause, self.manager.last_lines(&task).await)
             }
             State::Resumable => self.resume(service).await,
             State::Underway(health) => {
-                let progress = Progress {
-                    text: health.reason.clone(),
-                    done: health.running as u64,
-                    total: health.wanted as u64,
-                };
+                let (done, total) = (health.running as u64, health.wanted as u64);
+                let progress = Progress { text: health.reason.clone(), done, total };
                 if one.reported.replace(progress.clone()).as_ref() != Some(&progress) {
                     (self.waiting.sink)(Event::ServiceProgress { service: health.service, progress });
                 }
-                self.keep(
-                    one,
-                    &format!("{} of {} tasks run: {}", health.running, health.wanted, health.reason),
-                );
+                self.keep(one, &format!("{done} of {total} tasks run: {}", health.reason));
             }
         }
     }
@@ -134,7 +132,7 @@ impl<'a> Watch<'a> {
         let grace = duration(&one.service["Spec"]["TaskTemplate"]["ContainerSpec"]["StopGracePeriod"]);
         let limit = self.waiting.limit.saturating_add(grace.unwrap_or_default());
         match one.begun.elapsed() > limit {
-            true => self.fail(name(&one.service), format!("after {limit:?}, {state}"), Vec::new()),
+            true => self.fail(name(&one.service), format!("after {limit:?}, {state}")),
             false => self.followed.push(one),
         }
     }
@@ -144,7 +142,7 @@ impl<'a> Watch<'a> {
         spec["Labels"][RESUMED] = service["Version"]["Index"].to_string().into();
         match self.manager.send(Some(service), spec, None).await {
             Ok(stored) => _ = self.follow(stored, Sent::NewTasks),
-            Err(error) => self.fail(name(service), error.to_string(), Vec::new()),
+            Err(error) => self.fail(name(service), error),
         }
     }
 }

@@ -4,11 +4,24 @@ use std::time::Instant;
 
 use tokio::time::sleep;
 
-use super::{PAUSE, STARTING, StepError, SwarmExecutor, stuck};
+use super::{PAUSE, StepError, SwarmExecutor};
+use crate::apply::Executor;
+use crate::cluster::waits;
 use crate::engine;
 use crate::facts::SwarmState;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
+
+impl Executor<'_> {
+    /// Waits until a node is back in the swarm after a restart of its engine.
+    pub(in crate::apply) async fn await_member(
+        &self,
+        node: &NodeName,
+        id: Option<&str>,
+    ) -> Result<(), Fault> {
+        self.through(node, async |again| self.swarm.await_back(node, id, again).await).await
+    }
+}
 
 impl SwarmExecutor<'_> {
     /// The node ID of a member. It shows later whether the node is still the same member. None if the host is in no
@@ -18,11 +31,16 @@ impl SwarmExecutor<'_> {
         (local.state != SwarmState::Inactive).then_some(local.node_id).filter(|id| !id.is_empty())
     }
 
-    /// Notes what [`await_back`](Self::await_back) needs after the engine of a node was restarted. Returns the node ID
+    /// Notes what [`Executor::await_member`] needs after the engine of a node was restarted. Returns the node ID
     /// of the member.
     pub(in crate::apply) async fn before_restart(&self, node: &NodeName) -> Option<String> {
-        if self.managers.lock().await.contains(node) {
-            self.note_unlock_key(node).await;
+        let is_manager = self.managers.lock().await.contains(node);
+        // No manager knows the key while it is locked. Without the key, the manager stays locked, and skep reports that.
+        if is_manager
+            && let Ok((_, manager)) = self.manager(node, false).await
+            && let Ok(key) = manager.unlock_key().await
+        {
+            *self.unlock_key.lock().await = key;
         }
         self.member_id(node).await
     }
@@ -41,17 +59,14 @@ impl SwarmExecutor<'_> {
 
     /// Waits until a node is the same `member` of the swarm as before its engine was restarted. Only then may the next
     /// engine be restarted. A running engine is not enough, because it may have lost its membership.
-    pub(in crate::apply) async fn await_back(
-        &self,
-        node: &NodeName,
-        member: Option<&str>,
-        again: bool,
-    ) -> Result<(), StepError> {
+    async fn await_back(&self, node: &NodeName, member: Option<&str>, again: bool) -> Result<(), StepError> {
         let engine = self.engine(node).await?;
-        let deadline = Instant::now() + STARTING;
+        let deadline = Instant::now() + waits::START;
         let local = loop {
-            let local = engine.local().await.map_err(|error| stuck(node, error))?;
-            if local.state == SwarmState::Locked && self.unlock(node, &engine).await? {
+            let local = engine.local().await?;
+            let key = self.unlock_key.lock().await.clone();
+            if let Some(key) = key.filter(|_| local.state == SwarmState::Locked) {
+                engine.unlock(&key).await?;
                 continue;
             }
             match local.state {
@@ -69,13 +84,13 @@ impl SwarmExecutor<'_> {
             return Ok(());
         }
         let (_, manager) = self.manager(node, again).await?;
-        manager.await_ready(&local.node_id).await.map_err(|error| stuck(node, error))
+        Ok(manager.await_ready(&local.node_id).await?)
     }
 
-    /// Waits until a node's engine answers, but not longer than [`STARTING`]. After a reboot, the engine starts later
+    /// Waits until a node's engine answers, but not longer than [`waits::START`]. After a reboot, the engine starts later
     /// than the SSH server.
     pub(in crate::apply) async fn await_engine(&self, node: &NodeName) {
-        let deadline = Instant::now() + STARTING;
+        let deadline = Instant::now() + waits::START;
         while Instant::now() < deadline {
             if let Ok(engine) = self.engine(node).await
                 && engine.local().await.is_ok()

@@ -5,32 +5,29 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
 
-use super::{PAUSE, STARTING, StepError, SwarmExecutor, stuck};
-use crate::cluster::labelled_name;
+use super::{Attempt, PAUSE, StepError};
 use crate::cluster::membership::is_manager;
 use crate::cluster::quorum::quorum;
+use crate::cluster::{labelled_name, waits};
 use crate::engine::Engine;
 use crate::facts::SwarmNode;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
 
 /// How long an engine may take to say that it takes part. One that does not takes 20 seconds to answer.
 const ANSWERS: Duration = Duration::from_secs(10);
 
-impl SwarmExecutor<'_> {
+impl Attempt<'_> {
     /// Waits until the managers can decide without this one.
     ///
     /// Records alone are no proof: a manager that lost power while it joined counts for the quorum and is listed as
     /// reachable, but never takes part.
     pub(super) async fn managers_decide_without(
-        &self,
-        node: &NodeName,
+        self,
         manager: &Engine,
         node_id: &str,
     ) -> Result<(), StepError> {
-        let deadline = Instant::now() + STARTING;
+        let deadline = Instant::now() + waits::START;
         loop {
-            let records = manager.nodes().await.map_err(|error| stuck(node, error))?;
+            let records = manager.nodes().await?;
             let others: Vec<_> =
                 records.iter().filter(|record| record.id != node_id && is_manager(record)).collect();
             let taking_part = join_all(others.iter().map(|record| self.takes_part(record))).await;
@@ -41,16 +38,16 @@ impl SwarmExecutor<'_> {
             if Instant::now() > deadline {
                 let cause = format!("stays a manager: only {working} of the other {} work", others.len());
                 let help = "run `skep up` again: it repairs the managers that do not work";
-                return Err(Fault::new(node, cause).help(help).into());
+                return self.fail(cause, help);
             }
             sleep(PAUSE).await;
         }
     }
 
-    async fn takes_part(&self, record: &SwarmNode) -> bool {
+    async fn takes_part(self, record: &SwarmNode) -> bool {
         let label = labelled_name(record);
-        match self.sessions.keys().find(|name| Some(&name.0) == label) {
-            Some(name) => matches!(timeout(ANSWERS, self.manages(name)).await, Ok(Some(_))),
+        match self.swarm.sessions.keys().find(|name| Some(&name.0) == label) {
+            Some(name) => matches!(timeout(ANSWERS, self.swarm.manages(name)).await, Ok(Some(_))),
             None => record.state == "ready",
         }
     }

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 
-use super::{PAUSE, StepError, SwarmExecutor, stuck};
+use super::{PAUSE, StepError, SwarmExecutor};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::resource::Progress;
@@ -21,7 +21,7 @@ impl SwarmExecutor<'_> {
         report: &impl Fn(Progress),
     ) -> Result<(), StepError> {
         let (_, manager) = self.manager(node, false).await?;
-        let before = manager.replace_root().await.map_err(|error| stuck(node, error))?;
+        let before = manager.replace_root().await?;
         let deadline = Instant::now() + LIMIT;
         loop {
             // Managers choose a new leader if the old one renews its certificate, and cannot answer then.

@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 
-use super::{ELECTING, PAUSE, STARTING, StepError, SwarmExecutor};
+use super::{PAUSE, StepError, SwarmExecutor};
+use crate::cluster::waits;
 use crate::facts::SwarmFiles;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
@@ -17,7 +18,7 @@ impl SwarmExecutor<'_> {
     /// whenever its log grows.
     pub(in crate::apply) async fn await_vote(&self, node: &NodeName, again: bool) -> Result<(), StepError> {
         // A manager that has restarted this early may never get the log.
-        let limit = if again { 2 * ELECTING } else { 2 * STARTING };
+        let limit = if again { 2 * waits::ELECTION } else { 2 * waits::START };
         let (other, _) = self.manager(node, true).await?;
         let whole = self.log_length(&other).await?;
         let (mut has, mut grown, mut pause) = (0, Instant::now(), Duration::from_millis(50));
@@ -48,7 +49,8 @@ impl SwarmExecutor<'_> {
     pub(super) async fn swarm_files(&self, node: &NodeName) -> Result<SwarmFiles, StepError> {
         let session = self.sessions.get(node).ok_or_else(|| Fault::new(node, "no connection"))?;
         let survey = session.survey(Vec::new()).await;
-        let survey = survey.map_err(|error| StepError { broken: session.is_gone(), fault: error.into() })?;
+        let error = if session.is_gone() { StepError::Broken } else { StepError::Failed };
+        let survey = survey.map_err(|cause| error(cause.into()))?;
         Ok(survey.facts.swarm_files)
     }
 }

@@ -1,9 +1,8 @@
 //! Finds records that a host of the inventory has left behind in the swarm: from before it was installed again, and from
 //! joins that were interrupted.
 
-use crate::cluster::is_labelled;
-use crate::cluster::labelled_name;
 use crate::cluster::membership::{Membership, NodeStanding, is_manager, is_ready};
+use crate::cluster::{is_labelled, labelled_name};
 use crate::facts::SwarmNode;
 use crate::inventory::model::NodeName;
 

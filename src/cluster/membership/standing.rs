@@ -1,23 +1,19 @@
 //! Finds out how one host relates to our swarm, from its engine, its files and the records of the managers.
 
 use crate::cluster::membership::{
-    CutOff, NodeStanding, Other, OurSwarm, Unknown, is_manager, is_ready, role_differs,
+    CutOff, NodeStanding, Other, OurSwarm, Unknown, is_manager, is_ready, role, role_differs,
 };
 use crate::cluster::on_disk::OnDisk;
-use crate::cluster::{Host, SWARM_LABEL, View};
-use crate::cluster::{is_labelled, labelled_name};
+use crate::cluster::{Host, SWARM_LABEL, View, is_labelled, labelled_name};
 use crate::facts::engine::Cluster;
 use crate::facts::{Engine, Facts, SwarmNode, SwarmState, SwarmView, unmounted};
-use crate::inventory::model::{NodeName, Role};
+use crate::inventory::model::NodeName;
 
 /// The swarms that hosts of the inventory manage, in the order of the inventory. A manager without a quorum cannot list
 /// its nodes, so it is not here.
 pub(super) fn managed<'a>(view: &'a View<'_>) -> Vec<(&'a NodeName, &'a Cluster)> {
     let clusters =
-        view.inventory.nodes.iter().filter_map(|node| match &view.hosts.get(&node.name)?.facts.engine {
-            Engine::Running(running) => Some((&node.name, running.swarm.cluster.as_ref()?)),
-            Engine::Absent { .. } | Engine::Stopped { .. } | Engine::Silent { .. } => None,
-        });
+        view.seen().filter_map(|(node, host)| Some((&node.name, host.engine()?.swarm.cluster.as_ref()?)));
     clusters.filter(|(_, cluster)| !cluster.id.is_empty() && cluster.nodes.is_ok()).collect()
 }
 
@@ -25,7 +21,7 @@ pub(super) fn managed<'a>(view: &'a View<'_>) -> Vec<(&'a NodeName, &'a Cluster)
 /// and each host that answers is a member with its own name.
 pub(super) fn is_made_of(view: &View<'_>, cluster: &Cluster) -> bool {
     let host_of = |record: &SwarmNode| {
-        let is_it = |host: &Host| matches!(&host.facts.engine, Engine::Running(running) if running.swarm.node_id == record.id);
+        let is_it = |host: &Host| host.engine().is_some_and(|running| running.swarm.node_id == record.id);
         view.hosts.iter().find(|(_, host)| is_it(host)).map(|(name, _)| &name.0)
     };
     let fits = |record: &SwarmNode| match (labelled_name(record), host_of(record)) {
@@ -83,23 +79,16 @@ pub(super) fn hidden(facts: &Facts) -> Option<Unknown> {
 /// Otherwise, returns `standing`.
 pub(super) fn cut_off(files: &OnDisk, standing: NodeStanding, ours: Option<&OurSwarm>) -> NodeStanding {
     let Some(roster) = ours.filter(|roster| roster.cluster.id == files.swarm) else { return standing };
-    let runs = matches!(
-        standing,
-        NodeStanding::Pending
-            | NodeStanding::Foreign { .. }
-            | NodeStanding::Unplaced { .. }
-            | NodeStanding::Error { .. }
-    );
+    use NodeStanding::{Error, Foreign, Pending, Unplaced};
+    let runs = matches!(standing, Pending | Foreign { .. } | Unplaced { .. } | Error { .. });
     let why = match &standing {
         _ if roster.nodes.iter().all(|node| node.id != files.node_id) => CutOff::Removed,
         _ if files.expired => CutOff::Expired,
-        NodeStanding::Error { cause } if cause.is_empty() => {
+        Error { cause } if cause.is_empty() => {
             CutOff::Broken { cause: "the engine gives no reason".to_owned() }
         }
-        NodeStanding::Error { cause } => CutOff::Broken { cause: cause.clone() },
-        NodeStanding::Pending
-            if roster.nodes.iter().any(|node| node.id == files.node_id && role_differs(node)) =>
-        {
+        Error { cause } => CutOff::Broken { cause: cause.clone() },
+        Pending if roster.nodes.iter().any(|node| node.id == files.node_id && role_differs(node)) => {
             CutOff::Broken { cause: "a change of its role failed half way".to_owned() }
         }
         _ => return standing,
@@ -153,8 +142,7 @@ fn active(view: &SwarmView, managed: &[(&NodeName, &Cluster)], ours: Option<&Our
     let node_id = view.node_id.clone();
     let managers = view.managers.clone();
     if let Some(record) = ours.and_then(|roster| roster.nodes.iter().find(|node| node.id == node_id)) {
-        let role = if is_manager(record) { Role::Manager } else { Role::Worker };
-        return NodeStanding::Member { node_id, role, ready: is_ready(record) };
+        return NodeStanding::Member { node_id, role: role(record), ready: is_ready(record) };
     }
     let own = view.cluster.as_ref().filter(|cluster| !cluster.id.is_empty());
     let lists = |cluster: &&Cluster| cluster.nodes.iter().flatten().any(|node| node.id == node_id);
@@ -165,12 +153,8 @@ fn active(view: &SwarmView, managed: &[(&NodeName, &Cluster)], ours: Option<&Our
         }
         None if ours.is_some() => NodeStanding::Foreign { cluster: None, node_id, managers },
         _ => {
-            let unlisted = own.and_then(|cluster| cluster.nodes.as_ref().err()).cloned();
-            NodeStanding::Unplaced {
-                node_id,
-                cause: unlisted.unwrap_or_else(|| view.error.clone()),
-                managers,
-            }
+            let cause = own.and_then(|cluster| cluster.nodes.as_ref().err()).unwrap_or(&view.error).clone();
+            NodeStanding::Unplaced { node_id, cause, managers }
         }
     }
 }

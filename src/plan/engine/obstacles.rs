@@ -14,9 +14,8 @@ use crate::plan::draft::Draft;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::{Action, PhaseName, Step};
 use crate::resource::packages::version::is_older;
-use crate::resource::{Change, Problem, daemon};
-use crate::rules::distribution;
-use crate::rules::engine_options;
+use crate::resource::{Change, Problem, daemon, packages};
+use crate::rules::{distribution, engine_options};
 
 /// Something on a host that the user has to change first.
 struct Obstacle {
@@ -37,7 +36,7 @@ enum Stops {
 /// does not start, or if the swarm would be made on a host whose engine does not start.
 pub(in super::super) fn arrange(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
     for (node, host) in view.hosts {
-        plan.warnings.extend(rootless(node, host).into_iter().chain(snap_beside_engine(node, host)));
+        plan.warn(rootless(node, host).into_iter().chain(snap_beside_engine(node, host)));
         for Obstacle { stops, problem } in obstacles(view, host, &of(node, phases)) {
             let message = format!("{node}: {}", problem.message);
             let finding = Finding::of(node, message, problem.help);
@@ -45,16 +44,16 @@ pub(in super::super) fn arrange(view: &View<'_>, Draft { phases, plan }: &mut Dr
             plan.problems.retain(|known| *known != finding);
             let runs = matches!(host.facts.engine, Engine::Running(_) | Engine::Silent { .. });
             let makes_swarm = of(node, phases).iter().any(|step| makes_swarm(step));
-            let findings = match stops {
-                Stops::Start if runs => &mut plan.warnings,
-                Stops::Start if makes_swarm => &mut plan.refusals,
-                _ if host.facts.engine.is_installed() => &mut plan.problems,
-                _ => &mut plan.refusals,
-            };
-            findings.push(finding);
-            if !(runs && stops == Stops::Start) {
-                remove_steps(node, stops, phases);
+            match stops {
+                Stops::Start if runs => {
+                    plan.warn([finding]);
+                    continue;
+                }
+                Stops::Start if makes_swarm => plan.refusals.push(finding),
+                _ if host.facts.engine.is_installed() => plan.problems.push(finding),
+                _ => plan.refusals.push(finding),
             }
+            remove_steps(node, stops, phases);
         }
     }
 }
@@ -109,9 +108,7 @@ fn shim(host: &Host, steps: &[&Step]) -> Option<Problem> {
     })
 }
 
-fn changed_packages<'s>(
-    steps: &'s [&Step],
-) -> impl Iterator<Item = &'s crate::resource::packages::Change> + use<'s> {
+fn changed_packages<'s>(steps: &'s [&Step]) -> impl Iterator<Item = &'s packages::Change> {
     steps.iter().filter_map(|step| match &step.action {
         Action::Change(Change::Packages(change)) => Some(change),
         _ => None,
@@ -142,19 +139,18 @@ fn program(command: &Command, coming: Option<&str>) -> Option<Problem> {
         _ => *exists,
     };
     let (file, program) = (file.display(), program.display());
-    (!will_be).then(|| Problem {
-        message: format!(
-            "{file} starts {program}, which {}",
-            match coming {
-                Some(coming) => format!("will not exist: the engine's package installs {coming}"),
-                None => "does not exist".to_owned(),
-            }
+    let (cause, fix) = match coming {
+        Some(coming) => (
+            format!("will not exist: the engine's package installs {coming}"),
+            format!("write `{coming}` after"),
         ),
-        help: match coming {
-            Some(coming) => format!("write `{coming}` after `ExecStart=` in {file}, or remove the file"),
-            None => format!("correct `ExecStart=` in {file}, or remove the file"),
-        },
-    })
+        None => ("does not exist".to_owned(), "correct".to_owned()),
+    };
+    let (message, help) = (
+        format!("{file} starts {program}, which {cause}"),
+        format!("{fix} `ExecStart=` in {file}, or remove the file"),
+    );
+    (!will_be).then_some(Problem { message, help })
 }
 
 /// The `hosts` that daemon.json will have after the run; empty if there are none.
@@ -212,7 +208,7 @@ fn listening(hosts: &[String], command: Option<&Command>) -> Option<Problem> {
 
 /// Reports options that work in a swarm only with newer engines.
 fn feature(host: &Host, steps: &[&Step]) -> Option<Problem> {
-    let Engine::Running(running) = &host.facts.engine else { return None };
+    let running = host.engine()?;
     let written = steps.iter().find_map(|step| match &step.action {
         Action::Change(Change::Daemon(change)) => change.after.as_deref(),
         _ => None,

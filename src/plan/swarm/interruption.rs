@@ -3,15 +3,11 @@
 use std::collections::BTreeSet;
 
 use crate::cluster::{Finding, Service};
-use crate::plan::{Action, Plan};
+use crate::plan::Plan;
 
 /// The members whose tasks a plan moves, by node ID.
 pub fn drained(plan: &Plan) -> BTreeSet<&String> {
-    let drained = plan.steps().filter_map(|(_, step)| match &step.action {
-        Action::Swarm(action) => action.drains(),
-        _ => None,
-    });
-    drained.collect()
+    plan.swarm_actions().filter_map(|(_, action)| action.drains()).collect()
 }
 
 /// Names the services that stop for a while, and those that may start without their data.
@@ -20,28 +16,22 @@ pub fn warnings(plan: &Plan, services: &[Service]) -> Vec<Finding> {
     let moves =
         |service: &&Service| !service.global && service.running.keys().any(|node| drained.contains(node));
     let moving: Vec<&Service> = services.iter().filter(moves).collect();
-    let names = |those: Vec<&&Service>| {
-        those.iter().map(|service| service.name.as_str()).collect::<Vec<_>>().join(", ")
+    let finding = |which: fn(&Service) -> bool, what: &str, help: &str| {
+        let names: Vec<_> = moving.iter().filter(|one| which(one)).map(|one| one.name.as_str()).collect();
+        (!names.is_empty())
+            .then(|| Finding::new(&[], format!("services that {what}: {}", names.join(", ")), help))
     };
-    // If a service has tasks on several nodes, the others continue.
-    let stop = names(moving.iter().filter(|service| service.running.len() == 1).collect());
-    let without_data =
-        names(moving.iter().filter(|service| !service.volumes.is_empty() && !service.pinned).collect());
-    let finding = |message: String, help: &str| Finding::new(&[], message, help);
-    let stop = (!stop.is_empty()).then(|| {
-        finding(
-            format!("services that stop while their only node is drained: {stop}"),
-            "choose a quiet hour, or let them run on two nodes first: `docker service scale NAME=2`",
-        )
-    });
-    let without_data = (!without_data.is_empty()).then(|| {
-        finding(
-            format!(
-                "services that keep data in volumes of one node and may start on another without them: {without_data}"
-            ),
-            "stop here and pin each to its node: `docker service update --constraint-add node.hostname==NODE NAME`",
-        )
-    });
+    let stop = finding(
+        // If a service has tasks on several nodes, the others continue.
+        |service| service.running.len() == 1,
+        "stop while their only node is drained",
+        "choose a quiet hour, or let them run on two nodes first: `docker service scale NAME=2`",
+    );
+    let without_data = finding(
+        |service| !service.volumes.is_empty() && !service.pinned,
+        "keep data in volumes of one node and may start on another without them",
+        "stop here and pin each to its node: `docker service update --constraint-add node.hostname==NODE NAME`",
+    );
     stop.into_iter().chain(without_data).collect()
 }
 
@@ -49,7 +39,7 @@ pub fn warnings(plan: &Plan, services: &[Service]) -> Vec<Finding> {
 mod tests {
     use super::*;
     use crate::plan::swarm::SwarmAction;
-    use crate::plan::{Phase, PhaseName, Step};
+    use crate::plan::{Action, Phase, PhaseName, Step};
 
     fn service(name: &str, nodes: &[&str]) -> Service {
         let running = nodes.iter().map(|node| ((*node).to_owned(), 1)).collect();

@@ -3,49 +3,42 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cluster::NODE_LABEL;
-use crate::cluster::membership::{NodeStanding, OurSwarm, kept};
+use crate::cluster::membership::{NodeStanding, kept};
 use crate::facts::SwarmNode;
 use crate::inventory::model::Node;
+use crate::plan::Step;
 use crate::plan::swarm::SwarmAction;
-use crate::plan::swarm::steps::PlannerInput;
-use crate::plan::{Action, Step};
+use crate::plan::swarm::steps::Planner;
 
-/// Sets all labels that differ, in the order of the inventory. Hosts that are off are skipped.
-pub(super) fn steps(input: &PlannerInput<'_>, roster: &OurSwarm, changes: &[Step]) -> Vec<Step> {
-    let membership = input.membership;
-    let has = |node: &Node, is_it: fn(&SwarmAction) -> bool| {
-        changes.iter().any(|step| {
-            step.node == node.name && matches!(&step.action, Action::Swarm(action) if is_it(action))
-        })
-    };
-    let step = |node: &Node| match membership.standing(&node.name) {
+impl Planner<'_> {
+    /// Sets all labels that differ, in the order of the inventory. Hosts that are off are skipped.
+    pub(super) fn labels(&self) -> Vec<Step> {
+        self.view.chosen().filter_map(|node| self.label(node)).collect()
+    }
+
+    fn label(&self, node: &Node) -> Option<Step> {
+        let own = self.plan.steps.iter().filter(|step| step.node == node.name);
+        let mut actions = own.filter_map(|step| step.action.of_swarm());
+        let (record, ghosts) = (self.membership.record(&node.name), self.membership.ghosts(&node.name));
         // A node that joins again gets a new node ID and has no labels.
-        _ if has(node, |action| matches!(action, SwarmAction::Rejoin { .. })) => {
-            let own = membership.record(&node.name).into_iter();
-            let mut labels = before_removal(input, node).cloned().unwrap_or_default();
-            labels.extend(inherited(node, &own.chain(membership.ghosts(&node.name)).collect::<Vec<_>>()));
-            Some(label(node, None, labels))
+        if actions.clone().any(|action| matches!(action, SwarmAction::Rejoin { .. })) {
+            let mut labels = self.labels_before_removal(node).cloned().unwrap_or_default();
+            labels.extend(inherited(node, &record.into_iter().chain(ghosts).collect::<Vec<_>>()));
+            return Some(label(node, None, labels));
         }
-        NodeStanding::Member { node_id, .. } => {
-            let record = roster.nodes.iter().find(|record| record.id == *node_id)?;
-            let differs = |(key, value): &(String, String)| record.labels.get(key) != Some(value);
-            let labels: BTreeMap<_, _> =
-                inherited(node, &membership.ghosts(&node.name)).into_iter().filter(differs).collect();
-            (!labels.is_empty()).then(|| label(node, Some(node_id.clone()), labels))
-        }
-        _ if has(node, SwarmAction::joins) => Some(first(node, &membership.ghosts(&node.name))),
-        _ => None,
-    };
-    input.nodes().filter_map(step).collect()
-}
+        let Some(record) = record else {
+            return actions.any(SwarmAction::joins).then(|| first(node, &ghosts));
+        };
+        let mut labels = inherited(node, &ghosts);
+        labels.retain(|key, value| record.labels.get(key) != Some(value));
+        (!labels.is_empty()).then(|| label(node, Some(record.id.clone()), labels))
+    }
 
-/// The labels that a node had when a run from this computer removed its record.
-pub(super) fn before_removal<'a>(
-    input: &'a PlannerInput<'_>,
-    node: &Node,
-) -> Option<&'a BTreeMap<String, String>> {
-    let NodeStanding::CutOff { node_id, .. } = input.membership.standing(&node.name) else { return None };
-    input.view.history.removed.get(node_id).filter(|labels| !labels.is_empty())
+    /// The labels that a node had when a run from this computer removed its record.
+    pub(super) fn labels_before_removal(&self, node: &Node) -> Option<&BTreeMap<String, String>> {
+        let NodeStanding::CutOff { node_id, .. } = self.membership.standing(&node.name) else { return None };
+        self.view.history.removed.get(node_id).filter(|labels| !labels.is_empty())
+    }
 }
 
 /// Sets the labels of a node that has not joined yet.

@@ -1,10 +1,9 @@
 //! Keeps an old copy of the inventory from taking back what others have done since.
 
-use crate::cluster::labelled_name;
 use crate::cluster::membership::{Membership, OurSwarm, is_ready};
 use crate::cluster::remedy::other_name;
 use crate::cluster::revisions::{Revision, Revisions};
-use crate::cluster::{Finding, View};
+use crate::cluster::{Finding, View, labelled_name};
 use crate::facts::SwarmNode;
 use crate::inventory::model::NodeName;
 use crate::plan::swarm::outsiders;
@@ -17,18 +16,18 @@ const LISTED: usize = 3;
 pub(crate) fn doubt(view: &View<'_>) -> Option<Finding> {
     let membership = view.membership();
     let roster = membership.ours.as_ref().filter(|_| !view.choices.trust_inventory)?;
-    let case = Case { view, membership, roster, revisions: Revisions::of(&roster.cluster) };
+    let case = Comparison { view, membership, roster, revisions: Revisions::of(&roster.cluster) };
     case.older().or_else(|| case.unknown_members()).or_else(|| case.unknown_name())
 }
 
-struct Case<'a> {
+struct Comparison<'a> {
     view: &'a View<'a>,
     membership: &'a Membership,
     roster: &'a OurSwarm,
     revisions: Revisions,
 }
 
-impl Case<'_> {
+impl Comparison<'_> {
     /// Whether the swarm last followed this very file, and the file has not been replaced by an older one.
     fn is_edited_original(&self) -> bool {
         let files = self.view.history.file.as_ref().zip(self.revisions.list.first());

@@ -3,14 +3,13 @@
 //! Managers count in every quorum, so skep removes those that it added itself. Other members are only reported, because
 //! somebody else may need them.
 
-use crate::cluster::Finding;
-use crate::cluster::labelled_name;
 use crate::cluster::membership::{Membership, NodeStanding, OurSwarm, is_manager, kept, role_differs};
-use crate::cluster::quorum::{Managers, Shift};
+use crate::cluster::quorum::Shift;
+use crate::cluster::{Finding, labelled_name};
 use crate::facts::SwarmNode;
 use crate::inventory::model::{Inventory, Node, NodeName};
-use crate::plan::swarm::steps::{PlannerInput, SwarmPlan};
-use crate::plan::swarm::{SwarmAction, refusal};
+use crate::plan::swarm::SwarmAction;
+use crate::plan::swarm::steps::Planner;
 
 /// Warns of members that are not in the inventory and stay in the swarm.
 pub(crate) fn warning(inventory: &Inventory, membership: &Membership, roster: &OurSwarm) -> Option<Finding> {
@@ -28,49 +27,36 @@ pub(crate) fn warning(inventory: &Inventory, membership: &Membership, roster: &O
         1 => "; one of them is a manager and counts in every quorum".to_owned(),
         some => format!("; {some} of them are managers and count in every quorum"),
     };
-    (!stay.is_empty()).then(|| {
-        Finding::new(
-            &[],
-            format!("the swarm has members that are not in the inventory: {}{counted}", list.join(", ")),
-            "add them to the inventory, so that skep looks after them",
-        )
-    })
+    let message =
+        format!("the swarm has members that are not in the inventory: {}{counted}", list.join(", "));
+    (!stay.is_empty()).then(|| Finding::new(&[], message, "add them to the inventory"))
 }
 
-/// Removes members that are not in the inventory: dead ones before other nodes take their place, living ones
-/// afterwards.
-pub(super) fn remove(
-    plan: &mut SwarmPlan,
-    input: &PlannerInput<'_>,
-    roster: &OurSwarm,
-    managers: &mut Managers,
-    alive: bool,
-) {
-    // Nodes outside `--limit` are not changed, and members that are not in the inventory are always outside.
-    if input.view.choices.limit.is_some() {
-        return;
+impl Planner<'_> {
+    /// Removes members that are not in the inventory: dead ones before other nodes take their place, living ones
+    /// afterwards.
+    pub(super) fn remove_outsiders(&mut self, roster: &OurSwarm, alive: bool) {
+        let (view, membership) = (self.view, self.membership);
+        // Nodes outside `--limit` are not changed, and members that are not in the inventory are always outside.
+        let leaves = |record: &&SwarmNode| view.choices.limit.is_none() && leaves(view.inventory, record);
+        for record in
+            strangers(membership, roster).filter(leaves).filter(|it| membership.answers(it) == alive)
+        {
+            self.add(&roster.via, |planner| planner.remove(record, alive));
+        }
     }
-    let leaving = strangers(input.membership, roster).filter(|record| leaves(input.view.inventory, record));
-    for record in leaving.filter(|record| input.membership.answers(record) == alive) {
+
+    fn remove(&mut self, record: &SwarmNode, alive: bool) -> Result<SwarmAction, Finding> {
         let name = NodeName(labelled_name(record).unwrap_or(&record.hostname).clone());
         if is_manager(record) {
-            let Some(after) = managers.after(if alive { Shift::Demote } else { Shift::Forget }) else {
-                plan.problems.push(refusal::no_quorum(&name, "remove", *managers));
-                continue;
-            };
-            *managers = after;
+            self.managers.shift(Shift::loss(alive), "remove", &name)?;
         }
         if alive {
-            plan.warnings.push(Finding::new(
-                &[],
-                format!("{name} is not in the inventory: it leaves the swarm, and its volumes stay on it"),
-                "to keep it, add it to the inventory",
-            ));
+            let message =
+                format!("{name} is not in the inventory: it leaves the swarm, and its volumes stay on it");
+            self.plan.warnings.push(Finding::new(&[], message, "to keep it, add it to the inventory"));
         }
-        plan.step(
-            &roster.via,
-            SwarmAction::Remove { node_id: record.id.clone(), name: name.0, labels: kept(record).0 },
-        );
+        Ok(SwarmAction::Remove { node_id: record.id.clone(), name: name.0, labels: kept(record).0 })
     }
 }
 
@@ -81,17 +67,9 @@ pub(crate) fn strangers<'m>(
 ) -> impl Iterator<Item = &'m SwarmNode> {
     // A host that is still joining or recovering cannot report its node ID, but the label shows which record it has.
     let joining = |record: &SwarmNode| {
-        labelled_name(record).is_some_and(|label| {
-            matches!(
-                membership.standings.get(&NodeName(label.clone())),
-                Some(
-                    NodeStanding::Pending
-                        | NodeStanding::CutOff { .. }
-                        | NodeStanding::Error { .. }
-                        | NodeStanding::Locked
-                )
-            )
-        })
+        use NodeStanding::{CutOff, Error, Locked, Pending};
+        let standing = labelled_name(record).map(|label| membership.standing(&NodeName(label.clone())));
+        matches!(standing, Some(Pending | CutOff { .. } | Error { .. } | Locked))
     };
     roster.nodes.iter().filter(move |record| {
         membership.name_of(record).is_none() && !joining(record) && !membership.is_ghost(record)

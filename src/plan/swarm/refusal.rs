@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 
 use crate::cluster::membership::{Membership, NodeStanding, Other, Unknown, is_manager};
-use crate::cluster::quorum::{Managers, quorum};
+use crate::cluster::quorum::{Managers, Shift, quorum};
 use crate::cluster::remedy::{of_foreign, remedy};
 use crate::cluster::twins::{Duplicates, Identity};
 use crate::cluster::{Choices, Finding, NODE_LABEL, View, join};
 use crate::facts::SwarmNode;
 use crate::inventory::model::NodeName;
-use crate::plan::swarm::steps::PlannerInput;
 
 /// Refuses hosts in other swarms, and a swarm to take over that was not found.
 pub(super) fn strangers(membership: &Membership, adopt: Option<&str>) -> Vec<Finding> {
@@ -37,12 +36,10 @@ pub(super) fn strangers(membership: &Membership, adopt: Option<&str>) -> Vec<Fin
 }
 
 fn other_swarm(other: &Other, membership: &Membership) -> Finding {
-    let nodes: Vec<NodeName> = membership
-        .standings
-        .iter()
-        .filter(|(_, standing)| matches!(standing, NodeStanding::Foreign { cluster: Some(id), .. } if *id == other.id))
-        .map(|(name, _)| name.clone())
-        .collect();
+    let nodes = nodes_that(
+        membership,
+        |_, standing| matches!(standing, NodeStanding::Foreign { cluster: Some(id), .. } if *id == other.id),
+    );
     let who = format!("{} {} in the swarm {}", join(&nodes), are(nodes.len()), other.id);
     let message = match (&other.label, &membership.ours) {
         (_, Some(roster)) => format!(
@@ -57,24 +54,15 @@ fn other_swarm(other: &Other, membership: &Membership) -> Finding {
 
 fn foreign(name: &NodeName, standing: &NodeStanding, membership: &Membership) -> Option<Finding> {
     let NodeStanding::Foreign { node_id, managers, .. } = standing else { return None };
-    let ours: Vec<String> = membership
-        .ours
-        .iter()
-        .flat_map(|roster| roster.nodes.iter().filter(|node| is_manager(node)))
-        .map(|node| node.addr.clone())
-        .collect();
-    let removed = managers
-        .iter()
-        .any(|addr| ours.iter().any(|ip| *addr == format!("{ip}:2377") || *addr == format!("[{ip}]:2377")));
+    let mut ours = membership.records().filter(|node| is_manager(node)).map(|node| &node.addr);
+    let removed =
+        ours.any(|ip| managers.contains(&format!("{ip}:2377")) || managers.contains(&format!("[{ip}]:2377")));
     let message = if removed {
         format!("{name} still claims to be the member {node_id}, which our swarm has removed")
-    } else if managers.is_empty() {
-        format!("{name} is the member {node_id} of a swarm that is not ours")
     } else {
-        format!(
-            "{name} is the member {node_id} of a swarm that is not ours, managed at {}",
-            managers.join(", ")
-        )
+        let at =
+            if managers.is_empty() { String::new() } else { format!(", managed at {}", managers.join(", ")) };
+        format!("{name} is the member {node_id} of a swarm that is not ours{at}")
     };
     Some(Finding::of(name, message, remedy(&name.0, standing, membership)))
 }
@@ -162,12 +150,8 @@ fn no_answer(membership: &Membership) -> Option<Finding> {
 }
 
 /// Reports members that cannot work, although their swarm does.
-pub(super) fn stuck(membership: &Membership) -> Vec<Finding> {
-    membership
-        .standings
-        .iter()
-        .filter_map(|(name, standing)| cannot_work(name, standing, membership))
-        .collect()
+pub(super) fn stuck(membership: &Membership) -> impl Iterator<Item = Finding> {
+    membership.standings.iter().filter_map(|(name, standing)| cannot_work(name, standing, membership))
 }
 
 fn cannot_work(name: &NodeName, standing: &NodeStanding, membership: &Membership) -> Option<Finding> {
@@ -201,65 +185,36 @@ pub(super) fn missed_members(view: &View<'_>) -> Option<Finding> {
 
 /// Reports hosts that were not reached and may be in a swarm.
 pub(super) fn unreachable(membership: &Membership, choices: &Choices) -> Option<Finding> {
-    let nodes: Vec<NodeName> = membership
-        .standings
-        .iter()
-        .filter(|(name, standing)| {
-            **standing == NodeStanding::Unknown(Unknown::Unreachable) && !choices.assume_new.contains(*name)
-        })
-        .map(|(name, _)| name.clone())
-        .collect();
-    let flags: Vec<String> = nodes.iter().map(|name| format!("--assume-new {name}")).collect();
-    (!nodes.is_empty()).then(|| {
-        Finding::new(
-            &nodes,
-            format!(
-                "no host that answers is in a swarm, but {} {} not reached and may be in one: skep must not \
-                 make a second swarm",
-                join(&nodes),
-                if nodes.len() == 1 { "was" } else { "were" }
-            ),
-            format!(
-                "switch on what is off, remove it from the inventory, or confirm that it is not in a swarm \
-                 with `skep up {}`",
-                flags.join(" ")
-            ),
-        )
-    })
+    let nodes = nodes_that(membership, |name, standing| {
+        *standing == NodeStanding::Unknown(Unknown::Unreachable) && !choices.assume_new.contains(name)
+    });
+    let flags: String = nodes.iter().map(|name| format!(" --assume-new {name}")).collect();
+    let (names, were) = (join(&nodes), if nodes.len() == 1 { "was" } else { "were" });
+    let message = format!(
+        "no host that answers is in a swarm, but {names} {were} not reached and may be in one: skep must not \
+         make a second swarm"
+    );
+    let help = format!(
+        "switch it on, remove it from the inventory, or confirm that it is not in a swarm with `skep up{flags}`"
+    );
+    (!nodes.is_empty()).then(|| Finding::new(&nodes, message, help))
 }
 
 /// Reports hosts that answer, but whose engine does not. No swarm is made before it does.
-pub(super) fn unasked(membership: &Membership) -> Vec<Finding> {
-    let unasked = membership.standings.iter();
-    unasked
-        .filter_map(|(name, standing)| engine_down(name, standing, membership))
-        .map(|mut finding| {
-            finding.message.push_str("; no swarm is made before that is known");
-            finding
-        })
-        .collect()
+pub(super) fn unasked(membership: &Membership) -> impl Iterator<Item = Finding> {
+    let down = membership.standings.iter().filter_map(|(name, it)| engine_down(name, it, membership));
+    down.map(|down| Finding { message: down.message + "; no swarm is made before that is known", ..down })
 }
 
 /// Reports hosts whose engine does not answer. If our swarm has a record of the host, a stopped engine is not reported,
 /// because the plan starts it anyway.
-pub(super) fn unplaced(membership: &Membership) -> Vec<Finding> {
-    let is_silent = |standing: &NodeStanding| {
-        matches!(
-            standing,
-            NodeStanding::Unknown(Unknown::Silent { .. } | Unknown::Unmounted(_) | Unknown::LeftBehind(_))
-        )
+pub(super) fn unplaced(membership: &Membership) -> impl Iterator<Item = Finding> {
+    let is_started = |name: &NodeName, standing: &NodeStanding| {
+        matches!(standing, NodeStanding::Unknown(Unknown::Absent | Unknown::Stopped))
+            && membership.records().any(|record| membership.name_of(record) == Some(name))
     };
-    let told = membership
-        .standings
-        .iter()
-        .filter(|(name, standing)| is_silent(standing) || !has_record(membership, name));
-    told.filter_map(|(name, standing)| engine_down(name, standing, membership)).collect()
-}
-
-/// Whether our swarm has a record with the name of this node.
-fn has_record(membership: &Membership, name: &NodeName) -> bool {
-    let mut records = membership.records();
-    records.any(|record| membership.name_of(record) == Some(name))
+    let others = membership.standings.iter().filter(move |(name, standing)| !is_started(name, standing));
+    others.filter_map(|(name, standing)| engine_down(name, standing, membership))
 }
 
 /// The finding for a host that answers, but whose engine does not. None if the engine answers.
@@ -293,66 +248,58 @@ fn engine_down(name: &NodeName, standing: &NodeStanding, membership: &Membership
 }
 
 /// Refuses to make a swarm if none of the managers in the inventory can make it.
-pub(super) fn no_manager(input: &PlannerInput<'_>) -> Finding {
-    let managers: Vec<NodeName> = input.view.inventory.managers().map(|node| node.name.clone()).collect();
-    let limited = managers.iter().any(|name| !input.view.choices.includes(name));
+pub(super) fn no_manager(view: &View<'_>) -> Finding {
+    let managers: Vec<NodeName> = view.inventory.managers().map(|node| node.name.clone()).collect();
+    let names = join(&managers);
+    let help = match managers.iter().all(|name| view.choices.includes(name)) {
+        true => "bring one of them up, or give a node that answers `role: manager`".to_owned(),
+        false => format!("add one of them to `--limit`: {names}"),
+    };
     Finding::new(
         &managers,
-        format!("there is no swarm yet, and none of its managers can make it: {}", join(&managers)),
-        if limited {
-            format!("add one of them to `--limit`: {}", join(&managers))
-        } else {
-            "bring one of them up, or give a node that answers `role: manager`".to_owned()
-        },
+        format!("there is no swarm yet, and none of its managers can make it: {names}"),
+        help,
     )
 }
 
 /// Warns if no further manager may be lost, although the swarm has enough managers for that.
 pub(super) fn none_to_lose(managers: Managers) -> Option<Finding> {
     let Managers { total, reachable } = managers;
-    (total > 2 && managers.decide() && managers.spare() == 0).then(|| {
-        Finding::new(
-            &[],
-            format!(
-                "{reachable} of {total} managers answer: if one more is lost, the swarm cannot be changed"
-            ),
-            "bring back the managers that are off, or give their role to other nodes".to_owned(),
-        )
-    })
+    let message =
+        format!("{reachable} of {total} managers answer: if one more is lost, the swarm cannot be changed");
+    let help = "bring back the managers that are off, or give their role to other nodes";
+    (total > 2 && managers.decide() && managers.spare() == 0).then(|| Finding::new(&[], message, help))
 }
 
-/// The problem for a step that would cost the managers their quorum.
-pub(super) fn no_quorum(name: &NodeName, what: &str, managers: Managers) -> Finding {
-    let Managers { total, reachable } = managers;
-    Finding::of(
-        name,
-        format!(
-            "cannot {what} {name}: {reachable} of {total} managers answer, {} are needed, and the step would leave too few",
-            quorum(total)
-        ),
-        "bring back the managers that are off, then run `skep up` again".to_owned(),
-    )
+impl Managers {
+    /// Counts a step that gains or loses a manager. Fails if it would cost the quorum. `what` is the verb for `name`.
+    pub(super) fn shift(&mut self, shift: Shift, what: &str, name: &NodeName) -> Result<(), Finding> {
+        *self = self.after(shift).ok_or_else(|| self.too_few(what, name))?;
+        Ok(())
+    }
+
+    pub(super) fn too_few(self, what: &str, name: &NodeName) -> Finding {
+        let (Self { total, reachable }, needed) = (self, quorum(self.total));
+        let why = format!(
+            "{reachable} of {total} managers answer, {needed} are needed, and the step would leave too few"
+        );
+        let help = "bring back the managers that are off, then run `skep up` again";
+        Finding::of(name, format!("cannot {what} {name}: {why}"), help)
+    }
 }
 
 /// Refuses managers that lead separate swarms with the same ID. This happens if a new cluster was forced while the old
 /// managers still ran.
 pub(super) fn split(membership: &Membership) -> Option<Finding> {
-    let (split, roster) = (&membership.split, membership.ours.as_ref()?);
-    (!split.is_empty()).then(|| {
-        Finding::new(
-            split,
-            format!(
-                "{} and {} are in two swarms with the same ID: each swarm has a leader of its own",
-                roster.via,
-                join(split)
-            ),
-            format!(
-                "keep the one with your services (`docker service ls` on {} and {}), and set the other aside: on its \
-                 managers, stop Docker and rename the folder `swarm` in its data directory; then run `skep up`",
-                roster.via, split[0]
-            ),
-        )
-    })
+    let (split, via) = (&membership.split, &membership.ours.as_ref()?.via);
+    let (other, all) = (split.first()?, join(split));
+    let message =
+        format!("{via} and {all} are in two swarms with the same ID: each swarm has a leader of its own");
+    let help = format!(
+        "keep the one with your services (`docker service ls` on {via} and {other}), and set the other aside: on its \
+         managers, stop Docker and rename the folder `swarm` in its data directory; then run `skep up`"
+    );
+    Some(Finding::new(split, message, help))
 }
 
 /// The engine's own message, if there is one.
@@ -362,4 +309,9 @@ fn words(cause: &str) -> String {
 
 fn are(count: usize) -> &'static str {
     if count == 1 { "is" } else { "are" }
+}
+
+fn nodes_that(membership: &Membership, are: impl Fn(&NodeName, &NodeStanding) -> bool) -> Vec<NodeName> {
+    let nodes = membership.standings.iter().filter(|(name, standing)| are(name, standing));
+    nodes.map(|(name, _)| name.clone()).collect()
 }

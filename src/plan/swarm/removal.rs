@@ -1,143 +1,87 @@
 //! Plans how nodes leave the swarm for good.
 
-use crate::cluster::is_labelled;
-use crate::cluster::membership::{Membership, NodeStanding, OurSwarm, Unknown, is_manager, kept};
+use crate::cluster::membership::{Membership, NodeStanding, Unknown, is_manager, kept};
 use crate::cluster::quorum::{Managers, Shift};
 use crate::cluster::remedy::remedy;
-use crate::cluster::{Finding, View};
+use crate::cluster::{Finding, View, is_labelled};
 use crate::facts::SwarmNode;
-use crate::inventory::model::{NodeName, Role};
-use crate::plan::swarm::{SwarmAction, refusal};
-use crate::plan::{Phase, PhaseName, Plan, Step};
+use crate::inventory::model::NodeName;
+use crate::plan::swarm::SwarmAction;
+use crate::plan::{PhaseName, Plan, Step};
 
 /// The plan after which `nodes` are no longer in the swarm. Workers leave first. Nodes that are in no swarm need no step.
 pub fn removal(view: &View<'_>, nodes: &[NodeName]) -> Plan {
     let membership = view.membership();
-    let managers = membership.managers();
-    let mut leaving = Leaving { membership, managers, steps: Vec::new(), refusals: Vec::new() };
-    let is_manager = |name: &&NodeName| leaving.record(name).is_some_and(is_manager);
-    let (last, first): (Vec<_>, Vec<_>) = nodes.iter().partition(is_manager);
-    first.into_iter().chain(last).for_each(|name| leaving.leaves(name));
-    all_or_nothing(leaving.steps, leaving.refusals)
+    let mut managers = membership.managers();
+    let mut nodes: Vec<_> = nodes.iter().collect();
+    nodes.sort_by_key(|name| record(membership, name).is_some_and(is_manager));
+    all_or_nothing(nodes.into_iter().map(|name| leave(membership, &mut managers, name)))
 }
 
 /// The plan after which `nodes` have this availability: `active` or `drain`.
 pub fn availability(view: &View<'_>, nodes: &[NodeName], wanted: &str) -> Plan {
-    let membership = view.membership();
-    let (mut steps, mut refusals) = (Vec::new(), Vec::new());
-    for name in nodes {
-        let labelled = |record: &&SwarmNode| is_labelled(record, name);
-        let records = membership.records();
-        let via = membership.ours.as_ref().map(|roster| &roster.via);
-        match (membership.record(name).or_else(|| records.into_iter().find(labelled)), via) {
-            (Some(record), Some(_)) if record.availability == wanted => {}
-            (Some(record), Some(via)) => {
-                let (node_id, availability) = (record.id.clone(), wanted.to_owned());
-                let action = SwarmAction::SetAvailability { node_id, name: name.0.clone(), availability };
-                steps.push(Step::swarm(via, action));
-            }
-            _ => refusals.push(Finding::of(
+    all_or_nothing(nodes.iter().map(|name| {
+        let Some((record, via)) = record(view.membership(), name).zip(view.manager()) else {
+            let message = format!("{name} is not in the swarm, or no manager answers");
+            return Err(Finding::of(
                 name,
-                format!("{name} is not in the swarm, or no manager answers"),
+                message,
                 "`skep status` shows the swarm, `skep up` lets nodes join it",
-            )),
-        }
-    }
-    all_or_nothing(steps, refusals)
+            ));
+        };
+        let (node_id, availability) = (record.id.clone(), wanted.to_owned());
+        let action = SwarmAction::SetAvailability { node_id, name: name.0.clone(), availability };
+        Ok((record.availability != wanted).then(|| Step::swarm(&via, action)))
+    }))
 }
 
 /// A plan with these steps, or without any if one of the nodes is refused.
-fn all_or_nothing(steps: Vec<Step>, refusals: Vec<Finding>) -> Plan {
-    let phases = match steps.is_empty() || !refusals.is_empty() {
-        true => Vec::new(),
-        false => vec![Phase { name: PhaseName::Swarm, steps }],
-    };
-    Plan { refusals, ..Plan::new(phases) }
+fn all_or_nothing(planned: impl Iterator<Item = Result<Option<Step>, Finding>>) -> Plan {
+    let mut refusals = Vec::new();
+    let steps = planned.filter_map(|step| step.map_err(|refusal| refusals.push(refusal)).ok()?).collect();
+    if refusals.is_empty() { Plan::of(PhaseName::Swarm, steps) } else { Plan::refused(refusals) }
 }
 
-struct Leaving<'a> {
-    membership: &'a Membership,
-    managers: Managers,
-    steps: Vec<Step>,
-    refusals: Vec<Finding>,
+/// The member that the node is, or else the one that skep labelled with its name.
+fn record<'m>(membership: &'m Membership, name: &NodeName) -> Option<&'m SwarmNode> {
+    membership.record(name).or_else(|| membership.records().find(|record| is_labelled(record, name)))
 }
 
-impl Leaving<'_> {
-    /// The member that skep labelled with this name.
-    fn record(&self, name: &NodeName) -> Option<&SwarmNode> {
-        let records = self.membership.records();
-        records.into_iter().find(|record| match self.membership.standing(name) {
-            NodeStanding::Member { node_id, .. } => record.id == *node_id,
-            _ => is_labelled(record, name),
-        })
-    }
-
-    fn leaves(&mut self, name: &NodeName) {
-        match (self.membership.standing(name).clone(), self.record(name).cloned(), &self.membership.ours) {
-            (NodeStanding::Outside, None, _) => {}
-            (NodeStanding::Member { node_id, role, .. }, _, _) => {
-                if role == Role::Worker || self.may_lose(name, Shift::Demote) {
-                    self.step(name, SwarmAction::Leave { node_id, role });
-                }
-            }
-            (NodeStanding::Unknown(_) | NodeStanding::Outside, Some(record), Some(OurSwarm { via, .. }))
-                if record.state == "down" =>
-            {
-                if !is_manager(&record) || self.may_lose(name, Shift::Forget) {
-                    self.step(
-                        via,
-                        SwarmAction::Remove {
-                            labels: kept(&record).0,
-                            node_id: record.id,
-                            name: name.0.clone(),
-                        },
-                    );
-                }
-            }
-            (NodeStanding::Unknown(_), Some(_), _) => self.refuse(
-                name,
-                format!("{name} does not answer skep, but still works in the swarm"),
-                "let SSH reach it, or switch it off and wait until `skep status` shows that it is down"
-                    .to_owned(),
-            ),
-            (NodeStanding::Unknown(_), None, Some(_)) => {}
-            (NodeStanding::Unknown(Unknown::Unreachable), None, None) if self.is_before_swarm() => {}
-            (standing, ..) => self.refuse(
-                name,
-                format!("skep cannot tell how {name} leaves the swarm"),
-                remedy(&name.0, &standing, self.membership),
-            ),
-        }
-    }
-
-    /// Whether no host that answers is in a swarm.
-    fn is_before_swarm(&self) -> bool {
-        let outside = |standing: &NodeStanding| {
-            matches!(standing, NodeStanding::Outside | NodeStanding::Unknown(Unknown::Unreachable))
-        };
-        self.membership.standings.values().all(outside)
-    }
-
-    /// Whether the others keep a quorum without this manager. If not, adds a refusal.
-    fn may_lose(&mut self, name: &NodeName, shift: Shift) -> bool {
-        if self.managers.total == 1 {
+/// The step that takes a node out of the swarm. None if it is in none.
+fn leave(membership: &Membership, managers: &mut Managers, name: &NodeName) -> Result<Option<Step>, Finding> {
+    use NodeStanding::{Member, Outside};
+    let mut lose = |record: &SwarmNode, shift| match (is_manager(record), managers.total) {
+        (false, _) => Ok(()),
+        (true, 1) => {
             let message = format!("{name} is the only manager: without it, the swarm is lost");
-            self.refuse(name, message, "make another node a manager first: `skep node promote`".to_owned());
-            return false;
+            Err(Finding::of(name, message, "make another node a manager first: `skep node promote`"))
         }
-        match self.managers.after(shift) {
-            Some(after) => self.managers = after,
-            None => self.refusals.push(refusal::no_quorum(name, "remove", self.managers)),
+        (true, _) => managers.shift(shift, "remove", name),
+    };
+    let is_outside =
+        |standing: &NodeStanding| matches!(standing, Outside | NodeStanding::Unknown(Unknown::Unreachable));
+    match (membership.standing(name), record(membership, name), &membership.ours) {
+        (Outside, None, _) | (NodeStanding::Unknown(_), None, Some(_)) => Ok(None),
+        (Member { node_id, role, .. }, Some(record), _) => {
+            lose(record, Shift::Demote)?;
+            Ok(Some(Step::swarm(name, SwarmAction::Leave { node_id: node_id.clone(), role: *role })))
         }
-        self.refusals.is_empty()
-    }
-
-    fn refuse(&mut self, name: &NodeName, message: String, help: String) {
-        self.refusals.push(Finding::of(name, message, help));
-    }
-
-    fn step(&mut self, node: &NodeName, action: SwarmAction) {
-        self.steps.push(Step::swarm(node, action));
+        (NodeStanding::Unknown(_) | Outside, Some(record), Some(roster)) if record.state == "down" => {
+            lose(record, Shift::Forget)?;
+            let (node_id, labels) = (record.id.clone(), kept(record).0);
+            Ok(Some(Step::swarm(&roster.via, SwarmAction::Remove { node_id, name: name.0.clone(), labels })))
+        }
+        (NodeStanding::Unknown(_), Some(_), _) => {
+            let help =
+                "let SSH reach it, or switch it off and wait until `skep status` shows that it is down";
+            Err(Finding::of(name, format!("{name} does not answer skep, but still works in the swarm"), help))
+        }
+        // No host that answers is in a swarm.
+        (_, None, None) if membership.standings.values().all(is_outside) => Ok(None),
+        (standing, ..) => {
+            let message = format!("skep cannot tell how {name} leaves the swarm");
+            Err(Finding::of(name, message, remedy(&name.0, standing, membership)))
+        }
     }
 }
 
@@ -145,6 +89,7 @@ impl Leaving<'_> {
 mod tests {
     use super::*;
     use crate::cluster::world::{World, down, lead};
+    use crate::inventory::model::Role;
 
     /// The steps and refusals for a swarm in which `off` are down and do not answer.
     fn planned(roles: &[(&str, Role)], off: &[&str], leaving: &[&str]) -> (Vec<String>, Vec<String>) {

@@ -9,7 +9,6 @@ use crate::cluster::membership::{Membership, NodeStanding, Unknown};
 use crate::cluster::on_disk::{OnDisk, ip};
 use crate::cluster::quorum::quorum;
 use crate::cluster::{Finding, Host, View, disk, join, leaderless};
-use crate::facts::Engine;
 use crate::inventory::model::{NodeName, Role};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::{Phase, PhaseName, Plan, Step, in_turn};
@@ -19,7 +18,7 @@ use crate::resource::packages::version::is_older;
 pub fn backup(view: &View<'_>) -> Plan {
     let membership = view.membership();
     let Some(roster) = &membership.ours else {
-        return refused(Health::of(view).findings(view));
+        return Plan::refused(Health::of(view).findings(view));
     };
     let may_stop = |name: &NodeName| {
         matches!(membership.standing(name), NodeStanding::Member { role: Role::Manager, ready: true, .. })
@@ -32,17 +31,17 @@ pub fn backup(view: &View<'_>) -> Plan {
     };
     let Some(manager) = managers.min_by_key(rank) else {
         let message = format!("no manager of the swarm {} that skep reaches is ready", roster.cluster.id);
-        return refused(vec![Finding::new(&[], message, "look at `skep status`")]);
+        return Plan::refused(vec![Finding::new(&[], message, "look at `skep status`")]);
     };
-    let action = SwarmAction::SaveState { root: root(&view.hosts[manager]) };
-    let steps = vec![Step::swarm(manager, action)];
-    let mut plan = Plan::new(Vec::new());
-    let steps = in_turn::in_turn(view, &BTreeSet::new(), steps, &mut plan);
-    plan.refusals = std::mem::take(&mut plan.problems);
-    if plan.refusals.is_empty() {
-        plan.phases = vec![Phase { name: PhaseName::Engine, steps }];
-    }
-    plan
+    let steps = vec![Step::swarm(manager, SwarmAction::SaveState { root: root(&view.hosts[manager]) })];
+    let mut found = Plan::default();
+    let steps = in_turn::in_turn(view, &BTreeSet::new(), steps, &mut found);
+    let plan = if found.problems.is_empty() {
+        Plan::of(PhaseName::Engine, steps)
+    } else {
+        Plan::refused(found.problems)
+    };
+    Plan { warnings: found.warnings, ..plan }
 }
 
 /// Starts the swarm of a backup on `node`. `locked` is whether managers of that swarm need an unlock key. Old managers
@@ -63,7 +62,7 @@ pub fn restore(view: &View<'_>, backup: &Manifest, locked: bool, node: &NodeName
             format!("{node}, which the backup comes from, does not answer"),
             "choose another node with `--node`; it needs the address of the old one",
         ));
-        return refused(refusals);
+        return Plan::refused(refusals);
     };
     refusals.extend(disk::too_full_for_new_manager(view, node));
     let has_address = host.facts.network.iter().flat_map(|interface| &interface.addresses);
@@ -74,34 +73,28 @@ pub fn restore(view: &View<'_>, backup: &Manifest, locked: bool, node: &NodeName
             format!("give {node} this address as a second one, until others are managers: `ip addr add {address}/24 dev eth0`"),
         ));
     }
-    match &host.facts.engine {
-        Engine::Running(running) if is_older(&running.version, &backup.engine) => refusals.push(Finding::of(
-            node,
-            format!(
-                "Docker {} on {node} is older than {}, which wrote the backup",
-                running.version, backup.engine
-            ),
-            "upgrade it first: `skep upgrade engine`",
-        )),
-        Engine::Running(_) => {}
-        _ => refusals.push(Finding::of(
-            node,
-            format!("the engine of {node} does not run"),
-            format!("run `skep up --limit {node}` first, or look at `journalctl -u docker` there"),
-        )),
+    match host.engine().map(|running| &running.version) {
+        Some(version) if is_older(version, &backup.engine) => {
+            let message =
+                format!("Docker {version} on {node} is older than {}, which wrote the backup", backup.engine);
+            refusals.push(Finding::of(node, message, "upgrade it first: `skep upgrade engine`"));
+        }
+        Some(_) => {}
+        None => {
+            let help = format!("run `skep up --limit {node}` first, or look at `journalctl -u docker` there");
+            refusals.push(Finding::of(node, format!("the engine of {node} does not run"), help));
+        }
     }
     let Some(advertise) = backup.address.parse().ok().filter(|_| refusals.is_empty()) else {
-        return refused(refusals);
+        return Plan::refused(refusals);
     };
     let revive = SwarmAction::Revive { root: root(host), advertise, from_backup: true, locked };
     let mut plan = alone(view, membership, node, revive);
     let unreached: Vec<NodeName> = unreached(view, membership);
     if !unreached.is_empty() {
-        plan.warnings.push(Finding::new(
-            &unreached,
-            format!("{} did not answer: no manager of the old swarm may come back on", join(&unreached)),
-            "run `skep up` after you have switched them on",
-        ));
+        let message =
+            format!("{} did not answer: no manager of the old swarm may come back on", join(&unreached));
+        plan.warn([Finding::new(&unreached, message, "run `skep up` after you have switched them on")]);
     }
     plan
 }
@@ -109,70 +102,57 @@ pub fn restore(view: &View<'_>, backup: &Manifest, locked: bool, node: &NodeName
 /// Starts the swarm again from the manager that knows most, after too many managers were lost. `lost` are nodes that
 /// are off for good, according to the user. skep cannot check that.
 pub fn recover(view: &View<'_>, lost: &BTreeSet<NodeName>) -> Plan {
+    recovery(view, lost).unwrap_or_else(|refusal| Plan::refused(vec![refusal]))
+}
+
+fn recovery(view: &View<'_>, lost: &BTreeSet<NodeName>) -> Result<Plan, Finding> {
     let membership = view.membership();
     if let Some(roster) = &membership.ours {
         let message = format!("the swarm {} works: there is nothing to recover", roster.cluster.id);
-        return refused(vec![Finding::new(
-            &[],
-            message,
-            "`skep status` shows it; `skep up` repairs single nodes, and finishes a rescue that was interrupted",
-        )]);
+        let help = "`skep status` shows it; `skep up` repairs single nodes, and finishes a rescue that was interrupted";
+        return Err(Finding::new(&[], message, help));
     }
     // One that answers may be lost too: if it lost power while it joined, it counts but never takes part.
     let managers: Vec<(&NodeName, &OnDisk)> =
         membership.on_disk.iter().filter(|(name, files)| files.manager && !lost.contains(*name)).collect();
     let Some((best, files)) = managers.iter().max_by_key(|(_, files)| files.log).copied() else {
         let help = "bring back a manager, or restore a backup: `skep swarm restore`";
-        return refused(vec![Finding::new(
-            &[],
-            "no host that answers has the state of the swarm".to_owned(),
-            help,
-        )]);
+        return Err(Finding::new(&[], "no host that answers has the state of the swarm", help));
     };
     let known = known_managers(membership);
     let total = known.len().max(managers.len());
     // The only manager of a swarm may have an expired certificate, or swarm mode may fail on it for another reason.
     let voters = managers.iter().filter(|(_, own)| leaderless::can_vote(own.log, files.log)).count();
     if total > 1 && voters >= quorum(total) && !files.expired {
-        let help = leaderless::help(membership, &known.iter().collect());
-        let message = format!("{voters} of {total} managers are at hand, which is enough for a quorum");
-        return refused(vec![Finding::new(&[], message, &help)]);
+        let message = format!("{voters} of {total} managers answer, which is enough for a quorum");
+        return Err(Finding::new(&[], message, leaderless::help(membership, &known.iter().collect())));
     }
-    let unsure: Vec<NodeName> =
+    let unsure: Vec<_> =
         unreached(view, membership).into_iter().filter(|name| !lost.contains(name)).collect();
     if !unsure.is_empty() {
-        let names: Vec<&str> = unsure.iter().map(|name| name.0.as_str()).collect();
-        return refused(vec![Finding::new(
-            &unsure,
-            format!(
-                "{} may still be running the swarm: starting it here would make a second one",
-                join(&unsure)
-            ),
-            format!("if they are off for good: `skep swarm recover --lost {}`", names.join(",")),
-        )]);
+        let names = join(&unsure);
+        let message =
+            format!("{names} may still be running the swarm: starting it here would make a second one");
+        let help =
+            format!("if they are off for good: `skep swarm recover --lost {}`", names.replace(", ", ","));
+        return Err(Finding::new(&unsure, message, help));
     }
-    if let Some(refusal) = disk::too_full_for_new_manager(view, best) {
-        return refused(vec![refusal]);
-    }
+    disk::too_full_for_new_manager(view, best).map_or(Ok(()), Err)?;
     let Ok(advertise) = files.address.parse() else {
         let message = format!("the address that {best} advertised is not known");
-        return refused(vec![Finding::of(best, message, "restore a backup: `skep swarm restore`")]);
+        return Err(Finding::of(best, message, "restore a backup: `skep swarm restore`"));
     };
-    let revive = SwarmAction::Revive {
-        root: root(&view.hosts[best]),
-        advertise,
-        from_backup: false,
-        locked: files.locked,
-    };
+    let (root, locked) = (root(&view.hosts[best]), files.locked);
+    let revive = SwarmAction::Revive { root, advertise, from_backup: false, locked };
     let mut plan = alone(view, membership, best, revive);
-    plan.warnings.push(Finding::of(best,
+    plan.warnings.push(Finding::warning_of(best,
         format!(
             "{best} has the longest log of the managers that answer; changes of the last moments may be lost if only \
              others had them"
         ),
         "services, secrets, configs, networks and node labels stay as this manager knows them",
     ));
-    plan
+    Ok(plan)
 }
 
 /// The other old managers give up their state, then `node` starts the swarm. Two old managers that meet again would
@@ -183,9 +163,7 @@ fn alone(view: &View<'_>, membership: &Membership, node: &NodeName, revive: Swar
         Step::swarm(name, SwarmAction::SetAside { root: root(&view.hosts[name]) })
     };
     let aside = Phase { name: PhaseName::Engine, steps: others.map(aside).collect() };
-    let revive = Step::swarm(node, revive);
-    let revive = Phase { name: PhaseName::Swarm, steps: vec![revive] };
-    Plan::new([aside, revive].into_iter().filter(|phase| !phase.steps.is_empty()).collect())
+    Plan::new(vec![aside, Phase { name: PhaseName::Swarm, steps: vec![Step::swarm(node, revive)] }])
 }
 
 /// The addresses of all managers that the hosts know of.
@@ -211,8 +189,4 @@ fn unreached(view: &View<'_>, membership: &Membership) -> Vec<NodeName> {
 /// The data directory of a host's engine.
 fn root(host: &Host) -> PathBuf {
     host.facts.swarm_files.data_directory().to_owned()
-}
-
-fn refused(refusals: Vec<Finding>) -> Plan {
-    Plan { refusals, ..Plan::new(Vec::new()) }
 }

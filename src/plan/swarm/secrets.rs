@@ -6,7 +6,7 @@ use crate::cluster::{Finding, View, join};
 use crate::facts::SwarmNode;
 use crate::inventory::model::NodeName;
 use crate::plan::swarm::SwarmAction;
-use crate::plan::{Phase, PhaseName, Plan, Step};
+use crate::plan::{PhaseName, Plan, Step};
 
 /// Replaces both join tokens.
 pub fn new_tokens(view: &View<'_>) -> Plan {
@@ -17,17 +17,15 @@ pub fn new_tokens(view: &View<'_>) -> Plan {
 pub fn new_root(view: &View<'_>) -> Plan {
     through_manager(view, |membership, roster| {
         let off = named(membership, roster, |record| record.state != "ready");
-        match off.is_empty() {
-            true => Ok(Some(SwarmAction::ReplaceRoot)),
-            false => Err(Finding::new(
-                &off,
-                format!(
-                    "the root certificate is not replaced while {} does not answer: that would only end once it \
-                     is back",
-                    join(&off)
-                ),
-                "switch it on; only if it is lost for good, run `skep node rm` for it",
-            )),
+        let message = format!(
+            "the root certificate is not replaced while {} does not answer: every member needs a new certificate",
+            join(&off)
+        );
+        let help = "switch it on; only if it is lost for good, run `skep node rm` for it";
+        if off.is_empty() {
+            Ok(Some(SwarmAction::ReplaceRoot))
+        } else {
+            Err(Finding::new(&off, message, help))
         }
     })
 }
@@ -44,19 +42,16 @@ pub fn new_unlock_key(view: &View<'_>) -> Plan {
     through_manager(view, |membership, roster| {
         let off = named(membership, roster, |record| is_manager(record) && !is_reachable(record));
         if !roster.cluster.autolock {
-            return Err(Finding::new(
-                &[],
-                "the swarm has no unlock key, because it is not locked",
-                "lock it with `skep swarm lock`",
-            ));
+            let message = "the swarm has no unlock key, because it is not locked";
+            return Err(Finding::new(&[], message, "lock it with `skep swarm lock`"));
         }
-        match off.is_empty() {
-            true => Ok(Some(SwarmAction::ReplaceUnlockKey)),
-            false => Err(Finding::new(
-                &off,
-                format!("the unlock key is not replaced while {} is off: it needs the old key", join(&off)),
-                "bring the manager back first",
-            )),
+        let message =
+            format!("the unlock key is not replaced while {} is off: it needs the old key", join(&off));
+        let help = "bring the manager back first";
+        if off.is_empty() {
+            Ok(Some(SwarmAction::ReplaceUnlockKey))
+        } else {
+            Err(Finding::new(&off, message, help))
         }
     })
 }
@@ -75,15 +70,11 @@ pub(crate) fn through_manager(
     action: impl FnOnce(&Membership, &OurSwarm) -> Result<Option<SwarmAction>, Finding>,
 ) -> Plan {
     let membership = view.membership();
-    let Some(roster) = &membership.ours else {
-        return Plan { refusals: Health::of(view).findings(view), ..Plan::new(Vec::new()) };
-    };
+    let Some(roster) = &membership.ours else { return Plan::refused(Health::of(view).findings(view)) };
     match action(membership, roster) {
-        Err(refusal) => Plan { refusals: vec![refusal], ..Plan::new(Vec::new()) },
-        Ok(None) => Plan::new(Vec::new()),
-        Ok(Some(action)) => {
-            let steps = vec![Step::swarm(&roster.via, action)];
-            Plan::new(vec![Phase { name: PhaseName::Swarm, steps }])
+        Err(refusal) => Plan::refused(vec![refusal]),
+        Ok(action) => {
+            Plan::of(PhaseName::Swarm, Vec::from_iter(action.map(|it| Step::swarm(&roster.via, it))))
         }
     }
 }

@@ -1,6 +1,8 @@
 //! Checks that a rendered text says what the inventory says. The rest of a run relies on this, also with a user's
 //! template.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 
 use super::Template;
@@ -41,14 +43,9 @@ fn exports_flaw(context: &Value, text: &str) -> Option<Flaw> {
     if let Some(entry) = missing {
         return Some(Flaw { line: None, cause: format!("it does not say `{entry}`") });
     }
-    let twice = exported
-        .iter()
-        .enumerate()
-        .find(|(place, (_, entry))| exported[..*place].iter().any(|(_, other)| other == entry));
-    twice.map(|(_, (line, entry))| Flaw {
-        line: usize::try_from(*line).ok(),
-        cause: format!("it says `{entry}` twice"),
-    })
+    let mut seen = BTreeSet::new();
+    let (line, entry) = exported.iter().find(|(_, entry)| !seen.insert(entry))?;
+    Some(Flaw { line: usize::try_from(*line).ok(), cause: format!("it says `{entry}` twice") })
 }
 
 fn texts<'v>(list: &'v Value, key: &'static str) -> impl Iterator<Item = &'v str> {
@@ -63,19 +60,12 @@ fn mount_flaw(context: &Value, text: &str) -> Option<Flaw> {
     let wanted = [("What", of("source")), ("Where", of("at"))];
     for (key, wanted) in wanted {
         let found = values(text, key);
-        match found.as_slice() {
-            [(_, value)] if *value == wanted => {}
-            [(line, value)] => {
-                return Some(Flaw {
-                    line: Some(*line),
-                    cause: format!("`{key}` is `{value}`, not `{wanted}`"),
-                });
-            }
-            several => {
-                let line = several.last().map(|(line, _)| *line);
-                return Some(Flaw { line, cause: format!("it does not say `{key}={wanted}` exactly once") });
-            }
-        }
+        let cause = match found.as_slice() {
+            [(_, value)] if *value == wanted => continue,
+            [(_, value)] => format!("`{key}` is `{value}`, not `{wanted}`"),
+            _ => format!("it does not say `{key}={wanted}` exactly once"),
+        };
+        return Some(Flaw { line: found.last().map(|(line, _)| *line), cause });
     }
     let version = of("options").rsplit(',').find(|option| option.starts_with("vers="))?;
     let options = values(text, "Options");

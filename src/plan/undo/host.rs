@@ -11,7 +11,7 @@ use crate::resource::{Change, Receipt};
 use crate::rules::distribution::ENGINES;
 
 /// Plans the undo on the hosts, and collects the findings.
-pub(super) struct Undo<'a> {
+pub(super) struct HostUndo<'a> {
     past_run: &'a PastRun,
     view: &'a View<'a>,
     /// Nodes that are in a swarm and stay in it.
@@ -22,13 +22,11 @@ pub(super) struct Undo<'a> {
     pub(super) warnings: Vec<Finding>,
 }
 
-impl<'a> Undo<'a> {
+impl<'a> HostUndo<'a> {
     pub(super) fn new(past_run: &'a PastRun, view: &'a View<'a>, leaving: &BTreeSet<NodeName>) -> Self {
-        let standings = view.membership().standings.clone();
-        let stays = |(node, standing): &(NodeName, NodeStanding)| {
-            *standing != NodeStanding::Outside && !leaving.contains(node)
-        };
-        let members = standings.into_iter().filter(stays).map(|(node, _)| node).collect();
+        let inside =
+            view.membership().standings.iter().filter(|(_, standing)| **standing != NodeStanding::Outside);
+        let members = inside.map(|(node, _)| node.clone()).filter(|node| !leaving.contains(node)).collect();
         Self { past_run, view, members, held: BTreeMap::new(), failed: Vec::new(), warnings: Vec::new() }
     }
 
@@ -39,18 +37,15 @@ impl<'a> Undo<'a> {
         let observed = match self.view.hosts.get(node)?.observed.get(&back.key()?) {
             Some(Ok(observed)) => observed,
             Some(Err(fault)) => {
-                self.failed.push(Finding::of(
-                    node,
-                    format!("{node}: {fault}"),
-                    fault.help.clone().unwrap_or_else(|| "run the undo again".to_owned()),
-                ));
+                let help = fault.help.as_deref().unwrap_or("run the undo again");
+                self.failed.push(Finding::of(node, format!("{node}: {fault}"), help));
                 return None;
             }
             None => unreachable!("all that an undo may ask for was observed: {:?}", back.key()),
         };
         let rest = back.rest(observed);
         if !rest.foreign.is_empty() {
-            self.warn(node, format!("{node}: {}; left as it is", rest.foreign.join(", ")));
+            self.warn(node, format!("{}; left as it is", rest.foreign.join(", ")));
         }
         let change = rest.change?;
         let need = self.members.contains(node).then(|| needed_by_engine(&change)).flatten();
@@ -65,19 +60,13 @@ impl<'a> Undo<'a> {
     fn replaced(&mut self, node: &NodeName, receipt: &Receipt) {
         let Receipt::Packages(receipt) = receipt else { return };
         for (name, version) in &receipt.replaced {
-            self.warn(
-                node,
-                format!("{node}: {name} was {version} before that run, and keeps its new version"),
-            );
+            self.warn(node, format!("{name} was {version} before that run, and keeps its new version"));
         }
     }
 
     fn warn(&mut self, node: &NodeName, message: String) {
-        self.warnings.push(Finding::of(
-            node,
-            message,
-            format!("`skep runs show {} -v` shows what the run did", self.past_run.run),
-        ));
+        let help = format!("`skep runs show {} -v` shows what the run did", self.past_run.run);
+        self.warnings.push(Finding::of(node, format!("{node}: {message}"), help));
     }
 
     /// What cannot be undone.
@@ -93,7 +82,7 @@ impl<'a> Undo<'a> {
     }
 
     /// If an engine is removed first, the later change of its options needs no restart.
-    pub(super) fn without_engine(&self, phases: &mut [Phase]) {
+    pub(super) fn without_engine(&self, phases: &mut [Phase<Vec<Step>>]) {
         let mut gone = BTreeSet::new();
         for Step { node, action } in phases.iter_mut().flat_map(|phase| &mut phase.steps) {
             match action {

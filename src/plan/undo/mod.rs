@@ -10,54 +10,57 @@ mod tests;
 
 use std::collections::BTreeSet;
 
-pub use past_run::{PastRun, PastStep, What};
+pub use past_run::{PastAction, PastRun, PastStep};
 
-use crate::cluster::Holdings;
-use crate::cluster::{Finding, View};
-use crate::inventory::model::{NodeName, Role};
+use crate::cluster::{Finding, Holdings, View};
+use crate::inventory::model::{Node, NodeName, Role};
 use crate::plan::swarm::SwarmAction;
-use crate::plan::swarm::undo;
+use crate::plan::swarm::undo::SwarmUndo;
 use crate::plan::{Action, Phase, PhaseName, Plan, Step, in_turn};
+use crate::words::count;
 
 /// Plans the undo of a run. If the run made the swarm, `holdings` is what the swarm contains.
 pub fn make(past_run: &PastRun, view: &View<'_>, holdings: Holdings) -> Plan {
     let (within, problems) = within_reach(past_run, view);
-    let mut plan = Plan { problems, warnings: remaining(past_run, view), ..Plan::new(Vec::new()) };
-    let mut swarm = undo::Undo::new(view, holdings);
+    let mut plan = Plan { problems, ..Plan::default() };
+    plan.warn(remaining(past_run, view));
+    let mut swarm = SwarmUndo::new(view, holdings);
     for done in past_run.list.iter().rev().filter(|done| within.contains(&done.node)) {
-        if let What::Swarm(action, receipt) = &done.what {
+        if let PastAction::Swarm(action, receipt) = &done.what {
             swarm.membership(&done.node, action, receipt.as_ref());
         }
     }
-    let mut host = host::Undo::new(past_run, view, swarm.leaving());
+    let mut host = host::HostUndo::new(past_run, view, &swarm.leaving);
     let mut phases = Phases::default();
     for done in past_run.list.iter().rev().filter(|done| within.contains(&done.node)) {
         match &done.what {
-            What::Change(receipt) => {
+            PastAction::Change(receipt) => {
                 let change = host.change(&done.node, receipt);
                 phases.extend(done, change.map(Action::Change));
             }
-            What::Swarm(action, receipt) => {
+            PastAction::Swarm(action, receipt) => {
                 let actions = swarm.actions(&done.node, action, receipt.as_ref());
-                let (labels, rest): (Vec<_>, Vec<_>) = actions
-                    .into_iter()
-                    .partition(|action| action.is_label() && done.phase != PhaseName::Labels);
+                let waits = |action: &SwarmAction| {
+                    matches!(action, SwarmAction::Label { .. }) && done.phase != PhaseName::Labels
+                };
+                let (labels, rest): (Vec<_>, Vec<_>) = actions.into_iter().partition(waits);
                 phases.extend(done, rest.into_iter().map(Action::Swarm));
-                phases.later(&done.node, labels.into_iter().map(Action::Swarm));
+                phases.labels.extend(labels.into_iter().map(|action| Step::swarm(&done.node, action)));
             }
         }
     }
-    plan.phases = phases.finish();
-    host.without_engine(&mut plan.phases);
-    take_turns(view, swarm.leaving(), &mut plan);
+    phases.flush();
+    host.without_engine(&mut phases.list);
+    take_turns(view, &swarm.leaving, &mut phases.list, &mut plan);
+    plan.phases = Plan::new(phases.list).phases;
     plan.problems.extend(host.problems());
-    plan.warnings.extend(host.warnings);
+    plan.warn(host.warnings);
     swarm.finish(&mut plan);
     if !plan.refusals.is_empty() {
         plan.phases.clear();
     }
     let roles: Vec<Finding> = plan.steps().filter_map(|(_, step)| role_still_wanted(view, step)).collect();
-    plan.warnings.extend(roles);
+    plan.warn(roles);
     plan
 }
 
@@ -68,27 +71,19 @@ fn role_still_wanted(view: &View<'_>, step: &Step) -> Option<Finding> {
         Action::Swarm(SwarmAction::Promote { .. }) => Role::Manager,
         _ => return None,
     };
-    let node = view.inventory.node(&step.node).filter(|node| node.role != role)?;
-    Some(Finding::of(
-        &node.name,
-        format!(
-            "the inventory still wants {} as a {}, so the next `skep up` changes it again",
-            node.name, node.role
-        ),
-        format!("write `role: {role}` at {}:{}", view.inventory.path.display(), node.place.line),
-    ))
+    let Node { name, role: wanted, place, .. } =
+        view.inventory.node(&step.node).filter(|node| node.role != role)?;
+    let message =
+        format!("the inventory still wants {name} as a {wanted}, so the next `skep up` changes it again");
+    let help = format!("write `role: {role}` at {}:{}", view.inventory.path.display(), place.line);
+    Some(Finding::of(name, message, help))
 }
 
 /// Stops the engines of members that stay one after another, as `skep up` does.
-fn take_turns(view: &View<'_>, leaving: &BTreeSet<NodeName>, plan: &mut Plan) {
-    for mut phase in std::mem::take(&mut plan.phases) {
-        if phase.name == PhaseName::Engine {
-            let (gone, stay): (Vec<Step>, Vec<Step>) =
-                std::mem::take(&mut phase.steps).into_iter().partition(|step| leaving.contains(&step.node));
-            phase.steps = in_turn::in_turn(view, &BTreeSet::new(), stay, plan);
-            phase.steps.extend(gone);
-        }
-        plan.phases.extend(Some(phase).filter(|phase| !phase.steps.is_empty()));
+fn take_turns(view: &View<'_>, leaving: &BTreeSet<NodeName>, all: &mut [Phase<Vec<Step>>], plan: &mut Plan) {
+    for Phase { steps, .. } in all.iter_mut().filter(|phase| phase.name == PhaseName::Engine) {
+        let (gone, stay) = steps.drain(..).partition(|step| leaving.contains(&step.node));
+        *steps = [in_turn::in_turn(view, &BTreeSet::new(), stay, plan), gone].concat();
     }
 }
 
@@ -124,43 +119,25 @@ fn within_reach(past_run: &PastRun, view: &View<'_>) -> (BTreeSet<NodeName>, Vec
 
 /// Warns of changes that stay, because they cannot be undone or are not in the journal.
 fn remaining(past_run: &PastRun, view: &View<'_>) -> Vec<Finding> {
-    let help = format!("`skep runs show {}` shows what is known of the run", past_run.run);
-    let lasting = past_run.lasting.iter().filter(|(node, _)| view.choices.includes(node));
-    let lasting = lasting.map(|(node, title)| {
-        Finding::of(node, format!("`{title}` on {node} stays: it cannot be undone"), help.clone())
+    let help = &format!("`skep runs show {}` shows what is known of the run", past_run.run);
+    let lasting = past_run.lasting.iter().map(|(node, title)| {
+        Finding::of(node, format!("`{title}` on {node} stays: it cannot be undone"), help)
     });
-    let open = past_run.open.iter().filter(|(node, _)| view.choices.includes(node)).map(|(node, title)| {
-        Finding::of(
-            node,
-            format!(
-                "the run was killed in the middle of `{title}` on {node}: the changes of this step are not \
-             recorded, and stay"
-            ),
-            help.clone(),
-        )
+    let open = past_run.open.iter().map(|(node, title)| {
+        let stay = "the changes of this step are not recorded, and stay";
+        Finding::of(node, format!("the run was killed in the middle of `{title}` on {node}: {stay}"), help)
     });
-    let unread = (past_run.unread > 0).then(|| {
-        Finding::new(
-            &[],
-            format!(
-                "{} of the run's journal cannot be read; the changes recorded there stay",
-                lines(past_run.unread)
-            ),
-            help.clone(),
-        )
-    });
-    lasting.chain(open).chain(unread).collect()
-}
-
-fn lines(number: usize) -> String {
-    if number == 1 { "1 line".to_owned() } else { format!("{number} lines") }
+    let lines = count(past_run.unread, "line");
+    let unread = format!("{lines} of the run's journal cannot be read; the changes recorded there stay");
+    let unread = (past_run.unread > 0).then(|| Finding::new(&[], unread, help));
+    lasting.chain(open).chain(unread).filter(|finding| view.choices.concerns(finding)).collect()
 }
 
 /// Collects steps into phases, in the order in which the steps are added. An undo goes through the phases in reverse
 /// order.
 #[derive(Default)]
 struct Phases {
-    list: Vec<Phase>,
+    list: Vec<Phase<Vec<Step>>>,
     /// Labels of nodes that must join again first.
     labels: Vec<Step>,
 }
@@ -175,10 +152,6 @@ impl Phases {
         }
     }
 
-    fn later(&mut self, node: &NodeName, actions: impl Iterator<Item = Action>) {
-        self.labels.extend(actions.map(|action| Step { node: node.clone(), action }));
-    }
-
     fn push(&mut self, name: PhaseName, step: Step) {
         match self.list.last_mut() {
             Some(phase) if phase.name == name => phase.steps.push(step),
@@ -190,10 +163,5 @@ impl Phases {
         for step in std::mem::take(&mut self.labels) {
             self.push(PhaseName::Labels, step);
         }
-    }
-
-    fn finish(mut self) -> Vec<Phase> {
-        self.flush();
-        self.list
     }
 }

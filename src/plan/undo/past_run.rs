@@ -36,12 +36,12 @@ pub struct PastStep {
     /// Its phase.
     pub phase: PhaseName,
     /// What was done.
-    pub what: What,
+    pub what: PastAction,
 }
 
 /// What a step did.
 #[derive(Debug, Clone, PartialEq)]
-pub enum What {
+pub enum PastAction {
     /// It changed a resource.
     Change(Receipt),
     /// It changed the swarm. The receipt is missing if an older version of skep wrote the journal.
@@ -54,7 +54,7 @@ impl PastRun {
         let mut keys: BTreeMap<NodeName, Vec<Key>> = BTreeMap::new();
         for done in &self.list {
             let own = keys.entry(done.node.clone()).or_default();
-            let What::Change(receipt) = &done.what else { continue };
+            let PastAction::Change(receipt) = &done.what else { continue };
             if let Some(key) = receipt.undo().and_then(|change| change.key())
                 && !own.contains(&key)
             {
@@ -66,11 +66,11 @@ impl PastRun {
 
     /// Whether the run changed anything on these hosts that can be undone there.
     pub fn has_changed_host(&self, nodes: &[NodeName]) -> bool {
-        self.list.iter().any(|done| nodes.contains(&done.node) && matches!(done.what, What::Change(_)))
+        self.list.iter().any(|done| nodes.contains(&done.node) && matches!(done.what, PastAction::Change(_)))
     }
 
     /// Whether the run made the swarm.
     pub fn made_a_swarm(&self) -> bool {
-        self.list.iter().any(|done| matches!(done.what, What::Swarm(SwarmAction::Init { .. }, _)))
+        self.list.iter().any(|done| matches!(done.what, PastAction::Swarm(SwarmAction::Init { .. }, _)))
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{PastRun, PastStep, What, make};
+use super::{PastAction, PastRun, PastStep, make};
 use crate::cluster::world::{World, down, outside, running};
 use crate::cluster::{Finding, Holdings};
 use crate::facts::{Engine, SwarmState};
@@ -11,7 +11,7 @@ use crate::plan::swarm::{SwarmAction, SwarmReceipt};
 use crate::plan::{PhaseName, Plan};
 use crate::resource::{Change, Key, Observed, Receipt, daemon, file, packages, sysctl, unit};
 
-fn past_run(list: Vec<(&str, PhaseName, What)>) -> PastRun {
+fn past_run(list: Vec<(&str, PhaseName, PastAction)>) -> PastRun {
     let list =
         list.into_iter().map(|(node, phase, what)| PastStep { node: node.into(), phase, what }).collect();
     PastRun { run: "r1".to_owned(), list, ..PastRun::default() }
@@ -41,30 +41,35 @@ fn state(text: &str) -> file::FileState {
     file::FileState { text: Some(text.into()), sha256: text.into(), mode: 0o644, uid: 0, gid: 0 }
 }
 
-fn wrote(path: &str) -> What {
+fn wrote(path: &str) -> PastAction {
     let after = Some(state("ours"));
-    What::Change(Receipt::File(file::Change { path: path.into(), before: None, after }))
+    PastAction::Change(Receipt::File(file::Change { path: path.into(), before: None, after }))
 }
 
-fn options() -> What {
+fn options() -> PastAction {
     let after = Some("{}".to_owned());
-    What::Change(Receipt::Daemon(daemon::Change { before: None, after, restart: false, relocation: None }))
+    PastAction::Change(Receipt::Daemon(daemon::Change {
+        before: None,
+        after,
+        restart: false,
+        relocation: None,
+    }))
 }
 
-fn installed(names: &[&str]) -> What {
+fn installed(names: &[&str]) -> PastAction {
     let installed = names.iter().map(|name| ((*name).to_owned(), "1".to_owned())).collect();
-    What::Change(Receipt::Packages(packages::Receipt { installed, ..Default::default() }))
+    PastAction::Change(Receipt::Packages(packages::Receipt { installed, ..Default::default() }))
 }
 
-fn forwards() -> What {
-    What::Change(Receipt::Sysctl(sysctl::Change {
+fn forwards() -> PastAction {
+    PastAction::Change(Receipt::Sysctl(sysctl::Change {
         key: "net.ipv4.ip_forward".to_owned(),
         running: Some(sysctl::Value { before: Some("0".to_owned()), after: "1".to_owned() }),
         configured: None,
     }))
 }
 
-fn started() -> What {
+fn started() -> PastAction {
     let before = unit::Observed {
         load: "loaded".into(),
         enabled: "disabled".into(),
@@ -72,7 +77,7 @@ fn started() -> What {
         masked_by_package: false,
     };
     let name = "docker.service".to_owned();
-    What::Change(Receipt::Unit(unit::Change { name, enable: Some(true), start: Some(true), before }))
+    PastAction::Change(Receipt::Unit(unit::Change { name, enable: Some(true), start: Some(true), before }))
 }
 
 /// Makes everything on the hosts as the run left it.
@@ -231,7 +236,7 @@ fn member(node: &str) -> Option<SwarmReceipt> {
     Some(SwarmReceipt::Member { swarm: "c1".to_owned(), node_id: format!("id-{node}") })
 }
 
-fn made(node: &'static str) -> (&'static str, PhaseName, What) {
+fn made(node: &'static str) -> (&'static str, PhaseName, PastAction) {
     let init = SwarmAction::Init {
         advertise: [192, 168, 2, 1].into(),
         name: "home".to_owned(),
@@ -239,19 +244,19 @@ fn made(node: &'static str) -> (&'static str, PhaseName, What) {
         subnet_size: None,
         task_history: None,
     };
-    (node, PhaseName::Swarm, What::Swarm(init, member(node)))
+    (node, PhaseName::Swarm, PastAction::Swarm(init, member(node)))
 }
 
-fn joined(node: &'static str, role: Role) -> (&'static str, PhaseName, What) {
+fn joined(node: &'static str, role: Role) -> (&'static str, PhaseName, PastAction) {
     let join = SwarmAction::Join { role, advertise: [192, 168, 2, 9].into() };
-    (node, PhaseName::Swarm, What::Swarm(join, member(node)))
+    (node, PhaseName::Swarm, PastAction::Swarm(join, member(node)))
 }
 
 fn labelled(
     node: &'static str,
     before: &[(&str, Option<&str>)],
     after: &[(&str, &str)],
-) -> (&'static str, PhaseName, What) {
+) -> (&'static str, PhaseName, PastAction) {
     let own = |text: &str| text.to_owned();
     let receipt = SwarmReceipt::Labels {
         node_id: format!("id-{node}"),
@@ -260,7 +265,7 @@ fn labelled(
     };
     let labels = after.iter().map(|(key, value)| (own(key), own(value))).collect();
     let label = SwarmAction::Label { node_id: None, labels, remove: BTreeSet::new() };
-    (node, PhaseName::Labels, What::Swarm(label, Some(receipt)))
+    (node, PhaseName::Labels, PastAction::Swarm(label, Some(receipt)))
 }
 
 fn three() -> World {
@@ -286,7 +291,7 @@ fn a_node_that_joined_leaves() {
     assert_eq!(told(&undo(&with(Role::Worker), &gone)), [""; 0]);
     // The node has become another member since.
     let mut again = with(Role::Worker);
-    let What::Swarm(_, Some(SwarmReceipt::Member { node_id, .. })) = &mut again.list[0].what else {
+    let PastAction::Swarm(_, Some(SwarmReceipt::Member { node_id, .. })) = &mut again.list[0].what else {
         panic!()
     };
     *node_id = "an-older-one".to_owned();
@@ -299,7 +304,7 @@ fn a_journal_that_does_not_tell_which_member_it_was_lets_none_go() {
     let past_run = past_run(vec![(
         "n4",
         PhaseName::Swarm,
-        What::Swarm(SwarmAction::Join { role: Role::Worker, advertise: [192, 168, 2, 4].into() }, None),
+        PastAction::Swarm(SwarmAction::Join { role: Role::Worker, advertise: [192, 168, 2, 4].into() }, None),
     )]);
     let told = told(&undo(&past_run, &three()));
     assert!(told.len() == 1 && told[0].contains("does not say which member n4 became"), "{told:?}");
@@ -368,7 +373,7 @@ fn the_run_that_made_a_swarm_ends_it_only_when_nothing_is_left_in_it() {
 fn roles_go_back_promotions_first() {
     let role = |node: &'static str, action: fn(String) -> SwarmAction, before| {
         let receipt = SwarmReceipt::Role { node_id: format!("id-{node}"), before };
-        (node, PhaseName::Swarm, What::Swarm(action(format!("id-{node}")), Some(receipt)))
+        (node, PhaseName::Swarm, PastAction::Swarm(action(format!("id-{node}")), Some(receipt)))
     };
     let promote: fn(String) -> SwarmAction = |node_id| SwarmAction::Promote { node_id };
     let demote: fn(String) -> SwarmAction = |node_id| SwarmAction::Demote { node_id };
@@ -419,8 +424,8 @@ fn options_of_the_swarm_go_back() {
     let before = Some(SwarmReceipt::TaskHistory { before: 5 });
     let adopted = SwarmAction::Adopt { name: "home".to_owned() };
     let past_run = past_run(vec![
-        ("n1", PhaseName::Swarm, What::Swarm(adopted, None)),
-        ("n1", PhaseName::Swarm, What::Swarm(configured, before)),
+        ("n1", PhaseName::Swarm, PastAction::Swarm(adopted, None)),
+        ("n1", PhaseName::Swarm, PastAction::Swarm(configured, before)),
     ]);
     let with = |kept| three().options(|cluster| cluster.task_history = Some(kept));
     let release = "n1: give up the swarm home that was taken over";
@@ -441,7 +446,7 @@ fn an_undo_can_be_undone() {
             labels: BTreeMap::from([("skep.node".to_owned(), node.to_owned())]),
             availability: "active".to_owned(),
         };
-        (node, PhaseName::Swarm, What::Swarm(action, Some(receipt)))
+        (node, PhaseName::Swarm, PastAction::Swarm(action, Some(receipt)))
     };
     let leave = |node: &'static str, role| {
         left(node, SwarmAction::Leave { node_id: format!("id-{node}"), role }, role)
@@ -459,7 +464,7 @@ fn an_undo_can_be_undone() {
         (
             "n1",
             PhaseName::Packages,
-            What::Change(Receipt::Packages(packages::Receipt {
+            PastAction::Change(Receipt::Packages(packages::Receipt {
                 removed: BTreeMap::from([("docker.io".to_owned(), "1".to_owned())]),
                 ..Default::default()
             })),

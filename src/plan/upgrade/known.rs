@@ -1,6 +1,8 @@
 //! Releases of Docker that are known to break something. The sources are Docker's release notes and the issues named
 //! here.
 
+use crate::cluster::Finding;
+
 /// Major, minor and patch version.
 pub(crate) type Release = (u32, u32, u32);
 
@@ -13,15 +15,6 @@ pub(super) struct Uses<'a> {
     pub(super) drivers: &'a [&'a str],
 }
 
-/// What is known about an upgrade.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Known {
-    /// Why the upgrade is refused, with what to do.
-    pub(super) refusals: Vec<(String, String)>,
-    /// What the user should know.
-    pub(super) warnings: Vec<(String, String)>,
-}
-
 /// Reads `5:28.5.2-1~debian.12~bookworm` or `20.10.24`.
 pub(crate) fn release(version: &str) -> Option<Release> {
     let plain = crate::resource::packages::version::plain(version);
@@ -29,49 +22,40 @@ pub(crate) fn release(version: &str) -> Option<Release> {
     Some((numbers.next()?, numbers.next()?, numbers.next().unwrap_or_default()))
 }
 
-/// Judges an upgrade of the engine.
-pub(super) fn judge(from: Release, to: Release, uses: &Uses<'_>) -> Known {
-    let mut known = Known::default();
+/// Judges an upgrade of the engine. Errors refuse it.
+pub(super) fn judge(from: Release, to: Release, uses: &Uses<'_>) -> Vec<Finding> {
+    let mut found = Vec::new();
     let crosses = |release: Release| from < release && release <= to;
-    if is_deaf(to) && !uses.encrypted.is_empty() {
-        known.refusals.push((
-            format!(
-                "Docker {} carries no traffic of encrypted networks to other versions (moby issue 51798), and this \
-                 swarm has {}",
-                text(to),
-                uses.encrypted.join(", ")
-            ),
-            "upgrade to 29.2.1 or newer: set `engine.version` in the inventory".to_owned(),
-        ));
+    let (new, networks) = (text(to), uses.encrypted.join(", "));
+    if is_deaf(to) && !networks.is_empty() {
+        let message = format!(
+            "Docker {new} carries no traffic of encrypted networks to other versions (moby issue 51798), and this \
+             swarm has {networks}"
+        );
+        let help = "upgrade to 29.2.1 or newer: set `engine.version` in the inventory";
+        found.push(Finding::error(message).remedy(help));
     }
     for (driver, gone) in [("aufs", (24, 0, 0)), ("overlay", (24, 0, 0)), ("devicemapper", (25, 0, 0))] {
         if crosses(gone) && uses.drivers.contains(&driver) {
-            known.refusals.push((
-                format!("Docker {} does not start with the storage driver {driver}", text(to)),
-                "move the engine to overlay2 first; its images and containers do not come along".to_owned(),
-            ));
+            let message = format!("Docker {new} does not start with the storage driver {driver}");
+            let help = "move the engine to overlay2 first; its images and containers do not come along";
+            found.push(Finding::error(message).remedy(help));
         }
     }
-    if is_deaf(from) && !is_deaf(to) && !uses.encrypted.is_empty() {
-        known.warnings.push((
-            format!(
-                "until all nodes are upgraded, the encrypted networks {} carry no traffic between old and new engines",
-                uses.encrypted.join(", ")
-            ),
-            "choose a quiet hour".to_owned(),
-        ));
+    if is_deaf(from) && !is_deaf(to) && !networks.is_empty() {
+        let message = format!(
+            "until all nodes are upgraded, the encrypted networks {networks} carry no traffic between old and new engines"
+        );
+        found.push(Finding::warning(message).remedy("choose a quiet hour"));
     }
     if crosses((29, 0, 0)) && to < (29, 3, 0) {
-        known.warnings.push((
-            "Docker 29 refuses clients older than Docker 25 (API 1.44): old versions of Traefik, Portainer and \
-             similar tools lose their connection"
-                .to_owned(),
-            "update these services first".to_owned(),
-        ));
+        let message = "Docker 29 refuses clients older than Docker 25 (API 1.44): old versions of Traefik, Portainer \
+                       and similar tools lose their connection";
+        found.push(Finding::warning(message).remedy("update these services first"));
     }
-    let new = faults(to).filter(|fault| !faults(from).any(|old| old == *fault));
-    known.warnings.extend(new.map(|(fault, help)| (format!("Docker {} {fault}", text(to)), help.to_owned())));
-    known
+    let added = faults(to).filter(|fault| !faults(from).any(|old| old == *fault));
+    found.extend(added.map(|(fault, help)| Finding::warning(format!("Docker {new} {fault}")).remedy(help)));
+    found
 }
 
 /// What is wrong with a release in any swarm, and what to do.
@@ -125,8 +109,10 @@ mod tests {
         let encrypted = ["secure".to_owned()];
         let uses = Uses { encrypted: &encrypted, drivers: &["overlay2"] };
         let judged = |from, to, uses: &Uses<'_>| {
-            let Known { refusals, warnings } = judge(from, to, uses);
-            (refusals.len(), warnings.len())
+            let found = judge(from, to, uses);
+            let errors =
+                found.iter().filter(|finding| finding.severity == crate::cluster::Severity::Error).count();
+            (errors, found.len() - errors)
         };
         assert_eq!(judged((28, 5, 2), (29, 1, 0), &uses), (1, 2));
         assert_eq!(judged((28, 5, 2), (29, 2, 1), &uses), (0, 2));

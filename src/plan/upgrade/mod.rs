@@ -5,12 +5,12 @@ pub mod offers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use known::{Known, Uses, judge, release};
+use known::{Uses, judge, release};
 use offers::{Offers, Update};
 
 use super::draft::{Draft, keep_to_limit};
 use super::in_turn;
-use crate::cluster::{Finding, Host, View};
+use crate::cluster::{Finding, Host, Severity, View, join};
 use crate::facts::Engine;
 use crate::inventory::model::{EngineSource, NodeName, RebootPolicy};
 use crate::plan::{Action, PhaseName, Plan, Step, engine};
@@ -18,13 +18,14 @@ use crate::resource::{Change, packages, reboot};
 use crate::rules::distribution::{self, DOCKER_ENGINE, ENGINE, RUNTIME, VERSIONED};
 
 /// Which packages to upgrade.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Scope {
     /// All packages.
+    #[value(skip)]
     All,
-    /// Only the engine.
+    /// Only Docker
     Engine,
-    /// All packages but the engine.
+    /// All packages but Docker
     System,
 }
 
@@ -47,7 +48,7 @@ const REBOOTING: &[&str] = &[
 
 /// What skep found out for an upgrade, in addition to the state of the hosts.
 #[derive(Debug, Default)]
-pub struct Found {
+pub struct UpgradeFacts {
     /// What apt offers on each host.
     pub offers: BTreeMap<NodeName, Offers>,
     /// The encrypted overlay networks of the swarm.
@@ -55,20 +56,17 @@ pub struct Found {
 }
 
 /// Plans the upgrade.
-pub fn upgrade(view: &View<'_>, found: &Found, scope: Scope) -> Plan {
-    let mut draft = Draft::new();
+pub fn upgrade(view: &View<'_>, found: &UpgradeFacts, scope: Scope) -> Plan {
+    let mut draft = Draft::default();
     let Draft { phases, plan } = &mut draft;
-    let mut waiting = BTreeSet::new();
+    let mut waiting = Vec::new();
     for (name, offers) in &found.offers {
         let Some(host) = view.hosts.get(name).filter(|_| view.choices.includes(name)) else { continue };
         if let Some(trouble) = &offers.trouble {
-            plan.warnings.push(Finding::of(
-                name,
-                format!(
-                    "{name}: apt could not fetch all package lists, so there may be newer versions: {trouble}"
-                ),
-                format!("run `apt-get update` on {name}"),
-            ));
+            let message = format!(
+                "{name}: apt could not fetch all package lists, so there may be newer versions: {trouble}"
+            );
+            plan.warn([Finding::of(name, message, format!("run `apt-get update` on {name}"))]);
         }
         let updates = updates(view, offers, scope);
         let unfinished = unfinished(host);
@@ -81,7 +79,7 @@ pub fn upgrade(view: &View<'_>, found: &Found, scope: Scope) -> Plan {
         let is_running = matches!(host.facts.engine, Engine::Running(_) | Engine::Silent { .. });
         let mut steps = vec![change(&updates, unfinished.is_some(), stops && is_running)];
         if reboots && view.inventory.boot.reboot == RebootPolicy::Never {
-            waiting.insert(name.clone());
+            waiting.push(name.clone());
         } else if reboots {
             steps.push(reboot(host, is_running));
         }
@@ -91,12 +89,8 @@ pub fn upgrade(view: &View<'_>, found: &Found, scope: Scope) -> Plan {
     }
     judge_engines(view, found, scope, plan);
     if !waiting.is_empty() {
-        let nodes: Vec<NodeName> = waiting.into_iter().collect();
-        plan.warnings.push(Finding::new(
-            &nodes,
-            format!("{} must be rebooted afterwards: `boot.reboot` is `never`", crate::cluster::join(&nodes)),
-            "reboot one manager at a time",
-        ));
+        let message = format!("{} must be rebooted afterwards: `boot.reboot` is `never`", join(&waiting));
+        plan.warn([Finding::new(&waiting, message, "reboot one manager at a time")]);
     }
     if phases.contains_key(&PhaseName::Engine) {
         in_turn::arrange(view, &mut draft);
@@ -154,30 +148,28 @@ fn reboot(host: &Host, engine: bool) -> Action {
 }
 
 /// Adds what is known about the new versions of the engine.
-fn judge_engines(view: &View<'_>, found: &Found, scope: Scope, plan: &mut Plan) {
-    let mut told: BTreeMap<(bool, String, String), Vec<NodeName>> = BTreeMap::new();
-    for (name, offers) in found.offers.iter().filter(|(name, _)| view.choices.includes(name)) {
+fn judge_engines(
+    view: &View<'_>,
+    UpgradeFacts { offers, encrypted }: &UpgradeFacts,
+    scope: Scope,
+    plan: &mut Plan,
+) {
+    let mut found = Vec::new();
+    for (name, offers) in offers.iter().filter(|(name, _)| view.choices.includes(name)) {
         let updates = updates(view, offers, scope);
         let Some(update) = [DOCKER_ENGINE, ENGINE].iter().find_map(|package| updates.get(*package)) else {
             continue;
         };
         let (Some(from), Some(to)) = (release(&update.from), release(&update.to)) else { continue };
-        let driver = match view.hosts.get(name).map(|host| &host.facts.engine) {
-            Some(Engine::Running(running)) => running.storage_driver.as_str(),
-            _ => "",
-        };
-        let Known { refusals, warnings } =
-            judge(from, to, &Uses { encrypted: &found.encrypted, drivers: &[driver] });
-        let refusals = refusals.into_iter().map(|(message, help)| (true, message, help));
-        let warnings = warnings.into_iter().map(|(message, help)| (false, message, help));
-        for one in refusals.chain(warnings) {
-            told.entry(one).or_default().push(name.clone());
+        let driver =
+            view.hosts.get(name).and_then(Host::engine).map_or("", |running| &running.storage_driver);
+        for finding in judge(from, to, &Uses { encrypted, drivers: &[driver] }) {
+            finding.about([name.clone()]).merge_into(&mut found);
         }
     }
-    for ((is_refusal, message, help), nodes) in told {
-        let findings = if is_refusal { &mut plan.refusals } else { &mut plan.warnings };
-        findings.push(Finding::new(&nodes, message, help));
-    }
+    found.sort_by(|one, other| one.message.cmp(&other.message));
+    plan.refusals.extend(found.extract_if(.., |finding| finding.severity == Severity::Error));
+    plan.report(found);
 }
 
 #[cfg(test)]
@@ -195,9 +187,9 @@ mod tests {
         world.swarm("c1", Some("home"), &members)
     }
 
-    fn found(world: &World, printed: &str) -> Found {
+    fn found(world: &World, printed: &str) -> UpgradeFacts {
         let offers = world.hosts.keys().map(|name| (name.clone(), Offers::read(printed))).collect();
-        Found { offers, encrypted: Vec::new() }
+        UpgradeFacts { offers, encrypted: Vec::new() }
     }
 
     const TOOL: &str = "Inst curl [1] (2 Debian [amd64])\n";
@@ -244,7 +236,7 @@ mod tests {
     fn a_release_that_breaks_networks_is_refused() {
         let world = world();
         let bad = DOCKER.replace("28.5.2", "29.1.0");
-        let found = Found { encrypted: vec!["secure".to_owned()], ..found(&world, &bad) };
+        let found = UpgradeFacts { encrypted: vec!["secure".to_owned()], ..found(&world, &bad) };
         let plan = upgrade(&world.view(), &found, Scope::Engine);
         assert!(plan.is_empty() && plan.refusals[0].nodes.len() == 4, "{plan:?}");
     }

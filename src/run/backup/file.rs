@@ -7,7 +7,6 @@ use age::secrecy::{ExposeSecret, SecretString};
 use age::{Decryptor, Encryptor, Identity, Recipient};
 
 use crate::cluster::backup::{Manifest, VERSION};
-use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::hidden_input::read_line;
 
@@ -45,14 +44,14 @@ impl Backup {
         let encryptor = match readers {
             Readers::Passphrase(passphrase) => Encryptor::with_user_passphrase(passphrase),
             Readers::Keys(keys) => Encryptor::with_recipients(keys.iter().map(|key| key.as_ref() as _))
-                .map_err(|error| Failure::new(exit::USAGE, error))?,
+                .map_err(Failure::usage)?,
         };
         let write = || {
             let mut output = encryptor.wrap_output(Vec::new())?;
             output.write_all(&self.archive()?)?;
             output.finish()
         };
-        write().map_err(|error: std::io::Error| Failure::new(exit::FAILED, error))
+        write().map_err(Failure::failed)
     }
 
     /// The key file of the manager.
@@ -123,20 +122,19 @@ pub(crate) fn keys(words: &[String]) -> Result<Vec<Box<dyn Recipient + Send>>, F
             continue;
         }
         let text = std::fs::read_to_string(word).map_err(|error| {
-            Failure::new(exit::USAGE, format!("`{word}` is neither a public key nor a file: {error}"))
-                .help("use a key that begins with age1, ssh-ed25519 or ssh-rsa, or a file such as ~/.ssh/id_ed25519.pub")
-        })?;
+let help = "use a key that begins with age1, ssh-ed25519 or ssh-rsa, or a file such as ~/.ssh/id_ed25519.pub";
+Failure::usage(format!("`{word}` is neither a public key nor a file: {error}")).help(help) })?;
         let lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
         let before = keys.len();
         for line in lines {
             let found = key(line).ok_or_else(|| {
-                Failure::new(exit::USAGE, format!("{word}: a line is not a public key that age supports"))
+                Failure::usage(format!("{word}: a line is not a public key that age supports"))
                     .help("age encrypts for the keys of `age-keygen`, ssh-ed25519 and ssh-rsa")
             })?;
             keys.push(found);
         }
         if keys.len() == before {
-            return Err(Failure::new(exit::USAGE, format!("{word} has no public key")));
+            return Err(Failure::usage(format!("{word} has no public key")));
         }
     }
     Ok(keys)
@@ -156,7 +154,7 @@ fn key(text: &str) -> Option<Box<dyn Recipient + Send>> {
 
 /// Opens a backup with a key file, or with the passphrase, which this asks for.
 pub(crate) fn open(path: &Path, identity: Option<&PathBuf>) -> Result<Backup, Failure> {
-    let about = |cause: String| Failure::new(exit::USAGE, format!("{}: {cause}", path.display()));
+    let about = |cause: String| Failure::usage(format!("{}: {cause}", path.display()));
     let size = std::fs::metadata(path).map_err(|error| about(error.to_string()))?.len();
     if size > MOST {
         return Err(about(format!("it is larger than {} MiB", MOST >> 20)));
@@ -183,8 +181,7 @@ pub(crate) fn open(path: &Path, identity: Option<&PathBuf>) -> Result<Backup, Fa
 }
 
 fn private_key(path: &Path) -> Result<Box<dyn Identity>, Failure> {
-    let about =
-        |cause: &dyn std::fmt::Display| Failure::new(exit::USAGE, format!("{}: {cause}", path.display()));
+    let about = |cause: &dyn std::fmt::Display| Failure::usage(format!("{}: {cause}", path.display()));
     let text = std::fs::read(path).map_err(|error| about(&error))?;
     if let Ok(age::ssh::Identity::Unsupported(_)) | Err(_) = age::ssh::Identity::from_buffer(&text[..], None)
     {
@@ -201,7 +198,7 @@ fn private_key(path: &Path) -> Result<Box<dyn Identity>, Failure> {
 pub(crate) fn ask(prompt: &str) -> Result<SecretString, Failure> {
     let answer = read_line(&std::io::stdin(), &mut std::io::stderr(), prompt, false);
     answer.ok().flatten().ok_or_else(|| {
-        Failure::new(exit::USAGE, "cannot ask for the passphrase without a terminal")
+        Failure::usage("cannot ask for the passphrase without a terminal")
             .help("use a key: `--recipient` for a backup, `--identity` for a restore")
     })
 }

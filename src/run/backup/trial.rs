@@ -4,16 +4,17 @@ use std::path::PathBuf;
 
 use crate::apply;
 use crate::cluster::backup::Manifest;
+use crate::engine::Engine;
 use crate::event::Command;
 use crate::inventory::model::NodeName;
 use crate::lab::{self, Lab, Spec};
 use crate::run::backup::file::Backup;
-use crate::run::backup::{agree, failed, start};
-use crate::run::change::Change;
+use crate::run::backup::{agree, start};
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
+use crate::run::workflow::Workflow;
 
 /// Gives the node the address at which the swarm looks for its manager. The node's network is its own, so no other
 /// host sees that.
@@ -22,13 +23,10 @@ const ADDRESS: &str = "ip addr add \"$1/32\" dev \"$(ip -o route show default | 
 /// Restores the backup on a throwaway node, and removes the node again.
 pub(super) async fn run(common: &Common, backup: &Backup) -> Result<u8, Failure> {
     if let Some(reason) = lab::unavailable() {
-        return Err(Failure::new(
-            exit::FAILED,
-            format!("this computer cannot run throwaway nodes: {reason}"),
-        ));
+        return Err(Failure::failed(format!("this computer cannot run throwaway nodes: {reason}")));
     }
     if !lab::missing().is_empty() {
-        return Err(Failure::new(exit::FAILED, "this computer lacks packages that throwaway nodes need")
+        return Err(Failure::failed("this computer lacks packages that throwaway nodes need")
             .help("`skep lab up` installs them; `skep lab down` removes its nodes"));
     }
     let name = format!("trial-{}", std::process::id());
@@ -36,10 +34,10 @@ pub(super) async fn run(common: &Common, backup: &Backup) -> Result<u8, Failure>
     common.printer().note("starting a throwaway node");
     let address = backup.manifest.address.clone();
     let booted = tokio::task::spawn_blocking(move || boot(&spec, &address));
-    let lab = booted.await.map_err(|error| Failure::new(exit::FAILED, error))??;
+    let lab = booted.await.map_err(Failure::failed)??;
     let code = restore(common, lab.inventory(), backup).await;
     let removed = tokio::task::spawn_blocking(|| lab.down()).await;
-    removed.map_err(|error| Failure::new(exit::FAILED, error))??;
+    removed.map_err(Failure::failed)??;
     code
 }
 
@@ -51,7 +49,7 @@ fn boot(spec: &Spec, address: &str) -> Result<Lab, Failure> {
     }
     let cause = String::from_utf8_lossy(&added.stderr).trim().to_owned();
     lab.down()?;
-    Err(Failure::new(exit::FAILED, format!("the throwaway node cannot have the address {address}: {cause}")))
+    Err(Failure::failed(format!("the throwaway node cannot have the address {address}: {cause}")))
 }
 
 async fn restore(common: &Common, inventory: PathBuf, backup: &Backup) -> Result<u8, Failure> {
@@ -60,15 +58,15 @@ async fn restore(common: &Common, inventory: PathBuf, backup: &Backup) -> Result
     let Manifest { name, holds, made, .. } = &backup.manifest;
     inventory.name.clone_from(name);
     let node = NodeName::from("n1");
-    let mut change = Change::begin(common, &inventory, Command::SwarmRestore, &[]).await?;
-    if let Some(plan) = agree(&mut change, backup, &node).await {
-        start(&mut change, &plan, backup, &node).await?;
+    let mut flow = Workflow::begin(common, &inventory, Command::SwarmRestore, &[]).await?;
+    if let Some(plan) = agree(&mut flow, backup, &node).await {
+        start(&mut flow, &plan, backup, &node).await?;
     }
-    let found = match change.is_well() {
-        true => Some(apply::holdings(&change.observation.sessions, &node).await.map_err(failed)?),
+    let found = match flow.is_well() {
+        true => Some(apply::ask_engine(&flow.observation.sessions, &node, Engine::holdings).await?),
         false => None,
     };
-    let code = change.end().await;
+    let code = flow.end().await;
     match found {
         None => Ok(code),
         Some(found) if found == *holds => {
@@ -77,9 +75,8 @@ async fn restore(common: &Common, inventory: PathBuf, backup: &Backup) -> Result
             common.printer().note(&format!("the backup of {made} works: it has {found}"));
             Ok(exit::OK)
         }
-        Some(found) => Err(Failure::new(
-            exit::FAILED,
-            format!("the backup of {made} should have {holds}, but the restored swarm has {found}"),
-        )),
+        Some(found) => Err(Failure::failed(format!(
+            "the backup of {made} should have {holds}, but the restored swarm has {found}"
+        ))),
     }
 }

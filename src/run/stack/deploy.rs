@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::apply::stack::{self, Contents, Manager, Resolve};
-use crate::event::Command;
-use crate::event::Event;
+use crate::event::{Command, Event};
 use crate::run::failure::Failure;
 use crate::run::inputs::load;
 use crate::run::options::Common;
 use crate::run::stack::options::{Deploy, Diff, Files};
-use crate::run::stack::{finish, folders, hosts, manager, plugins, project, refused, waiting};
+use crate::run::stack::{finish, folders, hosts, manager, plugins, project, waiting};
+use crate::run::workflow::DO_THIS;
 use crate::run::{Run, ask, exit};
 use crate::stack::convert::Stack;
 use crate::stack::load::Project;
@@ -19,29 +19,27 @@ use crate::stack::plan::{Observed, Options, Planned, Versions, of_stack, plan};
 use crate::stack::{addresses, tasks};
 
 /// What a deployment needs.
-pub(crate) struct Prepared {
+pub(crate) struct Prepared<'a> {
+    wanted: &'a Stack,
     pub(crate) planned: Planned,
     pub(crate) versions: Versions,
     pub(crate) contents: Contents,
     pub(crate) logins: Logins,
 }
 
-impl Prepared {
+impl<'a> Prepared<'a> {
     /// Asks the registries and the nodes, and makes the plan.
     pub(crate) async fn make(
         run: &Run<'_>,
         manager: &Manager,
         observed: &Observed,
-        project: &Project,
-        wanted: &Stack,
+        (project, wanted): &'a (Project, Stack),
         resolve: Resolve,
         options: &Options,
     ) -> Result<Self, Failure> {
-        if let Some(unknown) =
-            options.only.iter().find(|only| !wanted.services.iter().any(|service| service.key == **only))
-        {
-            let known: Vec<_> = wanted.services.iter().map(|service| service.key.as_str()).collect();
-            let failure = Failure::new(exit::USAGE, format!("the files have no service `{unknown}`"));
+        let known: Vec<_> = wanted.services.iter().map(|service| service.key.as_str()).collect();
+        if let Some(unknown) = options.only.iter().find(|only| !known.contains(&only.as_str())) {
+            let failure = Failure::usage(format!("the files have no service `{unknown}`"));
             return Err(failure.help(format!("they have {}", known.join(", "))));
         }
         let logins = Logins::of_user(|name| project.variables.get(name).cloned());
@@ -61,61 +59,57 @@ impl Prepared {
         }
         planned.shown.warnings.extend(logins.warnings());
         planned.shown.join_findings();
-        Ok(Self { planned, versions, contents, logins })
-    }
-
-    async fn of(
-        run: &Run<'_>,
-        (manager, observed): (&Manager, &Observed),
-        project: &Project,
-        wanted: &Stack,
-        files: &Files,
-        detach: bool,
-    ) -> Result<Self, Failure> {
-        let options = Options { prune: files.prune, only: files.service.clone(), detach };
-        Self::make(run, manager, observed, project, wanted, files.resolve_image.into(), &options).await
+        Ok(Self { wanted, planned, versions, contents, logins })
     }
 }
 
-pub(crate) async fn diff(common: &Common, arguments: &Diff) -> Result<u8, Failure> {
+pub(crate) async fn diff(common: &Common, Diff { files, exit_code }: &Diff) -> Result<u8, Failure> {
     let inventory = load(common)?;
-    let (project, stack) =
-        project::read(common, Some(&inventory), Some(&arguments.files.stack), &arguments.files.sources)?;
+    let read = project::read(common, Some(&inventory), Some(&files.stack), &files.sources)?;
     let run = Run::about_services(common, &inventory, Command::StackDiff, false)?;
     let (session, manager, observed) = manager::connect(&run).await?;
-    let prepared =
-        Prepared::of(&run, (&manager, &observed), &project, &stack, &arguments.files, false).await?;
-    let shown = &prepared.planned.shown;
-    (run.sink)(Event::StackPlanned { plan: shown.clone() });
+    let options = files.options(false);
+    let shown =
+        Prepared::make(&run, &manager, &observed, &read, files.resolve_image, &options).await?.planned.shown;
     let code = match () {
         () if !shown.problems.is_empty() => exit::FAILED,
-        () if arguments.exit_code && !shown.is_empty() => exit::PENDING,
+        () if *exit_code && !shown.is_empty() => exit::PENDING,
         () => exit::OK,
     };
-    session.finish().await;
-    Ok(finish(&run, code, &[]))
+    (run.sink)(Event::StackPlanned { plan: shown });
+    finish(&run, session, code, None).await
 }
 
 pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failure> {
-    let inventory = load(common)?;
-    let (project, stack) =
-        project::read(common, Some(&inventory), Some(&arguments.files.stack), &arguments.files.sources)?;
+    let (inventory, files, detach) = (load(common)?, &arguments.files, arguments.detach.unwrap_or_default());
+    let read = project::read(common, Some(&inventory), Some(&files.stack), &files.sources)?;
     let run = Run::about_services(common, &inventory, Command::StackDeploy, true)?;
     let (session, manager, observed) = manager::connect(&run).await?;
-    let detach = arguments.detach.unwrap_or_default();
-    let prepared =
-        Prepared::of(&run, (&manager, &observed), &project, &stack, &arguments.files, detach).await?;
-    let how =
-        How { sends_logins: arguments.with_registry_auth.unwrap_or(true), detach, limit: arguments.timeout };
-    let went_well = carry_out(&run, &manager, &stack, &prepared, how).await;
-    session.finish().await;
-    let has_failed = matches!(went_well, Ok(false)) && prepared.planned.shown.problems.is_empty();
-    Ok(finish(&run, exit::of(went_well?), has_failed.then(|| format!("stack ps {}", stack.name)).as_slice()))
+    let options = files.options(detach);
+    let prepared = Prepared::make(&run, &manager, &observed, &read, files.resolve_image, &options).await?;
+    let how = DeployMode {
+        sends_logins: arguments.with_registry_auth.unwrap_or(true),
+        detach,
+        limit: arguments.timeout,
+    };
+    let went_well = carry_out(&run, &manager, &prepared, how).await;
+    if went_well.is_err() {
+        session.finish().await;
+    }
+    let code = exit::of(went_well?);
+    let has_failed = code != exit::OK && prepared.planned.shown.problems.is_empty();
+    finish(&run, session, code, has_failed.then(|| format!("stack ps {}", read.1.name))).await
+}
+
+impl Files {
+    fn options(&self, detach: bool) -> Options {
+        Options { prune: self.prune, only: self.service.clone(), detach }
+    }
 }
 
 /// How a plan is carried out.
 #[derive(Clone, Copy)]
-pub(super) struct How {
+pub(super) struct DeployMode {
     pub(super) sends_logins: bool,
     pub(super) detach: bool,
     pub(super) limit: Duration,
@@ -125,15 +119,13 @@ pub(super) struct How {
 pub(super) async fn carry_out(
     run: &Run<'_>,
     manager: &Manager,
-    wanted: &Stack,
-    prepared: &Prepared,
-    how: How,
+    prepared: &Prepared<'_>,
+    how: DeployMode,
 ) -> Result<bool, Failure> {
-    let shown = &prepared.planned.shown;
+    let Prepared { wanted, planned, versions, contents, logins } = prepared;
+    let shown = &planned.shown;
     (run.sink)(Event::StackPlanned { plan: shown.clone() });
-    if !shown.problems.is_empty()
-        || run.stop.is_asked()
-        || !(shown.is_empty() || ask::go_ahead(run, "Do this?"))
+    if !shown.problems.is_empty() || run.stop.is_asked() || !(shown.is_empty() || ask::go_ahead(run, DO_THIS))
     {
         return Ok(false);
     }
@@ -141,19 +133,12 @@ pub(super) async fn carry_out(
         return Ok(true);
     }
     folders::make(run, &shown.folders).await?;
-    plugins::install(run, manager, &prepared.planned, &prepared.logins).await?;
-    let deploy = stack::Deploy {
-        stack: wanted,
-        planned: &prepared.planned,
-        versions: &prepared.versions,
-        contents: &prepared.contents,
-        logins: how.sends_logins.then_some(&prepared.logins),
-        detach: how.detach,
-        waiting: waiting(run, how.limit),
-    };
-    let went_well = stack::deploy(manager, &deploy).await.map_err(|error| refused(&error))?;
+    plugins::install(run, manager, planned, logins).await?;
+    let (logins, detach, waiting) = (how.sends_logins.then_some(logins), how.detach, waiting(run, how.limit));
+    let deploy = stack::Deploy { stack: wanted, planned, versions, contents, logins, detach, waiting };
+    let went_well = stack::deploy(manager, &deploy).await?;
     if went_well {
-        let observed = manager.observe().await.map_err(|error| refused(&error))?;
+        let observed = manager.observe().await?;
         // A deploy that only waits has not asked, so it removes nothing.
         if !shown.is_empty() {
             stack::clean(manager, &wanted.name, &observed).await;

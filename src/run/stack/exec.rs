@@ -11,7 +11,7 @@ use crate::event::Command;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::options::Common;
-use crate::run::stack::{manager, refused, select};
+use crate::run::stack::{manager, select};
 use crate::run::terminal::{self, Terminal};
 use crate::run::{Run, exit};
 use crate::stack::plan::Observed;
@@ -39,8 +39,7 @@ pub(crate) async fn run(common: &Common, arguments: &Exec) -> Result<u8, Failure
     let (task, node) = task(&observed, &arguments.service)?;
     if session.node().0 != node {
         session.finish().await;
-        let unknown =
-            || Failure::new(exit::FAILED, format!("the task runs on {node}, which is not in the inventory"));
+        let unknown = || Failure::failed(format!("the task runs on {node}, which is not in the inventory"));
         let other = manager::session(&run, inventory.node(&node.into()).ok_or_else(unknown)?).await;
         session = other.map_err(|fault| Failure::new(exit::UNREACHABLE, fault))?;
     }
@@ -70,36 +69,21 @@ fn task<'o>(observed: &'o Observed, written: &str) -> Result<(&'o Value, &'o str
         (!should_run(task), state(task) != "running", task["Slot"].as_u64(), *node)
     });
     best.ok_or_else(|| {
-        Failure::new(exit::FAILED, format!("`{written}` has no running task"))
+        Failure::failed(format!("`{written}` has no running task"))
             .help(format!("see `skep status` and `skep stack logs {}`", name(service)))
     })
 }
 
 async fn attach(api: &Api, container: &str, arguments: &Exec) -> Result<u8, Failure> {
-    let command = if arguments.command.is_empty() {
-        SHELL.map(str::to_owned).to_vec()
-    } else {
-        arguments.command.clone()
-    };
+    let shell = SHELL.map(str::to_owned);
+    let command = if arguments.command.is_empty() { &shell[..] } else { &arguments.command };
     let terminal = Terminal::take();
-    let started = api
-        .exec(
-            container,
-            &command,
-            arguments.user.as_deref(),
-            terminal.as_ref().map(|terminal| &*terminal.kind),
-        )
-        .await;
-    let (id, stream) = started.map_err(|error| refused(&error))?;
+    let kind = terminal.as_ref().map(|terminal| &*terminal.kind);
+    let (id, stream) = api.exec(container, command, arguments.user.as_deref(), kind).await?;
     let (output, input) = tokio::io::split(stream);
-    let shown = terminal::attend(
-        terminal.as_ref(),
-        input,
-        async |size| api.resize_exec(&id, size).await,
-        show(output, terminal.as_ref()),
-    );
-    shown.await.map_err(|error| Failure::new(exit::FAILED, error))?;
-    api.exit_code(&id).await.map_err(|error| refused(&error))
+    let (resize, shown) = (async |size| api.resize_exec(&id, size).await, show(output, terminal.as_ref()));
+    terminal::attend(terminal.as_ref(), input, resize, shown).await.map_err(Failure::failed)?;
+    Ok(api.exit_code(&id).await?)
 }
 
 async fn show(mut output: impl AsyncRead + Unpin, terminal: Option<&Terminal>) -> io::Result<()> {

@@ -1,13 +1,11 @@
 //! Creates folders in shares, on their servers.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
-use crate::fleet::{self, HostSession, NoSession};
-use crate::host::Fault;
-use crate::inventory::model::Node;
+use super::on_nodes;
+use crate::fleet::HostSession;
+use crate::run::Run;
 use crate::run::failure::Failure;
-use crate::run::{Run, exit};
 use crate::stack::plan::Folder;
 use crate::words::shell_word;
 
@@ -30,26 +28,14 @@ const MOST_PRINTED: u64 = 64 << 10;
 
 /// Creates folders in shares. Each gets the owner and mode of the folder that it is in.
 pub(crate) async fn make(run: &Run<'_>, folders: &[Folder]) -> Result<(), Failure> {
-    let nodes =
-        run.inventory.nodes.iter().filter(|node| folders.iter().any(|folder| folder.node == node.name));
-    let nodes: Vec<Node> = nodes.cloned().collect();
-    let make = |node: &Node, session: Result<HostSession, NoSession>| {
-        let paths = folders.iter().filter(|folder| folder.node == node.name);
-        let (name, script) = (node.name.clone(), script(paths.map(|folder| folder.path.as_path())));
-        async move {
-            let made = async {
-                let session = session?;
-                session.output_of(&script, MOST_PRINTED).await?;
-                session.finish().await;
-                Ok::<_, Fault>(())
-            };
-            let failed =
-                |fault| Failure::new(exit::FAILED, format!("cannot create a folder on {name}: {fault}"));
-            made.await.map_err(failed)
-        }
+    let make = async |session: &HostSession| {
+        let own = folders.iter().filter(|folder| folder.node == *session.node());
+        session.output_of(&script(own.map(|folder| folder.path.as_path())), MOST_PRINTED).await
     };
-    let made = fleet::connect_each(&nodes, &run.fleet_options(), Arc::new(|_| ()), make).await;
-    made.unwrap_or_default().into_iter().collect()
+    for (node, made) in on_nodes(run, |node| folders.iter().any(|folder| folder.node == *node), make).await {
+        made.map_err(|fault| Failure::failed(format!("cannot create a folder on {node}: {fault}")))?;
+    }
+    Ok(())
 }
 
 fn script<'p>(paths: impl Iterator<Item = &'p Path>) -> String {

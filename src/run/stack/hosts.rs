@@ -1,13 +1,13 @@
 //! Checks that the nodes have what a stack needs. Asks only nodes on which its changed services run or publish ports.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use serde_json::Value;
 
+use super::on_nodes;
 use crate::facts::Support;
-use crate::fleet::{self, HostSession, NoSession};
-use crate::inventory::model::{Inventory, Node, NodeName};
+use crate::fleet::HostSession;
+use crate::inventory::model::Inventory;
 use crate::resource::{Key, Observed, directory};
 use crate::run::Run;
 use crate::stack::hosts::{Question, Seen, findings, questions};
@@ -21,22 +21,12 @@ const MOST_PRINTED: u64 = 1 << 20;
 /// Adds to the plan what the nodes lack. Ignores nodes that do not answer.
 pub(crate) async fn check(run: &Run<'_>, planned: &mut Planned, members: &[Value], detach: bool) {
     let questions = questions(&planned.work, members);
-    let nodes: Vec<Node> =
-        run.inventory.nodes.iter().filter(|node| questions.contains_key(&node.name)).cloned().collect();
-    if nodes.is_empty() {
+    if !run.inventory.nodes.iter().any(|node| questions.contains_key(&node.name)) {
         return;
     }
-    let ask = |node: &Node, session: Result<HostSession, NoSession>| {
-        let (name, question) = (node.name.clone(), questions[&node.name].clone());
-        async move {
-            let session = session.ok()?;
-            let seen = look(&session, question).await;
-            session.finish().await;
-            Some((name, seen?))
-        }
-    };
-    let seen = fleet::connect_each(&nodes, &run.fleet_options(), Arc::new(|_| ()), ask).await;
-    let mut seen: BTreeMap<NodeName, Seen> = seen.unwrap_or_default().into_iter().flatten().collect();
+    let ask = async |session: &HostSession| Ok(look(session, questions[session.node()].clone()).await);
+    let seen = on_nodes(run, |node| questions.contains_key(node), ask).await.into_iter();
+    let mut seen: BTreeMap<_, _> = seen.filter_map(|(node, seen)| Some((node, seen.ok()??))).collect();
     for seen in seen.values_mut() {
         planned.shown.folders.extend(take_folders(run.inventory, seen));
         // `up` installs these before it deploys.
@@ -77,13 +67,8 @@ async fn look(session: &HostSession, question: Question) -> Option<Seen> {
     let missing = survey.observed.into_iter().filter_map(is_missing).collect();
     let support = survey.facts.kernel.options.get("IP_VS").copied();
     let lacks_ip_vs = matches!(support, Some(Support::Missing | Support::ModuleMissing));
-    Some(Seen {
-        missing,
-        lacks_ip_vs,
-        listeners,
-        plugins: printed.as_deref().map(plugins::programs),
-        volumes,
-    })
+    let plugins = printed.as_deref().map(plugins::programs);
+    Some(Seen { missing, lacks_ip_vs, listeners, plugins, volumes })
 }
 
 /// The missing directories that are folders of shares. skep creates them, so they are no longer faults.

@@ -16,7 +16,7 @@ use crate::report::{Printer, Tone, printable};
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::options::Common;
-use crate::run::stack::{manager, refused, select};
+use crate::run::stack::{manager, select};
 use crate::run::{Run, exit};
 use crate::stack::plan::Observed;
 use crate::stack::tasks::{is_down, name, node_name, task_name, text};
@@ -79,10 +79,7 @@ pub(crate) async fn run(common: &Common, arguments: &Logs) -> Result<u8, Failure
             sessions.push(manager::connect(&run).await?.0);
         }
         let own = Manager::new(&sessions[number / LOGS_PER_CONNECTION]);
-        opened.push((
-            name(service),
-            logs(own.api(), text(&service["ID"]), range).await.map_err(|error| refused(&error))?,
-        ));
+        opened.push((name(service), logs(own.api(), text(&service["ID"]), range).await?));
     }
     let mut output = Output {
         arguments,
@@ -120,16 +117,12 @@ impl Output<'_> {
             [] => (SILENCE, "a node has not sent all its lines".to_owned()),
             nodes => (EXPECTED_SILENCE, format!("the lines of {} are missing", list(nodes))),
         };
-        let lines = logs.into_iter().map(|(service, log)| {
-            Box::pin(stream::unfold(
-                log,
-                move |mut log| async move { Some(((service, log.next().await?), log)) },
-            ))
-        });
+        let next = async |(service, mut log): (_, Log)| Some(((service, log.next().await?), (service, log)));
+        let lines = logs.into_iter().map(|log| Box::pin(stream::unfold(log, next)));
         let (mut lines, follow) = (stream::select_all(lines), self.arguments.follow);
         let (mut due, begun) = (Instant::now() + silence, Timestamp::now());
         let incomplete = |message: &str| {
-            Err(Failure::new(exit::FAILED, message).help("`skep status` shows whether all nodes are up"))
+            Err(Failure::failed(message).help("`skep status` shows whether all nodes are up"))
         };
         loop {
             let next = tokio::select! {
@@ -202,10 +195,8 @@ impl Output<'_> {
                 self.observed = now;
             }
             let node = find(&self.observed.nodes, node)["Description"]["Hostname"].as_str().unwrap_or("?");
-            self.origins.insert(
-                task.to_owned(),
-                (task_name(service, find(&self.observed.tasks, task)), node.to_owned()),
-            );
+            let name = task_name(service, find(&self.observed.tasks, task));
+            self.origins.insert(task.to_owned(), (name, node.to_owned()));
         }
         self.origins[task].clone()
     }

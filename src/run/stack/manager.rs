@@ -10,7 +10,7 @@ use crate::apply::stack::Manager;
 use crate::event::{Event, Sink};
 use crate::fleet::{self, HostSession};
 use crate::host::Fault;
-use crate::inventory::model::{Node, Role};
+use crate::inventory::model::Node;
 use crate::run::failure::Failure;
 use crate::run::{Observation, Run, exit};
 use crate::stack::plan::Observed;
@@ -20,29 +20,14 @@ const HEAD_START: Duration = Duration::from_secs(2);
 
 /// Connects to a manager, and reads what the swarm has. The session must live as long as the manager is needed.
 pub(crate) async fn connect(run: &Run<'_>) -> Result<(HostSession, Manager, Observed), Failure> {
-    let managers: Vec<Node> = run
-        .inventory
-        .nodes
-        .iter()
-        .filter(|node| node.role == Role::Manager && run.choices.includes(&node.name))
-        .cloned()
-        .collect();
-    let mut tries = FuturesUnordered::new();
-    for (place, node) in managers.iter().enumerate() {
-        let wait = HEAD_START * u32::try_from(place).unwrap_or(u32::MAX);
-        tries.push(
-            async move {
-                tokio::time::sleep(wait).await;
-                one(run, node).await
-            }
-            .boxed_local(),
-        );
-    }
+    let managers = run.inventory.managers().filter(|node| run.choices.includes(&node.name));
+    let in_turn = |(node, place)| tokio::time::sleep(HEAD_START * place).then(move |()| one(run, node));
+    let mut tries: FuturesUnordered<_> = managers.zip(0_u32..).map(in_turn).collect();
     let mut faults: Vec<Fault> = Vec::new();
     loop {
         let next = tokio::select! {
             next = tries.next() => next,
-            () = run.stop.asked() => return Err(Failure::new(exit::FAILED, "stopped before anything was changed")),
+            () = run.stop.asked() => return Err(Failure::failed("stopped before anything was changed")),
         };
         match next {
             Some(Ok(found)) => return Ok(found),
@@ -52,7 +37,7 @@ pub(crate) async fn connect(run: &Run<'_>) -> Result<(HostSession, Manager, Obse
     }
     let failure = match faults.first() {
         Some(fault) => Failure::new(exit::UNREACHABLE, format!("no manager can be asked: {fault}")),
-        None => Failure::new(exit::USAGE, "the inventory names no manager"),
+        None => Failure::usage("the inventory names no manager"),
     };
     Err(failure.help("`skep status` shows the swarm; `skep up` makes it"))
 }
@@ -65,12 +50,10 @@ pub(crate) fn of(run: &Run<'_>, observation: &Observation) -> Option<Manager> {
 /// Connects to one node.
 pub(crate) async fn session(run: &Run<'_>, node: &Node) -> Result<HostSession, Fault> {
     // The events of this connection are not shown, because it does not matter if one manager does not answer.
-    let sink: Sink = Arc::new({
-        let sink = Arc::clone(&run.sink);
-        move |event| {
-            if matches!(event, Event::Pushing { .. }) {
-                sink(event)
-            }
+    let shown = Arc::clone(&run.sink);
+    let sink: Sink = Arc::new(move |event| {
+        if matches!(event, Event::Pushing { .. }) {
+            shown(event)
         }
     });
     let nodes = std::slice::from_ref(node);
@@ -83,8 +66,6 @@ pub(crate) async fn session(run: &Run<'_>, node: &Node) -> Result<HostSession, F
 async fn one(run: &Run<'_>, node: &Node) -> Result<(HostSession, Manager, Observed), Fault> {
     let session = session(run, node).await?;
     let manager = Manager::new(&session);
-    match manager.observe().await {
-        Ok(observed) => Ok((session, manager, observed)),
-        Err(error) => Err(Fault::new(&node.name, error.to_string())),
-    }
+    let observed = manager.observe().await.map_err(|error| Fault::new(&node.name, error))?;
+    Ok((session, manager, observed))
 }

@@ -8,7 +8,7 @@ pub(crate) mod logs;
 pub(crate) mod manager;
 pub(crate) mod options;
 pub(crate) mod outdated;
-mod plugins;
+pub(super) mod plugins;
 pub(crate) mod project;
 pub(crate) mod remove;
 pub(crate) mod rollback;
@@ -17,13 +17,19 @@ pub(crate) mod spread;
 pub(crate) mod volumes;
 mod wanted;
 
+use futures_util::future::{join, ready};
+
+use std::sync::Arc;
 use std::time::Duration;
 
+use super::Run;
 use super::failure::Failure;
-use super::{Run, exit};
 use crate::apply::millis;
 use crate::apply::stack::Waiting;
 use crate::event::{Event, Summary};
+use crate::fleet::{self, HostSession, NoSession};
+use crate::host::Fault;
+use crate::inventory::model::{Node, NodeName};
 
 pub(crate) use wanted::{Stacks, read as read_wanted};
 
@@ -35,18 +41,38 @@ fn waiting<'r>(run: &'r Run<'_>, limit: Duration) -> Waiting<'r> {
 }
 
 /// Ends a run that is about services, not about nodes.
-pub(crate) fn finish(run: &Run<'_>, exit_code: u8, next: &[String]) -> u8 {
+async fn finish(
+    run: &Run<'_>,
+    session: HostSession,
+    exit_code: u8,
+    next: Option<String>,
+) -> Result<u8, Failure> {
+    session.finish().await;
     let next = next.iter().map(|command| run.on_this_inventory(command)).collect();
     let summary = Summary { exit_code, ms: millis(run.begun.elapsed()), nodes: Vec::new(), next };
     (run.sink)(Event::Finished { summary });
-    exit_code
+    Ok(exit_code)
 }
 
-/// Turns an error of an engine into the failure of a command.
-pub(crate) fn refused(error: &crate::engine::Error) -> Failure {
-    let failure = Failure::new(exit::FAILED, error);
-    match error.help() {
-        Some(help) => failure.help(help),
-        None => failure,
-    }
+/// Connects to these nodes without events, does `work` on all of them at once, and ends the sessions.
+async fn on_nodes<T>(
+    run: &Run<'_>,
+    which: impl Fn(&NodeName) -> bool,
+    work: impl AsyncFn(&HostSession) -> Result<T, Fault>,
+) -> Vec<(NodeName, Result<T, Fault>)> {
+    let (nodes, work) = (run.nodes(which), &work);
+    let each = |node: &Node, session: Result<HostSession, NoSession>| {
+        let done = async move {
+            let session = session?;
+            let done = work(&session).await?;
+            session.finish().await;
+            Ok(done)
+        };
+        join(ready(node.name.clone()), done)
+    };
+    fleet::connect_each(&nodes, &run.fleet_options(), Arc::new(|_| ()), each).await.unwrap_or_default()
+}
+
+fn unknown_stack(stack: &str) -> Failure {
+    Failure::usage(format!("the swarm has no stack `{stack}`")).help("`skep stack ls` lists the stacks")
 }

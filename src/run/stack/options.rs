@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 
 use crate::apply::stack::Resolve;
 use crate::run::options::seconds;
@@ -38,7 +38,7 @@ pub(crate) struct Files {
     pub(crate) prune: bool,
     /// When to ask the registry which image a tag means
     #[arg(long, value_enum, default_value_t, value_name = "WHEN")]
-    pub(crate) resolve_image: When,
+    pub(crate) resolve_image: Resolve,
 }
 
 #[derive(Debug, Args)]
@@ -64,7 +64,7 @@ impl Deploy {
             sources: Sources { compose_file: vec![file], ..Sources::default() },
             service: Vec::new(),
             prune: false,
-            resolve_image: When::Never,
+            resolve_image: Resolve::Never,
         };
         Self { files, with_registry_auth: None, detach: None, timeout: Duration::from_secs(120) }
     }
@@ -88,26 +88,4 @@ pub(crate) struct Services {
     /// Seconds that a service may take until it runs
     #[arg(long, value_name = "SECONDS", default_value = "600", value_parser = seconds)]
     pub(crate) timeout: Duration,
-}
-
-/// When to ask the registry.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
-pub(crate) enum When {
-    /// At each deploy
-    #[default]
-    Always,
-    /// If the image's name has changed
-    Changed,
-    /// Never; each node asks the registry itself
-    Never,
-}
-
-impl From<When> for Resolve {
-    fn from(when: When) -> Self {
-        match when {
-            When::Always => Self::Always,
-            When::Changed => Self::Changed,
-            When::Never => Self::Never,
-        }
-    }
 }

@@ -50,7 +50,7 @@ pub(crate) async fn find(manager: &Manager, observed: &Observed) -> Outdated {
         }
     }
     let warning = |(why, tags): (String, Vec<String>)| {
-        advice(format!("cannot look for a newer {}: {why}", list(&tags)), "`--offline` does not look")
+        advice(format!("cannot look for a newer {}: {why}", list(&tags)), "`--offline` skips this")
     };
     Outdated { unknown: unknown.into_iter().map(warning).collect(), ..outdated }
 }

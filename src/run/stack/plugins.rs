@@ -1,18 +1,18 @@
 //! Installs the volume plugins that a stack needs on the nodes that may run it.
 
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use serde_json::Value;
 use tokio::time::sleep;
 
+use super::on_nodes;
 use crate::apply::stack::Manager;
 use crate::engine;
-use crate::fleet::{self, HostSession, NoSession};
+use crate::fleet::HostSession;
 use crate::host::Fault;
-use crate::inventory::model::{Node, NodeName};
+use crate::inventory::model::NodeName;
+use crate::run::Run;
 use crate::run::failure::Failure;
-use crate::run::stack::refused;
-use crate::run::{Run, exit};
 use crate::stack::image::Image;
 use crate::stack::login::Logins;
 use crate::stack::plan::{Planned, advice};
@@ -26,17 +26,12 @@ const KNOWN: Duration = Duration::from_secs(45);
 const MOST_PRINTED: u64 = 64 << 10;
 
 /// Adds the missing plugins to the plan, with the rights that they want.
-pub(crate) async fn check(
-    manager: &Manager,
-    planned: &mut Planned,
-    members: &[serde_json::Value],
-    logins: &Logins,
-) {
+pub(crate) async fn check(manager: &Manager, planned: &mut Planned, members: &[Value], logins: &Logins) {
     for (name, nodes) in missing(&planned.work, members) {
         let nodes = nodes.into_iter().collect();
         let rights = match Plugin::is_managed(&name) {
             true => rights(manager, &name, logins).await,
-            false => Ok(serde_json::Value::Null),
+            false => Ok(Value::Null),
         };
         match rights {
             Ok(rights) => planned.shown.plugins.push(Plugin { name, nodes, rights }),
@@ -51,7 +46,7 @@ pub(crate) async fn check(
     }
 }
 
-async fn rights(manager: &Manager, name: &str, logins: &Logins) -> Result<serde_json::Value, String> {
+pub(in crate::run) async fn rights(manager: &Manager, name: &str, logins: &Logins) -> Result<Value, String> {
     let login = logins.to(&Image::read(name).registry);
     manager.api().plugin_rights(name, login.as_ref()).await.map_err(|error| error.to_string())
 }
@@ -64,12 +59,15 @@ pub(crate) async fn install(
     logins: &Logins,
 ) -> Result<(), Failure> {
     for plugin in &planned.shown.plugins {
-        on_its_nodes(run, plugin, logins).await?;
+        let login = logins.to(&Image::read(&plugin.name).registry);
+        let install = async |session: &HostSession| one(session, plugin, login.as_ref()).await;
+        for (node, done) in on_nodes(run, |node| plugin.nodes.contains(node), install).await {
+            done.map_err(|fault| does_not_work(plugin, &node, &fault))?;
+        }
     }
     let deadline = Instant::now() + KNOWN;
     while !planned.shown.plugins.is_empty() && Instant::now() < deadline && !run.stop.is_asked() {
-        let nodes = manager.api().get("list the nodes", "/nodes").await.map_err(|error| refused(&error))?;
-        if missing(&planned.work, nodes.as_array().map_or(&[], Vec::as_slice)).is_empty() {
+        if missing(&planned.work, &manager.api().list("list the nodes", "/nodes").await?).is_empty() {
             break;
         }
         sleep(Duration::from_millis(500)).await;
@@ -77,31 +75,9 @@ pub(crate) async fn install(
     Ok(())
 }
 
-/// Installs a plugin on all its nodes at the same time.
-async fn on_its_nodes(run: &Run<'_>, plugin: &Plugin, logins: &Logins) -> Result<(), Failure> {
-    let login = logins.to(&Image::read(&plugin.name).registry);
-
-    let nodes = run.inventory.nodes.iter().filter(|node| plugin.nodes.contains(&node.name));
-    let nodes: Vec<Node> = nodes.cloned().collect();
-    let work = |node: &Node, session: Result<HostSession, NoSession>| {
-        let (name, login) = (node.name.clone(), login.as_ref());
-        async move {
-            let done = async {
-                let session = session?;
-                one(&session, plugin, login).await?;
-                session.finish().await;
-                Ok::<_, Fault>(())
-            };
-            done.await.map_err(|fault| does_not_work(plugin, &name, &fault))
-        }
-    };
-    let done = fleet::connect_each(&nodes, &run.fleet_options(), Arc::new(|_| ()), work).await;
-    done.unwrap_or_default().into_iter().collect()
-}
-
 fn does_not_work(plugin: &Plugin, node: &NodeName, fault: &Fault) -> Failure {
     let message = format!("the volume plugin `{}` does not work on {node}: {fault}", plugin.name);
-    Failure::new(exit::FAILED, message).help(match Plugin::is_managed(&plugin.name) {
+    Failure::failed(message).help(match Plugin::is_managed(&plugin.name) {
         true => "`journalctl -u docker` on the node shows more",
         false => "add it to `plugins` in the inventory, and run `skep up`",
     })

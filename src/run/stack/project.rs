@@ -26,7 +26,7 @@ pub(crate) fn request(
     sources: &Sources,
 ) -> Result<Request, Failure> {
     if let Some((name, why)) = name.zip(name.and_then(odd_name)) {
-        return Err(Failure::new(exit::USAGE, format!("`{name}` cannot be a stack's name: {why}")));
+        return Err(Failure::usage(format!("`{name}` cannot be a stack's name: {why}")));
     }
     let mut stacks = inventory.into_iter().flat_map(|inventory| &inventory.stacks);
     let named = stacks.find(|stack| Some(&*stack.name) == name && sources.compose_file.is_empty());
@@ -96,7 +96,7 @@ fn compose_files(files: &Sources) -> Result<Vec<PathBuf>, Failure> {
     }
     let there = DEFAULTS.iter().map(PathBuf::from).find(|path| path.is_file());
     there.map(|path| vec![path]).ok_or_else(|| {
-        Failure::new(exit::USAGE, "no compose file is named, and there is no `compose.yaml` here")
+        Failure::usage("no compose file is named, and there is no `compose.yaml` here")
             .help("name it with `-c FILE`")
     })
 }

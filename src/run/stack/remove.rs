@@ -3,12 +3,11 @@
 use futures_util::future::try_join_all;
 
 use crate::apply::stack::remove;
-use crate::event::Command;
-use crate::event::Event;
+use crate::event::{Command, Event};
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
-use crate::run::stack::{finish, manager, refused};
+use crate::run::stack::{finish, manager};
 use crate::run::{Run, ask, exit};
 use crate::stack::plan::{ServiceAction, ServicePlan, StackPlan, of_stack};
 
@@ -34,16 +33,9 @@ pub(crate) async fn run(common: &Common, stacks: &[String]) -> Result<u8, Failur
         (run.sink)(Event::StackPlanned { plan });
         known.push(stack);
     }
-    let mut code = exit::OK;
-    if !known.is_empty() {
-        match ask::go_ahead(&run, "Remove this? Volumes stay.") {
-            false => code = exit::FAILED,
-            true => {
-                let removed = known.iter().map(|stack| remove(&manager, stack, &observed, &run.sink));
-                try_join_all(removed).await.map_err(|error| refused(&error))?;
-            }
-        }
+    let agreed = known.is_empty() || ask::go_ahead(&run, "Remove this? Volumes stay.");
+    if agreed {
+        try_join_all(known.iter().map(|stack| remove(&manager, stack, &observed, &run.sink))).await?;
     }
-    session.finish().await;
-    Ok(finish(&run, code, &[]))
+    finish(&run, session, exit::of(agreed), None).await
 }

@@ -3,8 +3,7 @@
 use serde_json::Value;
 
 use crate::apply::stack;
-use crate::event::Command;
-use crate::event::Event;
+use crate::event::{Command, Event};
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
@@ -25,8 +24,7 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
     let mut services = select::services(&observed, &arguments.stack, &arguments.services)?;
     services.retain(|service| service["PreviousSpec"].is_object());
     if services.is_empty() {
-        let failure =
-            Failure::new(exit::FAILED, format!("no service of `{}` has a previous version", arguments.stack));
+        let failure = Failure::failed(format!("no service of `{}` has a previous version", arguments.stack));
         return Err(
             failure.help("swarms keep one previous version per service; deploy the old files instead")
         );
@@ -34,8 +32,7 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
     show(&run, &services, back);
     let went_well = ask::go_ahead(&run, "Roll back to this?")
         && stack::rollback(&manager, &services, waiting(&run, arguments.timeout)).await;
-    session.finish().await;
-    Ok(finish(&run, exit::of(went_well), &[]))
+    finish(&run, session, exit::of(went_well), None).await
 }
 
 pub(crate) async fn restart(common: &Common, arguments: &Services) -> Result<u8, Failure> {
@@ -46,8 +43,7 @@ pub(crate) async fn restart(common: &Common, arguments: &Services) -> Result<u8,
     show(&run, &services, |_| Difference { restarts: true, ..Difference::default() });
     let went_well = ask::go_ahead(&run, "Restart this?")
         && stack::restart(&manager, &services, waiting(&run, arguments.timeout)).await;
-    session.finish().await;
-    Ok(finish(&run, exit::of(went_well), &[]))
+    finish(&run, session, exit::of(went_well), None).await
 }
 
 fn show(run: &Run<'_>, services: &[&Value], difference: impl Fn(&Value) -> Difference) {

@@ -2,7 +2,6 @@
 
 use serde_json::Value;
 
-use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::stack::convert::NAMESPACE;
 use crate::stack::plan::{Observed, of_stack};
@@ -40,11 +39,11 @@ pub(super) fn service<'o>(all: Vec<&'o Value>, word: &str) -> Result<&'o Value, 
         |service: &&Value| name(service) == format!("{}_{word}", text(&service["Spec"]["Labels"][NAMESPACE]));
     match all.into_iter().filter(has_key).collect::<Vec<_>>()[..] {
         [only] => Ok(only),
-        [] => Err(Failure::new(exit::FAILED, format!("there is no `{word}` in the swarm"))
+        [] => Err(Failure::failed(format!("there is no `{word}` in the swarm"))
             .help("`skep status` lists the services")),
         ref several => {
             let names: Vec<_> = several.iter().copied().map(name).collect();
-            Err(Failure::new(exit::FAILED, format!("several stacks have `{word}`"))
+            Err(Failure::failed(format!("several stacks have `{word}`"))
                 .help(format!("name one of {}", list(&names))))
         }
     }

@@ -10,12 +10,10 @@ use crate::engine::Error;
 use crate::event::Command;
 use crate::inventory::model::NodeName;
 use crate::plan::volumes::{OldVolume, recreate};
-use crate::run::change::Change;
-use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
-use crate::run::stack::refused;
+use crate::run::workflow::{DO_THIS, Workflow};
 use crate::stack::placement::eligible;
 use crate::stack::plan::{Observed, of_stack};
 use crate::stack::trial::{Volume, is_same, volumes};
@@ -25,22 +23,20 @@ type Wanted = BTreeMap<NodeName, BTreeSet<Volume>>;
 
 pub(crate) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let mut change = Change::begin(common, &inventory, Command::StackRecreateVolumes, &[]).await?;
-    change.typed(vec![stack.to_owned()]);
-    let old = match change.run.view(&change.observation).membership().ours.as_ref() {
-        Some(roster) => {
-            let manager = Manager::new(&change.observation.sessions[&roster.via]);
-            let observed = manager.observe().await.map_err(|error| refused(&error))?;
+    let mut flow = Workflow::begin(common, &inventory, Command::StackRecreateVolumes, &[]).await?;
+    flow.run.words = vec![stack.to_owned()];
+    let old = match super::manager::of(&flow.run, &flow.observation) {
+        Some(manager) => {
+            let observed = manager.observe().await?;
             if of_stack(&observed.services, stack).next().is_none() {
-                let failure = Failure::new(exit::USAGE, format!("the swarm has no stack `{stack}`"));
-                return Err(failure.help("`skep stack ls` lists them"));
+                return Err(super::unknown_stack(stack));
             }
-            find(&change, &wanted(stack, &observed)).await.map_err(|error| refused(&error))?
+            find(&flow, &wanted(stack, &observed)).await?
         }
         None => BTreeMap::new(),
     };
-    change.make("Do this?", |view| recreate(view, &old)).await;
-    Ok(change.end().await)
+    flow.make(DO_THIS, |view| recreate(view, &old)).await;
+    Ok(flow.end().await)
 }
 
 fn wanted(stack: &str, observed: &Observed) -> Wanted {
@@ -57,10 +53,10 @@ fn wanted(stack: &str, observed: &Observed) -> Wanted {
 
 /// Finds volumes that are not as the services want them.
 async fn find(
-    change: &Change<'_>,
+    flow: &Workflow<'_>,
     wanted: &Wanted,
 ) -> Result<BTreeMap<NodeName, BTreeMap<String, OldVolume>>, Error> {
-    let sessions = change.observation.sessions.iter();
+    let sessions = flow.observation.sessions.iter();
     let looks = sessions.filter_map(|(name, session)| Some((name, session, wanted.get(name)?)));
     let looks = looks.map(|(name, session, volumes)| async move {
         let manager = Manager::new(session);

@@ -6,10 +6,10 @@ use crate::event::Event;
 use crate::inventory::Inventory;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
-use crate::run::stack::deploy::{How, Prepared, carry_out};
+use crate::run::stack::deploy::{DeployMode, Prepared, carry_out};
 use crate::run::stack::options::Sources;
 use crate::run::stack::{START_LIMIT, manager, project};
-use crate::run::{Observation, Run, exit};
+use crate::run::{Observation, Run};
 use crate::stack::convert::Stack;
 use crate::stack::load::Project;
 use crate::stack::plan::Options;
@@ -33,8 +33,8 @@ impl Stacks {
     pub(crate) async fn plan(&self, run: &Run<'_>, observation: &Observation) -> Result<bool, Failure> {
         let mut pending = false;
         if let Some(manager) = self.manager(run, observation) {
-            for (project, wanted) in &self.0 {
-                let prepared = prepare(run, &manager, project, wanted).await?;
+            for read in &self.0 {
+                let prepared = prepare(run, &manager, read).await?;
                 pending |= !prepared.planned.shown.is_empty();
                 (run.sink)(Event::StackPlanned { plan: prepared.planned.shown });
             }
@@ -43,24 +43,24 @@ impl Stacks {
     }
 
     /// Deploys all stacks, one after another, except those that need one that has failed. Returns
-    /// the exit code if one of them fails.
-    pub(crate) async fn deploy(&self, run: &Run<'_>, observation: &Observation) -> Option<u8> {
-        let manager = self.manager(run, observation)?;
+    /// whether all run.
+    pub(crate) async fn deploy(&self, run: &Run<'_>, observation: &Observation) -> bool {
+        let Some(manager) = self.manager(run, observation) else { return true };
         let mut failed = Vec::new();
-        for ((project, wanted), named) in self.0.iter().zip(&run.inventory.stacks) {
+        for (read, named) in self.0.iter().zip(&run.inventory.stacks) {
             let went_well = match named.needs.iter().find(|needed| failed.contains(needed)) {
-                _ if run.stop.is_asked() => return Some(exit::FAILED),
-                Some(needed) => Err(Failure::new(
-                    exit::FAILED,
-                    format!("{} is not deployed, because {needed} failed or was declined", named.name),
-                )),
-                None => one(run, &manager, project, wanted).await,
+                _ if run.stop.is_asked() => return false,
+                Some(needed) => Err(Failure::failed(format!(
+                    "{} is not deployed, because {needed} failed or was declined",
+                    named.name
+                ))),
+                None => one(run, &manager, read).await,
             };
             if !went_well.inspect_err(|failure| failure.print(&run.common.printer())).unwrap_or_default() {
                 failed.push(&named.name);
             }
         }
-        (!failed.is_empty()).then_some(exit::FAILED)
+        failed.is_empty()
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -68,26 +68,21 @@ impl Stacks {
     }
 
     fn manager(&self, run: &Run<'_>, observation: &Observation) -> Option<Manager> {
-        if self.0.is_empty() {
-            return None;
-        }
-        manager::of(run, observation)
+        manager::of(run, observation).filter(|_| !self.is_empty())
     }
 }
 
-async fn prepare(
+async fn prepare<'a>(
     run: &Run<'_>,
     manager: &Manager,
-    project: &Project,
-    wanted: &Stack,
-) -> Result<Prepared, Failure> {
+    read: &'a (Project, Stack),
+) -> Result<Prepared<'a>, Failure> {
     let options = Options { prune: true, ..Options::default() };
-    let observed = manager.observe().await.map_err(|error| super::refused(&error))?;
-    Prepared::make(run, manager, &observed, project, wanted, Resolve::Always, &options).await
+    let observed = manager.observe().await?;
+    Prepared::make(run, manager, &observed, read, Resolve::Always, &options).await
 }
 
-async fn one(run: &Run<'_>, manager: &Manager, project: &Project, wanted: &Stack) -> Result<bool, Failure> {
-    let prepared = prepare(run, manager, project, wanted).await?;
-    carry_out(run, manager, wanted, &prepared, How { sends_logins: true, detach: false, limit: START_LIMIT })
-        .await
+async fn one(run: &Run<'_>, manager: &Manager, read: &(Project, Stack)) -> Result<bool, Failure> {
+    let how = DeployMode { sends_logins: true, detach: false, limit: START_LIMIT };
+    carry_out(run, manager, &prepare(run, manager, read).await?, how).await
 }

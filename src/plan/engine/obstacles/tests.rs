@@ -4,9 +4,8 @@ use super::*;
 use crate::cluster::world::World;
 use crate::facts::engine::setup::{Setup, Snap};
 use crate::inventory::model::{EngineSource, Role};
-use crate::plan::Plan;
-use crate::plan::make;
 use crate::plan::tests::{on_bare_hosts, on_settled_hosts, titles};
+use crate::plan::{Plan, make};
 use crate::resource::{Key, Observed};
 
 fn command(program: &str, exists: bool, hosts: &[&str]) -> Command {

@@ -2,119 +2,91 @@
 
 use std::collections::BTreeSet;
 
-use crate::cluster::membership::{NodeStanding, is_ready};
+use super::{LOOK_AND_REPEAT, SwarmUndo, Undone};
+use crate::cluster::Finding;
+use crate::cluster::membership::{NodeStanding, is_ready, role};
 use crate::cluster::quorum::{Managers, Shift};
 use crate::inventory::model::{NodeName, Role};
-use crate::plan::swarm::undo::Undo;
-use crate::plan::swarm::{SwarmAction, SwarmReceipt, refusal};
+use crate::plan::swarm::{SwarmAction, SwarmReceipt};
 
-impl Undo {
-    /// Gives a member its old role again.
-    pub(super) fn role(&mut self, node: &NodeName, node_id: &str, before: Role) -> Vec<SwarmAction> {
-        let node_id = node_id.to_owned();
-        let standing = self.membership.standing(node).clone();
-        let NodeStanding::Member { node_id: own, role, .. } = standing else {
-            return Vec::new();
+impl SwarmUndo<'_> {
+    /// Gives a member its `old` role again, unless the receipt says that the step changed nothing.
+    pub(crate) fn role(
+        &mut self,
+        node: &NodeName,
+        id: &str,
+        old: Role,
+        receipt: Option<&SwarmReceipt>,
+    ) -> Undone {
+        let has_changed = !matches!(receipt, Some(SwarmReceipt::Role { before, .. }) if *before != old);
+        let Some(record) = self.membership.record(node).filter(|_| has_changed) else {
+            return Ok(Vec::new());
         };
-        if own != node_id {
+        if record.id != id {
             let message = format!("{node} has joined again since the run changed its role");
-            self.warn(node, message, "its role stays as it is".to_owned());
-            return Vec::new();
+            return Err(Finding::warning_of(node, message, "its role stays as it is"));
         }
-        if role == before || self.leaving.contains(node) {
-            return Vec::new();
-        }
-        let records = self.membership.records();
-        let Some(record) = records.into_iter().find(|record| record.id == node_id).cloned() else {
-            return Vec::new();
-        };
-        let (what, shift, action) = match before {
-            Role::Manager if !is_ready(&record) => {
+        let node_id = id.to_owned();
+        match old {
+            _ if role(record) == old || self.leaving.contains(node) => Ok(Vec::new()),
+            Role::Manager if !is_ready(record) => {
                 let message = format!("{node} is not ready, so it is not promoted");
-                self.problem(node, message, format!("look for the cause with `docker info` on {node}"));
-                return Vec::new();
+                Err(Finding::of(node, message, format!("look for the cause with `docker info` on {node}")))
             }
-            Role::Manager => ("promote", Shift::Gain, SwarmAction::Promote { node_id }),
-            Role::Worker if self.membership.answers(&record) => {
-                ("demote", Shift::Demote, SwarmAction::Demote { node_id })
+            Role::Manager => {
+                self.managers.shift(Shift::Gain, "promote", node)?;
+                Ok(vec![SwarmAction::Promote { node_id }])
             }
-            Role::Worker => ("demote", Shift::Forget, SwarmAction::Demote { node_id }),
-        };
-        match self.managers.after(shift) {
-            Some(after) => {
-                self.managers = after;
-                vec![action]
-            }
-            None => {
-                self.problems.push(refusal::no_quorum(node, what, self.managers));
-                Vec::new()
+            Role::Worker => {
+                self.managers.shift(Shift::loss(self.membership.answers(record)), "demote", node)?;
+                Ok(vec![SwarmAction::Demote { node_id }])
             }
         }
     }
 
     /// Lets a node join again that left because of an undo.
-    pub(super) fn come_back(
+    pub(crate) fn come_back(
         &mut self,
         node: &NodeName,
         done: &SwarmAction,
         receipt: Option<&SwarmReceipt>,
-    ) -> Vec<SwarmAction> {
-        let Some(SwarmReceipt::Left { role, advertise, labels, availability }) = receipt else {
-            return Vec::new();
+    ) -> Undone {
+        let is_outside = |standing: &NodeStanding| *standing == NodeStanding::Outside;
+        let receipt = receipt.filter(|_| is_outside(self.membership.standing(node)));
+        let Some(&SwarmReceipt::Left { role, advertise, ref labels, ref availability }) = receipt else {
+            return Ok(Vec::new());
         };
-        if *self.membership.standing(node) != NodeStanding::Outside {
-            return Vec::new();
-        }
-        let Some(advertise) = *advertise else {
-            let message = format!(
-                "the address that {node} advertised is not recorded, so the node does not join again"
-            );
-            self.problem(node, message, "run `skep up`, which chooses an address".to_owned());
-            return Vec::new();
+        let Some(advertise) = advertise else {
+            let message =
+                format!("the address that {node} advertised is not recorded, so it does not join again");
+            return Err(Finding::of(node, message, "run `skep up`, which chooses an address"));
         };
-        let known = |standing: &NodeStanding| *standing == NodeStanding::Outside;
-        if !self.is_there && !self.membership.standings.values().all(known) {
-            let message = "the swarm is not made again: some nodes may still be in a swarm".to_owned();
-            self.problem(node, message, "look at `skep status`, then run the undo again".to_owned());
-            return Vec::new();
-        }
-        let action = match done {
-            SwarmAction::Dissolve { name, address_pool, subnet_size, task_history, .. } if !self.is_there => {
-                self.is_there = true;
-                self.managers = Managers { total: 1, reachable: 1 };
-                SwarmAction::Init {
-                    advertise,
-                    name: name.clone(),
-                    address_pool: address_pool.clone(),
-                    subnet_size: *subnet_size,
-                    task_history: *task_history,
+        let action = match done.clone() {
+            _ if self.is_there => {
+                if role == Role::Manager {
+                    self.managers.shift(Shift::Gain, "add the manager", node)?;
                 }
+                SwarmAction::Join { role, advertise }
             }
-            _ if !self.is_there => {
-                let message = format!("{node} does not join again: no manager of a swarm answers");
-                self.problem(node, message, "look at `skep status`, then run the undo again".to_owned());
-                return Vec::new();
+            _ if !self.membership.standings.values().all(is_outside) => {
+                let message = "the swarm is not made again: some nodes may still be in a swarm";
+                return Err(Finding::of(node, message, LOOK_AND_REPEAT));
+            }
+            SwarmAction::Dissolve { name, address_pool, subnet_size, task_history, .. } => {
+                (self.is_there, self.managers) = (true, Managers { total: 1, reachable: 1 });
+                SwarmAction::Init { advertise, name, address_pool, subnet_size, task_history }
             }
             _ => {
-                if *role == Role::Manager {
-                    let Some(after) = self.managers.after(Shift::Gain) else {
-                        self.problems.push(refusal::no_quorum(node, "add the manager", self.managers));
-                        return Vec::new();
-                    };
-                    self.managers = after;
-                }
-                SwarmAction::Join { role: *role, advertise }
+                let message = format!("{node} does not join again: no manager of a swarm answers");
+                return Err(Finding::of(node, message, LOOK_AND_REPEAT));
             }
         };
         if availability != "active" && availability != "drain" {
             let message = format!("{node} had the availability {availability}, and joins again as active");
-            self.warn(
-                node,
-                message,
-                format!("run `docker node update --availability {availability}` to restore it"),
-            );
+            let help = format!("run `docker node update --availability {availability}` to restore it");
+            self.findings.push(Finding::warning_of(node, message, help));
         }
         let label = || SwarmAction::Label { node_id: None, labels: labels.clone(), remove: BTreeSet::new() };
-        [action].into_iter().chain((!labels.is_empty()).then(label)).collect()
+        Ok([action].into_iter().chain((!labels.is_empty()).then(label)).collect())
     }
 }

@@ -1,0 +1,54 @@
+//! Which steps of other nodes are not tried after a step has failed.
+
+use crate::host::Fault;
+use crate::plan::Exclusion::{self, ControllerHook, Managers, Restart, Swarm};
+use crate::plan::swarm::SwarmAction::{Drain, Init, Undrain};
+use crate::plan::{Action, Step};
+use crate::resource::{Change, Effect, boot};
+
+/// The sorts of steps that are no longer done on any node after this one has failed, each with the reason.
+pub(super) fn held_back_by(Step { node, action }: &Step) -> Vec<(Exclusion, Fault)> {
+    let culprit = if matches!(action, Action::Local(_)) { "the hook" } else { &node.0 };
+    let help = format!("repair {culprit} first, then run the same command again");
+    let mut held = Vec::new();
+    let mut hold = |sorts: &[Exclusion], cause: String| {
+        held.extend(sorts.iter().map(|sort| (*sort, Fault::new("not tried", &cause).help(&help))));
+    };
+    if action.exclusion() == Restart {
+        // The swarm may lack this node now. Until that is known, no node joins, leaves or makes a swarm.
+        hold(&[Managers, Swarm], format!("{node} is not back in the swarm"));
+    }
+    let keeps_running = |why: &str| format!("{node} {why}, so this node keeps running");
+    match action {
+        Action::Change(Change::Reboot(_)) => {
+            hold(&[Restart], keeps_running("did not come back from its reboot"))
+        }
+        // The node is back, but the reboot did not help. It would not help the next node either.
+        Action::Change(Change::Boot(boot::Change::Check { .. })) => {
+            hold(&[Restart], format!("the reboot of {node} did not help, so this node keeps running"))
+        }
+        Action::Change(change) if engine_comes_back(change) => {
+            hold(&[Restart], keeps_running("did not come back from its restart"))
+        }
+        Action::Swarm(Init { .. }) => hold(&[Managers, Swarm], format!("{node} did not make the swarm")),
+        Action::Swarm(Drain { .. }) => hold(&[Restart], keeps_running("could not be drained")),
+        Action::Swarm(Undrain { .. }) => hold(&[Restart], keeps_running("did not come back into the swarm")),
+        Action::Swarm(_) if action.exclusion() == Managers => {
+            hold(&[Managers], format!("the change of {node}'s role failed, so the managers stay as they are"))
+        }
+        Action::Volumes(_) => {
+            hold(&[Restart], format!("{node}'s volumes could not be changed, so this node keeps its own"))
+        }
+        Action::Local(hook) => {
+            hold(&[ControllerHook], format!("the hook {} on this computer failed", hook.id.name))
+        }
+        _ => {}
+    }
+    held
+}
+
+/// Whether a change interrupts the engine, and the engine runs again afterwards. It does not if an undo removes it.
+pub(super) fn engine_comes_back(change: &Change) -> bool {
+    let only_removes = matches!(change, Change::Packages(packages) if packages.install.is_empty());
+    change.describe().effect == Effect::RestartsEngine && !only_removes
+}

@@ -1,0 +1,78 @@
+//! Takes members out of the swarm.
+
+use super::{Attempt, StepError};
+use crate::cluster::membership::{is_manager, kept, role};
+use crate::engine::{Engine, Error, Local};
+use crate::facts::{SwarmNode, SwarmState};
+use crate::host::Fault;
+use crate::inventory::model::Role;
+use crate::plan::swarm::SwarmReceipt;
+use crate::words::count;
+
+impl Attempt<'_> {
+    /// Drains a member, demotes it, lets it leave and removes its record. Each part may be done already, because a run
+    /// may have been killed after it.
+    pub(super) async fn leave(self, node_id: &str) -> Result<Option<SwarmReceipt>, StepError> {
+        // This node is leaving, so it is no longer asked as a manager.
+        self.swarm.demoted.lock().await.insert(self.node.clone());
+        let manager = self.manager().await?;
+        let (record, local) = (manager.record(node_id).await?, self.own.local().await?);
+        if let Some(record) = &record {
+            retire(&manager, record).await?;
+        }
+        if local.node_id == node_id {
+            self.own.leave(false).await?;
+        }
+        manager.remove_node(node_id, local.node_id == node_id).await?;
+        Ok(record.map(|record| receipt(&record, &local)))
+    }
+
+    /// Removes a member that cannot be asked to leave.
+    pub(super) async fn remove(self, node_id: &str) -> Result<(), StepError> {
+        let manager = self.manager().await?;
+        self.managers_decide_without(&manager, node_id).await?;
+        let Some(record) = manager.record(node_id).await? else { return Ok(()) };
+        retire(&manager, &record).await?;
+        Ok(manager.remove_node(node_id, record.state != "down").await?)
+    }
+
+    /// Ends a swarm: its last member leaves. Fails if the swarm has other members or holds anything.
+    pub(super) async fn dissolve(self, swarm: &str) -> Result<Option<SwarmReceipt>, StepError> {
+        let local = self.own.local().await?;
+        if local.state == SwarmState::Inactive {
+            return Ok(None);
+        }
+        let (nodes, holdings) = (self.own.nodes().await?, self.own.holdings().await?);
+        if local.cluster != swarm {
+            let cause = format!("{} is now in another swarm, {}", self.node, local.cluster);
+            return Err(Fault::new("swarm", cause).into());
+        }
+        // The plan saw no other members and nothing that could be lost, but that may be minutes ago.
+        let others = nodes.iter().filter(|record| record.id != local.node_id).count();
+        if others > 0 || !holdings.is_empty() {
+            let what = if others > 0 { count(others, "other member") } else { holdings.to_string() };
+            let fault = Fault::new("swarm", format!("it now has {what}, so skep does not end it"));
+            return Err(fault.help("look at `skep status`, then run the undo again").into());
+        }
+        self.own.leave(true).await?;
+        *self.swarm.ours.lock().await = None;
+        Ok(nodes.iter().find(|record| record.id == local.node_id).map(|record| receipt(record, &local)))
+    }
+}
+
+/// Takes its tasks and its vote from a member.
+async fn retire(manager: &Engine, record: &SwarmNode) -> Result<(), Error> {
+    if record.state != "down" {
+        manager.take_work_off(&record.id).await?;
+    }
+    if is_manager(record) {
+        manager.set_role(&record.id, Role::Worker).await?;
+    }
+    Ok(())
+}
+
+fn receipt(record: &SwarmNode, local: &Local) -> SwarmReceipt {
+    let (labels, availability) = kept(record);
+    let advertise = [&local.addr, &record.addr].into_iter().find_map(|addr| addr.parse().ok());
+    SwarmReceipt::Left { role: role(record), advertise, labels, availability }
+}

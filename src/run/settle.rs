@@ -1,0 +1,115 @@
+//! Reads the hosts again and again, until their swarm has a leader or has settled.
+
+use std::time::{Duration, Instant};
+
+use tokio::time::sleep;
+
+use crate::apply::any_failed;
+use crate::cluster::health::Health;
+use crate::cluster::quorum::quorum;
+use crate::cluster::{Finding, View, membership, waits};
+use crate::event::Event;
+use crate::plan::{self, Plan};
+use crate::rules::nfs;
+use crate::run::joined;
+use crate::run::workflow::Workflow;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// What is not as planned.
+pub(super) struct Differences {
+    /// Problems that waiting does not fix.
+    pub(super) lasting: Vec<Finding>,
+    /// Problems that may pass while the swarm settles.
+    pub(super) passing: Vec<Finding>,
+}
+
+impl Workflow<'_> {
+    /// Waits until a manager answers for the swarm.
+    pub(super) async fn await_leader(&mut self) {
+        self.look_until(waits::START, SECOND, |flow| flow.view().manager().is_some()).await;
+    }
+
+    /// Waits while a manager still leads a swarm that may have no quorum. It notices after a while that others are lost,
+    /// and until then answers as if they were there.
+    pub(super) async fn await_certainty(&mut self) {
+        let is_certain = |view: &View<'_>| {
+            let answer = membership::managers(view).into_iter().filter(|name| view.hosts.contains_key(name));
+            let managers = Health::of(view).managers;
+            view.manager().is_none() || (managers.decide() && answer.count() >= quorum(managers.total))
+        };
+        self.look_until(waits::NOTICE, 2 * SECOND, |flow| is_certain(&flow.view())).await;
+    }
+
+    /// Makes the plan of `up`. If there are problems while the swarm has not settled, for example after a run that was
+    /// killed, this waits for a while.
+    pub(super) async fn plan_at_rest(&mut self) -> Plan {
+        let (mut plan, mut is_first) = (Plan::default(), true);
+        let is_at_rest = |flow: &Self| {
+            let view = flow.view();
+            plan = plan::make(&view);
+            let (membership, nodes) = (view.membership(), view.membership().unsettled_nodes());
+            // While a role is changing, it looks like a role whose change has failed.
+            let is_fine = plan.problems.is_empty() && plan.refusals.is_empty() && !membership.is_unsettled();
+            if is_fine
+                || nodes.is_empty()
+                || membership.lost_state(&view).is_some()
+                || flow.run.stop.is_asked()
+            {
+                return true;
+            }
+            for node in nodes.into_iter().filter(|_| is_first) {
+                (flow.run.sink)(Event::Retrying { node, cause: "its swarm has not settled yet".to_owned() });
+            }
+            is_first = false;
+            false
+        };
+        self.look_until(waits::HEARTBEATS, SECOND, is_at_rest).await;
+        plan
+    }
+
+    async fn look_until(&mut self, limit: Duration, pause: Duration, mut is_over: impl FnMut(&Self) -> bool) {
+        let deadline = Instant::now() + limit;
+        while !is_over(self) && !self.run.stop.is_asked() && Instant::now() < deadline {
+            sleep(pause).await;
+            self.look_again().await;
+        }
+    }
+
+    /// Reads the state again after changes, until the swarm has settled. Notes what is still not as planned.
+    pub(super) async fn verify(&mut self, differences: impl Fn(&Self) -> Differences) {
+        if self.run.stop.is_asked() {
+            return;
+        }
+        let Differences { lasting, mut passing } = self.settled_differences(differences).await;
+        passing.extend(joined::findings(&self.run, &mut self.observation).await);
+        for (node, host) in self.view().seen().filter(|(node, _)| self.run.choices.includes(&node.name)) {
+            passing.extend(plan::shares::judge(self.run.inventory, node, host, nfs::stale_mounts));
+        }
+        // The plan has already shown what cannot be done, and the summary will show which nodes failed.
+        if (!any_failed(&self.accounts) && lasting.is_empty()) || !passing.is_empty() {
+            (self.run.sink)(Event::Verified { findings: passing.clone() });
+        }
+        self.findings = [lasting, passing].concat();
+    }
+
+    async fn settled_differences(&mut self, differences: impl Fn(&Self) -> Differences) -> Differences {
+        let changed = !self.accounts.is_empty();
+        let deadline = Instant::now() + if changed { waits::NOTICE } else { waits::HEARTBEATS };
+        let (mut pause, mut look_again) = (SECOND / 4, changed);
+        loop {
+            if look_again {
+                self.look_again().await;
+            }
+            let (differences, view) = (differences(self), self.view());
+            // Managers need a while to notice hosts that have just booted, even if this run did not reboot them.
+            let may_change = changed || !view.membership().unsettled_nodes().is_empty();
+            look_again = may_change && view.membership().lost_state(&view).is_none();
+            if differences.passing.is_empty() || !look_again || Instant::now() + pause > deadline {
+                return differences;
+            }
+            sleep(pause).await;
+            pause = (pause * 2).min(4 * SECOND);
+        }
+    }
+}
