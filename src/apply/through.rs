@@ -59,7 +59,6 @@ impl Executor<'_> {
 }
 
 /// Why a step failed.
-
 pub(super) enum StepError {
     /// An engine did not do what the step asked for its node.
     Engine(engine::Error),

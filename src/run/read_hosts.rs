@@ -145,10 +145,7 @@ impl<'a> Run<'a> {
     pub(crate) async fn look_again_within(&self, observation: &mut Observation, limit: Duration) {
         let surveys = observation.sessions.iter().map(|(name, session)| async move {
             let host = tokio::time::timeout(limit, self.survey_again(name, session)).await;
-            (
-                name.clone(),
-                host.unwrap_or_else(|_| Err(Unobserved::Away(Fault::new(name, "it does not answer")))),
-            )
+            (name.clone(), host.unwrap_or(Err(Unobserved::Away(Fault::new(name, "it does not answer")))))
         });
         let seen = join_all(surveys).await;
         take_up(observation, seen);
