@@ -131,7 +131,7 @@ impl Body {
 }
 
 /// Who holds a host's run lock, and what for.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct LockOwner {
     /// User on the controller.
     pub who: String,

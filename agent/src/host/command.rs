@@ -46,11 +46,11 @@ impl CommandOutput {
 
     /// What the program printed last: the end of its errors, else of its output, else its exit code.
     pub fn last_words(&self) -> String {
-        [&self.stderr, &self.stdout]
-            .into_iter()
-            .map(|text| text.trim())
-            .find(|text| !text.is_empty())
-            .map_or_else(|| format!("exit code {}", self.status), last_lines)
+        self.end().unwrap_or_else(|| format!("exit code {}", self.status))
+    }
+
+    fn end(&self) -> Option<String> {
+        [self.stderr.trim(), self.stdout.trim()].into_iter().find(|text| !text.is_empty()).map(last_lines)
     }
 
     /// Returns standard output if the exit code is 0.
@@ -63,7 +63,7 @@ impl CommandOutput {
 }
 
 /// The last few lines of a text, because the cause of a failure is at its end.
-fn last_lines(text: &str) -> String {
+pub(crate) fn last_lines(text: &str) -> String {
     const KEPT: usize = 8;
     let lines: Vec<&str> = text.lines().collect();
     lines[lines.len().saturating_sub(KEPT)..].join("\n")
@@ -74,8 +74,8 @@ fn last_lines(text: &str) -> String {
 #[derive(Debug)]
 pub struct Command<'h> {
     host: &'h Host,
-    program: String,
-    args: Vec<String>,
+    /// The program, then its arguments.
+    words: Vec<String>,
     env: Vec<(&'static str, String)>,
     limit: Duration,
     keep: usize,
@@ -83,20 +83,13 @@ pub struct Command<'h> {
 
 impl<'h> Command<'h> {
     pub(crate) fn new(host: &'h Host, program: &str) -> Self {
-        Self {
-            host,
-            program: program.to_owned(),
-            args: Vec::new(),
-            env: Vec::new(),
-            limit: LIMIT,
-            keep: usize::MAX,
-        }
+        Self { host, words: vec![program.to_owned()], env: Vec::new(), limit: LIMIT, keep: usize::MAX }
     }
 
     /// Adds arguments. Never secrets: every user of a host can read them.
     #[must_use]
     pub fn args<A: AsRef<str>>(mut self, args: impl IntoIterator<Item = A>) -> Self {
-        self.args.extend(args.into_iter().map(|arg| arg.as_ref().to_owned()));
+        self.words.extend(args.into_iter().map(|arg| arg.as_ref().to_owned()));
         self
     }
 
@@ -139,7 +132,7 @@ impl<'h> Command<'h> {
         let (sender, receiver) = mpsc::channel();
         pump(child.stdout.take(), Stream::Out, sender.clone());
         pump(child.stderr.take(), Stream::Err, sender);
-        let mut output = Output { keep: self.keep, ..Output::default() };
+        let mut output = Captured { keep: self.keep, ..Captured::default() };
         let deadline = Instant::now() + self.limit;
         let mut pause = FIRST_TICK;
         let status = loop {
@@ -151,7 +144,7 @@ impl<'h> Command<'h> {
                     end(group, &mut child);
                     return Err(self.overdue(&output));
                 }
-                Err(error) => return Err(Fault::new(self.line(), error)),
+                Err(error) => return Err(Fault::new(self.words.join(" "), error)),
             }
             if !open {
                 thread::sleep(pause);
@@ -165,12 +158,12 @@ impl<'h> Command<'h> {
     }
 
     fn spawn(&self) -> Result<Child, Fault> {
-        let path = self.host.program(&self.program).ok_or_else(|| {
-            Fault::new(&self.program, "there is no such program on the host")
+        let path = self.host.program(&self.words[0]).ok_or_else(|| {
+            Fault::new(&self.words[0], "there is no such program on the host")
                 .help("run `skep plan`: it shows which packages are missing")
         })?;
         std::process::Command::new(path)
-            .args(&self.args)
+            .args(&self.words[1..])
             .env("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
             .env("LC_ALL", "C")
             .env_remove("LANGUAGE")
@@ -180,25 +173,13 @@ impl<'h> Command<'h> {
             .stderr(Stdio::piped())
             .process_group(0)
             .spawn()
-            .map_err(|error| Fault::new(self.line(), error))
+            .map_err(|error| Fault::new(self.words.join(" "), error))
     }
 
-    fn overdue(&self, output: &Output) -> Fault {
-        let said = output.clone().with(ExitStatus::default());
-        let words = [said.stderr.trim(), said.stdout.trim()]
-            .into_iter()
-            .find(|text| !text.is_empty())
-            .map(last_lines);
+    fn overdue(&self, output: &Captured) -> Fault {
+        let words = output.with(ExitStatus::default()).end();
         let said = words.map(|words| format!("; last output: {words}")).unwrap_or_default();
-        Fault::new(self.line(), format!("did not end within {} s{said}", self.limit.as_secs()))
-    }
-
-    /// The command line, for messages.
-    fn line(&self) -> String {
-        std::iter::once(self.program.as_str())
-            .chain(self.args.iter().map(String::as_str))
-            .collect::<Vec<_>>()
-            .join(" ")
+        Fault::new(self.words.join(" "), format!("did not end within {} s{said}", self.limit.as_secs()))
     }
 }
 
@@ -236,8 +217,8 @@ fn end(group: Pid, child: &mut Child) {
     }
 }
 
-#[derive(Debug, Default, Clone)]
-struct Output {
+#[derive(Default)]
+struct Captured {
     out: Vec<u8>,
     err: Vec<u8>,
     /// How many bytes of `out` were passed on as lines.
@@ -246,7 +227,7 @@ struct Output {
     keep: usize,
 }
 
-impl Output {
+impl Captured {
     /// Takes the output that has arrived. Waits at most `patience` for more. Returns false once both streams have
     /// ended.
     fn take(
@@ -291,7 +272,7 @@ impl Output {
         }
     }
 
-    fn with(self, status: ExitStatus) -> CommandOutput {
+    fn with(&self, status: ExitStatus) -> CommandOutput {
         CommandOutput {
             status: status.code().unwrap_or_else(|| 128 + status.signal().unwrap_or_default()),
             stdout: String::from_utf8_lossy(&self.out).into_owned(),

@@ -150,13 +150,8 @@ pub(crate) fn record(host: &Host) -> Result<impl Read, Fault> {
 
 /// Whether dpkg has changes that are not yet in its main record. It writes each change into a numbered file first.
 fn has_updates(host: &Host) -> Result<bool, Fault> {
-    let directory = "/var/lib/dpkg/updates";
-    if host.metadata(directory)?.is_none() {
-        return Ok(false);
-    }
-    let entries = std::fs::read_dir(host.path(directory)).map_err(|error| Fault::new(directory, error))?;
-    let is_number = |name: &str| !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_digit());
-    Ok(entries.flatten().any(|entry| is_number(&entry.file_name().to_string_lossy())))
+    let is_number = |name: &String| name.bytes().all(|byte| byte.is_ascii_digit());
+    Ok(host.names("/var/lib/dpkg/updates")?.iter().any(is_number))
 }
 
 #[cfg(test)]

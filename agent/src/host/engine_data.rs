@@ -44,12 +44,14 @@ fn filled(host: &Host, roots: &[PathBuf]) -> Vec<PathBuf> {
 
 /// The data directories of an engine with `userns-remap`: folders below `root`, named by user and group ID.
 fn remapped(host: &Host, root: &Path) -> Vec<PathBuf> {
+    let names = host.names(&root.to_string_lossy()).unwrap_or_default();
+    names.iter().filter(|name| is_remapped(name)).map(|name| root.join(name)).collect()
+}
+
+/// Whether a folder is named by a user ID and a group ID.
+pub(crate) fn is_remapped(name: &str) -> bool {
     let is_id = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
-    let is_remapped =
-        |name: &String| name.split_once('.').is_some_and(|(user, group)| is_id(user) && is_id(group));
-    let entries = fs::read_dir(host.path(root)).into_iter().flatten().flatten();
-    let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
-    names.filter(is_remapped).map(|name| root.join(name)).collect()
+    name.split_once('.').is_some_and(|(user, group)| is_id(user) && is_id(group))
 }
 
 /// Whether a folder has entries. A folder that cannot be read may have some, so it counts.

@@ -41,6 +41,15 @@ impl Host {
         found(fs::read_to_string(self.path(&path)), &path)
     }
 
+    /// The sorted names of what is in a folder. Empty if there is no such folder.
+    pub(crate) fn names(&self, folder: &str) -> Result<Vec<String>, Fault> {
+        let entries = found(fs::read_dir(self.path(folder)), &folder)?.into_iter().flatten().flatten();
+        let mut names: Vec<_> =
+            entries.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
+        names.sort();
+        Ok(names)
+    }
+
     /// Writes the file at `path`. At any moment, even after a power failure, either the whole old file or the whole new
     /// one is there. Missing parent directories are created (0755).
     ///
@@ -81,6 +90,12 @@ impl Host {
     pub fn write_system_file(&self, path: impl AsRef<Path>, text: &str) -> Result<(), Fault> {
         let (uid, gid) = self.owner()?;
         self.write_atomically(path, text.as_bytes(), 0o644, uid, gid)
+    }
+
+    /// Writes a file that only root can read.
+    pub(crate) fn write_private(&self, path: &Path, bytes: &[u8]) -> Result<(), Fault> {
+        let (uid, gid) = self.owner()?;
+        self.write_atomically(path, bytes, 0o600, uid, gid)
     }
 
     /// Removes the file at `path`. Does nothing if there is none.

@@ -1,7 +1,7 @@
 //! The host that the agent runs on: its files and its programs.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 pub(crate) mod cgroups;
@@ -23,6 +23,7 @@ pub(crate) mod systemd;
 #[cfg(test)]
 pub(crate) mod tests;
 
+pub(crate) use command::last_lines;
 pub use command::{Command, CommandOutput};
 pub use fault::Fault;
 pub(crate) use files::kind_of;
@@ -115,9 +116,24 @@ pub(crate) fn text(host: &Host, path: &str) -> String {
 
 /// The files of a folder, in the order of their names.
 pub(crate) fn files_in(host: &Host, folder: &str) -> Vec<String> {
-    let entries = std::fs::read_dir(host.path(folder)).into_iter().flatten().flatten();
-    let mut files: Vec<_> =
-        entries.map(|entry| format!("{folder}/{}", entry.file_name().to_string_lossy())).collect();
-    files.sort();
-    files
+    host.names(folder).unwrap_or_default().iter().map(|name| format!("{folder}/{name}")).collect()
+}
+
+/// Does `work` for all items at the same time. Returns the results in the order of the items.
+pub(crate) fn at_once<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = items.iter().map(|item| scope.spawn(|| work(item))).collect();
+        threads.into_iter().map(|thread| thread.join().expect("no thread panics")).collect()
+    })
+}
+
+/// Locks a mutex, also if a thread has panicked with it.
+pub fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The bytes in hexadecimal, in lower case.
+pub fn hex(bytes: &[u8]) -> String {
+    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
+    digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect()
 }

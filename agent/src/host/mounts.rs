@@ -65,22 +65,12 @@ fn row(line: &str) -> Option<Row> {
 /// Replaces octal escapes. The kernel writes blanks, tabs, line ends, backslashes and `#` that way, and so does
 /// fstab(5).
 pub(crate) fn unescape(text: &str) -> String {
-    let bytes = text.as_bytes();
-    let mut plain = Vec::with_capacity(bytes.len());
-    let mut place = 0;
-    while place < bytes.len() {
-        let escape = bytes.get(place..place + 4).filter(|escape| escape[0] == b'\\');
-        let value = escape.and_then(|escape| std::str::from_utf8(&escape[1..]).ok());
-        match value.and_then(|digits| u8::from_str_radix(digits, 8).ok()) {
-            Some(byte) => {
-                plain.push(byte);
-                place += 4;
-            }
-            None => {
-                plain.push(bytes[place]);
-                place += 1;
-            }
-        }
+    let (mut rest, mut plain) = (text.as_bytes(), Vec::with_capacity(text.len()));
+    while let [first, after @ ..] = rest {
+        let digits = after.get(..3).filter(|_| *first == b'\\');
+        let escaped = digits.and_then(|digits| u8::from_str_radix(str::from_utf8(digits).ok()?, 8).ok());
+        plain.push(escaped.unwrap_or(*first));
+        rest = if escaped.is_some() { &after[3..] } else { after };
     }
     String::from_utf8_lossy(&plain).into_owned()
 }

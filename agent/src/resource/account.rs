@@ -70,10 +70,8 @@ impl Kind for Account {
     fn diff(desired: &Desired, observed: &Observed) -> Result<Option<Change>, Problem> {
         let Observed { known, sudo, keys, has_sudo } = *observed;
         if !sudo && !has_sudo {
-            return Err(Problem {
-                message: format!("sudo is not installed, so {} could not become root", desired.name),
-                help: "run `apt-get install sudo` on the host".to_owned(),
-            });
+            let message = format!("sudo is not installed, so {} could not become root", desired.name);
+            return Err(Problem::new(message, "run `apt-get install sudo` on the host"));
         }
         let change = Change { account: desired.clone(), make: !known, sudo: !sudo, keys: !keys };
         Ok((change.make || change.sudo || change.keys).then_some(change))
@@ -94,10 +92,6 @@ impl Kind for Account {
             copy_keys(keys_of, name, host)?;
         }
         Ok(change.clone())
-    }
-
-    fn undo(_: &Change) -> Option<Change> {
-        None
     }
 
     fn key_of(change: &Change) -> Option<Desired> {
@@ -204,9 +198,10 @@ fn make(name: &str, host: &Host) -> Result<(), Fault> {
     }
     args.extend(["--", name]);
     let what = format!("user {name}");
-    host.run("useradd", &args)?.expect_success(&what).map(drop).map_err(|fault| {
-        fault.help(format!("run `useradd --create-home {name}` on the host to see what it says"))
-    })
+    host.run("useradd", &args)?
+        .expect_success(&what)
+        .map(drop)
+        .map_err(|fault| fault.help(format!("run `useradd --create-home {name}` on the host for details")))
 }
 
 fn copy_keys(from: &str, to: &str, host: &Host) -> Result<(), Fault> {

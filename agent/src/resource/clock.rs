@@ -16,7 +16,7 @@ use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 /// Joins and TLS only fail at much larger ones.
 const OFF_MS: i64 = 30_000;
 
-/// The host's clock.
+/// The host's clock. It has no undo, because the former time was wrong.
 #[derive(Debug)]
 pub enum Clock {}
 
@@ -86,11 +86,6 @@ impl Kind for Clock {
                 .map_err(fault)?;
         }
         Ok(change.clone())
-    }
-
-    /// The former time was wrong, so there is nothing to restore.
-    fn undo(_: &Change) -> Option<Change> {
-        None
     }
 
     fn key_of(_: &Change) -> Option<()> {

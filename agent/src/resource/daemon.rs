@@ -67,7 +67,7 @@ impl Observed {
     /// # Errors
     /// Fails if the file is not a JSON object, and names the line and column.
     pub fn options(&self) -> Result<Map<String, Value>, Problem> {
-        merge::parse(self.text.as_deref().unwrap_or_default()).map_err(|error| unreadable(&error))
+        options(&self.text)
     }
 }
 
@@ -90,15 +90,9 @@ impl Kind for Daemon {
     fn diff(desired: &Desired, observed: &Observed) -> Result<Option<Change>, Problem> {
         let before = observed.text.clone();
         let after = merge::merge(before.as_deref(), &desired.options).map_err(|error| unreadable(&error))?;
-        check(after.as_deref().unwrap_or_default(), &desired.options)?;
+        check(&options(&after)?, &desired.options)?;
         let relocation = match &desired.data {
-            Some(data) => {
-                let options = |text: &Option<String>| merge::parse(text.as_deref().unwrap_or_default());
-                let (before, after) = (options(&before), options(&after));
-                let unreadable = |error: serde_json::Error| unreadable(&error);
-                let (before, after) = (before.map_err(unreadable)?, after.map_err(unreadable)?);
-                Relocation::between(&before, &after, data, desired.in_swarm)?
-            }
+            Some(data) => Relocation::between(&options(&before)?, &options(&after)?, data, desired.in_swarm)?,
             None => None,
         };
         let unknown_to_engine = observed.stale && !desired.options.is_empty();
@@ -160,13 +154,15 @@ impl Kind for Daemon {
     }
 
     fn describe(change: &Change) -> Description {
-        let title = match change.file() {
-            _ if change.relocation.is_some() => {
-                change.relocation.as_ref().map(relocation::describe).unwrap_or_default()
-            }
-            Some(file) => format!("{} {FILE}", file.verb()),
-            None if change.after.is_none() => "restart docker".to_owned(),
-            None => format!("restart docker, which runs without the options of {FILE}"),
+        let title = match (&change.relocation, change.file()) {
+            (Some(Relocation { from, to }), _) => format!(
+                "change {FILE} and move the engine's data from {} to {}",
+                from.display(),
+                to.display()
+            ),
+            (None, Some(file)) => format!("{} {FILE}", file.verb()),
+            (None, None) if change.after.is_none() => "restart docker".to_owned(),
+            (None, None) => format!("restart docker, which runs without the options of {FILE}"),
         };
         let effect = Effect::restart_if(change.restart);
         Description { title, text: change.file(), effect }
@@ -184,6 +180,10 @@ impl Change {
     }
 }
 
+fn options(text: &Option<String>) -> Result<Map<String, Value>, Problem> {
+    merge::parse(text.as_deref().unwrap_or_default()).map_err(|error| unreadable(&error))
+}
+
 fn unreadable(error: &serde_json::Error) -> Problem {
     let (line, column) = (error.line(), error.column());
     // The error's own text ends with the place, which the message names already.
@@ -198,9 +198,8 @@ fn unreadable(error: &serde_json::Error) -> Problem {
 }
 
 /// Fails if a swarm refuses one of the options, no matter where it is set.
-fn check(text: &str, asked: &Map<String, Value>) -> Result<(), Problem> {
-    let result = merge::parse(text).map_err(|error| unreadable(&error))?;
-    let Some(swarm::Refused { name, instead }) = swarm::refused(&result) else { return Ok(()) };
+fn check(result: &Map<String, Value>, asked: &Map<String, Value>) -> Result<(), Problem> {
+    let Some(swarm::Refused { name, instead }) = swarm::refused(result) else { return Ok(()) };
     let value = &result[name];
     let place = if asked.contains_key(name) { "`engine.options` in the inventory" } else { FILE };
     Err(Problem {

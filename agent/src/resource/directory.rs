@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+use super::text::in_the_way;
 use crate::host::{Fault, Host, kind_of};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 
@@ -113,10 +114,7 @@ impl Kind for Directory {
                 Some(before.attributes())
             }
             Observed::Other { what } => {
-                return Err(Problem {
-                    message: format!("{} should be a directory and is {what}", desired.path.display()),
-                    help: format!("look at it with `ls -l {}`, then move it away", desired.path.display()),
-                });
+                return Err(in_the_way(&desired.path, "a directory", what));
             }
         };
         Ok((before != Some(after)).then(|| Change { path: desired.path.clone(), before, after: Some(after) }))
@@ -131,11 +129,8 @@ impl Kind for Directory {
     }
 
     fn undo(receipt: &Change) -> Option<Change> {
-        (receipt.before != receipt.after).then(|| Change {
-            path: receipt.path.clone(),
-            before: receipt.after,
-            after: receipt.before,
-        })
+        let Change { path, before, after } = receipt.clone();
+        (before != after).then_some(Change { path, before: after, after: before })
     }
 
     fn key_of(change: &Change) -> Option<PathBuf> {

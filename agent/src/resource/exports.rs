@@ -28,12 +28,12 @@ pub struct Desired {
     /// Its whole text. If nothing is exported, the text is empty and the file is removed.
     pub text: String,
     /// The entries of the text.
-    pub entries: Vec<Entry>,
+    pub entries: Vec<ExportEntry>,
 }
 
 /// A directory exported to a client, with the options in the order they are written.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Entry {
+pub struct ExportEntry {
     /// The directory.
     pub path: PathBuf,
     /// Who may mount it: an address, a network, a host name, a pattern; `*` is everybody.
@@ -50,7 +50,7 @@ pub struct Located {
     /// The line, counted from 1.
     pub line: u64,
     /// The entry.
-    pub entry: Entry,
+    pub entry: ExportEntry,
 }
 
 /// The observed state.
@@ -59,7 +59,7 @@ pub struct Observed {
     /// The text of skep's file. None if the file does not exist.
     pub text: Option<String>,
     /// What is exported now, as `exportfs -s` lists it.
-    pub served: Vec<Entry>,
+    pub served: Vec<ExportEntry>,
     /// The entries of other files: `/etc/exports` and the rest of `/etc/exports.d`.
     pub other: Vec<Located>,
     /// Whether `exportfs` is installed.
@@ -74,7 +74,7 @@ pub struct Change {
     /// The change of the file. None if the file is right, but not exported.
     pub file: Option<TextChange>,
     /// What skep exports afterwards.
-    pub entries: Vec<Entry>,
+    pub entries: Vec<ExportEntry>,
 }
 
 impl Kind for Exports {
@@ -115,10 +115,7 @@ impl Kind for Exports {
             file.make(host)?;
         }
         progress(Progress::text("exporting"));
-        if let Err(fault) = export(change, host) {
-            restore(change, host);
-            return Err(fault);
-        }
+        export(change, host).inspect_err(|_| restore(change, host))?;
         Ok(change.clone())
     }
 
@@ -156,26 +153,24 @@ impl Kind for Exports {
 }
 
 /// The entries of a text. Flaws are ignored.
-fn written(text: &str) -> Vec<Entry> {
+fn written(text: &str) -> Vec<ExportEntry> {
     parse(text).entries.into_iter().map(|(_, entry)| entry).collect()
 }
 
 /// Checks that the text has exactly the wanted entries, and no flaws.
 fn check_text(desired: &Desired) -> Result<(), Problem> {
-    let problem = |cause: String| {
-        Problem {
-        message: format!("{} would be wrong: {cause}", desired.path.display()),
-        help: "check the paths, clients and options of `shares` in the inventory; `man exports` lists the options".to_owned(),
-    }
-    };
+    let help =
+        "check the paths, clients and options of `shares` in the inventory; `man exports` lists the options";
+    let problem =
+        |cause: String| Problem::new(format!("{} would be wrong: {cause}", desired.path.display()), help);
     let parsed = parse(&desired.text);
     if let Some(flaw) = parsed.flaws.first() {
         return Err(problem(flaw.to_string()));
     }
     if let Some(entry) = desired.entries.iter().find(|entry| !entry.is_writable()) {
-        return Err(problem(format!("exports(5) has no way to write `{}`", entry.path.display())));
+        return Err(problem(format!("exports(5) cannot express `{}`", entry.path.display())));
     }
-    let says: Vec<Entry> = parsed.entries.into_iter().map(|(_, entry)| entry).collect();
+    let says: Vec<ExportEntry> = parsed.entries.into_iter().map(|(_, entry)| entry).collect();
     match desired.entries.iter().find(|entry| !says.contains(entry)) {
         Some(entry) => Err(problem(format!("it lacks the entry `{entry}`"))),
         None if says.len() != desired.entries.len() => Err(problem("it has unwanted entries".to_owned())),
@@ -185,57 +180,40 @@ fn check_text(desired: &Desired) -> Result<(), Problem> {
 
 /// Fails if two entries have the same path and client, or if there are two NFSv4 roots. `exportfs` uses only the first
 /// of two such entries, and a server has only one NFSv4 root.
-pub fn check_others(entries: &[Entry], others: &[Located]) -> Result<(), Problem> {
+pub fn check_others(entries: &[ExportEntry], others: &[Located]) -> Result<(), Problem> {
     let at = |other: &Located| format!("{}:{}", other.file.display(), other.line);
     for entry in entries {
         let twin = |other: &&Located| {
             other.entry.path == entry.path && served::same_client(&other.entry.client, &entry.client)
         };
         if let Some(other) = others.iter().find(twin) {
-            return Err(Problem {
-                message: format!(
-                    "{} is exported to {} by {} already",
-                    entry.path.display(),
-                    entry.client,
-                    at(other)
-                ),
-                help: format!(
-                    "remove that entry from {}, or the share from the inventory",
-                    other.file.display()
-                ),
-            });
+            let (path, file) = (entry.path.display(), other.file.display());
+            let message = format!("{path} is exported to {} by {} already", entry.client, at(other));
+            let help = format!("remove that entry from {file}, or the share from the inventory");
+            return Err(Problem { message, help });
         }
     }
-    let is_root = |entry: &&Entry| options::is_nfs4_root(&options::effective(&entry.options));
+    let is_root = |entry: &&ExportEntry| options::is_nfs4_root(&options::effective(&entry.options));
     let Some(root) = entries.iter().find(is_root) else { return Ok(()) };
     let own = entries.iter().filter(is_root).find(|other| other.path != root.path);
     let theirs = others.iter().find(|other| is_root(&&other.entry) && other.entry.path != root.path);
     let other = own
         .map(|other| format!("{} is", other.path.display()))
         .or_else(|| theirs.map(|other| format!("{} ({}) is", other.entry.path.display(), at(other))));
-    other.map_or(Ok(()), |other| {
-        Err(Problem {
-            message: format!(
-                "{} should be the root of NFSv4 (`fsid=0`), but {other} too; a server has only one",
-                root.path.display()
-            ),
-            help: "remove `fsid=0` from all but one; clients then ask for the whole path".to_owned(),
-        })
-    })
+    let Some(other) = other else { return Ok(()) };
+    let root = root.path.display();
+    Err(Problem::new(
+        format!("{root} should be the root of NFSv4 (`fsid=0`), but {other} too; a server has only one"),
+        "remove `fsid=0` from all but one; clients then ask for the whole path",
+    ))
 }
 
 /// The files that `exportfs` reads, in its order.
 pub(crate) fn files(host: &Host) -> Vec<PathBuf> {
     let directory = "/etc/exports.d";
-    let mut files = vec![PathBuf::from("/etc/exports")];
-    if let Ok(entries) = std::fs::read_dir(host.path(directory)) {
-        let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
-        let mut names: Vec<_> =
-            names.filter(|name| name.ends_with(".exports") && !name.starts_with('.')).collect();
-        names.sort();
-        files.extend(names.into_iter().map(|name| PathBuf::from(directory).join(name)));
-    }
-    files
+    let names = host.names(directory).unwrap_or_default().into_iter();
+    let read = names.filter(|name| name.ends_with(".exports") && !name.starts_with('.'));
+    ["/etc/exports".into()].into_iter().chain(read.map(|name| PathBuf::from(directory).join(name))).collect()
 }
 
 /// The entries of all files except `own`. Flaws in these files are not skep's business.
@@ -252,22 +230,16 @@ fn others(own: &std::path::Path, host: &Host) -> Result<Vec<Located>, Fault> {
 }
 
 /// Checks the directories and host names first. `exportfs` reports neither missing directories nor unknown hosts.
-fn check_entries(entries: &[Entry], host: &Host) -> Result<(), Fault> {
-    for entry in entries {
-        if !host.path(&entry.path).is_dir() {
-            return Err(Fault::new(entry.path.display(), "should be exported, but is not a directory").help(
-                format!("make it with `mkdir -p {}`, or mount the disc that it is on", entry.path.display()),
-            ));
+fn check_entries(entries: &[ExportEntry], host: &Host) -> Result<(), Fault> {
+    for ExportEntry { path, client, .. } in entries {
+        let fault = |cause: &str, help: String| Err(Fault::new(path.display(), cause).help(help));
+        if !host.path(path).is_dir() {
+            let help = format!("make it with `mkdir -p {}`, or mount the disk that it is on", path.display());
+            return fault("should be exported, but is not a directory", help);
         }
-        if served::is_host_name(&entry.client) && served::addresses(host, &entry.client).is_empty() {
-            return Err(Fault::new(
-                entry.path.display(),
-                format!("its client {} has no address", entry.client),
-            )
-            .help(format!(
-                "see `getent ahosts {}` on the host, or name the client by its address",
-                entry.client
-            )));
+        if served::is_host_name(client) && served::addresses(host, client).is_empty() {
+            let help = format!("see `getent ahosts {client}` on the host, or name the client by its address");
+            return fault(&format!("its client {client} has no address"), help);
         }
     }
     Ok(())
@@ -288,7 +260,7 @@ fn export(change: &Change, host: &Host) -> Result<(), Fault> {
     let said = output.stderr.trim();
     let said = if said.is_empty() { String::new() } else { format!("; exportfs said: {said}") };
     Err(Fault::new(change.path.display(), format!("`{entry}` {instead}{said}"))
-        .help("what was exported before is exported again; see `exportfs -ra` and `exportfs -s` on the host"))
+        .help("the former exports are restored; see `exportfs -ra` and `exportfs -s` on the host"))
 }
 
 /// Restores the former exports. Errors on the way are ignored, because the user sees the fault that led here.
@@ -298,3 +270,5 @@ fn restore(change: &Change, host: &Host) {
     }
     let _ = host.run("exportfs", &["-ra"]);
 }
+
+pub use self::ExportEntry as Entry;

@@ -1,14 +1,13 @@
 //! Files with their whole text, mode and owner.
 
-use std::fmt::Write as _;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::text::changed_meanwhile;
-use crate::host::{Fault, Host, kind_of};
+use super::text::{changed_meanwhile, in_the_way};
+use crate::host::{Fault, Host, hex, kind_of};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChange};
 
 /// A text file that a host should have.
@@ -98,16 +97,7 @@ impl Kind for File {
             uid: desired.uid,
             gid: desired.gid,
         });
-        let before = match observed {
-            Observed::Absent => None,
-            Observed::File(before) => Some(before.clone()),
-            Observed::Other { what } => {
-                return Err(Problem {
-                    message: format!("{path} should be a plain file and is {what}"),
-                    help: format!("look at it with `ls -l {path}`, then move it away"),
-                });
-            }
-        };
+        let before = observed.state().map_err(|what| in_the_way(&desired.path, "a plain file", what))?;
         if same(&before, &after) {
             return Ok(None);
         }
@@ -125,11 +115,7 @@ impl Kind for File {
     }
 
     fn apply(change: &Change, host: &Host, _: &mut dyn FnMut(Progress)) -> Result<Change, Fault> {
-        let now = match look(&change.path, host)? {
-            Observed::Absent => None,
-            Observed::File(now) => Some(now),
-            Observed::Other { .. } => return Err(changed_meanwhile(&change.path)),
-        };
+        let now = look(&change.path, host)?.state().map_err(|_| changed_meanwhile(&change.path))?;
         if !same(&now, &change.after) {
             if !same(&now, &change.before) {
                 return Err(changed_meanwhile(&change.path));
@@ -140,11 +126,8 @@ impl Kind for File {
     }
 
     fn undo(receipt: &Change) -> Option<Change> {
-        (!same(&receipt.before, &receipt.after)).then(|| Change {
-            path: receipt.path.clone(),
-            before: receipt.after.clone(),
-            after: receipt.before.clone(),
-        })
+        let Change { path, before, after } = receipt.clone();
+        (!same(&before, &after)).then_some(Change { path, before: after, after: before })
     }
 
     fn key_of(change: &Change) -> Option<PathBuf> {
@@ -153,10 +136,9 @@ impl Kind for File {
 
     fn rest(change: &Change, observed: &Observed) -> Remainder<Change> {
         let path = change.path.display();
-        let now = match observed {
-            Observed::Absent => None,
-            Observed::File(now) => Some(now.clone()),
-            Observed::Other { what } => return Remainder::foreign(format!("{path} is {what} now")),
+        let now = match observed.state() {
+            Ok(now) => now,
+            Err(what) => return Remainder::foreign(format!("{path} is {what} now")),
         };
         match () {
             () if same(&now, &change.after) => Remainder::of(None),
@@ -178,35 +160,32 @@ impl Kind for File {
             ),
             _ => format!("change {path}"),
         };
-        let text = TextChange::between(
-            &change.path,
-            text(&change.before).as_deref(),
-            text(&change.after).as_deref(),
-        );
+        let (before, after) = (text(&change.before), text(&change.after));
+        let text = TextChange::between(&change.path, before.as_deref(), after.as_deref());
         Description { text, ..Description::line(title) }
     }
 }
 
-impl FileState {
-    /// Whether both are the same on disc. Texts are compared by their hashes.
-    fn same_as(&self, other: &Self) -> bool {
-        (&self.sha256, self.mode, self.uid, self.gid) == (&other.sha256, other.mode, other.uid, other.gid)
+impl Observed {
+    /// The plain file, if there is one. The error says what is there instead.
+    fn state(&self) -> Result<Option<FileState>, &str> {
+        match self {
+            Self::Absent => Ok(None),
+            Self::File(state) => Ok(Some(state.clone())),
+            Self::Other { what } => Err(what),
+        }
     }
 }
 
+/// Whether both are the same on disk. Texts are compared by their hashes.
 fn same(one: &Option<FileState>, other: &Option<FileState>) -> bool {
-    match (one, other) {
-        (Some(one), Some(other)) => one.same_as(other),
-        (one, other) => one.is_none() && other.is_none(),
-    }
+    let on_disk = |file: &FileState| (file.sha256.clone(), file.mode, file.uid, file.gid);
+    one.as_ref().map(on_disk) == other.as_ref().map(on_disk)
 }
 
 /// SHA-256 in hexadecimal.
 pub fn sha256(bytes: &[u8]) -> String {
-    Sha256::digest(bytes).iter().fold(String::new(), |mut hex, byte| {
-        let _ = write!(hex, "{byte:02x}");
-        hex
-    })
+    hex(&Sha256::digest(bytes))
 }
 
 fn look(path: &Path, host: &Host) -> Result<Observed, Fault> {

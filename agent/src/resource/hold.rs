@@ -94,8 +94,9 @@ impl Kind for Hold {
             .collect();
         if !undone.is_empty() {
             let what = format!("apt-mark {verb} {}", undone.join(" "));
-            return Err(Fault::new(&what, output.last_words())
-                .help(format!("run `{what}` on the host to see what it says")));
+            return Err(
+                Fault::new(&what, output.last_words()).help(format!("run `{what}` on the host for details"))
+            );
         }
         Ok(Change { packages, hold: change.hold })
     }

@@ -4,16 +4,15 @@
 //! records which run started the command last, and how it ended. So a run never starts a command twice.
 
 use std::io::Write as _;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::host::{CommandOutput, Fault, Host};
+use crate::host::{CommandOutput, Fault, Host, last_lines};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 
-/// A command that a host should have run.
+/// A command that a host should have run. skep does not know what it did, so only the user can undo it.
 #[derive(Debug)]
 pub enum Hook {}
 
@@ -101,20 +100,13 @@ impl Kind for Hook {
 
     fn diff(desired: &Change, observed: &Observed) -> Result<Option<Change>, Problem> {
         let ours = observed.last.as_ref().filter(|note| note.run == desired.id.run);
-        match ours.map(|note| &note.end) {
-            None => Ok(Some(desired.clone())),
-            Some(Some(Receipt { status: 0, .. })) => Ok(None),
-            Some(Some(end)) => {
-                let fault = failed(&desired.id, end);
-                let help = fault.help.clone().unwrap_or_default();
-                Err(Problem { message: fault.to_string(), help })
-            }
-            Some(None) => {
-                let fault = interrupted(&desired.id);
-                let help = fault.help.clone().unwrap_or_default();
-                Err(Problem { message: fault.to_string(), help })
-            }
-        }
+        let fault = match ours.map(|note| &note.end) {
+            None => return Ok(Some(desired.clone())),
+            Some(Some(Receipt { status: 0, .. })) => return Ok(None),
+            Some(Some(end)) => failed(&desired.id, end),
+            Some(None) => interrupted(&desired.id),
+        };
+        Err(Problem::new(fault.to_string(), fault.help.unwrap_or_default()))
     }
 
     fn apply(change: &Change, host: &Host, progress: &mut dyn FnMut(Progress)) -> Result<Receipt, Fault> {
@@ -126,11 +118,6 @@ impl Kind for Hook {
         let end = run(change, host, &[], progress)?;
         write_record(&change.id, Some(end.clone()), host)?;
         ended(&change.id, end)
-    }
-
-    /// skep does not know what a hook did, so only the user can undo it.
-    fn undo(_: &Receipt) -> Option<Change> {
-        None
     }
 
     fn key_of(change: &Change) -> Option<Id> {
@@ -193,11 +180,6 @@ fn interrupted(id: &Id) -> Fault {
     )
 }
 
-fn last_lines(text: &str) -> String {
-    let lines: Vec<&str> = text.lines().collect();
-    lines[lines.len().saturating_sub(8)..].join("\n")
-}
-
 fn note_file(id: &Id) -> PathBuf {
     Path::new(NOTES).join(format!("{}-{}-{}.json", id.name, id.when, id.phase))
 }
@@ -211,9 +193,8 @@ fn look(id: &Id, host: &Host) -> Result<Observed, Fault> {
 fn write_record(id: &Id, end: Option<Receipt>, host: &Host) -> Result<(), Fault> {
     let note = Note { version: NOTE_VERSION, run: id.run.clone(), end };
     let text = serde_json::to_vec(&note).map_err(|error| Fault::new(title(id), error))?;
-    let (uid, gid) = host.owner()?;
     // The output may be secret, so only root can read the record.
-    host.write_atomically(note_file(id), &text, 0o600, uid, gid)
+    host.write_private(&note_file(id), &text)
 }
 
 /// Runs a hook to its end and returns its exit code and output. The hook gets no input, and both its output streams are
@@ -274,12 +255,8 @@ pub fn run_to_success(
 
 /// Writes the script into a file that only its owner can read. The file is deleted when it is dropped.
 fn script_file(change: &Change) -> std::io::Result<tempfile::NamedTempFile> {
-    let mut file = tempfile::Builder::new()
-        .prefix("skep-hook-")
-        .permissions(std::fs::Permissions::from_mode(0o600))
-        .tempfile()?;
+    let mut file = tempfile::NamedTempFile::with_prefix("skep-hook-")?;
     file.write_all(change.text.as_bytes())?;
-    file.flush()?;
     Ok(file)
 }
 

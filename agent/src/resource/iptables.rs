@@ -192,11 +192,8 @@ impl Kind for Iptables {
         // yet.
         let running = processes::find(host).is_some();
         if running && !change.restart && engine_data::has_swarm_state(host) {
-            return Err(Fault::new(
-                UNIT,
-                "it was started since the plan was made, so iptables is left as it is",
-            )
-            .help("run the same command again"));
+            let cause = "it was started since the plan was made, so iptables is left as it is";
+            return Err(Fault::new(UNIT, cause).help("run the same command again"));
         }
         let programs = change.programs();
         programs.iter().try_for_each(|(program, _, after)| choose(program, *after, host)).inspect_err(
@@ -230,10 +227,8 @@ impl Kind for Iptables {
         let each = || change.programs().into_iter().zip(now);
         let foreign = each().find(|((_, before, after), now)| now != before && now != after);
         if let Some(((program, ..), now)) = foreign {
-            return Remainder::foreign(format!(
-                "{program} was set to {} since",
-                now.map_or("the default", Backend::name)
-            ));
+            let now = now.map_or("the default", Backend::name);
+            return Remainder::foreign(format!("{program} was set to {now} since"));
         }
         let done = each().all(|((_, _, after), now)| now == after);
         let left = !done || observed.stale;
@@ -267,13 +262,9 @@ fn look(program: &str, host: &Host) -> Result<Program, Fault> {
 }
 
 fn choose(program: &str, choice: Choice, host: &Host) -> Result<(), Fault> {
-    let args = match choice {
-        Some(backend) => {
-            vec!["--set".to_owned(), program.to_owned(), format!("/usr/sbin/{}", backend.of(program))]
-        }
-        None => vec!["--auto".to_owned(), program.to_owned()],
-    };
-    host.command("update-alternatives").args(&args).run()?.expect_success(program).map(drop)
+    let path = choice.map(|backend| format!("/usr/sbin/{}", backend.of(program)));
+    let args = [if path.is_some() { "--set" } else { "--auto" }, program];
+    host.command("update-alternatives").args(args).args(path).run()?.expect_success(program).map(drop)
 }
 
 #[cfg(test)]

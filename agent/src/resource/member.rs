@@ -59,13 +59,12 @@ impl Kind for Member {
         let Key { group, users } = desired;
         if !observed.unknown.is_empty() {
             let names = list(&observed.unknown);
-            return Err(Problem {
-                message: format!("there is no user {names} on the host to put into the group {group}"),
-                help: format!(
-                    "run `adduser {}` on the host, or correct `engine.group`",
-                    names.replace(", ", " ")
-                ),
-            });
+            let message = format!("there is no user {names} on the host to put into the group {group}");
+            let users = names.replace(", ", " ");
+            return Err(Problem::new(
+                message,
+                format!("run `adduser {users}` on the host, or correct `engine.group`"),
+            ));
         }
         let add: BTreeSet<String> = users.difference(&observed.members).cloned().collect();
         Ok((!add.is_empty()).then(|| Change { group: group.clone(), add, remove: BTreeSet::new() }))
@@ -85,7 +84,7 @@ impl Kind for Member {
             if is_in != (option == "-a") {
                 let what = format!("gpasswd {option} {user} {}", change.group);
                 return Err(Fault::new(&what, output.last_words())
-                    .help(format!("run `{what}` on the host to see what it says")));
+                    .help(format!("run `{what}` on the host for details")));
             }
         }
         Ok(Change { group: change.group.clone(), add, remove })
@@ -110,17 +109,11 @@ impl Kind for Member {
     }
 
     fn describe(change: &Change) -> Description {
-        let add = (!change.add.is_empty()).then(|| {
-            format!("put {} into the group {} (from the next login on)", list(&change.add), change.group)
+        let parts = [("put", &change.add, "into"), ("remove", &change.remove, "from")].into_iter();
+        let parts = parts.filter(|(_, users, _)| !users.is_empty()).map(|(verb, users, way)| {
+            format!("{verb} {} {way} the group {} (from the next login on)", list(users), change.group)
         });
-        let remove = (!change.remove.is_empty()).then(|| {
-            format!(
-                "remove {} from the group {} (from the next login on)",
-                list(&change.remove),
-                change.group
-            )
-        });
-        Description::line(add.into_iter().chain(remove).collect::<Vec<_>>().join(", "))
+        Description::line(parts.collect::<Vec<_>>().join(", "))
     }
 }
 

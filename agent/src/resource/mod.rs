@@ -84,8 +84,10 @@ pub trait Kind {
         progress: &mut dyn FnMut(Progress),
     ) -> Result<Self::Receipt, Fault>;
 
-    /// The change that restores the former state. None if there is nothing to restore.
-    fn undo(receipt: &Self::Receipt) -> Option<Self::Change>;
+    /// The change that restores the former state. None if there is nothing to restore, or if the kind has no undo.
+    fn undo(_receipt: &Self::Receipt) -> Option<Self::Change> {
+        None
+    }
 
     /// The key of the resource that a change is about. None if nothing can be observed, for example if systemd only has
     /// to read its files again.
@@ -154,6 +156,13 @@ pub struct Problem {
     pub message: String,
     /// What to do about it.
     pub help: String,
+}
+
+impl Problem {
+    /// A problem and what to do about it.
+    pub fn new(message: impl Into<String>, help: impl Into<String>) -> Self {
+        Self { message: message.into(), help: help.into() }
+    }
 }
 
 /// Generates the enums over all kinds, and the functions that call the right kind.

@@ -139,18 +139,9 @@ impl Kind for Mount {
         let action = match &observed.mounted {
             None => Action::Mount,
             Some(mounted) if observed.text.is_none() && !is_source(&mounted.source, &desired.source) => {
-                return Err(Problem {
-                    message: format!(
-                        "{} ({}) is mounted at {} already",
-                        mounted.source,
-                        mounted.fstype,
-                        desired.at.display()
-                    ),
-                    help: format!(
-                        "unmount it with `umount {}`, or mount the share elsewhere",
-                        desired.at.display()
-                    ),
-                });
+                let (MountInfo { source, fstype, .. }, at) = (mounted, desired.at.display());
+                let help = format!("unmount it with `umount {at}`, or mount the share elsewhere");
+                return Err(Problem::new(format!("{source} ({fstype}) is mounted at {at} already"), help));
             }
             Some(_) if observed.stale => Action::Remount,
             Some(mounted) if is_as_wanted(mounted, &desired.source, &desired.required) => {
@@ -184,10 +175,7 @@ impl Kind for Mount {
             Action::Keep => {}
             Action::Mount | Action::Remount => made_point = make_point(&change.at, host)?,
         }
-        if let Err(fault) = carry_out(change, host, progress) {
-            restore(change, made_point, host);
-            return Err(fault);
-        }
+        carry_out(change, host, progress).inspect_err(|_| restore(change, made_point, host))?;
         if change.remove_point {
             remove_point(&change.at, host)?;
         }
@@ -362,8 +350,7 @@ fn mount(change: &Change, host: &Host, progress: &mut dyn FnMut(Progress)) -> Re
         (_, None) => "start",
     };
     progress(Progress::text(format!("mounting {} at {}", change.source, change.at.display())));
-    systemd::turn(host, verb, &change.unit)
-        .map_err(|fault| advice::advise(fault, &change.source, &change.at))?;
+    turn(change, verb, host)?;
     let mounted = mounts::at(&mount_table(host)?, &change.at);
     let cause = match &mounted {
         None => "is not mounted, although systemd says that it is".to_owned(),
@@ -375,24 +362,21 @@ fn mount(change: &Change, host: &Host, progress: &mut dyn FnMut(Progress)) -> Re
             Some(option) => format!("is mounted without `{option}`, but with {}", mounted.options.join(",")),
         },
     };
-    Err(Fault::new(change.at.display(), cause).help(format!(
-        "look at `findmnt {}` and `systemctl status {}` on the host",
-        change.at.display(),
-        change.unit
-    )))
+    let at = change.at.display();
+    let help = format!("look at `findmnt {at}` and `systemctl status {}` on the host", change.unit);
+    Err(Fault::new(at, cause).help(help))
 }
 
 fn unmount(change: &Change, host: &Host, progress: &mut dyn FnMut(Progress)) -> Result<(), Fault> {
     progress(Progress::text(format!("unmounting {}", change.at.display())));
-    systemd::turn(host, "stop", &change.unit)
-        .map_err(|fault| advice::advise(fault, &change.source, &change.at))?;
-    match mounts::at(&mount_table(host)?, &change.at) {
-        None => Ok(()),
-        Some(mounted) => {
-            Err(Fault::new(change.at.display(), format!("{} is still mounted there", mounted.source))
-                .help(format!("see who uses it with `fuser -vm {}` on the host", change.at.display())))
-        }
-    }
+    turn(change, "stop", host)?;
+    let Some(mounted) = mounts::at(&mount_table(host)?, &change.at) else { return Ok(()) };
+    let help = format!("see who uses it with `fuser -vm {}` on the host", change.at.display());
+    Err(Fault::new(change.at.display(), format!("{} is still mounted there", mounted.source)).help(help))
+}
+
+fn turn(change: &Change, verb: &str, host: &Host) -> Result<(), Fault> {
+    systemd::turn(host, verb, &change.unit).map_err(|fault| advice::advise(fault, &change.source, &change.at))
 }
 
 fn remove_point(at: &Path, host: &Host) -> Result<(), Fault> {

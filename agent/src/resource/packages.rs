@@ -21,7 +21,6 @@ mod words;
 pub use needs::Need;
 
 pub(super) use apt::Apt;
-use apt::Transaction;
 
 /// Packages that a host should have.
 #[derive(Debug)]
@@ -91,7 +90,7 @@ impl Observed {
 }
 
 /// Packages to install or, by undo, to remove.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Change {
     /// Packages to install.
     pub install: BTreeSet<String>,
@@ -195,15 +194,7 @@ impl Kind for Packages {
         let remove = there(&change.remove, &installed);
         let install = missing(&change.install, &change.versions, &installed);
         if !install.is_empty() {
-            let Change { versions, downgrade, change_held, .. } = change;
-            let (downgrade, change_held) = (*downgrade, *change_held);
-            apt.commit(&Transaction {
-                install: &install,
-                versions,
-                remove: &remove,
-                downgrade,
-                change_held,
-            })?;
+            apt.commit(&Change { install, remove, ..change.clone() })?;
         } else if !remove.is_empty() {
             apt.remove(&remove)?;
         }
@@ -241,8 +232,7 @@ impl Kind for Packages {
     }
 
     fn rest(change: &Change, observed: &Observed) -> Remainder<Change> {
-        let is_there = |name: &&String| observed.installed.contains_key(*name);
-        let mut remove: BTreeSet<String> = change.remove.iter().filter(is_there).cloned().collect();
+        let mut remove = there(&change.remove, &observed.installed);
         let foreign = needs::spare(&mut remove, &observed.needs);
         let install = missing(&change.install, &change.versions, &observed.installed);
         let mut versions = change.versions.clone();
@@ -320,8 +310,9 @@ fn verify(change: &Change, after: &Status) -> Result<(), Fault> {
             Some(version) => format!("is installed in version {version}, though apt reported no error"),
             None => "is not installed, though apt reported no error".to_owned(),
         };
-        return Err(Fault::new(name, cause)
-            .help(format!("run `apt-get install {name}` on the host to see what apt says")));
+        return Err(
+            Fault::new(name, cause).help(format!("run `apt-get install {name}` on the host for details"))
+        );
     }
     let kept = change.remove.iter().find(|name| after.version(name).is_some());
     kept.map_or(Ok(()), |name| Err(Fault::new(name, "is still installed, though apt reported no error")))

@@ -63,10 +63,6 @@ impl Kind for Reboot {
         Ok(change.clone())
     }
 
-    fn undo(_: &Desired) -> Option<Desired> {
-        None
-    }
-
     fn key_of(_: &Desired) -> Option<()> {
         Some(())
     }

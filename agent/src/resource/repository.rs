@@ -274,17 +274,10 @@ fn look(asked: &Key, host: &Host) -> Result<Observed, Fault> {
 
 /// Every file that apt reads sources from.
 fn source_files(host: &Host) -> Result<Vec<String>, Fault> {
-    let mut files = vec!["/etc/apt/sources.list".to_owned()];
-    if host.metadata(SOURCES)?.is_none() {
-        return Ok(files);
-    }
-    let entries = std::fs::read_dir(host.path(SOURCES)).map_err(|error| Fault::new(SOURCES, error))?;
-    let names = entries.flatten().map(|entry| entry.file_name().to_string_lossy().into_owned());
     let is_read =
         |name: &String| (name.ends_with(".list") || name.ends_with(".sources")) && !name.starts_with('.');
-    files.extend(names.filter(is_read).map(|name| format!("{SOURCES}/{name}")));
-    files.sort();
-    Ok(files)
+    let files = host.names(SOURCES)?.into_iter().filter(is_read).map(|name| format!("{SOURCES}/{name}"));
+    Ok(["/etc/apt/sources.list".to_owned()].into_iter().chain(files).collect())
 }
 
 fn put(receipt: &Receipt, host: &Host) -> Result<(), Fault> {

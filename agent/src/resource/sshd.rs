@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::host::{Fault, Host, systemd};
-use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChange, wizard};
+use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChange};
 
 /// A file of settings that the SSH server should read. The settings are checked before the server reads them. If
 /// another file overrides them, the change is reverted. Open connections stay open.
@@ -164,7 +164,7 @@ fn winner(setting: &str, own: &Path, host: &Host) -> Result<Option<String>, Faul
     let name = |line: &str| {
         line.split([' ', '\t', '=']).find(|word| !word.is_empty()).unwrap_or_default().to_lowercase()
     };
-    let drop_ins = wizard::names(host, FOLDER)?.into_iter().filter(|file| file.ends_with(".conf"));
+    let drop_ins = host.names(FOLDER)?.into_iter().filter(|file| file.ends_with(".conf"));
     for file in
         [PathBuf::from(CONFIG)].into_iter().chain(drop_ins.map(|file| path(&file))).filter(|file| file != own)
     {

@@ -93,11 +93,8 @@ impl Kind for Sysctl {
             Some(Value { before: Some(value.after.clone()), after: value.before.clone()? })
         });
         let configured = receipt.configured.as_ref().map(TextChange::reversed);
-        (running.is_some() || configured.is_some()).then(|| Change {
-            key: receipt.key.clone(),
-            running,
-            configured,
-        })
+        let needed = running.is_some() || configured.is_some();
+        needed.then(|| Change { key: receipt.key.clone(), running, configured })
     }
 
     fn key_of(change: &Change) -> Option<String> {
@@ -180,7 +177,7 @@ fn set(key: &str, value: &str, host: &Host) -> Result<(), Fault> {
         let fault = Fault::new(key, format!("could not be set to {value}: {error}"));
         match error.kind() {
             std::io::ErrorKind::NotFound => {
-                fault.help("the kernel module that brings it is not loaded; see `lsmod`")
+                fault.help("the kernel module that provides it is not loaded; see `lsmod`")
             }
             _ => fault,
         }
@@ -189,10 +186,8 @@ fn set(key: &str, value: &str, host: &Host) -> Result<(), Fault> {
     if now.as_deref() == Some(value) {
         return Ok(());
     }
-    Err(Fault::new(
-        key,
-        format!("was set to {value}, but the kernel changed it to {}", now.unwrap_or_default()),
-    ))
+    let now = now.unwrap_or_default();
+    Err(Fault::new(key, format!("was set to {value}, but the kernel changed it to {now}")))
 }
 
 #[cfg(test)]

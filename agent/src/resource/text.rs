@@ -4,7 +4,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 
 use crate::host::{Fault, Host};
-use crate::resource::TextChange;
+use crate::resource::{Problem, TextChange};
 
 impl TextChange {
     /// The change of the file at `path` from one text to another. None if the texts are equal.
@@ -59,6 +59,13 @@ impl TextChange {
 pub(super) fn changed_meanwhile(path: &Path) -> Fault {
     Fault::new(path.display(), "was changed on the host after the plan was made; it is left as it is")
         .help("run `skep plan` again to see the difference with what is there now")
+}
+
+/// The problem of a path at which something else is than what is `wanted`.
+pub(super) fn in_the_way(path: &Path, wanted: &str, found: &str) -> Problem {
+    let path = path.display();
+    let help = format!("look at it with `ls -l {path}`, then move it away");
+    Problem::new(format!("{path} should be {wanted} and is {found}"), help)
 }
 
 #[cfg(test)]

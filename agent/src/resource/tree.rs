@@ -37,7 +37,7 @@ pub struct Asked {
 
 /// A file or folder.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Entry {
+pub struct TreeItem {
     /// SHA-256 of its content, in hexadecimal. Empty for a folder.
     pub sha256: String,
     /// Permission bits.
@@ -48,7 +48,7 @@ pub struct Entry {
     pub gid: u32,
 }
 
-impl Entry {
+impl TreeItem {
     fn is_folder(&self) -> bool {
         self.sha256.is_empty()
     }
@@ -60,7 +60,7 @@ impl Entry {
 }
 
 /// Files and folders, by their names below a path. Folders come before what is in them.
-pub type Entries = BTreeMap<String, Entry>;
+pub type Entries = BTreeMap<String, TreeItem>;
 
 /// Files and folders as they should be.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -82,7 +82,7 @@ pub struct Desired {
 
 impl Desired {
     /// What becomes of a file or folder that skep has not created.
-    fn in_place_of(&self, there: &Entry, wanted: &Entry) -> Entry {
+    fn in_place_of(&self, there: &TreeItem, wanted: &TreeItem) -> TreeItem {
         let owner = if self.keep_owner || there.is_folder() { there } else { wanted };
         let mode = match () {
             () if there.is_folder() => there.mode,
@@ -91,7 +91,7 @@ impl Desired {
             // Private content stays private.
             () => there.mode & (wanted.mode | 0o700),
         };
-        Entry { sha256: wanted.sha256.clone(), mode, uid: owner.uid, gid: owner.gid }
+        TreeItem { sha256: wanted.sha256.clone(), mode, uid: owner.uid, gid: owner.gid }
     }
 }
 
@@ -156,7 +156,7 @@ impl Kind for Tree {
     type Receipt = Receipt;
 
     fn key(desired: &Desired) -> Asked {
-        let name = |(name, entry): (&String, &Entry)| (name.clone(), entry.sha256.clone());
+        let name = |(name, entry): (&String, &TreeItem)| (name.clone(), entry.sha256.clone());
         Asked { path: desired.path.clone(), names: desired.entries.iter().map(name).collect() }
     }
 
@@ -181,7 +181,7 @@ impl Kind for Tree {
                 ),
             });
         }
-        let differing = |(name, wanted): (&String, &Entry)| {
+        let differing = |(name, wanted): (&String, &TreeItem)| {
             let there = observed.entries.get(name);
             let foreign = there.filter(|_| !observed.own.contains(name));
             let wanted = foreign.map_or_else(|| wanted.clone(), |there| desired.in_place_of(there, wanted));
@@ -197,7 +197,7 @@ impl Kind for Tree {
         let concerns = |name: &String| put.contains_key(name) || remove.contains(name);
         let before = observed.entries.iter().filter(|(name, _)| concerns(name));
         let before = before.map(|(name, entry)| (name.clone(), entry.clone())).collect();
-        let text = desired.text.clone().filter(|_| put.get(WHOLE).is_some_and(Entry::is_public));
+        let text = desired.text.clone().filter(|_| put.get(WHOLE).is_some_and(TreeItem::is_public));
         let texts = text.map(|text| (observed.text.clone(), text));
         Ok(Some(Change { path: desired.path.clone(), put, remove, before, texts, ..Change::default() }))
     }
@@ -227,7 +227,7 @@ impl Kind for Tree {
     fn rest(change: &Change, observed: &Observed) -> Remainder<Change> {
         let mut rest = change.clone();
         let mut foreign = Vec::new();
-        let mut is_left = |name: &String, after: Option<&Entry>| {
+        let mut is_left = |name: &String, after: Option<&TreeItem>| {
             let now = observed.entries.get(name);
             if now == after && !observed.others.contains_key(name) {
                 return false;
@@ -279,6 +279,8 @@ pub fn below(path: &Path, name: &str) -> PathBuf {
 pub fn in_source(source: &Path, name: &str) -> PathBuf {
     source.join(if name == WHOLE { ONLY } else { name })
 }
+
+pub use self::TreeItem as Entry;
 
 #[cfg(test)]
 mod tests;

@@ -26,9 +26,6 @@ const PRESET_USERS: &str = "/var/lib/skep/preset-users";
 #[derive(Debug)]
 pub enum Wizard {}
 
-/// The directory of the drop-ins that log root in on consoles.
-const UNITS: &str = "/etc/systemd/system";
-
 /// The directory with the host keys of the SSH server.
 const KEYS: &str = "/etc/ssh";
 
@@ -72,7 +69,7 @@ pub struct Observed {
 }
 
 /// The steps that the wizard did not do.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Change {
     /// Drop-ins that are removed.
     pub autologin: Vec<PathBuf>,
@@ -109,18 +106,16 @@ impl Kind for Wizard {
     }
 
     fn diff((): &(), observed: &Observed) -> Result<Option<Change>, Problem> {
-        let Observed {
-            armbian, marker, autologin, open, waits_not, silent, deaf, empty_keys, skipped, ..
-        } = observed.clone();
+        let Observed { marker, skipped, .. } = *observed;
+        let Observed { autologin, open, waits_not, silent, deaf, empty_keys, .. } = observed.clone();
         // If the wizard has run, somebody may have switched off these things on purpose.
-        let accept_env = deaf.filter(|_| marker || skipped).and_then(|text| {
-            let after = with_accept_env(&text);
-            TextChange::between(SSHD_CONFIG, Some(&text), Some(&after))
-        });
+        let accept_env = deaf
+            .filter(|_| marker || skipped)
+            .and_then(|text| TextChange::between(SSHD_CONFIG, Some(&text), Some(&with_accept_env(&text))));
         let motd = if marker || skipped { silent } else { Vec::new() };
         let change =
             Change { autologin, open, wait: waits_not, motd, accept_env, empty_keys, skipped, marker };
-        Ok((armbian && !change.is_empty()).then_some(change))
+        Ok((observed.armbian && change != Change::default()).then_some(change))
     }
 
     fn apply(change: &Change, host: &Host, _: &mut dyn FnMut(Progress)) -> Result<Change, Fault> {
@@ -154,17 +149,13 @@ impl Kind for Wizard {
         Ok(change.clone())
     }
 
-    fn undo(_: &Change) -> Option<Change> {
-        None
-    }
-
     fn key_of(_: &Change) -> Option<()> {
         Some(())
     }
 
     fn rest(change: &Change, observed: &Observed) -> Remainder<Change> {
         let now = Self::diff(&(), observed).ok().flatten();
-        Remainder::of(now.filter(|_| !change.is_empty()))
+        Remainder::of(now.filter(|_| *change != Change::default()))
     }
 
     fn describe(change: &Change) -> Description {
@@ -193,20 +184,6 @@ impl Kind for Wizard {
             text: change.accept_env.clone(),
             ..Description::line(format!("do what Armbian's wizard would: {}", parts.join("; ")))
         }
-    }
-}
-
-impl Change {
-    fn is_empty(&self) -> bool {
-        let Self { autologin, open, wait, motd, accept_env, empty_keys, skipped, marker } = self;
-        autologin.is_empty()
-            && open.is_empty()
-            && wait.is_none()
-            && motd.is_empty()
-            && accept_env.is_none()
-            && empty_keys.is_empty()
-            && !skipped
-            && !marker
     }
 }
 
@@ -249,18 +226,16 @@ pub(crate) fn preset_users(host: &Host) -> Vec<String> {
 
 /// What plans and audits say about such a user.
 pub fn preset_password(user: &str) -> Problem {
-    Problem {
-        message: format!("{user} may use sudo, with a password that may come from the presets on the card"),
-        help: format!(
-            "on the host, set another one with `passwd {user}`, or lock it with `passwd -l {user}`"
-        ),
-    }
+    let message = format!("{user} may use sudo, with a password that may come from the presets on the card");
+    let help =
+        format!("on the host, set another one with `passwd {user}`, or lock it with `passwd -l {user}`");
+    Problem { message, help }
 }
 
 /// Host keys of the SSH server without content. Only the private ones count.
 fn empty_keys(host: &Host) -> Result<Vec<PathBuf>, Fault> {
     let mut found = Vec::new();
-    for name in names(host, KEYS)? {
+    for name in host.names(KEYS)? {
         let path = PathBuf::from(KEYS).join(&name);
         let is_key = name.starts_with("ssh_host_") && name.ends_with("_key");
         if is_key && host.metadata(&path)?.is_some_and(|there| there.len() == 0) {
@@ -293,13 +268,13 @@ fn write_out(host: &Host) {
 /// Drop-ins that let a console log somebody in without a password. Armbian's images have some until the wizard has run.
 pub(crate) fn autologins(host: &Host) -> Result<Vec<PathBuf>, Fault> {
     let mut found = Vec::new();
-    for folder in names(host, UNITS)? {
+    for folder in host.names(systemd::UNITS)? {
         let is_console = ["getty@", "serial-getty@", "kmsconvt@"].iter().any(|unit| folder.starts_with(unit));
         if !is_console || !folder.ends_with(".service.d") {
             continue;
         }
-        let folder = format!("{UNITS}/{folder}");
-        for name in names(host, &folder)? {
+        let folder = format!("{}/{folder}", systemd::UNITS);
+        for name in host.names(&folder)? {
             let path = format!("{folder}/{name}");
             let text = if name.ends_with(".conf") { host.read_text(&path)? } else { None };
             // Either getty's option `--autologin`, or Armbian's program `armbian-autologin-agetty`, which adds it.
@@ -325,7 +300,7 @@ fn waits_not(host: &Host) -> Result<Option<String>, Fault> {
 
 fn silent(host: &Host) -> Result<Vec<PathBuf>, Fault> {
     let mut found = Vec::new();
-    for name in names(host, MOTD)? {
+    for name in host.names(MOTD)? {
         let path = PathBuf::from(MOTD).join(name);
         let there = host.metadata(&path)?;
         if there.is_some_and(|there| there.is_file() && there.permissions().mode() & 0o111 == 0) {
@@ -333,17 +308,4 @@ fn silent(host: &Host) -> Result<Vec<PathBuf>, Fault> {
         }
     }
     Ok(found)
-}
-
-/// The sorted names of what is in a directory. Empty if the directory does not exist.
-pub(super) fn names(host: &Host, folder: &str) -> Result<Vec<String>, Fault> {
-    let entries = match fs::read_dir(host.path(folder)) {
-        Ok(entries) => entries,
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(Vec::new()),
-        Err(error) => return Err(Fault::new(folder, error)),
-    };
-    let mut names: Vec<String> =
-        entries.flatten().map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
-    names.sort();
-    Ok(names)
 }

@@ -68,10 +68,8 @@ fn read(text: &str, user: u32) -> Exercised {
     for line in text.lines() {
         let (name, rest) = line.split_once(' ').unwrap_or((line, ""));
         if name == "owner" {
-            let owner = rest
-                .split_once(' ')
-                .and_then(|(user, group)| Some((user.parse().ok()?, group.parse().ok()?)));
-            done.owner = owner;
+            let ids = rest.split_once(' ');
+            done.owner = ids.and_then(|(user, group)| user.parse().ok().zip(group.parse().ok()));
             continue;
         }
         let trouble = Some(rest.trim().to_owned()).filter(|trouble| !trouble.is_empty());

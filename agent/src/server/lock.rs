@@ -6,7 +6,7 @@
 //! heard from its controller.
 
 use std::fs::{self, File};
-use std::io::{self, ErrorKind, Read, Seek, Write};
+use std::io::{self, Read, Seek, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::process;
@@ -153,16 +153,7 @@ fn holder(mut file: File) -> LockOwner {
         thread::sleep(Duration::from_millis(10));
     }
     let unknown = || "unknown".to_owned();
-    let (since, run) = (String::new(), String::new());
-    LockOwner {
-        who: unknown(),
-        host: unknown(),
-        reason: unknown(),
-        since,
-        run,
-        finishing: false,
-        holder: None,
-    }
+    LockOwner { who: unknown(), host: unknown(), reason: unknown(), ..LockOwner::default() }
 }
 
 fn read(file: &mut File) -> Option<LockOwner> {
@@ -175,11 +166,6 @@ fn read(file: &mut File) -> Option<LockOwner> {
 fn uptime() -> u64 {
     let text = fs::read_to_string("/proc/uptime").unwrap_or_default();
     text.split('.').next().and_then(|seconds| seconds.parse().ok()).unwrap_or_default()
-}
-
-/// Whether an error means that the agent lacks privileges.
-pub(super) fn lacks_privilege(error: &io::Error) -> bool {
-    matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem)
 }
 
 #[cfg(test)]

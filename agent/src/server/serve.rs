@@ -6,11 +6,12 @@
 
 use std::any::Any;
 use std::fs::File;
+use std::io::{self, ErrorKind};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
-use std::{io, thread};
+use std::sync::{Arc, Mutex, MutexGuard, mpsc};
+use std::thread;
 
 use super::exercise::exercise;
 use super::lock::{self, Lock, Taken};
@@ -54,17 +55,10 @@ pub fn serve(
         drop(input);
         let _ = sender.send(Message::End(end));
     });
-    let mut worker = Worker {
-        host,
-        lock_path: lock.to_owned(),
-        shared: shared.clone(),
-        output,
-        listener: None,
-        whose: Vec::new(),
-    };
+    let mut worker = Worker { host, lock_path: lock, shared, output, listener: None, whose: Vec::new() };
     let end = worker.work(messages);
     // The other threads may outlive this one, and the lock must not.
-    *shared.lock() = None;
+    *worker.shared.lock() = None;
     end
 }
 
@@ -98,7 +92,7 @@ struct SharedState {
 
 impl SharedState {
     fn lock(&self) -> MutexGuard<'_, Option<Lock>> {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner)
+        host::locked(&self.held)
     }
 
     fn leave(&self) {
@@ -112,7 +106,7 @@ impl SharedState {
 
 struct Worker<'h> {
     host: &'h Host,
-    lock_path: PathBuf,
+    lock_path: &'h Path,
     shared: SharedState,
     output: File,
     /// Records packets from other hosts, if the controller asked for that.
@@ -137,7 +131,8 @@ impl Worker<'_> {
             };
             // If panics abort, as in the profile `agent`, the controller reads the bug from standard error.
             let answer = catch_unwind(AssertUnwindSafe(|| self.answer(id, body)));
-            let answer = answer.unwrap_or_else(|panic| Answer::Fault(bug(panic.as_ref())));
+            let answer =
+                answer.unwrap_or_else(|panic| Err(bug(panic.as_ref()))).unwrap_or_else(Answer::Fault);
             if let Some(step) = step {
                 self.keep(step, &answer);
             }
@@ -146,67 +141,48 @@ impl Worker<'_> {
         Ok(())
     }
 
-    fn answer(&mut self, id: u64, body: Body) -> Answer {
-        match body {
+    fn answer(&mut self, id: u64, body: Body) -> Result<Answer, Fault> {
+        Ok(match body {
             Body::Time => Answer::Time { unix_ms: host::unix_ms() },
             Body::Survey { keys, inspect, shares } => {
                 survey(&keys, inspect.as_ref(), shares.as_ref(), self.host)
             }
-            Body::Lock { owner, claim } => self.take_lock(&owner, claim),
-            Body::Apply { change, title, step: _ } => self.apply(id, &change, title),
-            Body::Outcome { run, step } => match outcome::read(&self.lock_path, &run, step) {
-                Ok(outcome) => Answer::Outcome(outcome),
-                Err(error) => Answer::Fault(Fault::new("the outcome of the last step", error)),
-            },
+            Body::Lock { owner, claim } => self.take_lock(&owner, claim)?,
+            Body::Apply { change, title, step: _ } => self.apply(id, &change, title)?,
+            Body::Outcome { run, step } => {
+                let outcome = outcome::read(self.lock_path, &run, step);
+                Answer::Outcome(outcome.map_err(|error| Fault::new("the outcome of the last step", error))?)
+            }
             Body::Unlock => {
                 if let Some(lock) = self.shared.lock().take() {
-                    outcome::forget(&self.lock_path, lock.run());
+                    outcome::forget(self.lock_path, lock.run());
                 }
                 Answer::Unlocked
             }
             Body::Listen { token, tcp, whose } => {
                 self.whose = whose;
-                self.listen(token, tcp)
+                let listener = Listener::open(token, tcp);
+                self.listener = Some(listener.map_err(|error| refused("listening for other hosts", &error))?);
+                Answer::Listening
             }
             Body::Probe(probe) => Answer::Probed(probe::send(&probe, self.host)),
             Body::Heard => {
                 let heard = self.listener.as_ref().map(Listener::heard).unwrap_or_default();
                 Answer::Heard(Heard { holders: port_holders::read(self.host, &self.whose), ..heard })
             }
-            Body::Exercise(wanted) => match exercise(self.host, &wanted) {
-                Ok(exercised) => Answer::Exercised(exercised),
-                Err(fault) => Answer::Fault(fault),
-            },
-        }
+            Body::Exercise(wanted) => Answer::Exercised(exercise(self.host, &wanted)?),
+        })
     }
 
-    fn listen(&mut self, token: u64, tcp: Vec<u16>) -> Answer {
-        match Listener::open(token, tcp) {
-            Ok(listener) => {
-                self.listener = Some(listener);
-                Answer::Listening
-            }
-            Err(error) => {
-                let fault = Fault::new("listening for other hosts", &error);
-                Answer::Fault(match lock::lacks_privilege(&error) {
-                    true => {
-                        fault.help("log in as root, or set `sudo: always` for this node in the inventory")
-                    }
-                    false => fault,
-                })
-            }
-        }
-    }
-
-    fn take_lock(&mut self, owner: &LockOwner, claim: Claim) -> Answer {
+    fn take_lock(&mut self, owner: &LockOwner, claim: Claim) -> Result<Answer, Fault> {
         let mut held = self.shared.lock();
         let taken = match held.as_mut() {
             Some(lock) => lock.name(owner).map(|()| Answer::Locked),
-            None => lock::take(&self.lock_path, owner, claim).map(|taken| match taken {
+            None => lock::take(self.lock_path, owner, claim).map(|taken| match taken {
                 Taken::Ours(lock) => {
                     // A run that is told to leave may still come back for the outcome of its last step.
                     if claim != Claim::Silent {
-                        outcome::forget_others(&self.lock_path, &owner.run);
+                        outcome::forget_others(self.lock_path, &owner.run);
                     }
                     *held = Some(lock);
                     Answer::Locked
@@ -215,31 +191,15 @@ impl Worker<'_> {
                 Taken::Passed(owner) => Answer::LockPassed(owner),
             }),
         };
-        taken.unwrap_or_else(|error| {
-            let fault = Fault::new(self.lock_path.display(), &error);
-            Answer::Fault(match lock::lacks_privilege(&error) {
-                true => fault.help("log in as root, or set `sudo: always` for this node in the inventory"),
-                false => fault,
-            })
-        })
+        taken.map_err(|error| refused(&self.lock_path.to_string_lossy(), &error))
     }
 
-    fn apply(&mut self, id: u64, change: &Change, title: String) -> Answer {
-        match self.shared.lock().as_mut() {
-            // The title is only shown to other runs, so a failed write must not prevent the step.
-            Some(lock) => drop(lock.step(Some(title))),
-            None => {
-                return Answer::Fault(Fault::new(
-                    self.lock_path.display(),
-                    "no change is made without the run lock",
-                ));
-            }
-        }
+    fn apply(&mut self, id: u64, change: &Change, title: String) -> Result<Answer, Fault> {
+        let unlocked = || Fault::new(self.lock_path.display(), "no change is made without the run lock");
+        // The title is only shown to other runs, so a failed write must not prevent the step.
+        let _ = self.shared.lock().as_mut().ok_or_else(unlocked)?.step(Some(title));
         let host = self.host;
-        match change.apply(host, &mut |progress| self.send(id, Answer::Progress(progress))) {
-            Ok(receipt) => Answer::Applied(receipt),
-            Err(fault) => Answer::Fault(fault),
-        }
+        change.apply(host, &mut |progress| self.send(id, Answer::Progress(progress))).map(Answer::Applied)
     }
 
     /// Keeps the outcome of a step before it is sent, because the answer may not arrive. If the outcome cannot be kept,
@@ -251,7 +211,7 @@ impl Worker<'_> {
             _ => return,
         };
         if let Some(lock) = self.shared.lock().as_mut() {
-            let _ = outcome::keep(&self.lock_path, lock.run(), step, outcome);
+            let _ = outcome::keep(self.lock_path, lock.run(), step, outcome);
             let _ = lock.step(None);
         }
     }
@@ -260,7 +220,7 @@ impl Worker<'_> {
     /// end, too.
     fn send(&mut self, id: u64, body: Answer) {
         if let Err(error) = frame::write(&mut self.output, &Reply { id, body })
-            && error.kind() == io::ErrorKind::InvalidData
+            && error.kind() == ErrorKind::InvalidData
         {
             let body = Answer::Fault(Fault::new("the answer", error));
             let _ = frame::write(&mut self.output, &Reply { id, body });
@@ -281,6 +241,13 @@ fn survey(keys: &[Key], inspect: Option<&Wanted>, shares: Option<&nfs::Wanted>, 
         let facts = Facts { inspection, shares, ..facts };
         Answer::Survey { facts: Box::new(facts), observed: keys.iter().cloned().zip(observed).collect() }
     })
+}
+
+/// The fault of something that the system refused. It has help if the agent lacks privileges.
+fn refused(what: &str, error: &io::Error) -> Fault {
+    let needs_root = matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem);
+    let help = "log in as root, or set `sudo: always` for this node in the inventory";
+    Fault { help: needs_root.then(|| help.to_owned()), ..Fault::new(what, error) }
 }
 
 fn bug(panic: &(dyn Any + Send)) -> Fault {

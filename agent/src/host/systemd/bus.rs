@@ -6,12 +6,12 @@
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::net::UnixStream;
-use std::sync::PoisonError;
 use std::time::Duration;
 
 use nix::unistd::geteuid;
 
-use crate::host::systemd::{Host, Properties};
+use crate::host::systemd::Properties;
+use crate::host::{Host, hex, locked};
 
 /// The socket of systemd itself, which only root can connect to.
 const SOCKET: &str = "/run/systemd/private";
@@ -34,7 +34,7 @@ pub(crate) fn show(host: &Host, units: &[&str], properties: &str) -> Option<Vec<
     let Some(look) = host.in_this_look() else {
         return Bus::connect(host).ok()?.show(units, properties).ok();
     };
-    let mut kept = look.systemd.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut kept = locked(&look.systemd);
     let mut bus = kept.take().or_else(|| Bus::connect(host).ok())?;
     let shown = bus.show(units, properties).ok()?;
     // A connection that failed is not used again: a late answer would be taken for another one.
@@ -56,7 +56,7 @@ impl Bus {
         stream.set_write_timeout(Some(BUS_ANSWER_LIMIT))?;
         // systemd knows the user by the socket. The user ID is repeated here: its decimal digits, as hexadecimal ASCII
         // codes.
-        let user: String = geteuid().to_string().bytes().map(|digit| format!("{digit:02x}")).collect();
+        let user = hex(geteuid().to_string().as_bytes());
         // Both lines are sent at once, but no question before the answer: systemd ignores a question that it reads
         // together with the BEGIN.
         stream.write_all(format!("\0AUTH EXTERNAL {user}\r\nBEGIN\r\n").as_bytes())?;

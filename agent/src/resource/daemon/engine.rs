@@ -41,13 +41,8 @@ pub(in super::super) fn restart(host: &Host) -> Result<(), Fault> {
         }
         std::thread::sleep(Duration::from_millis(500));
     }
-    Err(systemd::explain(
-        host,
-        "restart",
-        UNIT,
-        "it runs, but does not answer on /var/run/docker.sock",
-        since,
-    ))
+    let failure = "it runs, but does not answer on /var/run/docker.sock";
+    Err(systemd::explain(host, "restart", UNIT, failure, since))
 }
 
 fn answers(host: &Host) -> bool {
@@ -71,7 +66,7 @@ pub(super) fn validate(host: &Host, text: &str) -> Result<(), Fault> {
     if !host.has_program("dockerd") || !host.run("dockerd", &["--help"])?.stdout.contains("--validate") {
         return Ok(());
     }
-    let fault = |error| Fault::new("/etc/docker/daemon.json", error);
+    let fault = |error| Fault::new(super::FILE, error);
     let mut file = tempfile::Builder::new()
         .prefix("skep-")
         .suffix(".json")
@@ -83,11 +78,9 @@ pub(super) fn validate(host: &Host, text: &str) -> Result<(), Fault> {
     if output.success() {
         return Ok(());
     }
-    Err(Fault::new(
-        "/etc/docker/daemon.json",
-        format!("dockerd refuses these options: {}", output.last_words()),
-    )
-    .help("correct `engine.options` in the inventory; nothing was changed on the host"))
+    let cause = format!("dockerd refuses these options: {}", output.last_words());
+    Err(Fault::new(super::FILE, cause)
+        .help("correct `engine.options` in the inventory; nothing was changed on the host"))
 }
 
 #[cfg(test)]

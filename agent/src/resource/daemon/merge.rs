@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
-use serde::ser::{Serialize, SerializeMap, Serializer};
+use serde::de::{MapAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value};
 
 /// Merges `options` into the text: objects key by key, everything else is replaced. If the text has all options
@@ -36,7 +36,8 @@ pub(super) fn parse(text: &str) -> Result<Map<String, Value>, serde_json::Error>
 #[derive(Debug, Clone, PartialEq)]
 struct Object(Vec<(String, OrderedJson)>);
 
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(untagged)]
 enum OrderedJson {
     Object(Object),
     Value(Value),
@@ -49,8 +50,7 @@ fn with(mut before: Vec<(String, OrderedJson)>, options: &Map<String, Value>) ->
             (Some(OrderedJson::Object(Object(inner))), Value::Object(options)) => {
                 OrderedJson::Object(Object(with(inner.clone(), options)))
             }
-            (Some(there), value) if there.value() == *value => continue,
-            (_, value) => OrderedJson::from(value),
+            (_, value) => OrderedJson::Value(value.clone()),
         };
         match place {
             Some(place) => before[place].1 = node,
@@ -58,28 +58,6 @@ fn with(mut before: Vec<(String, OrderedJson)>, options: &Map<String, Value>) ->
         }
     }
     before
-}
-
-impl OrderedJson {
-    fn value(&self) -> Value {
-        match self {
-            Self::Value(value) => value.clone(),
-            Self::Object(Object(entries)) => {
-                Value::Object(entries.iter().map(|(key, node)| (key.clone(), node.value())).collect())
-            }
-        }
-    }
-}
-
-impl From<&Value> for OrderedJson {
-    fn from(value: &Value) -> Self {
-        match value {
-            Value::Object(map) => Self::Object(Object(
-                map.iter().map(|(key, value)| (key.clone(), Self::from(value))).collect(),
-            )),
-            other => Self::Value(other.clone()),
-        }
-    }
 }
 
 /// The indentation of the first key. Keeping it makes the difference small.
@@ -103,14 +81,7 @@ fn render(entries: &[(String, OrderedJson)], indent: &str) -> String {
 
 impl Serialize for Object {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut map = serializer.serialize_map(Some(self.0.len()))?;
-        for (key, node) in &self.0 {
-            match node {
-                OrderedJson::Object(object) => map.serialize_entry(key, object)?,
-                OrderedJson::Value(value) => map.serialize_entry(key, value)?,
-            }
-        }
-        map.end()
+        serializer.collect_map(self.0.iter().map(|(key, node)| (key, node)))
     }
 }
 
@@ -136,47 +107,6 @@ impl<'de> Visitor<'de> for ObjectVisitor {
             entries.push((key, node));
         }
         Ok(Object(entries))
-    }
-}
-
-impl<'de> Deserialize<'de> for OrderedJson {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(NodeVisitor)
-    }
-}
-
-/// Reads an object with its keys in order, and everything else as serde_json's own value.
-struct NodeVisitor;
-
-macro_rules! scalars {
-    ($($visit:ident: $type:ty),+) => {
-        $(fn $visit<E: serde::de::Error>(self, value: $type) -> Result<OrderedJson, E> { Ok(OrderedJson::Value(Value::from(value))) })+
-    };
-}
-
-impl<'de> Visitor<'de> for NodeVisitor {
-    type Value = OrderedJson;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a JSON value")
-    }
-
-    scalars!(visit_bool: bool, visit_i64: i64, visit_u64: u64, visit_f64: f64, visit_str: &str);
-
-    fn visit_unit<E: serde::de::Error>(self) -> Result<OrderedJson, E> {
-        Ok(OrderedJson::Value(Value::Null))
-    }
-
-    fn visit_seq<A: serde::de::SeqAccess<'de>>(self, mut seq: A) -> Result<OrderedJson, A::Error> {
-        let mut items = Vec::new();
-        while let Some(item) = seq.next_element()? {
-            items.push(item);
-        }
-        Ok(OrderedJson::Value(Value::Array(items)))
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<OrderedJson, A::Error> {
-        ObjectVisitor.visit_map(map).map(OrderedJson::Object)
     }
 }
 

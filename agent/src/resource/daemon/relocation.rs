@@ -2,6 +2,7 @@
 //! its swarm, and has no images and no volumes.
 
 use std::fs;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -9,8 +10,8 @@ use nix::sys::statvfs::statvfs;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::{FILE, engine};
-use crate::host::engine_data::DEFAULT_DATA_ROOT;
+use super::engine;
+use crate::host::engine_data::{DEFAULT_DATA_ROOT, is_remapped};
 use crate::host::{Fault, Host, systemd};
 use crate::resource::{Problem, Progress};
 
@@ -103,18 +104,12 @@ impl Relocation {
             return Ok(());
         }
         let fault = |error| Fault::new(self.from.display(), error);
-        match fs::remove_dir_all(&old) {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(fault(error)),
-            _ => fs::create_dir(&old).map_err(fault)?,
-        }
+        remove_all(&old).and_then(|()| fs::create_dir(&old)).map_err(fault)?;
         for name in names(&from).map_err(fault)?.into_iter().filter(|name| !IGNORE.contains(&name.as_str())) {
             // A mount point cannot be renamed, and stays where it is.
             let _ = fs::rename(from.join(&name), old.join(&name));
         }
-        match fs::remove_dir_all(old.join("swarm")) {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(fault(error)),
-            _ => Ok(()),
-        }
+        remove_all(&old.join("swarm")).map_err(fault)
     }
 
     /// The same move back.
@@ -123,9 +118,7 @@ impl Relocation {
     }
 
     fn is_empty(&self, to: &Path) -> Result<(), Fault> {
-        let there = names(to).unwrap_or_default();
-        let foreign: Vec<&String> = there.iter().filter(|name| !IGNORE.contains(&name.as_str())).collect();
-        match foreign.first() {
+        match names(to).unwrap_or_default().iter().find(|name| !IGNORE.contains(&name.as_str())) {
             None => Ok(()),
             Some(first) => Err(Fault::new(self.to.display(), format!("is not empty: it holds {first}"))
                 .help(
@@ -152,9 +145,7 @@ impl Relocation {
     }
 
     fn copy_to(&self, host: &Host, part: &Path) -> Result<(), Fault> {
-        if part.exists() {
-            fs::remove_dir_all(part).map_err(|error| self.fault(error))?;
-        }
+        remove_all(part).map_err(|error| self.fault(error))?;
         let (from, to) = (format!("{}/.", self.from.display()), self.to.join(UNFINISHED));
         // `-x` leaves out volumes that are mounted from file servers. They are not the engine's own data.
         let copy = ["-a", "-x", "--reflink=auto", "--", &from, &to.to_string_lossy()];
@@ -179,6 +170,12 @@ impl Relocation {
     }
 }
 
+/// Removes a folder with its content, if it exists.
+fn remove_all(folder: &Path) -> std::io::Result<()> {
+    fs::remove_dir_all(folder)
+        .or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })
+}
+
 fn names(folder: &Path) -> std::io::Result<Vec<String>> {
     fs::read_dir(folder)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
 }
@@ -191,21 +188,10 @@ fn root(options: &Map<String, Value>) -> Option<&str> {
 /// The directory that options would name, and whether the engine uses a folder of its own in it, as with
 /// `userns-remap`.
 fn base(data: &Path) -> (&Path, bool) {
-    let is_id = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
-    let name = data.file_name().and_then(|name| name.to_str()).and_then(|name| name.split_once('.'));
-    match name.is_some_and(|(user, group)| is_id(user) && is_id(group)) {
+    match data.file_name().and_then(|name| name.to_str()).is_some_and(is_remapped) {
         true => (data.parent().unwrap_or(data), true),
         false => (data, false),
     }
-}
-
-/// Describes the move for the user, who has to agree to it.
-pub(super) fn describe(relocation: &Relocation) -> String {
-    format!(
-        "change {FILE} and move the engine's data from {} to {}",
-        relocation.from.display(),
-        relocation.to.display()
-    )
 }
 
 #[cfg(test)]

@@ -10,13 +10,13 @@
 use std::fmt;
 use std::path::PathBuf;
 
-use super::{Entry, options};
+use super::{ExportEntry, options};
 
 /// The content of a text of exports.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Parsed {
     /// The entries with the line each begins at, counted from 1.
-    pub entries: Vec<(u64, Entry)>,
+    pub entries: Vec<(u64, ExportEntry)>,
     /// What `exportfs` would reject, or would accept with a meaning that is hardly intended.
     pub flaws: Vec<Flaw>,
 }
@@ -91,7 +91,7 @@ fn read_line(line: u64, words: &[String], parsed: &mut Parsed) {
     }
     if clients.is_empty() {
         parsed.flaws.push(Flaw { line, kind: FlawKind::World { path: path.clone() } });
-        parsed.entries.push((line, Entry { path, client: "*".to_owned(), options: defaults }));
+        parsed.entries.push((line, ExportEntry { path, client: "*".to_owned(), options: defaults }));
         return;
     }
     for word in clients {
@@ -101,7 +101,7 @@ fn read_line(line: u64, words: &[String], parsed: &mut Parsed) {
                 let client = if client.is_empty() { "*" } else { client }.to_owned();
                 let own = split_options(line, list, parsed);
                 let options = defaults.iter().cloned().chain(own).collect();
-                parsed.entries.push((line, Entry { path: path.clone(), client, options }));
+                parsed.entries.push((line, ExportEntry { path: path.clone(), client, options }));
             }
             Err(kind) => parsed.flaws.push(Flaw { line, kind }),
         }
@@ -240,7 +240,7 @@ fn fold_octal(word: &mut Vec<u8>) {
     }
 }
 
-impl Entry {
+impl ExportEntry {
     /// Whether the grammar can express the entry. It cannot express a backslash before three octal digits, an empty
     /// client, or reserved characters in a client or an option.
     pub fn is_writable(&self) -> bool {
@@ -262,9 +262,9 @@ fn has_octal_escape(bytes: &[u8]) -> bool {
     bytes.windows(4).any(|window| matches!(window, [b'\\', b'0'..=b'3', b'0'..=b'7', b'0'..=b'7']))
 }
 
-/// Writes the entry as a line of exports(5), without its line end. If the entry [is writable](Entry::is_writable),
+/// Writes the entry as a line of exports(5), without its line end. If the entry [is writable](ExportEntry::is_writable),
 /// reading that line gives the same entry.
-impl fmt::Display for Entry {
+impl fmt::Display for ExportEntry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for letter in self.path.to_string_lossy().chars() {
             match letter {
@@ -282,15 +282,15 @@ mod tests {
 
     use super::*;
 
-    fn entry(path: &str, client: &str, options: &[&str]) -> Entry {
-        Entry {
+    fn entry(path: &str, client: &str, options: &[&str]) -> ExportEntry {
+        ExportEntry {
             path: path.into(),
             client: client.into(),
             options: options.iter().map(|option| (*option).to_owned()).collect(),
         }
     }
 
-    fn entries(text: &str) -> Vec<Entry> {
+    fn entries(text: &str) -> Vec<ExportEntry> {
         let parsed = parse(text);
         assert_eq!(parsed.flaws, [], "{text}");
         parsed.entries.into_iter().map(|(_, entry)| entry).collect()

@@ -2,12 +2,12 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use super::{Entry, options, written};
+use super::{ExportEntry, options, written};
 use crate::host::{Fault, Host};
 
 /// Reads what is exported now. `exportfs` lists the real path behind links, and the full name of a host that was
 /// written as an address or a short name. This function changes such paths and clients back to what `own` has.
-pub(super) fn read(host: &Host, own: &[Entry]) -> Result<Vec<Entry>, Fault> {
+pub(super) fn read(host: &Host, own: &[ExportEntry]) -> Result<Vec<ExportEntry>, Fault> {
     let listed = host.run("exportfs", &["-s"])?.expect_success("exportfs -s")?;
     let mut served = written(&listed);
     for entry in own {
@@ -25,8 +25,8 @@ pub(super) fn read(host: &Host, own: &[Entry]) -> Result<Vec<Entry>, Fault> {
 }
 
 /// The entries that are not exported as they should be.
-pub fn missing<'e>(entries: &'e [Entry], served: &[Entry]) -> Vec<&'e Entry> {
-    let is_served = |entry: &Entry| {
+pub fn missing<'e>(entries: &'e [ExportEntry], served: &[ExportEntry]) -> Vec<&'e ExportEntry> {
+    let is_served = |entry: &ExportEntry| {
         served.iter().any(|other| {
             other.path == entry.path
                 && same_client(&other.client, &entry.client)

@@ -1,10 +1,9 @@
 //! Finds mounts that their server no longer knows.
 
 use std::path::{Path, PathBuf};
-use std::thread;
 use std::time::Duration;
 
-use crate::host::Host;
+use crate::host::{Host, at_once};
 
 /// How long a mount may take to answer. Access to a mount hangs while its server is gone, so another program tries it,
 /// and skep can end that program.
@@ -13,11 +12,7 @@ const TIME_LIMIT: Duration = Duration::from_secs(3);
 /// Whether each of the mounts [is stale](is_stale), in their order. None is not mounted, and so not stale. All mounts
 /// are checked at the same time, so many dead servers take no longer than one.
 pub(super) fn are_stale<'m>(host: &Host, mounts: impl Iterator<Item = Option<&'m PathBuf>>) -> Vec<bool> {
-    thread::scope(|scope| {
-        let asked: Vec<_> = mounts.map(|at| at.map(|at| scope.spawn(move || is_stale(host, at)))).collect();
-        let answers = asked.into_iter();
-        answers.map(|asked| asked.is_some_and(|asked| asked.join().is_ok_and(|stale| stale))).collect()
-    })
+    at_once(&Vec::from_iter(mounts), |at| at.is_some_and(|at| is_stale(host, at)))
 }
 
 /// Whether the server no longer knows the mounted directory, for example because its disc was replaced. Every access

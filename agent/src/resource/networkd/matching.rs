@@ -1,7 +1,6 @@
 //! Finds the `.network` file that systemd-networkd applies to the interfaces of containers; see systemd.network(5).
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::PathBuf;
 
 use crate::host::{Host, text};
@@ -25,9 +24,9 @@ const INTERFACES: [(&str, &str, &str); 4] = [
 
 /// The first file by which systemd-networkd configures any of [`INTERFACES`].
 pub(super) fn taken_by(host: &Host) -> Option<PathBuf> {
-    let files: Vec<(PathBuf, File)> = files(host)
+    let files: Vec<(PathBuf, NetworkFile)> = files(host)
         .into_values()
-        .map(|path| (path.clone(), File::parse(&text(host, &path.to_string_lossy()))))
+        .map(|path| (path.clone(), NetworkFile::parse(&text(host, &path.to_string_lossy()))))
         .collect();
     INTERFACES.iter().find_map(|interface| {
         let (path, file) = files.iter().find(|(_, file)| file.applies_to(interface))?;
@@ -39,8 +38,7 @@ pub(super) fn taken_by(host: &Host) -> Option<PathBuf> {
 fn files(host: &Host) -> BTreeMap<String, PathBuf> {
     let mut files = BTreeMap::new();
     for folder in FOLDERS {
-        for entry in fs::read_dir(host.path(folder)).into_iter().flatten().flatten() {
-            let name = entry.file_name().to_string_lossy().into_owned();
+        for name in host.names(folder).unwrap_or_default() {
             if name.ends_with(".network") {
                 files.entry(name).or_insert_with_key(|name| PathBuf::from(folder).join(name));
             }
@@ -51,7 +49,7 @@ fn files(host: &Host) -> BTreeMap<String, PathBuf> {
 
 /// What a `.network` file says about the interfaces that it is for.
 #[derive(Debug, Default, PartialEq)]
-struct File {
+struct NetworkFile {
     /// The keys of `[Match]`, with all their values.
     conditions: BTreeMap<String, Vec<String>>,
     /// Whether systemd-networkd leaves these interfaces alone.
@@ -60,7 +58,7 @@ struct File {
     matches: bool,
 }
 
-impl File {
+impl NetworkFile {
     fn parse(text: &str) -> Self {
         let mut file = Self::default();
         let mut section = "";
@@ -241,7 +239,7 @@ mod tests {
     proptest! {
         #[test]
         fn any_text_is_read(text in "(\\[Match\\]\n)?(Name=)?\\PC{0,40}", name in "\\PC{0,20}") {
-            let file = File::parse(&text);
+            let file = NetworkFile::parse(&text);
             for interface in &INTERFACES {
                 file.applies_to(interface);
             }

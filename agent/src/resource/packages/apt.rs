@@ -7,7 +7,7 @@ use super::reach::{self, Unreachable};
 use super::words::{
     candidates, errors, installations, list, newest, offers, progress_of, removals, update_troubles,
 };
-use super::{lock, version};
+use super::{Change, lock, version};
 use crate::host::dpkg::Status;
 use crate::host::{Command, CommandOutput, Fault, Host};
 use crate::resource::Progress;
@@ -57,21 +57,6 @@ const EXEC: &[&str] = &["-c", "exec 3>&1 1>&2; exec apt-get -o APT::Status-Fd=3 
 /// Packages, each with its exact version if one is wanted.
 type Wanted = BTreeMap<String, Option<String>>;
 
-/// Packages that change in one step, so that a host never has neither the old ones nor the new ones.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Transaction<'t> {
-    /// Packages to install.
-    pub(super) install: &'t BTreeSet<String>,
-    /// Wanted versions of those; see [`version::fits`].
-    pub(super) versions: &'t BTreeMap<String, String>,
-    /// Packages to remove.
-    pub(super) remove: &'t BTreeSet<String>,
-    /// Whether an older version may replace a newer one.
-    pub(super) downgrade: bool,
-    /// Whether these packages may change although they are held. Other held packages never change.
-    pub(super) change_held: bool,
-}
-
 /// apt on a host.
 pub(in super::super) struct Apt<'a> {
     pub(in super::super) host: &'a Host,
@@ -100,13 +85,14 @@ impl Apt<'_> {
             return Err(fault);
         }
         Err(Fault::new("dpkg", format!("{}\n{}", errors(&configured), errors(&fixed)))
-            .help("run `dpkg --configure -a` and `apt-get install -f` on the host and read what they say"))
+            .help("run `dpkg --configure -a` and `apt-get install -f` on the host for details"))
     }
 
-    /// Installs and removes packages in one step. Each gets the newest version that fits the wanted one.
-    pub(super) fn commit(&mut self, change: &Transaction<'_>) -> Result<(), Fault> {
-        let what = list(change.install);
-        let mut args = change.args(&self.resolve(change.install, change.versions)?);
+    /// Installs and removes packages in one step, so that a host never has neither the old ones nor the new ones.
+    /// Each gets the newest version that fits the wanted one.
+    pub(super) fn commit(&mut self, change: &Change) -> Result<(), Fault> {
+        let what = list(&change.install);
+        let mut args = change.args(&self.resolve(change)?);
         self.dry_run(change, &what, &args)?;
         // If no server can be reached, apt only uses packages that it has downloaded already. It would wait for the
         // others until it gives up.
@@ -121,7 +107,7 @@ impl Apt<'_> {
                 Lists::Asked(output) => drop(output.expect_success("apt-get update")?),
                 Lists::Unreachable(trouble) => return Err(trouble.into()),
             }
-            args = change.args(&self.resolve(change.install, change.versions)?);
+            args = change.args(&self.resolve(change)?);
             output = self.run(&args, INSTALL)?;
         }
         if output.success() {
@@ -135,45 +121,34 @@ impl Apt<'_> {
         {
             return Err(Fault::new(what, format!("cannot be fetched from {server}: {cause}")).help(help));
         }
-        let help =
-            format!("run `apt-get install {}` on the host to see all that apt says", what.replace(", ", " "));
+        let help = format!("run `apt-get install {}` on the host for details", what.replace(", ", " "));
         Err(Fault::new(what, errors(&output)).help(help))
     }
 
     /// Refuses a change that would affect other packages. Only needed if the change switches off apt's own checks.
-    fn dry_run(&mut self, change: &Transaction<'_>, what: &str, args: &[String]) -> Result<(), Fault> {
+    fn dry_run(&mut self, change: &Change, what: &str, args: &[String]) -> Result<(), Fault> {
         if change.remove.is_empty() && !change.change_held {
             return Ok(());
         }
-        let result =
-            batch(self.host.command("apt-get").args(OPTIONS).args(["--simulate"]).args(args)).run()?;
+        let result = self.simulate(args)?;
         // If a conflict with other packages stops the simulation, the real installation reports it.
         if !result.success() {
-            return if result.stderr.contains(REMOVE_REFUSED) {
-                Ok(())
-            } else {
-                Err(Fault::new(what, errors(&result)))
-            };
+            let is_conflict = result.stderr.contains(REMOVE_REFUSED);
+            return if is_conflict { Ok(()) } else { Err(Fault::new(what, errors(&result))) };
         }
-        let others: BTreeSet<String> = removals(&result.stdout).difference(change.remove).cloned().collect();
+        let others: BTreeSet<String> = removals(&result.stdout).difference(&change.remove).cloned().collect();
         if !others.is_empty() {
-            let cause = format!("{} would have to be removed too, which nobody asked for", list(&others));
-            return Err(Fault::new(what, cause).help(format!(
-                "if you want that, run `apt-get remove {}` on the host first",
-                list(&others).replace(", ", " ")
-            )));
+            let cause = format!("{} would have to be removed too", list(&others));
+            return Err(Fault::new(what, cause).help(first_run("apt-get remove", &others)));
         }
-        let ours: BTreeSet<String> = change.install.union(change.remove).cloned().collect();
+        let ours: BTreeSet<String> = change.install.union(&change.remove).cloned().collect();
         let held = Status::read(self.host)?.held;
         let changed = installations(&result.stdout);
         let others: BTreeSet<String> =
             changed.intersection(&held).filter(|name| !ours.contains(*name)).cloned().collect();
         if !others.is_empty() {
             let cause = format!("{} would change as well, and is held", list(&others));
-            return Err(Fault::new(what, cause).help(format!(
-                "if you want that, run `apt-mark unhold {}` on the host first",
-                list(&others).replace(", ", " ")
-            )));
+            return Err(Fault::new(what, cause).help(first_run("apt-mark unhold", &others)));
         }
         Ok(())
     }
@@ -190,9 +165,7 @@ impl Apt<'_> {
             return Ok(None);
         }
         let args = args.iter().map(AsRef::as_ref).filter(|arg| *arg != KEEP_OTHERS);
-        let simulated =
-            batch(self.host.command("apt-get").args(OPTIONS).args(["--simulate"]).args(args)).run()?;
-        let gone = removals(&simulated.stdout);
+        let gone = removals(&self.simulate(args)?.stdout);
         if gone.is_empty() {
             return Ok(None);
         }
@@ -203,6 +176,10 @@ impl Apt<'_> {
             list(&gone),
             list(&gone).replace(", ", " ")
         ))))
+    }
+
+    fn simulate<A: AsRef<str>>(&self, args: impl IntoIterator<Item = A>) -> Result<CommandOutput, Fault> {
+        batch(self.host.command("apt-get").args(OPTIONS).args(["--simulate"]).args(args)).run()
     }
 
     /// Removes only these packages. If others would have to be removed too, nothing is removed.
@@ -216,10 +193,7 @@ impl Apt<'_> {
         let others: BTreeSet<String> = removals(&simulated.stdout).difference(names).cloned().collect();
         if !others.is_empty() {
             let cause = format!("cannot be removed alone: {} would have to be removed too", list(&others));
-            return Err(Fault::new(list(names), cause).help(format!(
-                "if you want that, run `apt-get remove {}`",
-                list(&others).replace(", ", " ")
-            )));
+            return Err(Fault::new(list(names), cause).help(first_run("apt-get remove", &others)));
         }
         args.remove(1);
         let removed = self.run(&args, INSTALL)?;
@@ -227,19 +201,13 @@ impl Apt<'_> {
     }
 
     /// The exact version of each package. Fetches the package lists first if they are old or lack a package.
-    fn resolve(
-        &mut self,
-        names: &BTreeSet<String>,
-        versions: &BTreeMap<String, String>,
-    ) -> Result<Wanted, Fault> {
-        let fetched = self.choose(names, versions)?;
-        let wanted = match fetched {
+    fn resolve(&mut self, change: &Change) -> Result<Wanted, Fault> {
+        let wanted = match self.choose(change)? {
             Ok(wanted) if lists_are_fresh(self.host) => return Ok(wanted),
-            Ok(wanted) => Some(wanted),
-            Err(_) => None,
+            chosen => chosen.ok(),
         };
         let update = self.update()?;
-        match (self.choose(names, versions)?, wanted) {
+        match (self.choose(change)?, wanted) {
             (Ok(wanted), _) | (Err(_), Some(wanted)) => Ok(wanted),
             // If the lists could not be fetched, that is the likelier reason why a package is unknown.
             (Err(after), None) => Err(update.explain(after)),
@@ -247,14 +215,10 @@ impl Apt<'_> {
     }
 
     /// The outer error means that apt could not run, the inner one that apt does not offer a package or version.
-    fn choose(
-        &mut self,
-        names: &BTreeSet<String>,
-        versions: &BTreeMap<String, String>,
-    ) -> Result<Result<Wanted, Fault>, Fault> {
-        let mut args = vec!["policy", "--"];
-        args.extend(names.iter().map(String::as_str));
-        let known = candidates(&batch(self.host.command("apt-cache").args(&args)).run()?.stdout);
+    fn choose(&self, change: &Change) -> Result<Result<Wanted, Fault>, Fault> {
+        let Change { install: names, versions, .. } = change;
+        let policy = batch(self.host.command("apt-cache").args(["policy", "--"]).args(names)).run()?;
+        let known = candidates(&policy.stdout);
         let unknown: BTreeSet<String> = names.iter().filter(|name| !known.contains(*name)).cloned().collect();
         if !unknown.is_empty() {
             let fault = Fault::new(list(&unknown), "the host's package sources do not have it");
@@ -269,18 +233,12 @@ impl Apt<'_> {
             };
             let offered =
                 offers(&batch(self.host.command("apt-cache").args(["madison", "--", name])).run()?.stdout);
-            match offered.iter().find(|version| version::fits(pattern, version)) {
-                Some(version) => wanted.insert(name.clone(), Some(version.clone())),
-                None => {
-                    let cause = format!(
-                        "no version matches `{pattern}`; the host's package sources have {}",
-                        newest(&offered)
-                    );
-                    return Ok(
-                        Err(Fault::new(name, cause).help("correct `engine.version` in the inventory")),
-                    );
-                }
+            let Some(version) = offered.iter().find(|version| version::fits(pattern, version)) else {
+                let have = newest(&offered);
+                let cause = format!("no version matches `{pattern}`; the host's package sources have {have}");
+                return Ok(Err(Fault::new(name, cause).help("correct `engine.version` in the inventory")));
             };
+            wanted.insert(name.clone(), Some(version.clone()));
         }
         Ok(Ok(wanted))
     }
@@ -305,15 +263,8 @@ impl Apt<'_> {
         if let Some(trouble) = reach::of_sources(self.host, Some(sources)) {
             return Err(trouble.into());
         }
-        let only = [
-            "update".to_owned(),
-            "-o".to_owned(),
-            format!("Dir::Etc::sourcelist={sources}"),
-            "-o".to_owned(),
-            "Dir::Etc::sourceparts=-".to_owned(),
-            "-o".to_owned(),
-            "APT::Get::List-Cleanup=0".to_owned(),
-        ];
+        let list = format!("Dir::Etc::sourcelist={sources}");
+        let only = ["update", "-o", &list, "-o", "Dir::Etc::sourceparts=-", "-o", "APT::Get::List-Cleanup=0"];
         let output = self.run(&only, UPDATE)?;
         let troubles = update_troubles(&output);
         match (output.success(), troubles.as_slice()) {
@@ -368,17 +319,15 @@ impl Lists {
                 [] => Fault { cause: format!("{}\n{}", unknown.cause, errors(&output)), ..unknown },
                 troubles => {
                     let shown = troubles[..troubles.len().min(SHOWN)].join("\n");
-                    Fault {
-                        cause: format!("{}, and apt could not fetch all lists:\n{shown}", unknown.cause),
-                        ..unknown
-                    }
+                    let cause = format!("{}, and apt could not fetch all lists:\n{shown}", unknown.cause);
+                    Fault { cause, ..unknown }
                 }
             },
         }
     }
 }
 
-impl Transaction<'_> {
+impl Change {
     /// The arguments for apt-get: packages to install, in their exact versions if given, and packages to remove.
     fn args(&self, wanted: &Wanted) -> Vec<String> {
         let exact = |(name, version): (&String, &Option<String>)| match version {
@@ -392,6 +341,11 @@ impl Transaction<'_> {
         let removed = self.remove.iter().map(|name| format!("{name}-"));
         options.map(str::to_owned).chain(wanted.iter().map(exact)).chain(removed).collect()
     }
+}
+
+/// The help for a change that would affect other packages.
+fn first_run(command: &str, names: &BTreeSet<String>) -> String {
+    format!("if you want that, run `{command} {}` on the host first", list(names).replace(", ", " "))
 }
 
 /// Options for those of [`LIMITS`] that the host's own configuration does not set.

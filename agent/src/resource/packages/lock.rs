@@ -25,13 +25,13 @@ const TICK: Duration = Duration::from_millis(500);
 
 /// Who holds a lock.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Holder {
+pub(super) struct LockHolder {
     pid: i32,
     name: String,
     lock: &'static str,
 }
 
-impl std::fmt::Display for Holder {
+impl std::fmt::Display for LockHolder {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "held by {} (pid {})", self.name, self.pid)
     }
@@ -42,14 +42,10 @@ pub(super) fn wait(host: &Host, patience: Duration, progress: &mut dyn FnMut(Pro
     let start = Instant::now();
     while let Some(holder) = holder(host)? {
         if start.elapsed() >= patience {
-            return Err(Fault::new(
-                "apt",
-                format!("{} is still {holder} after {} s", holder.lock, patience.as_secs()),
-            )
-            .help(format!(
-                "see what it does with `ps -fp {}` on the host, then run `skep up` again",
-                holder.pid
-            )));
+            let (lock, pid) = (holder.lock, holder.pid);
+            let help = format!("see what it does with `ps -fp {pid}` on the host, then run `skep up` again");
+            let cause = format!("{lock} is still {holder} after {} s", patience.as_secs());
+            return Err(Fault::new("apt", cause).help(help));
         }
         progress(Progress {
             text: format!("waiting for apt: {holder}"),
@@ -61,7 +57,7 @@ pub(super) fn wait(host: &Host, patience: Duration, progress: &mut dyn FnMut(Pro
     Ok(())
 }
 
-fn holder(host: &Host) -> Result<Option<Holder>, Fault> {
+fn holder(host: &Host) -> Result<Option<LockHolder>, Fault> {
     for lock in LOCKS {
         if host.metadata(lock)?.is_none() {
             continue;
@@ -71,7 +67,7 @@ fn holder(host: &Host) -> Result<Option<Holder>, Fault> {
             let name = host.read_text(format!("/proc/{pid}/comm"))?.map(|name| name.trim().to_owned());
             // 0 and -1 stand for a process that cannot be seen from here, such as one outside a container.
             let name = name.filter(|name| !name.is_empty()).unwrap_or_else(|| "another process".to_owned());
-            return Ok(Some(Holder { pid, name, lock }));
+            return Ok(Some(LockHolder { pid, name, lock }));
         }
     }
     Ok(None)

@@ -2,10 +2,9 @@
 
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr, UdpSocket};
-use std::thread;
 use std::time::Duration;
 
-use crate::host::Host;
+use crate::host::{Host, at_once};
 
 /// How long a name server may take for an answer; it is asked twice.
 const TIME_LIMIT: Duration = Duration::from_secs(1);
@@ -13,35 +12,28 @@ const TIME_LIMIT: Duration = Duration::from_secs(1);
 /// Where the host's name servers are listed.
 const FILE: &str = "/etc/resolv.conf";
 
-/// How a name server answers.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Answer {
-    /// It says that there is no such name.
-    Unknown,
-    /// It has no answer, for example because its upstream servers are silent.
-    Failure,
-    /// It knows the address, so something else is wrong.
-    Address,
-    /// Nothing comes back.
-    Silence,
-    /// Nobody listens there.
-    Refusal,
+/// How a name server answers. If there are several name servers, the message is about the answer that comes last here.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum DnsReply {
     /// The host cannot even send to it.
     NoRoute,
+    /// Nobody listens there.
+    Refusal,
+    /// Nothing comes back.
+    Silence,
+    /// It has no answer, for example because its upstream servers are silent.
+    Failure,
+    /// It says that there is no such name.
+    Unknown,
+    /// It knows the address, so something else is wrong.
+    Address,
 }
 
 /// The cause, and what to do about it.
 pub(super) fn explain(host: &Host, name: &str) -> (String, String) {
     let text = host.read_text(FILE).ok().flatten().unwrap_or_default();
     let servers = name_servers(&text);
-    let answers = thread::scope(|scope| {
-        let asked: Vec<_> = servers
-            .iter()
-            .map(|server| scope.spawn(move || ask(SocketAddr::new(*server, 53), name)))
-            .collect();
-        asked.into_iter().map(|done| done.join().expect("no question panics")).collect::<Vec<_>>()
-    });
-    words(name, &servers.into_iter().zip(answers).collect::<Vec<_>>())
+    words(name, &at_once(&servers, |server| (*server, ask(SocketAddr::new(*server, 53), name))))
 }
 
 fn name_servers(text: &str) -> Vec<IpAddr> {
@@ -53,11 +45,11 @@ fn name_servers(text: &str) -> Vec<IpAddr> {
     text.lines().filter_map(server).collect()
 }
 
-fn words(name: &str, asked: &[(IpAddr, Answer)]) -> (String, String) {
+fn words(name: &str, asked: &[(IpAddr, DnsReply)]) -> (String, String) {
     let set = format!(
         "add a name server that answers to {FILE} (`nameserver ADDRESS`), or to the network's configuration"
     );
-    let Some((server, answer)) = asked.iter().max_by_key(|(_, answer)| rank(*answer)) else {
+    let Some((server, answer)) = asked.iter().max_by_key(|(_, answer)| *answer) else {
         return (format!("its address is not found: {FILE} names no name server"), set);
     };
     let silent = |words: &str| match asked {
@@ -68,42 +60,30 @@ fn words(name: &str, asked: &[(IpAddr, Answer)]) -> (String, String) {
         }
     };
     match answer {
-        Answer::Silence => (silent("does not answer"), set),
-        Answer::Refusal => (silent("does not answer: nobody listens there"), set),
-        Answer::NoRoute => {
+        DnsReply::Silence => (silent("does not answer"), set),
+        DnsReply::Refusal => (silent("does not answer: nobody listens there"), set),
+        DnsReply::NoRoute => {
             (silent("does not answer: the host has no route to it"), "see `ip route` on the host".to_owned())
         }
-        Answer::Unknown => (
+        DnsReply::Unknown => (
             format!("the name server {server} does not know {name}"),
             "correct the name in the package sources (/etc/apt), or ask another name server".to_owned(),
         ),
-        Answer::Failure => (
+        DnsReply::Failure => (
             format!("its address is not found: the name server {server} has no answer"),
             "check that it can reach its upstream servers: `resolvectl status`, if it is on the host"
                 .to_owned(),
         ),
-        Answer::Address => (
+        DnsReply::Address => (
             "its address is not found, though the name server has one".to_owned(),
             format!("see what `getent ahosts {name}` and /etc/nsswitch.conf say on the host"),
         ),
     }
 }
 
-/// Ranks the answers. If there are several name servers, the message is about the one with the highest rank.
-fn rank(answer: Answer) -> u8 {
-    match answer {
-        Answer::NoRoute => 0,
-        Answer::Refusal => 1,
-        Answer::Silence => 2,
-        Answer::Failure => 3,
-        Answer::Unknown => 4,
-        Answer::Address => 5,
-    }
-}
-
-fn ask(server: SocketAddr, name: &str) -> Answer {
+fn ask(server: SocketAddr, name: &str) -> DnsReply {
     let question = question(name);
-    let ask = || -> io::Result<Answer> {
+    let ask = || -> io::Result<DnsReply> {
         let any: IpAddr = if server.is_ipv6() { [0_u16; 8].into() } else { [0, 0, 0, 0].into() };
         let socket = UdpSocket::bind(SocketAddr::new(any, 0))?;
         socket.connect(server)?;
@@ -113,14 +93,11 @@ fn ask(server: SocketAddr, name: &str) -> Answer {
         let length = socket.recv(&mut answer)?;
         Ok(read(&answer[..length]))
     };
-    match ask().or_else(|_| ask()) {
-        Ok(answer) => answer,
-        Err(error) => match error.kind() {
-            ErrorKind::ConnectionRefused => Answer::Refusal,
-            ErrorKind::NetworkUnreachable | ErrorKind::HostUnreachable => Answer::NoRoute,
-            _ => Answer::Silence,
-        },
-    }
+    ask().or_else(|_| ask()).unwrap_or_else(|error| match error.kind() {
+        ErrorKind::ConnectionRefused => DnsReply::Refusal,
+        ErrorKind::NetworkUnreachable | ErrorKind::HostUnreachable => DnsReply::NoRoute,
+        _ => DnsReply::Silence,
+    })
 }
 
 /// The question for the IPv4 address of a name, as in RFC 1035 (4.1).
@@ -136,19 +113,21 @@ fn question(name: &str) -> Vec<u8> {
 }
 
 /// Reads the response code, from the last four bits of the fourth byte, and the number of answers.
-fn read(answer: &[u8]) -> Answer {
+fn read(answer: &[u8]) -> DnsReply {
     match answer {
         [_, _, _, flags, _, _, high, low, ..] => match (flags & 15, high | low) {
-            (0, 1..) => Answer::Address,
-            (0 | 3, _) => Answer::Unknown,
-            _ => Answer::Failure,
+            (0, 1..) => DnsReply::Address,
+            (0 | 3, _) => DnsReply::Unknown,
+            _ => DnsReply::Failure,
         },
-        _ => Answer::Failure,
+        _ => DnsReply::Failure,
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::thread;
+
     use super::*;
 
     fn server(code: u8, answers: u8) -> SocketAddr {
@@ -168,18 +147,18 @@ mod tests {
     #[test]
     fn answers_of_servers() {
         for (code, answers, expected) in [
-            (0, 1, Answer::Address),
-            (0, 0, Answer::Unknown),
-            (3, 0, Answer::Unknown),
-            (2, 0, Answer::Failure),
-            (5, 0, Answer::Failure),
+            (0, 1, DnsReply::Address),
+            (0, 0, DnsReply::Unknown),
+            (3, 0, DnsReply::Unknown),
+            (2, 0, DnsReply::Failure),
+            (5, 0, DnsReply::Failure),
         ] {
             assert_eq!(ask(server(code, answers), "deb.example"), expected, "{code} {answers}");
         }
         let silent = UdpSocket::bind("127.0.0.1:0").unwrap();
-        assert_eq!(ask(silent.local_addr().unwrap(), "deb.example"), Answer::Silence);
+        assert_eq!(ask(silent.local_addr().unwrap(), "deb.example"), DnsReply::Silence);
         let gone = UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-        assert_eq!(ask(gone, "deb.example"), Answer::Refusal);
+        assert_eq!(ask(gone, "deb.example"), DnsReply::Refusal);
     }
 
     #[test]
@@ -188,14 +167,14 @@ mod tests {
         let two: IpAddr = [10, 0, 0, 2].into();
         for (asked, expected) in [
             (&[][..], "names no name server"),
-            (&[(one, Answer::Silence)], "the name server 10.0.0.1 does not answer"),
-            (&[(one, Answer::NoRoute)], "10.0.0.1 does not answer: the host has no route to it"),
+            (&[(one, DnsReply::Silence)], "the name server 10.0.0.1 does not answer"),
+            (&[(one, DnsReply::NoRoute)], "10.0.0.1 does not answer: the host has no route to it"),
             (
-                &[(one, Answer::NoRoute), (two, Answer::Silence)],
+                &[(one, DnsReply::NoRoute), (two, DnsReply::Silence)],
                 "none of the name servers 10.0.0.1, 10.0.0.2 answers",
             ),
-            (&[(one, Answer::Silence), (two, Answer::Unknown)], "10.0.0.2 does not know deb.example"),
-            (&[(one, Answer::Failure)], "the name server 10.0.0.1 has no answer"),
+            (&[(one, DnsReply::Silence), (two, DnsReply::Unknown)], "10.0.0.2 does not know deb.example"),
+            (&[(one, DnsReply::Failure)], "the name server 10.0.0.1 has no answer"),
         ] {
             let (cause, help) = words("deb.example", asked);
             assert!(cause.contains(expected) && !help.is_empty(), "{cause} for {expected}");

@@ -3,14 +3,13 @@
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr, TcpStream};
-use std::thread;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use super::names;
 use super::proxy::{self, Proxies};
-use crate::host::{Fault, Host};
+use crate::host::{Fault, Host, at_once};
 use crate::resource::repository::sources;
 
 /// How long looking up a name may take, with all name servers that the host asks in turn.
@@ -83,10 +82,7 @@ pub(crate) fn trouble<'u>(host: &Host, uris: impl IntoIterator<Item = &'u str>) 
     }
     let proxies = Proxies::read(host)?;
     let servers: BTreeSet<Server> = uris.iter().filter_map(|uri| Server::of(proxies.way_to(uri))).collect();
-    let tried: Vec<_> = thread::scope(|scope| {
-        let tries: Vec<_> = servers.iter().map(|server| scope.spawn(|| reach(host, server))).collect();
-        tries.into_iter().map(|done| done.join().expect("no try panics")).collect()
-    });
+    let tried = at_once(&Vec::from_iter(servers), |server| reach(host, server));
     if tried.iter().any(Result::is_ok) {
         return None;
     }
@@ -111,10 +107,7 @@ fn reach(host: &Host, server: &Server) -> Result<(), Unreachable> {
         let place = SocketAddr::new(*address, server.port);
         TcpStream::connect_timeout(&place, CONNECT).map(drop).map_err(|error| (place, error.kind()))
     };
-    let tried: Vec<_> = thread::scope(|scope| {
-        let tries: Vec<_> = addresses.iter().map(|address| scope.spawn(|| connect(address))).collect();
-        tries.into_iter().map(|done| done.join().expect("no try panics")).collect()
-    });
+    let tried = at_once(&addresses, connect);
     if tried.iter().any(Result::is_ok) {
         return Ok(());
     }

@@ -36,7 +36,7 @@ pub(super) fn key(
     if found != fingerprint {
         let cause = format!("its key has the fingerprint {found}, not {fingerprint}; it is not trusted");
         return Err(Fault::new(&what, cause).help(
-            "ask those who run the repository for the fingerprint; if their key changed, correct \
+            "ask the repository's maintainers for the fingerprint; if their key changed, correct \
              `engine.repository.key_fingerprint` in the inventory",
         ));
     }

@@ -1,10 +1,9 @@
 //! Reads the fingerprints of OpenPGP keys (RFC 9580, and RFC 4880 before it).
 
-use std::fmt::Write as _;
-
 use sha1::{Digest, Sha1};
 
 use super::armor;
+use crate::host::hex;
 
 /// Tag of the packet that holds a primary key.
 const PUBLIC_KEY: u8 = 6;
@@ -40,10 +39,7 @@ fn of_key(body: &[u8]) -> Result<String, String> {
         u16::try_from(body.len()).map_err(|_| "it holds a key longer than any of version 4".to_owned())?;
     let hash =
         Sha1::new().chain_update([0x99]).chain_update(length.to_be_bytes()).chain_update(body).finalize();
-    Ok(hash.iter().fold(String::new(), |mut hex, byte| {
-        let _ = write!(hex, "{byte:02X}");
-        hex
-    }))
+    Ok(hex(&hash).to_ascii_uppercase())
 }
 
 /// Tags and bodies of all packets (RFC 9580, 4.2).

@@ -7,7 +7,7 @@ use crate::host::{Host, files_in, text};
 
 /// A place that apt takes packages from, in one suite.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Entry {
+pub struct SourceEntry {
     /// Where it is, without login and last slash: `https://download.docker.com/linux/debian`.
     pub uri: String,
     /// The suite: `bookworm`.
@@ -23,7 +23,7 @@ pub struct Source {
     /// The file that has the entry.
     pub file: String,
     /// The entry.
-    pub entry: Entry,
+    pub entry: SourceEntry,
 }
 
 /// All entries that apt reads; see sources.list(5).
@@ -40,7 +40,7 @@ pub(crate) fn all(host: &Host) -> Vec<Source> {
 }
 
 /// All entries for packages, in the order of the file; see [`without`].
-pub(crate) fn entries(text: &str, deb822: bool) -> Vec<Entry> {
+pub(crate) fn entries(text: &str, deb822: bool) -> Vec<SourceEntry> {
     if deb822 {
         stanzas(text).into_iter().flat_map(stanza_entries).collect()
     } else {
@@ -48,20 +48,20 @@ pub(crate) fn entries(text: &str, deb822: bool) -> Vec<Entry> {
     }
 }
 
-fn line_entry(line: &str) -> Option<Entry> {
+fn line_entry(line: &str) -> Option<SourceEntry> {
     let uri = line_uri(line)?;
     let options =
         line.split_once('[').and_then(|(_, rest)| rest.split_once(']')).map_or("", |(options, _)| options);
     let signed_by = options.split_whitespace().find_map(|option| option.strip_prefix("signed-by="));
     let (_, rest) = line.rsplit_once(uri)?;
-    Some(Entry {
+    Some(SourceEntry {
         uri: plain(uri),
         suite: rest.split_whitespace().next()?.to_owned(),
         signed_by: signed_by.unwrap_or_default().to_owned(),
     })
 }
 
-fn stanza_entries(stanza: &str) -> Vec<Entry> {
+fn stanza_entries(stanza: &str) -> Vec<SourceEntry> {
     let fields = fields(stanza);
     let value = |wanted: &str| fields.iter().find(|field| field.name.eq_ignore_ascii_case(wanted));
     if !is_enabled(&fields) {
@@ -72,7 +72,7 @@ fn stanza_entries(stanza: &str) -> Vec<Entry> {
     let (uris, suites): (Vec<&str>, Vec<&str>) = (words("URIs"), words("Suites"));
     let signed_by = value("Signed-By").map(|field| field.value.trim()).unwrap_or_default();
     let signed_by = if signed_by.contains("BEGIN PGP") { "(a key in the file)" } else { signed_by };
-    let entry = |uri: &str, suite: &str| Entry {
+    let entry = |uri: &str, suite: &str| SourceEntry {
         uri: plain(uri),
         suite: suite.to_owned(),
         signed_by: signed_by.to_owned(),
@@ -108,10 +108,8 @@ pub(super) fn is_bare(text: &str) -> bool {
 /// Whether a URI is at or below one of these places (`download.docker.com/linux`). The protocol does not matter.
 fn is_at(uri: &str, places: &[String]) -> bool {
     let uri = place_of(uri);
-    places.iter().map(|place| place_of(place)).any(|place| match uri.strip_prefix(place.as_str()) {
-        Some(rest) => rest.is_empty() || rest.starts_with('/'),
-        None => false,
-    })
+    let mut below = places.iter().filter_map(|place| uri.strip_prefix(&place_of(place)));
+    below.any(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 /// A URI without protocol, login and last slash, and with the host in lower case.
@@ -207,6 +205,8 @@ fn fields(stanza: &str) -> Vec<Field<'_>> {
     fields
 }
 
+pub use self::SourceEntry as Entry;
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -277,7 +277,7 @@ mod tests {
     #[test]
     fn entries_of_both_notations() {
         let told = |text: &str, deb822: bool| -> Vec<String> {
-            let tell = |entry: Entry| format!("{} {} {}", entry.uri, entry.suite, entry.signed_by);
+            let tell = |entry: SourceEntry| format!("{} {} {}", entry.uri, entry.suite, entry.signed_by);
             entries(text, deb822).into_iter().map(tell).collect()
         };
         assert_eq!(

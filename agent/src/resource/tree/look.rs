@@ -5,8 +5,8 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use super::record::{Known, Own};
-use super::{Asked, Entry, Observed, WHOLE, below};
+use super::record::{Own, Placed};
+use super::{Asked, Observed, TreeItem, WHOLE, below};
 use crate::host::folder::{Folder, Missing};
 use crate::host::{Fault, Host, kind_of};
 use crate::resource::file::sha256;
@@ -17,7 +17,7 @@ const LARGEST_TEXT: u64 = 64 * 1024;
 /// What has a name.
 pub(super) enum Found {
     Nothing,
-    Entry(Location, Entry),
+    Present(Location, TreeItem),
     /// Neither a file nor a folder, in words.
     Other(String),
 }
@@ -51,7 +51,7 @@ impl Location {
 }
 
 /// What has `name` below `path`. A file that is as `known` says is not read.
-pub(super) fn find(host: &Host, path: &Path, name: &str, known: Option<&Known>) -> Result<Found, Fault> {
+pub(super) fn find(host: &Host, path: &Path, name: &str, known: Option<&Placed>) -> Result<Found, Fault> {
     let found = Location::open(host, path, name, Missing::Fail).and_then(|location| {
         let Some(there) = location.folder.metadata(&location.name)? else { return Ok(Found::Nothing) };
         let sha256 = match known {
@@ -60,8 +60,8 @@ pub(super) fn find(host: &Host, path: &Path, name: &str, known: Option<&Known>) 
             Some(known) if known.describes(&there) => known.sha256.clone(),
             _ => sha256(&location.content()?),
         };
-        let entry = Entry { sha256, mode: there.mode() & 0o7777, uid: there.uid(), gid: there.gid() };
-        Ok(Found::Entry(location, entry))
+        let entry = TreeItem { sha256, mode: there.mode() & 0o7777, uid: there.uid(), gid: there.gid() };
+        Ok(Found::Present(location, entry))
     });
     found.or_else(|error| match error.kind() {
         ErrorKind::NotFound => Ok(Found::Nothing),
@@ -78,9 +78,9 @@ pub(super) fn look(asked: &Asked, own: &Own, host: &Host) -> Result<Observed, Fa
             Found::Nothing => {}
             Found::Other(what) => drop(observed.others.insert(name.clone(), what)),
             // The user has taken it out, but it has been changed on the host. So it stays.
-            Found::Entry(_, entry)
+            Found::Present(_, entry)
                 if wanted.is_none() && known.is_some_and(|known| known.sha256 != entry.sha256) => {}
-            Found::Entry(location, entry) => {
+            Found::Present(location, entry) => {
                 if name == WHOLE && wanted != Some(&entry.sha256) && entry.is_public() {
                     observed.text = location.short_text();
                 }

@@ -14,7 +14,7 @@ pub(super) const PATH: &str = "/var/lib/skep/files.json";
 const VERSION: u32 = 1;
 
 /// What skep has created, by the names below one path.
-pub(super) type Own = BTreeMap<String, Known>;
+pub(super) type Own = BTreeMap<String, Placed>;
 
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Record {
@@ -24,7 +24,7 @@ pub(super) struct Record {
 
 /// A file or folder that skep has placed.
 #[derive(Clone, Serialize, Deserialize)]
-pub(super) struct Known {
+pub(super) struct Placed {
     /// Empty for a folder.
     pub(super) sha256: String,
     size: u64,
@@ -34,7 +34,7 @@ pub(super) struct Known {
     created: bool,
 }
 
-impl Known {
+impl Placed {
     /// Something that skep is about to create.
     pub(super) fn planned(sha256: &str) -> Self {
         Self { sha256: sha256.to_owned(), size: 0, changed: (0, 0), created: true }
@@ -72,8 +72,7 @@ impl Record {
         self.places.insert(path.to_owned(), own.clone());
         self.places.retain(|_, names| !names.is_empty());
         let text = serde_json::to_vec(self).map_err(|error| Fault::new(PATH, error))?;
-        let (uid, gid) = host.owner()?;
-        host.write_atomically(PATH, &text, 0o600, uid, gid)
+        host.write_private(PATH.as_ref(), &text)
     }
 }
 

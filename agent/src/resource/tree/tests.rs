@@ -29,7 +29,7 @@ fn desired(host: &Host, path: &str, files: &[(&str, &str)]) -> Desired {
             "/" => (String::new(), 0o755),
             text => (sha256(text.as_bytes()), 0o644),
         };
-        ((*name).to_owned(), Entry { sha256, mode, uid, gid })
+        ((*name).to_owned(), TreeItem { sha256, mode, uid, gid })
     };
     Desired {
         path: path.into(),

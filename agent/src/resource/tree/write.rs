@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use super::look::{Found, Location, find};
-use super::record::{Known, Own, Record};
-use super::{Change, Entries, Entry, Receipt, below, in_source};
+use super::record::{Own, Placed, Record};
+use super::{Change, Entries, Receipt, TreeItem, below, in_source};
 use crate::host::folder::Missing;
 use crate::host::{Fault, Host};
 use crate::resource::Progress;
@@ -60,11 +60,8 @@ fn unpacked(source: &Path, host: &Host) -> Result<PathBuf, Fault> {
 
 /// Removes the files of old changes.
 fn prune(host: &Host) {
-    let entries = fs::read_dir(host.path(REPLACED)).into_iter().flatten().flatten();
-    let mut folders: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
-    folders.sort_unstable();
-    for old in folders.iter().rev().skip(KEPT) {
-        let _ = fs::remove_dir_all(old);
+    for old in host.names(REPLACED).unwrap_or_default().iter().rev().skip(KEPT) {
+        let _ = fs::remove_dir_all(host.path(REPLACED).join(old));
     }
 }
 
@@ -85,7 +82,7 @@ impl Writer<'_> {
             self.change.put.iter().filter(|(name, _)| !self.change.before.contains_key(*name))
         {
             if matches!(self.find(name)?, Found::Nothing) {
-                self.own.insert(name.clone(), Known::planned(&entry.sha256));
+                self.own.insert(name.clone(), Placed::planned(&entry.sha256));
             }
         }
         Ok(())
@@ -112,11 +109,11 @@ impl Writer<'_> {
         Ok(before)
     }
 
-    fn put(&self, name: &str, wanted: &Entry) -> Result<Location, Fault> {
+    fn put(&self, name: &str, wanted: &TreeItem) -> Result<Location, Fault> {
         let failed = |error| self.fault(name, error);
         let (location, old) = match self.find(name)? {
-            Found::Entry(location, now) if now == *wanted => return Ok(location),
-            Found::Entry(location, now) if Some(&now) == self.change.before.get(name) => {
+            Found::Present(location, now) if now == *wanted => return Ok(location),
+            Found::Present(location, now) if Some(&now) == self.change.before.get(name) => {
                 (location, Some(now))
             }
             Found::Nothing => {
@@ -124,7 +121,7 @@ impl Writer<'_> {
             }
             _ => return Err(changed_meanwhile(&below(&self.change.path, name))),
         };
-        let Entry { mode, uid, gid, .. } = *wanted;
+        let TreeItem { mode, uid, gid, .. } = *wanted;
         let written = if wanted.is_folder() {
             let folder = location.folder.child(&location.name, Missing::Create);
             folder.and_then(|folder| folder.set_rights(mode, uid, gid))
@@ -136,7 +133,7 @@ impl Writer<'_> {
     }
 
     /// The content that a file gets. Keeps the `old` content if that differs.
-    fn new_content(&self, name: &str, wanted: &Entry, old: Option<Vec<u8>>) -> Result<Vec<u8>, Fault> {
+    fn new_content(&self, name: &str, wanted: &TreeItem, old: Option<Vec<u8>>) -> Result<Vec<u8>, Fault> {
         match old {
             // Only the mode or the owner differs.
             Some(same) if sha256(&same) == wanted.sha256 => return Ok(same),
@@ -151,9 +148,9 @@ impl Writer<'_> {
     }
 
     /// Removes a file that is as the record says, or an empty folder. Returns what was removed.
-    fn remove(&self, name: &str) -> Result<Option<Entry>, Fault> {
+    fn remove(&self, name: &str) -> Result<Option<TreeItem>, Fault> {
         let failed = |error| self.fault(name, error);
-        let Found::Entry(location, now) = self.find(name)? else { return Ok(None) };
+        let Found::Present(location, now) = self.find(name)? else { return Ok(None) };
         if self.own.get(name).is_none_or(|known| known.sha256 != now.sha256) {
             return Ok(None);
         }
@@ -167,8 +164,7 @@ impl Writer<'_> {
     }
 
     fn keep(&self, name: &str, content: &[u8]) -> Result<(), Fault> {
-        let (uid, gid) = self.host.owner()?;
-        self.host.write_atomically(in_source(&self.kept, name), content, 0o600, uid, gid)
+        self.host.write_private(&in_source(&self.kept, name), content)
     }
 
     fn find(&self, name: &str) -> Result<Found, Fault> {

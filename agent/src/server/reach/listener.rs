@@ -6,7 +6,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::os::fd::OwnedFd;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -17,6 +17,7 @@ use rustix::net::{
 };
 
 use super::sender;
+use crate::host::locked;
 use crate::wire::reach::{Datagram, Heard, Knock};
 
 /// Listening ends after this time, even if the controller forgets to end it.
@@ -86,7 +87,7 @@ impl Listener {
         if let Some(sockets) = self.sockets.upgrade() {
             sockets.read(&self.noticed);
         }
-        let noticed = self.noticed.lock().unwrap_or_else(PoisonError::into_inner);
+        let noticed = locked(&self.noticed);
         Heard {
             datagrams: noticed.datagrams.iter().cloned().collect(),
             knocks: noticed.knocks.iter().cloned().collect(),
@@ -128,7 +129,7 @@ impl Sockets {
             let mut packet = [0; READ_SIZE];
             for _ in 0..BUFFER / READ_SIZE {
                 // With the lock, no packet is between the socket and the records when another thread looks.
-                let mut noticed = noticed.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut noticed = locked(noticed);
                 let Ok((read, _, from)) = recvfrom(socket, &mut packet[..], RecvFlags::DONTWAIT) else {
                     break;
                 };

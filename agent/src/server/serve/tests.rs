@@ -4,6 +4,7 @@ use std::fs;
 use std::io::{BufRead, BufReader, PipeReader, PipeWriter, Write, pipe};
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
 use std::thread::JoinHandle;
 
 use super::*;
@@ -291,9 +292,9 @@ fn outcomes_are_told_and_forgotten_with_the_lock() {
 #[test]
 fn what_is_no_request_ends_it() {
     for (garbage, kind) in [
-        (&b"\0\0\0\x02{}"[..], io::ErrorKind::InvalidData),
-        (b"GET / HTTP/1.1\r\n\r\n", io::ErrorKind::InvalidData),
-        (b"\0\0", io::ErrorKind::UnexpectedEof),
+        (&b"\0\0\0\x02{}"[..], ErrorKind::InvalidData),
+        (b"GET / HTTP/1.1\r\n\r\n", ErrorKind::InvalidData),
+        (b"\0\0", ErrorKind::UnexpectedEof),
     ] {
         let mut agent = Agent::start();
         agent.requests.as_mut().expect("open").write_all(garbage).expect("it reads");

@@ -44,13 +44,7 @@ fn nothing_is_removed_to_install_and_what_conflicts_is_named() {
     let mut progress = |_| ();
     let mut apt = Apt { host: &host, progress: &mut progress };
     let (install, none) = (names(&["docker.io"]), BTreeSet::new());
-    let careful = Transaction {
-        install: &install,
-        versions: &BTreeMap::new(),
-        remove: &none,
-        downgrade: false,
-        change_held: false,
-    };
+    let careful = Change { install: install.clone(), remove: none.clone(), ..Change::default() };
     let installed = apt.commit(&careful).unwrap_err();
     let repaired = apt.repair().unwrap_err();
     for (fault, what) in [(installed, "docker.io"), (repaired, "dpkg")] {
@@ -79,12 +73,11 @@ fn only_what_is_to_go_may_go() {
     let install = names(&["docker.io"]);
     let mut commit = |remove: &[&str]| {
         let remove = names(remove);
-        let change = Transaction {
-            install: &install,
-            versions: &BTreeMap::new(),
-            remove: &remove,
-            downgrade: false,
+        let change = Change {
+            install: install.clone(),
+            remove: remove.clone(),
             change_held: true,
+            ..Change::default()
         };
         Apt { host: &host, progress: &mut progress }.commit(&change)
     };
@@ -109,13 +102,8 @@ fn what_is_held_by_others_stays() {
         let script = format!("#!/bin/sh\ncase \" $* \" in *' --simulate '*) printf '{installs}' ;; esac\n");
         install(&host, "apt-get", &script);
         let (ours, none) = (names(&["docker.io"]), BTreeSet::new());
-        let change = Transaction {
-            install: &ours,
-            versions: &BTreeMap::new(),
-            remove: &none,
-            downgrade: false,
-            change_held: true,
-        };
+        let change =
+            Change { install: ours.clone(), remove: none.clone(), change_held: true, ..Change::default() };
         Apt { host: &host, progress: &mut |_| () }.commit(&change)
     };
     commit("Inst docker.io [1] (2 x)\\nInst new (1 x)\\n").unwrap();
@@ -127,16 +115,15 @@ fn what_is_held_by_others_stays() {
 fn apt_is_told_no_more_than_needed() {
     let (install, versions) = (BTreeSet::new(), BTreeMap::new());
     let remove = BTreeSet::new();
-    let plain = Transaction {
-        install: &install,
-        versions: &versions,
-        remove: &remove,
-        downgrade: false,
-        change_held: false,
+    let plain = Change {
+        install: install.clone(),
+        versions: versions.clone(),
+        remove: remove.clone(),
+        ..Change::default()
     };
     let wanted = Wanted::from([("a".to_owned(), Some("1".to_owned())), ("b".to_owned(), None)]);
     assert_eq!(plain.args(&wanted).join(" "), "install --no-install-recommends --no-remove -- a=1 b");
-    let back = Transaction { downgrade: true, ..plain };
+    let back = Change { downgrade: true, ..plain };
     assert_eq!(
         back.args(&wanted).join(" "),
         "install --no-install-recommends --no-remove --allow-downgrades -- a=1 b"
