@@ -19,8 +19,8 @@ use futures_util::future::join_all;
 use nix::sys::signal::{Signal, kill};
 use skep::event::{Event, Sink};
 use skep::fleet::{
-    self, Agents, Bootstrap, Build, Denied, Elevation, HostSession, LogIn, Passwords, Privilege, Refusal,
-    Remote, SessionError,
+    self, Agents, Bootstrap, Build, DenialReason, Denied, Elevation, HostSession, LogIn, Passwords,
+    Privilege, Refusal, Remote, SessionError,
 };
 use skep::host::Fault;
 use skep::inventory::model::{Login, Node, NodeName, Place, Role};
@@ -296,10 +296,13 @@ async fn sudo_is_used_or_its_refusal_explained() {
     };
     sudo("echo 'sudo: a password is required' >&2; exit 1");
     let failure = scene.open(Elevation::Sudo).await.0.expect_err("it wants a password");
-    assert!(matches!(failure, Bootstrap::Denied(Denied::Password { .. })), "{failure:?}");
+    assert!(
+        matches!(failure, Bootstrap::Denied(Denied { reason: DenialReason::NoPassword, .. })),
+        "{failure:?}"
+    );
     sudo("echo \"$USER is not in the sudoers file.\" >&2; exit 1");
     let failure = scene.open(Elevation::Sudo).await.0.expect_err("it is not allowed");
-    assert!(matches!(failure, Bootstrap::Denied(Denied::Forbidden { .. })), "{failure:?}");
+    assert!(failure.to_string().starts_with("sudo does not let"), "{failure:?}");
     sudo(&format!(
         "[ \"$LC_ALL $1\" = \"C -n\" ] || exit 9; touch {}/used; shift; exec \"$@\"",
         bin.display()

@@ -9,7 +9,8 @@ use std::sync::{Arc, OnceLock};
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use sha2::{Digest, Sha256};
+
+use crate::resource::file::sha256;
 
 /// Architecture, SHA-256 of the binary, and the binary compressed by gzip.
 const EMBEDDED: &[(&str, &str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/agents.rs"));
@@ -41,7 +42,9 @@ impl Agents {
     pub fn find(directory: Option<&Path>) -> io::Result<Self> {
         let mut found = Self::default();
         directory.map_or(Ok(()), |directory| found.look_in(directory))?;
-        found.add(Self::embedded());
+        for (machine, hash, gzip) in EMBEDDED {
+            found.0.entry((*machine).to_owned()).or_insert_with(|| Arc::new(Build::embedded(hash, gzip)));
+        }
         if let Some(directory) = std::env::current_exe()?.parent() {
             found.look_in(directory)?;
         }
@@ -63,18 +66,6 @@ impl Agents {
         self.0.iter().map(|(machine, build)| (machine.as_str(), &**build))
     }
 
-    fn add(&mut self, others: Self) {
-        for (machine, build) in others.0 {
-            self.0.entry(machine).or_insert(build);
-        }
-    }
-
-    fn embedded() -> Self {
-        Self::of(
-            EMBEDDED.iter().map(|(machine, hash, gzip)| ((*machine).to_owned(), Build::embedded(hash, gzip))),
-        )
-    }
-
     /// Adds the agents of a directory that are still missing. The others are not read, since reading one costs as much
     /// as a login.
     fn look_in(&mut self, directory: &Path) -> io::Result<()> {
@@ -90,7 +81,7 @@ impl Agents {
             let Some(file) = file else { continue };
             let binary = fs::read(&file)
                 .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", file.display())))?;
-            self.add(Self::of([(machine.to_owned(), Build::new(binary))]));
+            self.0.insert(machine.to_owned(), Arc::new(Build::new(binary)));
         }
         Ok(())
     }
@@ -99,7 +90,7 @@ impl Agents {
 impl Build {
     /// An agent from its binary.
     pub fn new(binary: Vec<u8>) -> Self {
-        let hash = Sha256::digest(&binary).iter().map(|byte| format!("{byte:02x}")).collect();
+        let hash = sha256(&binary);
         Self { hash, size: binary.len() as u64, binary, gzip: OnceLock::new() }
     }
 

@@ -6,7 +6,7 @@ use secrecy::{ExposeSecret, SecretString};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
-use super::agents::{Agents, Build};
+use super::agents::Build;
 use super::denied::Denied;
 use super::elevation::{Tool, asked_for, complaint};
 use super::failure::{Bootstrap, Stage};
@@ -40,20 +40,15 @@ pub(super) async fn start(
     if let Some(command) = start.command_at_once() {
         let conversation = Conversation::new(remote.exec(&command).await?, user);
         // If this did not work, for whatever reason, the script also looks in other places and reports what is wrong.
-        if let Outcome::Hello(channel) = conversation.until_hello(start, passwords, on_push).await? {
+        if let Greeting::Hello(channel) = conversation.until_hello(start, passwords, on_push).await? {
             return Ok(channel);
         }
     }
     let conversation = Conversation::new(remote.exec(&start.command()).await?, user);
     match conversation.until_hello(start, passwords, on_push).await? {
-        Outcome::Hello(channel) => Ok(channel),
-        Outcome::Ended(conversation) => Err(conversation.ended(passwords).await?),
+        Greeting::Hello(channel) => Ok(channel),
+        Greeting::Ended(conversation) => Err(conversation.ended(passwords).await?),
     }
-}
-
-/// Runs a command to its end that reads nothing and prints little.
-pub(super) async fn run(remote: &dyn Remote, command: &str) -> Result<Status, Bootstrap> {
-    end(remote.exec(command).await?).await
 }
 
 /// A running command, and how far it has come.
@@ -80,7 +75,7 @@ struct Question {
 }
 
 /// How a conversation ended.
-enum Outcome<'a> {
+enum Greeting<'a> {
     /// The agent has said hello.
     Hello(Channel),
     /// The output ended without a hello.
@@ -98,14 +93,8 @@ enum Message {
 
 impl<'a> Conversation<'a> {
     fn new(channel: Channel, user: &'a str) -> Self {
-        Self {
-            channel,
-            user,
-            stage: Stage::Login,
-            lines: MarkedLines::default(),
-            asked: None,
-            unfit: Vec::new(),
-        }
+        let (lines, unfit) = Default::default();
+        Self { channel, user, stage: Stage::Login, lines, asked: None, unfit }
     }
 
     /// Continues until the agent says hello or the output ends.
@@ -114,22 +103,22 @@ impl<'a> Conversation<'a> {
         start: &Start<'_>,
         passwords: &mut Tries<'_>,
         on_push: OnPush<'_>,
-    ) -> Result<Outcome<'a>, Bootstrap> {
+    ) -> Result<Greeting<'a>, Bootstrap> {
         loop {
             let message = match self.message(start.password).await? {
                 Message::Question(question) => {
                     self.answer(question, passwords).await?;
                     continue;
                 }
-                Message::End => return Ok(Outcome::Ended(self)),
+                Message::End => return Ok(Greeting::Ended(self)),
                 Message::Line(line) => line,
             };
             if let Some((protocol, version)) = wire::parse_hello(&message) {
                 match protocol {
                     // This is not the agent, since the script has not begun yet.
                     _ if self.stage != Stage::Script => {}
-                    wire::PROTOCOL => return Ok(Outcome::Hello(self.channel)),
-                    protocol => return Err(Bootstrap::Protocol { protocol, version: version.to_owned() }),
+                    wire::PROTOCOL => return Ok(Greeting::Hello(self.channel)),
+                    protocol => return Err(Bootstrap::other_protocol(protocol, version)),
                 }
                 continue;
             }
@@ -146,14 +135,16 @@ impl<'a> Conversation<'a> {
                 }
                 (Stage::Script, ("no", place)) => self.unfit.push(place.to_owned()),
                 (Stage::Script, ("push", machine)) => {
-                    let build = start.agents.get(machine).ok_or_else(|| unknown(machine, start.agents))?;
+                    let build = start
+                        .agents
+                        .get(machine)
+                        .ok_or_else(|| Bootstrap::unknown_machine(machine, start.agents))?;
                     // If the host stops reading, it reports the reason. That says more than the broken pipe.
                     let _ = timeout(SILENCE_LIMIT, push(&mut self.channel, build, on_push)).await;
                 }
                 (Stage::Shell | Stage::Script, ("fail", reason)) => {
-                    let (unfit, have) = (std::mem::take(&mut self.unfit), machines(start.agents));
                     let status = end(self.channel).await?;
-                    return Err(Bootstrap::from_line(reason, self.user, &unfit, have, &status));
+                    return Err(Bootstrap::from_line(reason, self.user, &self.unfit, start.agents, &status));
                 }
                 _ => {}
             }
@@ -178,16 +169,13 @@ impl<'a> Conversation<'a> {
     /// Answers sudo, or returns an error if skep has no answer.
     async fn answer(&mut self, question: Question, passwords: &mut Tries<'_>) -> Result<(), Denied> {
         let Question { owner, complaint, .. } = question;
-        let user = self.user.to_owned();
         if complaint.as_deref() == Some("") {
-            return Err(Denied::Second { user });
+            return Err(Denied::second_question(self.user));
         }
-        let Some(password) = passwords.next(&owner).await else {
-            return Err(match complaint {
-                Some(_) => Denied::Wrong { user, owner },
-                None => Denied::Password { user, owner },
-            });
-        };
+        let password = passwords.next(&owner).await.ok_or_else(|| match complaint {
+            Some(_) => Denied::wrong_password(&owner),
+            None => Denied::password(self.user, &owner),
+        })?;
         let line = SecretString::from(format!("{}\n", password.expose_secret()));
         // If sudo has ended in the meantime, its last message says why.
         let _ = self.channel.input.write_all(line.expose_secret().as_bytes()).await;
@@ -203,7 +191,7 @@ impl<'a> Conversation<'a> {
             ["incorrect password attempt", "try again"].iter().any(|words| status.stderr.contains(words));
         Ok(match asked {
             Some(Question { owner, .. }) if stage != Stage::Script && wrong && passwords.tried() => {
-                Denied::Wrong { user: user.to_owned(), owner }.into()
+                Denied::wrong_password(&owner).into()
             }
             _ => Bootstrap::from_end(stage, user, lines.last.as_deref(), &status),
         })
@@ -239,12 +227,10 @@ impl MarkedLines {
         loop {
             let room = NOISE.saturating_sub(self.noise + self.partial.len() as u64);
             if room == 0 {
-                return Err(Bootstrap::Silent("the login's shell prints without end".to_owned()));
+                return Err(Bootstrap::silent("the login's shell prints without end"));
             }
             let mut output = (&mut *output).take(room);
-            let read = timeout(SILENCE_LIMIT, output.read_until(b'\n', &mut self.partial)).await;
-            let read = read
-                .map_err(|_| Bootstrap::Silent(format!("no output within {} s", SILENCE_LIMIT.as_secs())))?;
+            let read = in_time("no output", output.read_until(b'\n', &mut self.partial)).await?;
             // How the command ended says more than an error of its output.
             let ended = read.unwrap_or(0) == 0;
             if !ended && !self.partial.ends_with(b"\n") {
@@ -282,18 +268,13 @@ async fn push(channel: &mut Channel, build: &Build, on_push: OnPush<'_>) -> std:
 }
 
 /// How the command ended. Waits no longer than for a line.
-async fn end(channel: Channel) -> Result<Status, Bootstrap> {
+pub(super) async fn end(channel: Channel) -> Result<Status, Bootstrap> {
     let Channel { input, mut exit, .. } = channel;
     drop(input);
-    let ended = timeout(SILENCE_LIMIT, exit.wait()).await;
-    Ok(ended
-        .map_err(|_| Bootstrap::Silent(format!("it did not end within {} s", SILENCE_LIMIT.as_secs())))??)
+    Ok(in_time("it did not end", exit.wait()).await??)
 }
 
-fn unknown(machine: &str, agents: &Agents) -> Bootstrap {
-    Bootstrap::Machine { machine: machine.to_owned(), have: machines(agents) }
-}
-
-fn machines(agents: &Agents) -> Vec<String> {
-    agents.iter().map(|(machine, _)| machine.to_owned()).collect()
+async fn in_time<F: Future>(failure: &str, work: F) -> Result<F::Output, Bootstrap> {
+    let late = |_| Bootstrap::silent(&format!("{failure} within {} s", SILENCE_LIMIT.as_secs()));
+    timeout(SILENCE_LIMIT, work).await.map_err(late)
 }

@@ -11,10 +11,12 @@ use secrecy::SecretString;
 use super::agents::Agents;
 use super::elevation::Elevation;
 use super::first_login::password::ARMBIAN;
-use super::first_login::{FirstLoginRun, Known, is_interrupted, is_left_halfway, outlast, replace, settle};
+use super::first_login::{
+    FirstLoginRun, KnownPasswords, is_interrupted, is_left_halfway, outlast, replace, settle,
+};
 use super::password::{Keyring, Passwords};
 use super::place::PLACES;
-use super::reconnect::{LogIn, Refusal, Relearn};
+use super::reconnect::{LogIn, Refusal};
 use super::remote::Remote;
 use super::secrets::Secrets;
 use super::session::{HostSession, Privilege};
@@ -135,7 +137,7 @@ pub async fn connect_each<'n, T, W: Future<Output = T>>(
 pub async fn log_in(node: &Node, options: &Options, sink: &Sink) -> Result<ssh::Session, Fault> {
     let secrets = Secrets::resolve(std::slice::from_ref(node), &options.first_logins).await;
     let target = target(node, options, &SshConfig::of_user(), &secrets).await?;
-    ssh::connect(&target, &ssh_options(options, sink)).await.map_err(|error| unreachable(&error))
+    ssh::connect(&target, &ssh_options(options, sink)).await.map_err(|error| error.fault())
 }
 
 fn ssh_options(options: &Options, sink: &Sink) -> ssh::Options {
@@ -163,7 +165,7 @@ async fn target(
         ..given(node)
     };
     let target = config.target(given).await;
-    let mut target = target.map_err(|error| Fault::new(&node.name, error.to_string()).help(error.help()))?;
+    let mut target = target.map_err(|error| Fault::new(&node.name, error.message).help(error.help))?;
     // A host behind another host is in none of this computer's networks.
     let direct = matches!(target.route, Route::Direct);
     target.whereabouts = node.mac.as_deref().filter(|_| direct).map(CurrentAddress::by);
@@ -172,7 +174,10 @@ async fn target(
 
 fn report_retries(sink: Sink) -> OnRetry {
     Arc::new(move |error: &ConnectError| {
-        sink(Event::Retrying { node: NodeName::from(error.node.as_str()), cause: error.cause.to_string() });
+        sink(Event::Retrying {
+            node: NodeName::from(error.target.node.as_str()),
+            cause: error.cause.to_string(),
+        });
     })
 }
 
@@ -222,10 +227,7 @@ impl Connector<'_> {
                 self.first_login(first, target, new).await?
             }
             (_, Some(_)) => self.connect_unless_fresh(target).await?,
-            (_, None) => {
-                let session = ssh::connect(&target, ssh).await.map_err(|error| no_session(&error))?;
-                (session, target)
-            }
+            (_, None) => (ssh::connect(&target, ssh).await.map_err(|error| no_session(&error))?, target),
         };
         let session = match first_login {
             // A key opened the host, or the host was rebooted.
@@ -245,15 +247,9 @@ impl Connector<'_> {
         let opened = match opened {
             Ok(opened) => opened,
             Err(error) => {
-                let fresh = match first {
-                    Some(first) => {
-                        let is_replaced = password_that_stays(node).is_some();
-                        is_left_halfway(&error, first, is_replaced, &target, ssh).await
-                    }
-                    None => false,
-                };
+                let fresh = is_left_halfway(&error, node, &target, ssh).await;
                 let none = if fresh { NoSession::Fresh } else { NoSession::Failed };
-                return Err(none(error.fault(&node.name.0)));
+                return Err(none(error.fault(&node.name)));
             }
         };
         if let Some((first, has_key)) = first_login {
@@ -266,7 +262,8 @@ impl Connector<'_> {
         }
         let ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
         sink(Event::Connected { node: node.name.clone(), ms });
-        Ok(opened.known_by(replace_host_keys(target.clone())).reopened_by(log_in_again(target, ssh)))
+        let _ = opened.shared.target.set(target.clone());
+        Ok(opened.reopened_by(log_in_again(target, ssh)))
     }
 
     /// Logs in to a host that may be freshly flashed. Its key is only recorded once the host has the one that it keeps.
@@ -278,7 +275,7 @@ impl Connector<'_> {
         let session = loop {
             match ssh::connect(&target, self.ssh).await {
                 Ok(session) => break session,
-                Err(error) if error.is_refused_login() => return Err(NoSession::Fresh(unreachable(&error))),
+                Err(error) if error.is_refused_login() => return Err(NoSession::Fresh(error.fault())),
                 // The first boot removes the server's keys, creates others, and restarts the server.
                 Err(error) if error.is_restart() && begun.elapsed() < restart(&error) => {
                     self.ssh.on_retry.iter().for_each(|tell| tell(&error));
@@ -315,7 +312,7 @@ impl Connector<'_> {
         let new = self.secrets.of(self.node, &password_that_stays(self.node))?;
         let Login { user, password, sudo_password, .. } = &self.node.login;
         let needed = user.as_deref().filter(|_| password.is_some() || sudo_password.is_some());
-        replace(session, first, Known { image, new, needed }, self.sink).await
+        replace(session, first, KnownPasswords { image, new, needed }, self.sink).await
     }
 
     /// The password of the node's image.
@@ -335,17 +332,9 @@ fn log_in_again(target: Target, ssh: &ssh::Options) -> LogIn {
             let session = ssh::connect(&target, &ssh).await;
             session
                 .map(|session| Box::new(session) as Box<dyn Remote>)
-                .map_err(|error| Refusal { fault: unreachable(&error), passing: error.is_transient() })
+                .map_err(|error| Refusal { fault: error.fault(), passing: error.is_transient() })
         }
         .boxed()
-    })
-}
-
-fn replace_host_keys(target: Target) -> Relearn {
-    Arc::new(move |new, old| {
-        let target = target.clone();
-        async move { ssh::replace_host_keys(&target, new, old).await.map_err(|error| unreachable(&error)) }
-            .boxed()
     })
 }
 
@@ -355,22 +344,9 @@ pub(super) fn given(node: &Node) -> Given {
     Given { node: node.name.0.clone(), address, login, ..Given::default() }
 }
 
-fn unreachable(error: &ConnectError) -> Fault {
-    Fault::new(&error.node, error.what()).help(error.help())
-}
-
 fn no_session(error: &ConnectError) -> NoSession {
     let none = if error.is_transient() { NoSession::Away } else { NoSession::Failed };
-    none(unreachable(error))
-}
-
-impl std::fmt::Debug for Options {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Options")
-            .field("forks", &self.forks)
-            .field("agent_dir", &self.agent_dir)
-            .finish_non_exhaustive()
-    }
+    none(error.fault())
 }
 
 #[cfg(test)]
@@ -390,16 +366,8 @@ mod tests {
             (connection(ErrorKind::ConnectionRefused), true, RESTART),
             (connection(ErrorKind::HostUnreachable), false, RESTART),
         ] {
-            let error = ConnectError {
-                node: "n1".to_owned(),
-                user: "root".to_owned(),
-                host: "192.168.2.1".to_owned(),
-                port: 22,
-                asked: "n1".to_owned(),
-                arguments: "root@n1".to_owned(),
-                configured: Vec::new(),
-                cause: Box::new(ConnectFailure::Unreachable(why)),
-            };
+            let error =
+                ConnectError { target: Box::default(), cause: Box::new(ConnectFailure::Unreachable(why)) };
             assert_eq!((error.is_restart(), restart(&error)), (passes, wait), "{error}");
         }
     }

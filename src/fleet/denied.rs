@@ -5,175 +5,137 @@
 use thiserror::Error;
 
 use super::elevation::{SHELL, Tool};
+use super::failure::{last_line, words};
 
 /// Why a login did not become root.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-pub enum Denied {
+#[error("{cause}")]
+pub struct Denied {
+    /// Whether another password could help.
+    pub reason: DenialReason,
+    /// What the user can do about it.
+    pub help: String,
+    cause: String,
+}
+
+/// What a denial has to do with the password.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum DenialReason {
     /// sudo wants a password, and there is none.
-    #[error("sudo wants the password of {owner}")]
-    Password {
-        /// The login.
-        user: String,
-        /// Whose password.
-        owner: String,
-    },
-    /// sudo was given a wrong password.
-    #[error("sudo does not accept the password of {owner} that it was given")]
-    Wrong {
-        /// The login.
-        user: String,
-        /// Whose password.
-        owner: String,
-    },
-    /// sudo asks a second question.
-    #[error("sudo asks for more than a password, such as a one-time code")]
-    Second {
-        /// The login.
-        user: String,
-    },
+    NoPassword,
+    /// sudo was given a wrong password for this user.
+    WrongPassword(String),
     /// The user took longer to type the password than sudo waits.
-    #[error("sudo stopped waiting for the password")]
-    Late,
-    /// The login may use sudo, but not for what skep runs.
-    #[error("sudo lets {user} run some commands as root, but not {SHELL}")]
-    Restricted {
-        /// The login.
-        user: String,
-    },
-    /// The login may not use sudo.
-    #[error("sudo does not let {user} become root: {said}")]
-    Forbidden {
-        /// The login.
-        user: String,
-        /// sudo's own message.
-        said: String,
-    },
-    /// sudo wants a terminal.
-    #[error("sudo wants a terminal (`requiretty`)")]
-    Terminal {
-        /// The login.
-        user: String,
-    },
-    /// doas wants a password.
-    #[error("doas wants a password, which it reads from a terminal only")]
-    DoasPassword {
-        /// The login.
-        user: String,
-    },
-    /// No rule of doas lets the login run what skep runs.
-    #[error("doas does not let {user} run {SHELL} as root")]
-    DoasForbidden {
-        /// The login.
-        user: String,
-    },
-    /// There is no doas.conf.
-    #[error("doas has no rules: there is no /etc/doas.conf")]
-    DoasUnset {
-        /// The login.
-        user: String,
-    },
-    /// The programs that could make the login root are not installed.
-    #[error("{user} is not root, and {} not installed", are(.tools))]
-    Missing {
-        /// The login.
-        user: String,
-        /// The programs.
-        tools: Vec<String>,
-    },
-    /// Another error.
-    #[error("{tool} failed: {said}")]
-    Broken {
-        /// The program.
-        tool: String,
-        /// Its own message.
-        said: String,
-    },
+    LatePassword,
+    /// No password helps.
+    Other,
 }
 
 impl Denied {
-    /// What the last message of a tool means.
-    pub(super) fn by(tool: Tool, user: &str, stderr: &str, code: Option<u32>) -> Self {
-        let said = super::failure::last_line(stderr);
-        let has = |words: &[&str]| words.iter().any(|words| stderr.contains(words));
-        let user = user.to_owned();
-        match tool {
-            Tool::Sudo if has(&["a password is required", "interactive authentication is required"]) => {
-                Self::Password { owner: user.clone(), user }
-            }
-            Tool::Sudo if has(&["timed out reading password"]) => Self::Late,
-            Tool::Sudo if has(&["must have a tty", "a terminal is required to run sudo"]) => {
-                Self::Terminal { user }
-            }
-            Tool::Sudo if has(&["is not allowed to execute"]) => Self::Restricted { user },
-            Tool::Sudo
-                if has(&[
-                    "not in the sudoers file",
-                    "may not run sudo",
-                    "is not allowed to run sudo",
-                    "I'm sorry",
-                ]) =>
-            {
-                Self::Forbidden { user, said }
-            }
-            Tool::Doas if has(&["Authentication required", "Authorization required"]) => {
-                Self::DoasPassword { user }
-            }
-            Tool::Doas if has(&["Operation not permitted"]) => Self::DoasForbidden { user },
-            Tool::Doas if has(&["doas is not enabled"]) => Self::DoasUnset { user },
-            _ => Self::Broken { tool: tool.to_string(), said: super::failure::words(&said, code) },
-        }
+    fn new(cause: impl Into<String>, help: impl Into<String>) -> Self {
+        Self { reason: DenialReason::Other, cause: cause.into(), help: help.into() }
     }
 
-    /// What the user can do about it.
-    pub fn help(&self) -> Option<String> {
-        let without = |user: &str| {
-            format!(
-                "let {user} use sudo without a password: as root there, run `visudo -f /etc/sudoers.d/skep` \
-                 and add the line `{user} ALL=(root) NOPASSWD: {SHELL}`"
-            )
+    /// What the last message of a tool means.
+    pub(super) fn by(tool: Tool, user: &str, stderr: &str, code: Option<u32>) -> Self {
+        let said = last_line(stderr);
+        let has = |words: &[&str]| words.iter().any(|words| stderr.contains(words));
+        let denied = match tool {
+            Tool::Sudo => Self::by_sudo(user, &said, has),
+            Tool::Doas => Self::by_doas(user, has),
         };
-        Some(match self {
-            Self::Password { user, .. } => format!(
-                "run skep on a terminal to type the password, or name its source: \
-                 `sudo_password: {{command: \"pass show {user}\"}}` in the inventory; or {}",
-                without(user)
-            ),
-            Self::Wrong { owner, .. } => format!(
-                "correct the source of `sudo_password` in the inventory; to test the password of {owner}, \
-                 run `sudo -k true` there"
-            ),
-            Self::Second { user } => without(user),
-            Self::Late => "run the same command again and type the password sooner".to_owned(),
-            Self::Restricted { user } => format!(
-                "as root there, run `visudo -f /etc/sudoers.d/skep` and add the line \
-                 `{user} ALL=(root) NOPASSWD: {SHELL}`; this lets {user} do everything, which skep needs"
-            ),
-            Self::Forbidden { user, .. } => format!(
-                "as root there, run `usermod -aG sudo {user}`; or set `user: root` for this node in the inventory"
-            ),
-            Self::Terminal { user } => format!(
-                "as root there, run `visudo -f /etc/sudoers.d/skep` and add the line \
-                 `Defaults:{user} !requiretty`"
-            ),
-            Self::DoasPassword { user } | Self::DoasForbidden { user } | Self::DoasUnset { user } => {
-                format!(
-                    "as root there, add `permit nopass {user} as root cmd {SHELL}` at the end of /etc/doas.conf"
-                )
+        let help = format!("log in there and try `{tool} {SHELL}`");
+        denied.unwrap_or_else(|| Self::new(format!("{tool} failed: {}", words(&said, code)), help))
+    }
+
+    fn by_sudo(user: &str, said: &str, has: impl Fn(&[&str]) -> bool) -> Option<Self> {
+        let forbidden =
+            ["not in the sudoers file", "may not run sudo", "is not allowed to run sudo", "I'm sorry"];
+        Some(if has(&["a password is required", "interactive authentication is required"]) {
+            Self::password(user, user)
+        } else if has(&["timed out reading password"]) {
+            let help = "run the same command again and type the password sooner";
+            Self {
+                reason: DenialReason::LatePassword,
+                ..Self::new("sudo stopped waiting for the password", help)
             }
-            Self::Missing { user, .. } => format!(
-                "as root there, run `apt-get install sudo` and `usermod -aG sudo {user}`; or set `user: root` for this \
-                 node in the inventory"
-            ),
-            Self::Broken { tool, .. } => format!("log in there and try `{tool} {SHELL}`"),
+        } else if has(&["must have a tty", "a terminal is required to run sudo"]) {
+            Self::new(
+                "sudo wants a terminal (`requiretty`)",
+                add_rule(&format!("Defaults:{user} !requiretty")),
+            )
+        } else if has(&["is not allowed to execute"]) {
+            Self::restricted(user)
+        } else if has(&forbidden) {
+            let help = format!("as root there, run `usermod -aG sudo {user}`; {OR_ROOT}");
+            Self::new(format!("sudo does not let {user} become root: {said}"), help)
+        } else {
+            return None;
         })
+    }
+
+    fn by_doas(user: &str, has: impl Fn(&[&str]) -> bool) -> Option<Self> {
+        let cause = if has(&["Authentication required", "Authorization required"]) {
+            "doas wants a password, which it reads from a terminal only"
+        } else if has(&["Operation not permitted"]) {
+            &format!("doas does not let {user} run {SHELL} as root")
+        } else {
+            has(&["doas is not enabled"]).then_some("doas has no rules: there is no /etc/doas.conf")?
+        };
+        let rule = format!("permit nopass {user} as root cmd {SHELL}");
+        Some(Self::new(cause, format!("as root there, add `{rule}` at the end of /etc/doas.conf")))
+    }
+
+    /// sudo wants the password of `owner` from the login `user`, and there is none.
+    pub(super) fn password(user: &str, owner: &str) -> Self {
+        let help = format!(
+            "run skep on a terminal to type the password, or name its source: \
+             `sudo_password: {{command: \"pass show {user}\"}}` in the inventory; or {}",
+            without_password(user)
+        );
+        Self { reason: DenialReason::NoPassword, help, cause: format!("sudo wants the password of {owner}") }
+    }
+
+    pub(super) fn wrong_password(owner: &str) -> Self {
+        let help = format!(
+            "correct the source of `sudo_password` in the inventory; to test the password of {owner}, \
+             run `sudo -k true` there"
+        );
+        let cause = format!("sudo does not accept the password of {owner} that it was given");
+        Self { reason: DenialReason::WrongPassword(owner.to_owned()), help, cause }
+    }
+
+    pub(super) fn second_question(user: &str) -> Self {
+        Self::new("sudo asks for more than a password, such as a one-time code", without_password(user))
+    }
+
+    /// The login may use sudo, but not for what skep runs.
+    pub(super) fn restricted(user: &str) -> Self {
+        let help = format!("{}; this lets {user} do everything, which skep needs", allow_shell(user));
+        Self::new(format!("sudo lets {user} run some commands as root, but not {SHELL}"), help)
+    }
+
+    /// None of the `tools` that could make the login root is installed.
+    pub(super) fn missing(user: &str, tools: &[&str]) -> Self {
+        let are = if tools.len() == 1 { "is" } else { "are" };
+        let help =
+            format!("as root there, run `apt-get install sudo` and `usermod -aG sudo {user}`; {OR_ROOT}");
+        Self::new(format!("{user} is not root, and {} {are} not installed", tools.join(" and ")), help)
     }
 }
 
-fn are(tools: &[String]) -> String {
-    match tools {
-        [only] => format!("{only} is"),
-        many => format!("{} are", many.join(" and ")),
-    }
+const OR_ROOT: &str = "or set `user: root` for this node in the inventory";
+
+fn add_rule(rule: &str) -> String {
+    format!("as root there, run `visudo -f /etc/sudoers.d/skep` and add the line `{rule}`")
+}
+
+fn allow_shell(user: &str) -> String {
+    add_rule(&format!("{user} ALL=(root) NOPASSWD: {SHELL}"))
+}
+
+fn without_password(user: &str) -> String {
+    format!("let {user} use sudo without a password: {}", allow_shell(user))
 }
 
 #[cfg(test)]
@@ -250,12 +212,9 @@ mod tests {
         ] {
             let denied = Denied::by(tool, "pi", stderr, Some(1));
             assert_eq!(denied.to_string(), expected, "{stderr}");
-            assert!(denied.help().is_some_and(|text| text.contains(help)), "{stderr}: {:?}", denied.help());
+            assert!(denied.help.contains(help), "{stderr}: {:?}", denied.help);
         }
-        let missing = |tools: &[&str]| Denied::Missing {
-            user: "pi".into(),
-            tools: tools.iter().map(|tool| (*tool).to_owned()).collect(),
-        };
+        let missing = |tools: &[&str]| Denied::missing("pi", tools);
         assert_eq!(missing(&["sudo"]).to_string(), "pi is not root, and sudo is not installed");
         assert_eq!(
             missing(&["sudo", "doas"]).to_string(),

@@ -45,26 +45,21 @@ impl Elevation {
     /// may ask for a password on standard error, and reads it from standard input.
     pub(super) fn words(self, password: bool) -> Option<String> {
         let ask = if password { format!("-S -p {QUESTION}%p:") } else { "-n".to_owned() };
-        let by = |tool: Tool, options: &str| {
-            format!(
-                "if command -v {tool} >/dev/null; then echo skep-by {tool}; exec {tool} {options} {SHELL} -c \"$1\"; fi"
-            )
-        };
         let tools: &[Tool] = match self {
             Self::None => return None,
             Self::Auto => &[Tool::Sudo, Tool::Doas],
             Self::Sudo => &[Tool::Sudo],
             Self::Doas => &[Tool::Doas],
         };
-        let tries: Vec<_> = tools
-            .iter()
-            .map(|tool| match tool {
-                Tool::Sudo => by(*tool, &ask),
-                // doas reads a password from a terminal only.
-                Tool::Doas => by(*tool, "-n"),
-            })
-            .collect();
-        Some(format!("{}; echo skep-fail lacks {}", tries.join("; "), names(tools)))
+        let mut words = String::new();
+        for tool in tools {
+            // doas reads a password from a terminal only.
+            let options = if *tool == Tool::Sudo { &ask } else { "-n" };
+            let run = format!("echo skep-by {tool}; exec {tool} {options} {SHELL} -c \"$1\"");
+            words += &format!("if command -v {tool} >/dev/null; then {run}; fi; ");
+        }
+        let names: Vec<_> = tools.iter().map(Tool::to_string).collect();
+        Some(format!("{words}echo skep-fail lacks {}", names.join(" ")))
     }
 }
 
@@ -88,10 +83,6 @@ impl std::fmt::Display for Tool {
             Self::Doas => "doas",
         })
     }
-}
-
-fn names(tools: &[Tool]) -> String {
-    tools.iter().map(Tool::to_string).collect::<Vec<_>>().join(" ")
 }
 
 /// Whose password sudo waits for, if `stderr` ends with its question. sudo-rs adds its own words around the question. A

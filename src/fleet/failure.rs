@@ -2,11 +2,13 @@
 
 use thiserror::Error;
 
+use super::agents::Agents;
 use super::denied::Denied;
 use super::elevation::Tool;
-use super::place::{Unfit, cause, causes};
+use super::place::{UnfitFolder, cause, causes};
 use super::remote::Status;
 use crate::host::Fault;
+use crate::inventory::model::NodeName;
 use crate::ssh;
 use crate::wire::{LockOwner, PROTOCOL};
 
@@ -16,97 +18,71 @@ pub enum Bootstrap {
     /// The login did not become root.
     #[error(transparent)]
     Denied(#[from] Denied),
-    /// Something else ran instead of skep's command.
-    #[error("it did not run skep's command: {0}")]
-    NotRun(String),
-    /// skep has no agent for the host's architecture.
-    #[error("its architecture is {machine}; {}", agents_for(.have))]
-    Machine {
-        /// The architecture, by `uname -m`.
-        machine: String,
-        /// The architectures for which there are agents.
-        have: Vec<String>,
-    },
-    /// The host lacks a program.
-    #[error("the program {0} is missing")]
-    Tool(String),
     /// No place can take the agent.
     #[error("there is no place for the agent: {}", causes(.0))]
-    NoPlace(Vec<Unfit>),
-    /// The agent could not be written.
-    #[error("the agent cannot be put into {directory}: {cause}")]
-    Place {
-        /// The directory for the agent.
-        directory: String,
-        /// The system's own message.
-        cause: String,
-    },
-    /// The agent that arrived is not the one that was sent.
-    #[error("the agent arrived damaged: its checksum is wrong")]
-    Checksum,
-    /// The agent speaks another protocol.
-    #[error("the agent (version {version}) speaks protocol {protocol}, this skep speaks {PROTOCOL}")]
-    Protocol {
-        /// The protocol that the agent speaks.
-        protocol: u32,
-        /// The agent's version.
-        version: String,
-    },
-    /// Something else came instead of the agent's hello.
-    #[error("the agent did not start: {0}")]
-    Silent(String),
+    NoPlace(Vec<UnfitFolder>),
     /// The command could not be run.
     #[error(transparent)]
     Exec(#[from] ssh::ExecError),
+    /// Any other cause, and what to do about it if that is known.
+    #[error("{0}")]
+    Other(String, Option<String>),
 }
 
 impl Bootstrap {
+    fn new(cause: impl Into<String>, help: impl Into<String>) -> Self {
+        Self::Other(cause.into(), Some(help.into()))
+    }
+
     /// What the user can do about it.
     pub fn help(&self) -> Option<String> {
-        Some(match self {
-            Self::Denied(denied) => return denied.help(),
-            Self::NotRun(_) => {
-                "check there the login's shell (`getent passwd USER`: nologin and false run nothing), its \
-                 start-up files (one such as ~/.bashrc may exit or run something else), `ForceCommand` in \
-                 sshd_config and `command=` in authorized_keys"
-                    .to_owned()
-            }
-            Self::Machine { .. } => {
-                "put a `skep-agent-ARCH` beside skep, or name its directory with --agent-dir; \
-                `cargo build --bin skep-agent` makes the one for this computer"
-                    .to_owned()
-            }
-            Self::Tool(tool) => match tool.as_str() {
-                "gunzip" => "run `apt-get install gzip` there".to_owned(),
-                "perl" => "run `apt-get install perl-base` there".to_owned(),
-                _ => "run `apt-get install coreutils` there".to_owned(),
-            },
-            Self::NoPlace(places) => return places.first().map(Unfit::help),
-            Self::Place { directory, cause } => {
-                return Some(Unfit { directory: directory.clone(), cause: cause.clone() }.help());
-            }
-            Self::Checksum => {
-                "run the same command again; if the error stays, check the host's memory and card".to_owned()
-            }
-            Self::Protocol { .. } => {
-                "use agents of the same version as skep: leave out --agent-dir, or build them again with \
-                 `cargo dist`"
-                    .to_owned()
-            }
-            Self::Silent(words) if words.contains("GLIBC") || words.contains("not found") => {
-                "this agent needs libraries that the host lacks; build a static one with `cargo dist`"
-                    .to_owned()
-            }
-            Self::Silent(_) | Self::Exec(_) => return None,
-        })
+        match self {
+            Self::Denied(denied) => Some(denied.help.clone()),
+            Self::NoPlace(places) => places.first().map(UnfitFolder::help),
+            Self::Exec(_) => None,
+            Self::Other(_, help) => help.clone(),
+        }
     }
 
     /// As a fault of `node`.
-    pub(super) fn fault(&self, node: &str) -> Fault {
-        let cause = self.to_string();
-        // Errors of the ssh module already name the node.
-        let cause = cause.strip_prefix(&format!("{node}: ")).unwrap_or(&cause).to_owned();
-        Fault { what: node.to_owned(), cause, help: self.help() }
+    pub(super) fn fault(&self, node: &NodeName) -> Fault {
+        Fault { help: self.help(), ..Fault::new(node, self) }
+    }
+
+    /// skep has no agent for this architecture, as `uname -m` names it.
+    pub(super) fn unknown_machine(machine: &str, agents: &Agents) -> Self {
+        let have: Vec<_> = agents.iter().map(|(machine, _)| machine).collect();
+        let have = if have.is_empty() { "no agents" } else { &format!("agents for {}", have.join(" and ")) };
+        let help = "put a `skep-agent-ARCH` beside skep, or name its directory with --agent-dir; \
+                    `cargo build --bin skep-agent` makes the one for this computer";
+        Self::new(format!("its architecture is {machine}; there are {have}"), help)
+    }
+
+    fn lacks(program: &str) -> Self {
+        let package = match program {
+            "gunzip" => "gzip",
+            "perl" => "perl-base",
+            _ => "coreutils",
+        };
+        Self::new(
+            format!("the program {program} is missing"),
+            format!("run `apt-get install {package}` there"),
+        )
+    }
+
+    pub(super) fn other_protocol(protocol: u32, version: &str) -> Self {
+        Self::new(
+            format!("the agent (version {version}) speaks protocol {protocol}, this skep speaks {PROTOCOL}"),
+            "use agents of the same version as skep: leave out --agent-dir, or build them again with \
+             `cargo dist`",
+        )
+    }
+
+    /// Something else came instead of the agent's hello.
+    pub(super) fn silent(words: &str) -> Self {
+        let help = "this agent needs libraries that the host lacks; build a static one with `cargo dist`";
+        let lacks_library = words.contains("GLIBC") || words.contains("not found");
+        Self::Other(format!("the agent did not start: {words}"), lacks_library.then(|| help.to_owned()))
     }
 
     /// What a line `skep-fail …` of the script means. `unfit` lists the places that cannot take an agent, and `status`
@@ -115,24 +91,25 @@ impl Bootstrap {
         line: &str,
         user: &str,
         unfit: &[String],
-        have: Vec<String>,
+        agents: &Agents,
         status: &Status,
     ) -> Self {
-        let (reason, about) = line.split_once(' ').unwrap_or((line, ""));
-        let about = about.to_owned();
-        match reason {
-            "lacks" => {
-                let tools = about.split(' ').map(str::to_owned).collect();
-                Denied::Missing { user: user.to_owned(), tools }.into()
+        match line.split_once(' ').unwrap_or((line, "")) {
+            ("lacks", tools) => Denied::missing(user, &Vec::from_iter(tools.split(' '))).into(),
+            ("machine", "") => Self::lacks("uname"),
+            ("machine", machine) => Self::unknown_machine(machine, agents),
+            ("tool", program) => Self::lacks(program),
+            ("place", _) => Self::NoPlace(unfit.iter().map(|line| UnfitFolder::read(line)).collect()),
+            ("checksum", _) => Self::new(
+                "the agent arrived damaged: its checksum is wrong",
+                "run the same command again; if that fails too, check the host's memory and card",
+            ),
+            ("write", directory) => {
+                let place =
+                    UnfitFolder { directory: directory.to_owned(), cause: cause(&last_line(&status.stderr)) };
+                Self::new(format!("the agent cannot be put into {directory}: {}", place.cause), place.help())
             }
-            // The host has no program `uname`.
-            "machine" if about.is_empty() => Self::Tool("uname".to_owned()),
-            "machine" => Self::Machine { machine: about, have },
-            "tool" => Self::Tool(about),
-            "place" => Self::NoPlace(unfit.iter().map(|line| Unfit::read(line)).collect()),
-            "checksum" => Self::Checksum,
-            "write" => Self::Place { directory: about, cause: cause(&last_line(&status.stderr)) },
-            _ => Self::Silent(line.to_owned()),
+            _ => Self::silent(line),
         }
     }
 
@@ -143,14 +120,18 @@ impl Bootstrap {
         match stage {
             Stage::Login => {
                 let said = Some(last_line(&status.stderr)).filter(|line| !line.is_empty());
-                let heard = heard.map(printable);
-                Self::NotRun(said.or(heard).map_or(last.clone(), |said| match status.code {
-                    Some(code) => format!("{said} (exit code {code})"),
-                    None => said,
-                }))
+                let said = said.or(heard.map(printable));
+                let code = status.code.map(|code| format!(" (exit code {code})")).unwrap_or_default();
+                let help = "check the login's shell there (`getent passwd USER`: nologin and false run nothing), \
+                     its start-up files (~/.bashrc may exit or run something else), `ForceCommand` in \
+                     sshd_config and `command=` in authorized_keys";
+                Self::new(
+                    format!("it did not run skep's command: {}", said.map_or(last, |said| said + &code)),
+                    help,
+                )
             }
             Stage::Elevation(tool) => Denied::by(tool, user, &status.stderr, status.code).into(),
-            Stage::Shell | Stage::Script => Self::Silent(last),
+            Stage::Shell | Stage::Script => Self::silent(&last),
         }
     }
 }
@@ -226,14 +207,6 @@ pub enum SessionError {
         /// The node.
         node: String,
     },
-}
-
-fn agents_for(machines: &[String]) -> String {
-    if machines.is_empty() {
-        "there are no agents".to_owned()
-    } else {
-        format!("there are agents for {}", machines.join(" and "))
-    }
 }
 
 /// The last line that is not empty.
@@ -322,7 +295,10 @@ mod tests {
                 "dmesg",
             ),
         ] {
-            let have = vec!["aarch64".to_owned(), "x86_64".to_owned()];
+            let have = Agents::of(
+                ["aarch64", "x86_64"]
+                    .map(|machine| (machine.to_owned(), crate::fleet::Build::new(Vec::new()))),
+            );
             let unfit = [
                 "/a mkdir: cannot create directory '/a': Read-only file system",
                 "/b mounted noexec",
@@ -330,7 +306,7 @@ mod tests {
             ]
             .map(str::to_owned);
             let status = Status { code: Some(1), stderr: stderr.to_owned() };
-            let failure = Bootstrap::from_line(line, "pi", &unfit, have, &status);
+            let failure = Bootstrap::from_line(line, "pi", &unfit, &have, &status);
             assert_eq!(failure.to_string(), expected, "{line}");
             assert!(failure.help().expect("something helps").contains(help), "{line}: {:?}", failure.help());
         }
@@ -338,7 +314,7 @@ mod tests {
 
     #[test]
     fn no_agent_at_all_is_said_so() {
-        let failure = Bootstrap::Machine { machine: "x86_64".into(), have: vec![] };
+        let failure = Bootstrap::unknown_machine("x86_64", &Agents::default());
         assert_eq!(failure.to_string(), "its architecture is x86_64; there are no agents");
     }
 }

@@ -17,8 +17,9 @@ use super::failure::{Bootstrap, last_line};
 use super::frames;
 use super::remote::{Exit, Input, Output};
 use super::script::Program;
-use super::session::{Launcher, lock};
-use crate::ssh::ExecError;
+use super::session::Launcher;
+use crate::host::locked;
+use crate::ssh::{ExecError, because};
 use crate::wire::{Answer, Body, Reply, Request, SILENCE_S, frame};
 
 /// How long an agent without work may take to end.
@@ -70,7 +71,7 @@ impl Link {
         let (answer, answers) = mpsc::unbounded_channel();
         let request = frame::encode(&Request { id, body })?;
         self.waiting.register(id, answer);
-        let sent = lock(&self.outgoing).as_ref().is_some_and(|outgoing| outgoing.send(request).is_ok());
+        let sent = locked(&self.outgoing).as_ref().is_some_and(|outgoing| outgoing.send(request).is_ok());
         // If the writer has ended, the reader notices that too, and drops all requests that wait.
         Ok(sent.then_some(answers))
     }
@@ -89,13 +90,13 @@ impl Link {
 
     /// Gives up the connection, because the agent does not answer.
     pub(super) fn cut(&self, cause: &str) {
-        lock(&self.outgoing).take();
+        locked(&self.outgoing).take();
         self.waiting.end(cause.to_owned());
     }
 
     /// Ends the agent and waits for that.
     pub(super) async fn close(&self) {
-        lock(&self.outgoing).take();
+        locked(&self.outgoing).take();
         let mut reader = self.reader.lock().await;
         if !reader.is_finished() {
             let _ = timeout(CLOSE_TIMEOUT, &mut *reader).await;
@@ -105,7 +106,7 @@ impl Link {
 
 impl Waiting {
     fn register(&self, id: u64, answer: UnboundedSender<Answer>) {
-        let mut answers = lock(&self.answers);
+        let mut answers = locked(&self.answers);
         // After the end no answer comes. Dropping the sender tells that to the receiver.
         if self.end.borrow().is_none() {
             answers.insert(id, answer);
@@ -113,7 +114,7 @@ impl Waiting {
     }
 
     fn deliver(&self, Reply { id, body }: Reply) {
-        let mut answers = lock(&self.answers);
+        let mut answers = locked(&self.answers);
         let last = body.is_final();
         if let Some(answer) = answers.get(&id) {
             // The caller may have stopped waiting.
@@ -126,12 +127,8 @@ impl Waiting {
 
     /// Only the first cause counts.
     fn end(&self, cause: String) {
-        let mut answers = lock(&self.answers);
-        self.end.send_if_modified(|end| {
-            let first = end.is_none();
-            end.get_or_insert(cause);
-            first
-        });
+        let mut answers = locked(&self.answers);
+        self.end.send_modify(|end| *end = end.take().or(Some(cause)));
         answers.clear();
     }
 }
@@ -165,7 +162,9 @@ async fn read_all(mut output: Output, mut exit: Box<dyn Exit>, waiting: Arc<Wait
     };
     let ended = timeout(CLOSE_TIMEOUT, exit.wait()).await;
     waiting.end(match (ended, broken) {
-        (Ok(Err(error)), _) => lost(&error),
+        // Without the help, which the caller adds.
+        (Ok(Err(ExecError::Lost(why))), _) => format!("the connection was lost{}", because(&why)),
+        (Ok(Err(error)), _) => error.to_string(),
         (Ok(Ok(status)), _) if !last_words(&status.stderr).is_empty() => last_words(&status.stderr),
         (_, Some(broken)) => broken.to_string(),
         (Ok(Ok(status)), None) => status
@@ -173,15 +172,6 @@ async fn read_all(mut output: Output, mut exit: Box<dyn Exit>, waiting: Arc<Wait
             .map_or_else(|| "it was killed".to_owned(), |code| format!("it ended with exit code {code}")),
         (Err(_), None) => "it closed its output".to_owned(),
     });
-}
-
-/// Why the end of a command is unknown. The caller adds the name of the node and what to do.
-fn lost(error: &ExecError) -> String {
-    match error {
-        ExecError::Lost { why: Some(why), .. } => format!("the connection was lost ({why})"),
-        ExecError::Lost { why: None, .. } => "the connection was lost".to_owned(),
-        other => other.to_string(),
-    }
 }
 
 /// The last message of an agent. For a panic, that is not in the last line.

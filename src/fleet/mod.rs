@@ -27,12 +27,12 @@ mod transfer;
 
 pub use agents::{Agents, Build};
 pub use connect::{NoSession, Options, connect_each, log_in};
-pub use denied::Denied;
+pub use denied::{DenialReason, Denied};
 pub use elevation::Elevation;
 pub use failure::{Bootstrap, SessionError};
 pub use password::{Keyring, Passwords};
-pub use place::{PLACES, Unfit};
-pub use reconnect::{Keep, LogIn, Mark, Refusal, Relearn};
+pub use place::{PLACES, UnfitFolder};
+pub use reconnect::{Keep, LogIn, Mark, Refusal};
 pub use remote::{Channel, Exit, Input, Output, Remote, Status};
 pub use run_lock::{Locked, busy};
 pub use session::{HostSession, Privilege, Relay, Survey};

@@ -1,10 +1,10 @@
 //! The passwords that sudo asks for. The user types them once for all hosts. They are only kept in memory.
 
-use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use secrecy::SecretString;
 
+use crate::host::locked;
 use crate::ssh::{AskSecret, Question};
 
 /// How often the user is asked for a password because of one host.
@@ -89,12 +89,12 @@ impl Passwords {
     /// Notes the new password of `user`. If sudo accepted the old one, it wants the new one next.
     pub(super) fn changed(&self, user: &str, new: &SecretString) {
         if self.took(user) {
-            *self.taken.lock().unwrap_or_else(PoisonError::into_inner) = Some((user.to_owned(), new.clone()));
+            *locked(&self.taken) = Some((user.to_owned(), new.clone()));
         }
     }
 
     fn taken(&self) -> Option<(String, SecretString)> {
-        self.taken.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        locked(&self.taken).clone()
     }
 }
 
@@ -158,17 +158,8 @@ impl Tries<'_> {
     /// The last password was right.
     pub(super) fn taken(&mut self) {
         if let Some(right) = self.last.take() {
-            *self.of.taken.lock().unwrap_or_else(PoisonError::into_inner) = Some(right);
+            *locked(&self.of.taken) = Some(right);
         }
-    }
-}
-
-impl fmt::Debug for Passwords {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Passwords")
-            .field("node", &self.node)
-            .field("user", &self.user)
-            .finish_non_exhaustive()
     }
 }
 
@@ -262,8 +253,6 @@ mod tests {
         assert_eq!(next(&mut tries, "root").await.as_deref(), Some("sudo"));
         assert_eq!(questions.lock().unwrap().len(), 0);
         assert_eq!(next(&mut tries, "root").await.as_deref(), Some("typed"));
-        let shown = format!("{from_inventory:?} {keyring:?}", keyring = keyring.ask.is_some());
-        assert!(!shown.contains("login\"") && !shown.contains("typed"), "{shown}");
     }
 
     #[tokio::test]

@@ -8,14 +8,14 @@ pub const PLACES: [&str; 5] =
 
 /// A place that cannot take an agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Unfit {
+pub struct UnfitFolder {
     /// The directory.
     pub directory: String,
     /// Why it cannot.
     pub cause: String,
 }
 
-impl Unfit {
+impl UnfitFolder {
     /// Reads a line of the script: the directory, and what the tools said.
     pub(super) fn read(line: &str) -> Self {
         let (directory, said) = line.split_once(' ').unwrap_or((line, ""));
@@ -44,9 +44,9 @@ pub(super) fn cause(said: &str) -> String {
 }
 
 /// Lists places with their causes. Places with the same cause are grouped.
-pub(super) fn causes(places: &[Unfit]) -> String {
+pub(super) fn causes(places: &[UnfitFolder]) -> String {
     let mut groups: Vec<(&str, Vec<&str>)> = Vec::new();
-    for Unfit { directory, cause } in places {
+    for UnfitFolder { directory, cause } in places {
         match groups.iter_mut().find(|(known, _)| known == cause) {
             Some((_, directories)) => directories.push(directory),
             None => groups.push((cause, vec![directory])),

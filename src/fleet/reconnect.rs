@@ -2,7 +2,7 @@
 //!
 //! Other modules only see that a request ended with `Gone`, and wait for [`HostSession::back`].
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -12,9 +12,10 @@ use super::failure::{Bootstrap, SessionError};
 use super::link::Link;
 use super::remote::Remote;
 use super::run_lock::{busy, superseded};
-use super::session::{HostSession, Shared, lock};
+use super::session::HostSession;
 use crate::event::{Event, Sink};
-use crate::host::Fault;
+use crate::host::{Fault, locked};
+use crate::ssh;
 use crate::wire::{Answer, Body, Claim, LockOwner};
 
 /// Pauses between tries. The first is short, since most interruptions are. Later ones double up to the longest.
@@ -26,10 +27,6 @@ const PROBE: Duration = Duration::from_secs(15);
 
 /// Logs in to the host again.
 pub type LogIn = Arc<dyn Fn() -> BoxFuture<'static, Result<Box<dyn Remote>, Refusal>> + Send + Sync>;
-
-/// Records the first keys for the host on this computer, and removes the second ones.
-pub type Relearn =
-    Arc<dyn Fn(Vec<String>, Vec<String>) -> BoxFuture<'static, Result<(), Fault>> + Send + Sync>;
 
 /// Why a login failed.
 #[derive(Debug, Clone)]
@@ -70,23 +67,15 @@ impl HostSession {
         self
     }
 
-    /// Sets how to record the host's keys.
-    #[must_use]
-    pub fn known_by(self, replace_host_keys: Relearn) -> Self {
-        let _ = self.shared.replace_host_keys.set(replace_host_keys);
-        self
-    }
-
     /// Records the keys `new` for the host on this computer and removes the keys `old`. Each is in the format of a
     /// `.pub` file.
     ///
     /// # Errors
     /// Fails if the keys cannot be recorded.
     pub async fn replace_host_keys(&self, new: Vec<String>, old: Vec<String>) -> Result<(), Fault> {
-        match self.shared.replace_host_keys.get() {
-            Some(replace_host_keys) => replace_host_keys(new, old).await,
-            None => Err(Fault::new(self.node(), "its host keys are recorded nowhere")),
-        }
+        let nowhere = || Fault::new(self.node(), "no file records its host keys");
+        let target = self.shared.target.get().ok_or_else(nowhere)?;
+        ssh::replace_host_keys(target, new, old).await.map_err(|error| error.fault())
     }
 
     /// Logs in again at once, to replace a connection that was lost.
@@ -94,13 +83,15 @@ impl HostSession {
     /// # Errors
     /// Why that failed.
     pub async fn reopen(&self) -> Result<(), Fault> {
-        self.shared.connect().await.map_err(|refusal| refusal.fault)
+        self.connect().await.map_err(|refusal| refusal.fault)
     }
 
     /// From now on, restores a lost connection together with its run lock. Only for a session that holds the run lock.
     pub fn keep(&self, keep: Keep) {
-        let kept = tokio::spawn(keep_up(Arc::clone(&self.shared), keep));
-        if let Some(before) = lock(&self.keeper).replace(kept) {
+        // The task's own handle has no keeper, so the task does not keep itself alive.
+        let session = Self { shared: Arc::clone(&self.shared), keeper: Mutex::default() };
+        let kept = tokio::spawn(keep_up(session, keep));
+        if let Some(before) = locked(&self.keeper).replace(kept) {
             before.abort();
         }
     }
@@ -113,7 +104,7 @@ impl HostSession {
 
     /// From now on, does not restore a lost connection.
     pub fn stop_keeping(&self) {
-        if let Some(keeper) = lock(&self.keeper).take() {
+        if let Some(keeper) = locked(&self.keeper).take() {
             keeper.abort();
         }
     }
@@ -124,28 +115,25 @@ impl HostSession {
     /// Fails if the connection does not come back, or if another run has taken over. Does not wait if the session is
     /// not kept.
     pub async fn back(&self) -> Result<(), Fault> {
-        let kept = lock(&self.keeper).is_some();
+        let kept = locked(&self.keeper).is_some();
         let mut standing = self.shared.standing.subscribe();
         let decided = |standing: &LinkState| match standing {
             LinkState::Up => !kept || self.shared.link().end().is_none(),
             LinkState::Away => false,
             LinkState::Lost(_) => true,
         };
-        let settled = standing.wait_for(decided).await.map(|standing| standing.clone());
-        match settled {
-            Ok(LinkState::Lost(fault)) => Err(fault),
-            _ => {
-                let link = self.shared.link();
-                link.end().map_or(Ok(()), |_| Err(self.shared.gone(&link).into()))
-            }
+        if let Ok(LinkState::Lost(fault)) = standing.wait_for(decided).await.as_deref() {
+            return Err(fault.clone());
         }
+        let link = self.shared.link();
+        link.end().map_or(Ok(()), |_| Err(self.gone(&link).into()))
     }
 
     /// Whether the connection is lost and skep is trying to restore it.
     pub fn is_away(&self) -> bool {
         let standing = self.shared.standing.borrow().clone();
         match standing {
-            LinkState::Up => self.shared.link().end().is_some() && lock(&self.keeper).is_some(),
+            LinkState::Up => self.shared.link().end().is_some() && locked(&self.keeper).is_some(),
             LinkState::Away => true,
             LinkState::Lost(_) => false,
         }
@@ -209,14 +197,15 @@ impl Drop for HostSession {
     }
 }
 
-async fn keep_up(shared: Arc<Shared>, keep: Keep) {
+async fn keep_up(session: HostSession, keep: Keep) {
+    let shared = &session.shared;
     let tell = |cause: String| (keep.sink)(Event::Retrying { node: shared.node.clone(), cause });
     loop {
         let cause = shared.link().ended().await;
         let lost = Instant::now();
         shared.standing.send_replace(LinkState::Away);
         tell(cause);
-        match reconnect(&shared, &keep, &tell).await {
+        match reconnect(&session, &keep, &tell).await {
             Ok(()) => {
                 let ms = u64::try_from(lost.elapsed().as_millis()).unwrap_or(u64::MAX);
                 (keep.sink)(Event::Connected { node: shared.node.clone(), ms });
@@ -231,20 +220,20 @@ async fn keep_up(shared: Arc<Shared>, keep: Keep) {
 }
 
 /// Tries until there is a connection under the run lock again.
-async fn reconnect(shared: &Shared, keep: &Keep, tell: &(dyn Fn(String) + Sync)) -> Result<(), Fault> {
+async fn reconnect(session: &HostSession, keep: &Keep, tell: &(dyn Fn(String) + Sync)) -> Result<(), Fault> {
     let mut deadline = Instant::now() + keep.patience;
     let mut pause = FIRST_PAUSE;
     loop {
-        let refusal = match shared.connect().await {
+        let refusal = match session.connect().await {
             Ok(()) => {
                 // If the agent is still finishing its step, this waits as long as the step takes.
-                match shared.take_lock(&keep.owner, Claim::Again, tell).await {
+                match session.take_lock(&keep.owner, Claim::Again, tell).await {
                     Ok(_) => return Ok(()),
                     Err(SessionError::Held(other)) if other.same_run(&keep.owner) => {
-                        return Err(busy(&shared.node, &other));
+                        return Err(busy(session.node(), &other));
                     }
                     Err(SessionError::Held(other) | SessionError::Passed(other)) => {
-                        return Err(superseded(&shared.node, &other));
+                        return Err(superseded(session.node(), &other));
                     }
                     Err(error) => {
                         deadline = Instant::now() + keep.patience;
@@ -267,25 +256,20 @@ async fn reconnect(shared: &Shared, keep: &Keep, tell: &(dyn Fn(String) + Sync))
 }
 
 fn not_back(last: Fault, patience: Duration) -> Fault {
-    let cause = format!(
-        "the connection was lost, and did not come back within {} s: {}",
-        patience.as_secs(),
-        last.cause
-    );
+    let seconds = patience.as_secs();
+    let cause = format!("the connection was lost, and did not come back within {seconds} s: {}", last.cause);
     Fault::new(last.what, cause).help("bring the host back, then run `skep up` again to continue")
 }
 
-impl Shared {
+impl HostSession {
     /// Logs in and starts an agent, to replace the connection before.
     async fn connect(&self) -> Result<(), Refusal> {
-        let before = self.link();
-        let Some(log_in) = self.log_in.get() else {
-            return Err(Refusal { fault: self.gone(&before).into(), passing: false });
-        };
-        let remote = log_in().await?;
+        let before = self.shared.link();
+        let gone = || Refusal { fault: self.gone(&before).into(), passing: false };
+        let remote = self.shared.log_in.get().ok_or_else(gone)?().await?;
         let link = Link::open(before.launcher.over(remote), &mut |_, _| ()).await;
-        self.replace(link.map_err(|error| Refusal {
-            fault: error.fault(&self.node.0),
+        self.shared.replace(link.map_err(|error| Refusal {
+            fault: error.fault(self.node()),
             // A refused password is not sent again and again, since some logins are locked after a few failures.
             passing: !matches!(error, Bootstrap::Denied(_)),
         })?);

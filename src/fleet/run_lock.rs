@@ -3,10 +3,11 @@
 use std::time::{Duration, Instant};
 
 use super::failure::SessionError;
-use super::session::{HostSession, Shared};
+use super::session::HostSession;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::wire::{Answer, Body, Claim, LockOwner};
+use crate::words::rough_time;
 
 /// How long the step that a run left behind may take, such as an installation on a board with a slow card.
 const FINISHING: Duration = Duration::from_secs(45 * 60);
@@ -30,17 +31,6 @@ impl HostSession {
     /// # Errors
     /// [`SessionError::Held`] if another run is active, or if the step does not end.
     pub async fn take_lock(
-        &self,
-        owner: &LockOwner,
-        claim: Claim,
-        on_wait: &(dyn Fn(String) + Sync),
-    ) -> Result<Locked, SessionError> {
-        self.shared.take_lock(owner, claim, on_wait).await
-    }
-}
-
-impl Shared {
-    pub(super) async fn take_lock(
         &self,
         owner: &LockOwner,
         claim: Claim,
@@ -95,7 +85,7 @@ pub fn busy(node: &NodeName, holder: &LockOwner) -> Fault {
         ));
     }
     match holder.silent() {
-        Some(silent) => Fault::new(node, format!("{at_work}, last heard of {} ago", ago(silent))).help(
+        Some(silent) => Fault::new(node, format!("{at_work}, last heard of {} ago", rough_time(silent))).help(
             "if that run hangs or its computer sleeps, add `--take-over`: its current step is finished first",
         ),
         None => Fault::new(node, at_work)
@@ -106,27 +96,16 @@ pub fn busy(node: &NodeName, holder: &LockOwner) -> Fault {
 /// The fault if another run took over while this one had lost its connection to a node.
 pub(super) fn superseded(node: &NodeName, other: &LockOwner) -> Fault {
     let LockOwner { who, host, reason, since, .. } = other;
-    Fault::new(
-        node,
-        format!("`{reason}` of {who}@{host} took over there at {since}, so this run does nothing more there"),
-    )
-    .help("once that run has ended, `skep plan` shows what is left to do")
-}
-
-/// A time in the largest suitable unit, rounded down.
-fn ago(seconds: u64) -> String {
-    match seconds {
-        ..120 => format!("{seconds} s"),
-        120..7200 => format!("{} min", seconds / 60),
-        7200..172_800 => format!("{} h", seconds / 3600),
-        _ => format!("{} days", seconds / 86_400),
-    }
+    let cause =
+        format!("`{reason}` of {who}@{host} took over there at {since}, so this run leaves the node alone");
+    Fault::new(node, cause).help("once that run has ended, `skep plan` shows what is left to do")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::wire::Holder;
+    use crate::words::rough_time;
 
     fn holder(silent: u64, finishing: bool) -> LockOwner {
         LockOwner {
@@ -168,7 +147,7 @@ mod tests {
 
     #[test]
     fn times_are_told_in_the_largest_unit() {
-        let told = [0, 119, 120, 7199, 7200, 172_799, 172_800, 864_000].map(ago);
+        let told = [0, 119, 120, 7199, 7200, 172_799, 172_800, 864_000].map(rough_time);
         assert_eq!(told, ["0 s", "119 s", "2 min", "119 min", "2 h", "47 h", "2 days", "10 days"]);
     }
 }

@@ -3,38 +3,39 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use secrecy::{ExposeSecret, SecretString};
-use tokio::io::{AsyncReadExt, AsyncWriteExt, Join};
+use tokio::io::{AsyncReadExt, Join};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use super::agents::Agents;
 use super::bootstrap::{self, OnPush};
-use super::denied::Denied;
+use super::denied::{DenialReason, Denied};
 use super::elevation::{self, Elevation};
 use super::failure::{Bootstrap, SessionError};
 use super::link::Link;
-use super::password::{Passwords, Tries};
-use super::reconnect::{LinkState, LogIn, Relearn};
+use super::password::Passwords;
+use super::reconnect::{LinkState, LogIn};
 use super::remote::{Channel, Input, Output, Remote, Status};
 use super::script::{self, Program, Start};
 use crate::facts::Facts;
 use crate::facts::inspection::{Wanted, nfs};
-use crate::host::{Fault, unix_ms};
+use crate::host::{Fault, locked, unix_ms};
 use crate::inventory::model::NodeName;
 use crate::resource::{Key, Observed, Progress};
+use crate::ssh::Target;
 use crate::wire::{Answer, Body};
 
 /// A stream of bytes to a socket on a host.
 pub type Relay = Join<Output, Input>;
 
 /// How agents are started on a host.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct Privilege {
     /// How the login becomes root.
     pub elevation: Elevation,
@@ -62,18 +63,18 @@ pub struct Survey {
 /// If the connection is lost, requests end with [`SessionError::Gone`]. A session that is [kept](HostSession::keep)
 /// connects again by itself, and [`HostSession::back`] waits for that.
 pub struct HostSession {
-    pub(super) shared: Arc<Shared>,
+    pub(super) shared: Arc<SessionState>,
     pub(super) keeper: Mutex<Option<JoinHandle<()>>>,
 }
 
 /// What a session shares with the task that keeps it up.
-pub(super) struct Shared {
+pub(super) struct SessionState {
     pub(super) node: NodeName,
     link: Mutex<Arc<Link>>,
     /// How to log in again.
     pub(super) log_in: OnceLock<LogIn>,
-    /// How to record the host's keys.
-    pub(super) replace_host_keys: OnceLock<Relearn>,
+    /// The host as SSH knows it.
+    pub(super) target: OnceLock<Target>,
     pub(super) standing: watch::Sender<LinkState>,
     next_step: AtomicU64,
     /// Why the image's password could not be replaced.
@@ -104,11 +105,11 @@ impl HostSession {
     ) -> Result<Self, Bootstrap> {
         let launcher = Launcher { remote, agents, privilege };
         let link = Link::open(launcher, on_push).await?;
-        let shared = Shared {
+        let shared = SessionState {
             node,
             link: Mutex::new(Arc::new(link)),
             log_in: OnceLock::new(),
-            replace_host_keys: OnceLock::new(),
+            target: OnceLock::new(),
             standing: watch::Sender::new(LinkState::Up),
             next_step: AtomicU64::new(1),
             password_fault: OnceLock::new(),
@@ -143,9 +144,26 @@ impl HostSession {
     pub async fn request(
         &self,
         body: Body,
-        on_progress: impl FnMut(Progress),
+        mut on_progress: impl FnMut(Progress),
     ) -> Result<Answer, SessionError> {
-        self.shared.request(body, on_progress).await
+        let (kind, begun) = (body.kind(), Instant::now());
+        let link = self.shared.link();
+        let unsent = |error| Fault::new(self.node(), format!("the request cannot be sent: {error}"));
+        let sent = link.send(body).map_err(|error| SessionError::Fault(Box::new(unsent(error))))?;
+        let mut answers = sent.ok_or_else(|| self.gone(&link))?;
+        while let Some(answer) = answers.recv().await {
+            let Answer::Progress(progress) = answer else {
+                tracing::debug!(node = %self.node(), ms = begun.elapsed().as_millis(), "agent: {kind}");
+                return Ok(answer);
+            };
+            on_progress(progress);
+        }
+        Err(self.gone(&link)).inspect_err(|error| tracing::debug!("agent: {kind}: {error}"))
+    }
+
+    pub(super) fn gone(&self, link: &Link) -> SessionError {
+        let cause = link.end().unwrap_or_else(|| "skep has ended it".to_owned());
+        SessionError::Gone { node: self.node().to_string(), cause }
     }
 
     /// Asks for facts about the host, and for the state of the things in `keys`.
@@ -209,39 +227,13 @@ impl HostSession {
         socket: &str,
     ) -> impl Fn() -> BoxFuture<'static, io::Result<Relay>> + Send + Sync + use<> {
         let (shared, socket) = (Arc::clone(&self.shared), socket.to_owned());
-        move || {
-            let (shared, socket) = (Arc::clone(&shared), socket.clone());
-            async move {
-                let node = &shared.node;
-                if !script::is_plain(&socket) {
-                    return Err(io::Error::new(
-                        io::ErrorKind::InvalidInput,
-                        format!("{socket:?} is not the path of a socket"),
-                    ));
-                }
-                let link = shared.link();
-                if let Some(cause) = link.end() {
-                    return Err(io::Error::other(format!("{node}: {socket}: {cause}")));
-                }
-                let started =
-                    link.launcher.start(Program::Agent(&format!("dial {socket}")), &mut |_, _| ()).await;
-                let channel =
-                    started.map_err(|error| io::Error::other(format!("{node}: {socket}: {error}")))?;
-                Ok(tokio::io::join(channel.output, channel.input))
-            }
-            .boxed()
-        }
+        move || Arc::clone(&shared).dial(socket.clone()).boxed()
     }
 
     /// Runs a program with the host's own perl and the agent's rights. `program` also contains the input of the
     /// program. Returns how perl ended, and the first [`LONGEST`] bytes of its output.
     pub(super) async fn perl(&self, program: &SecretString) -> Result<(Status, String), Bootstrap> {
-        let started = self.shared.link().launcher.start(Program::Perl, &mut |_, _| ()).await?;
-        let Channel { mut input, output, mut exit } = started;
-        // How perl ended says more than a broken pipe.
-        let _ = input.write_all(program.expose_secret().as_bytes()).await;
-        let _ = input.shutdown().await;
-        drop(input);
+        let (output, mut exit) = self.start_perl(&[program.expose_secret().as_bytes()]).await?;
         let mut printed = String::new();
         let _ = output.take(LONGEST).read_to_string(&mut printed).await;
         Ok((exit.wait().await?, printed))
@@ -266,66 +258,39 @@ impl HostSession {
     /// The error for an answer that does not fit the request. Never includes the answer, since a survey contains files
     /// of the host.
     pub fn unexpected(&self, answer: Answer) -> SessionError {
-        self.shared.unexpected(answer)
-    }
-}
-
-impl Shared {
-    /// The current connection, or the last one.
-    pub(super) fn link(&self) -> Arc<Link> {
-        Arc::clone(&lock(&self.link))
-    }
-
-    /// Replaces a connection that is lost.
-    pub(super) fn replace(&self, link: Link) {
-        *lock(&self.link) = Arc::new(link);
-    }
-
-    pub(super) async fn request(
-        &self,
-        body: Body,
-        mut on_progress: impl FnMut(Progress),
-    ) -> Result<Answer, SessionError> {
-        let (kind, begun) = (body.kind(), Instant::now());
-        let link = self.link();
-        let sent = link.send(body).map_err(|error| {
-            SessionError::Fault(Box::new(Fault::new(
-                &self.node,
-                format!("the request cannot be sent: {error}"),
-            )))
-        })?;
-        let Some(mut answers) = sent else { return Err(self.gone(&link)) };
-        loop {
-            match answers.recv().await {
-                Some(Answer::Progress(progress)) => on_progress(progress),
-                Some(answer) => {
-                    let (node, ms) = (&self.node, begun.elapsed().as_millis());
-                    tracing::debug!(%node, ms, "agent: {kind}");
-                    return Ok(answer);
-                }
-                None => {
-                    let error = self.gone(&link);
-                    tracing::debug!("agent: {kind}: {error}");
-                    return Err(error);
-                }
-            }
-        }
-    }
-
-    pub(super) fn gone(&self, link: &Link) -> SessionError {
-        SessionError::Gone {
-            node: self.node.to_string(),
-            cause: link.end().unwrap_or_else(|| "skep has ended it".to_owned()),
-        }
-    }
-
-    pub(super) fn unexpected(&self, answer: Answer) -> SessionError {
         match answer {
             Answer::Fault(fault) => SessionError::Fault(Box::new(fault)),
             Answer::LockHeld(owner) => SessionError::Held(Box::new(owner)),
             Answer::LockPassed(owner) => SessionError::Passed(Box::new(owner)),
-            _ => SessionError::Unexpected { node: self.node.to_string() },
+            _ => SessionError::Unexpected { node: self.node().to_string() },
         }
+    }
+}
+
+impl SessionState {
+    /// The current connection, or the last one.
+    pub(super) fn link(&self) -> Arc<Link> {
+        Arc::clone(&locked(&self.link))
+    }
+
+    /// Replaces a connection that is lost.
+    pub(super) fn replace(&self, link: Link) {
+        *locked(&self.link) = Arc::new(link);
+    }
+
+    async fn dial(self: Arc<Self>, socket: String) -> io::Result<Relay> {
+        if !script::is_plain(&socket) {
+            let cause = format!("{socket:?} is not the path of a socket");
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, cause));
+        }
+        let failed = |cause: String| io::Error::other(format!("{}: {socket}: {cause}", self.node));
+        let link = self.link();
+        if let Some(cause) = link.end() {
+            return Err(failed(cause));
+        }
+        let started = link.launcher.start(Program::Agent(&format!("dial {socket}")), &mut |_, _| ()).await;
+        let channel = started.map_err(|error| failed(error.to_string()))?;
+        Ok(tokio::io::join(channel.output, channel.input))
     }
 }
 
@@ -336,47 +301,37 @@ impl Launcher {
         program: Program<'_>,
         on_push: OnPush<'_>,
     ) -> Result<Channel, Bootstrap> {
-        let mut passwords = self.privilege.passwords.tries();
-        let mut password = self.privilege.passwords.expected();
-        let mut late = false;
+        let Privilege { elevation, places, passwords } = &self.privilege;
+        let (agents, password) = (&*self.agents, passwords.expected());
+        let mut start = Start { agents, places, program, elevation: *elevation, password };
+        let (mut tries, mut late) = (passwords.tries(), false);
         loop {
-            let started = self.start_once(program, password, &mut passwords, on_push).await;
-            password = match started {
-                Err(Bootstrap::Denied(Denied::Password { .. })) if !password => {
-                    self.not_forbidden().await?;
-                    true
-                }
+            let denied =
+                match bootstrap::start(&*self.remote, &start, &passwords.user, &mut tries, on_push).await {
+                    Err(Bootstrap::Denied(denied)) => denied,
+                    done => return done,
+                };
+            match denied.reason {
+                DenialReason::NoPassword if !start.password => self.not_forbidden().await?,
                 // sudo gave up before the user did.
-                Err(Bootstrap::Denied(Denied::Wrong { .. })) if passwords.may_go_on() => true,
-                Err(Bootstrap::Denied(Denied::Late)) if !late && passwords.may_go_on() => {
+                DenialReason::WrongPassword(_) if tries.may_go_on() => {}
+                DenialReason::LatePassword if !late && tries.may_go_on() => {
                     late = true;
-                    passwords.untried();
-                    true
+                    tries.untried();
                 }
-                done => return done,
-            };
+                _ => return Err(denied.into()),
+            }
+            start.password = true;
         }
-    }
-
-    async fn start_once(
-        &self,
-        program: Program<'_>,
-        password: bool,
-        passwords: &mut Tries<'_>,
-        on_push: OnPush<'_>,
-    ) -> Result<Channel, Bootstrap> {
-        let Privilege { elevation, places, passwords: Passwords { user, .. } } = &self.privilege;
-        let start = Start { agents: &self.agents, places, program, elevation: *elevation, password };
-        bootstrap::start(&*self.remote, &start, user, passwords, on_push).await
     }
 
     /// Checks that the login may run the script with sudo at all, so that the user is not asked for a password that does not
     /// help. sudo asks for a password before it says that a login may not do this, but says so at once if the login may
     /// do other things without a password.
     async fn not_forbidden(&self) -> Result<(), Bootstrap> {
-        let status = bootstrap::run(&*self.remote, elevation::MAY_RUN).await?;
+        let status = bootstrap::end(self.remote.exec(elevation::MAY_RUN).await?).await?;
         match status.code == Some(elevation::MAY_NOT) {
-            true => Err(Denied::Restricted { user: self.privilege.passwords.user.clone() }.into()),
+            true => Err(Denied::restricted(&self.privilege.passwords.user).into()),
             false => Ok(()),
         }
     }
@@ -392,10 +347,6 @@ impl Launcher {
 fn offset(sent: i64, took: Duration, theirs: i64) -> (i64, i64) {
     let took = i64::try_from(took.as_millis()).unwrap_or(i64::MAX);
     (theirs - sent - took / 2, took / 2 + 2)
-}
-
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl std::fmt::Debug for HostSession {

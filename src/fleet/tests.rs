@@ -17,7 +17,7 @@ use super::elevation::Elevation;
 use super::password::Passwords;
 use super::remote::{Channel, Exit, Remote, Status};
 use super::script::{Program, Start};
-use super::{Bootstrap, Unfit};
+use super::{Bootstrap, UnfitFolder};
 use crate::ssh::ExecError;
 use crate::wire;
 
@@ -333,7 +333,7 @@ async fn the_first_place_that_can_run_programs_is_taken_and_found_again() {
         let Err(Bootstrap::NoPlace(unfit)) = setup.start_in(&places[..3]).await.0 else {
             panic!("it has no place")
         };
-        let causes: Vec<_> = unfit.iter().map(|Unfit { cause, .. }| cause.as_str()).collect();
+        let causes: Vec<_> = unfit.iter().map(|UnfitFolder { cause, .. }| cause.as_str()).collect();
         assert_eq!(causes, ["Not a directory", "No such file or directory", "a symbolic link"], "{shell}");
         assert_eq!(Path::new(&unfit[0].directory), places[0]);
     }

@@ -1,13 +1,14 @@
 //! Asks the user for passphrases, passwords and one-time codes. Meanwhile the time limit of the login is paused.
 
-use std::future::Future;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use secrecy::SecretString;
 use tokio::time::{Instant, sleep_until};
+
+use crate::host::locked;
 
 /// A question that only the user can answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,28 +28,41 @@ pub type AskSecret = Arc<dyn Fn(Question) -> BoxFuture<'static, Option<SecretStr
 #[derive(Clone, Copy)]
 pub(crate) struct SecretPrompt<'a> {
     pub(crate) ask: Option<&'a AskSecret>,
-    pub(crate) patience: &'a Patience,
+    pub(crate) patience: &'a LoginTimer,
 }
 
 impl SecretPrompt<'_> {
     /// The answer. None if skep cannot ask, or if the user gives no answer.
     pub(crate) async fn ask(self, question: Question) -> Option<SecretString> {
-        let ask = self.ask?;
-        self.patience.pause(ask(question)).await
+        self.wait(self.ask?(question)).await
+    }
+
+    /// Locks the answers that all hosts share. If they are locked already, the user is probably typing one.
+    pub(crate) async fn lock<T>(self, answers: &tokio::sync::Mutex<T>) -> tokio::sync::MutexGuard<'_, T> {
+        match answers.try_lock() {
+            Ok(answers) => answers,
+            Err(_) => self.wait(answers.lock()).await,
+        }
+    }
+
+    async fn wait<F: Future>(self, answer: F) -> F::Output {
+        locked(&self.patience.0).waited = true;
+        self.patience.pause(answer).await
     }
 }
 
 /// The time limit for the server's part of a login. The time in which the user is asked does not count.
-pub(crate) struct Patience(Mutex<Left>);
+pub(crate) struct LoginTimer(Mutex<TimeLeft>);
 
-struct Left {
+struct TimeLeft {
     deadline: Instant,
     paused: Option<Instant>,
+    waited: bool,
 }
 
-impl Patience {
+impl LoginTimer {
     pub(crate) fn new(limit: Duration) -> Self {
-        Self(Mutex::new(Left { deadline: Instant::now() + limit, paused: None }))
+        Self(Mutex::new(TimeLeft { deadline: Instant::now() + limit, paused: None, waited: false }))
     }
 
     /// Waits for `future`. Returns None if the time is up first.
@@ -67,20 +81,22 @@ impl Patience {
 
     /// Waits for `future` while the time limit is paused.
     pub(crate) async fn pause<F: Future>(&self, future: F) -> F::Output {
-        self.left(|left| left.paused = Some(Instant::now()));
+        locked(&self.0).paused = Some(Instant::now());
         let output = future.await;
-        self.left(|left| {
-            left.deadline += left.paused.take().map_or(Duration::ZERO, |since| since.elapsed());
-        });
+        let deadline = self.deadline();
+        let mut left = locked(&self.0);
+        (left.deadline, left.paused) = (deadline, None);
         output
     }
 
-    fn deadline(&self) -> Instant {
-        self.left(|left| left.deadline + left.paused.map_or(Duration::ZERO, |since| since.elapsed()))
+    /// Whether skep has waited for an answer that other hosts share, since the last call.
+    pub(crate) fn take_waited(&self) -> bool {
+        std::mem::take(&mut locked(&self.0).waited)
     }
 
-    fn left<T>(&self, with: impl FnOnce(&mut Left) -> T) -> T {
-        with(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    fn deadline(&self) -> Instant {
+        let left = locked(&self.0);
+        left.deadline + left.paused.map_or(Duration::ZERO, |since| since.elapsed())
     }
 }
 
@@ -91,7 +107,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_time_in_which_the_user_is_asked_does_not_count() {
-        let patience = Patience::new(Duration::from_millis(50));
+        let patience = LoginTimer::new(Duration::from_millis(50));
         let asked = patience.pause(sleep(Duration::from_millis(200)));
         assert_eq!(patience.limit(asked).await, Some(()));
         assert_eq!(patience.limit(std::future::pending::<()>()).await, None);

@@ -14,7 +14,7 @@ mod tokens;
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -22,11 +22,12 @@ use futures_util::future::BoxFuture;
 use secrecy::SecretString;
 use tokio::sync::OnceCell;
 
-use super::target::{KnownHosts, Route, Target};
+use super::target::{Route, Target};
+use crate::host::locked;
 use crate::inventory::model::{Jump, Login};
-pub use error::ConfigError;
+use crate::resource::Problem;
 use files::Files;
-use program::Program;
+use program::SshProgram;
 use settings::{Proxy, Settings};
 use surroundings::LocalUser;
 use tokens::Tokens;
@@ -69,12 +70,12 @@ pub struct SshConfig {
     /// Asked first. None if it is not known which files `ssh` reads.
     files: Option<Files>,
     /// None if `ssh` is missing.
-    program: Option<Program>,
+    program: Option<SshProgram>,
     here: LocalUser,
-    answers: Mutex<HashMap<HostQuery, Arc<OnceCell<Answer>>>>,
+    answers: Mutex<HashMap<HostQuery, Arc<OnceCell<Lookup>>>>,
 }
 
-type Answer = Result<Arc<Settings>, ConfigError>;
+type Lookup = Result<Arc<Settings>, Problem>;
 
 impl SshConfig {
     /// The configuration of the user who runs this process.
@@ -88,7 +89,7 @@ impl SshConfig {
         let here = LocalUser::of_process(home.filter(|home| !home.as_os_str().is_empty()));
         // `ssh` refuses to run for a user without an account.
         let (files, program) = match ssh.filter(|_| here.account_home.is_some()) {
-            Some(ssh) => (Files::beside(&ssh, &here, system), Some(Program::new(ssh, &here, system))),
+            Some(ssh) => (Files::beside(&ssh, &here, system), Some(SshProgram::new(ssh, &here, system))),
             None => (Some(Files::alone(&here, system)), None),
         };
         Self { files, program, here, answers: Mutex::default() }
@@ -98,13 +99,13 @@ impl SshConfig {
     ///
     /// # Errors
     /// Fails if ssh's configuration cannot be understood.
-    pub async fn target(&self, given: Given) -> Result<Target, ConfigError> {
+    pub async fn target(&self, given: Given) -> Result<Target, Problem> {
         let Login { user, port, keys, host_key, jump, proxy_command, .. } = given.login.clone();
         let jump = if proxy_command.is_some() { Some(Jump::None) } else { jump };
         let question = HostQuery { host: given.address.clone(), user, port, jump };
         let settings = self.settings(&question).await?;
         let route = match &proxy_command {
-            Some(command) => Route::Command(self.command(&question, &settings, command)?),
+            Some(command) => Route::Command(self.command(&settings, command)?),
             None => self.route(&question, &settings, &given, Vec::new()).await?,
         };
         let mut target = self.target_from(&question, &settings, &given, route);
@@ -129,13 +130,11 @@ impl SshConfig {
         settings: &'a Settings,
         given: &'a Given,
         mut before: Vec<HostQuery>,
-    ) -> BoxFuture<'a, Result<Route, ConfigError>> {
+    ) -> BoxFuture<'a, Result<Route, Problem>> {
         async move {
             let hops = match &settings.proxy {
                 Proxy::None => return Ok(Route::Direct),
-                Proxy::Command(command) => {
-                    return Ok(Route::Command(self.command(question, settings, command)?));
-                }
+                Proxy::Command(command) => return self.command(settings, command).map(Route::Command),
                 Proxy::Jump(hops) => hops,
             };
             let Some((last, first)) = hops.split_last() else { return Ok(Route::Direct) };
@@ -149,7 +148,7 @@ impl SshConfig {
             };
             before.push(question.clone());
             if before.contains(&hop) || before.len() > MOST_HOPS {
-                return Err(ConfigError::circle(&before, &hop.host));
+                return Err(error::circle(&before, &hop.host));
             }
             let settings = self.settings(&hop).await?;
             let route = self.route(&hop, &settings, given, before).await?;
@@ -164,45 +163,24 @@ impl SshConfig {
         .boxed()
     }
 
-    fn command(
-        &self,
-        question: &HostQuery,
-        settings: &Settings,
-        command: &str,
-    ) -> Result<String, ConfigError> {
-        let tokens = Tokens::of(question, settings, &self.here);
-        tokens.percent(command).map_err(|why| ConfigError::value(&question.host, "ProxyCommand", why))
+    fn command(&self, settings: &Settings, command: &str) -> Result<String, Problem> {
+        let tokens = Tokens { target: &settings.target, here: &self.here };
+        tokens.percent(command).map_err(|why| error::bad_value(&settings.target.asked, "ProxyCommand", &why))
     }
 
     /// The target with all values from `settings`.
     fn target_from(&self, question: &HostQuery, settings: &Settings, given: &Given, route: Route) -> Target {
-        let files = match &given.login.known_hosts {
-            Some(file) => vec![file.clone()],
-            None => settings.known_hosts.clone(),
-        };
-        let Settings { host_name, port, user, .. } = settings;
-        Target {
-            asked: question.host.clone(),
+        let mut target = Target {
             asked_with: question.jump.as_ref().map(|jump| format!("-o {}", hop::option(jump))),
             configured: self.configured(question, settings),
             route,
-            keys: settings.keys.clone().unwrap_or_default(),
-            certificates: settings.certificates.clone(),
-            identities_only: settings.identities_only,
-            agent: settings.agent.clone(),
             key_passphrase: given.key_passphrase.clone(),
-            known_hosts: KnownHosts {
-                files,
-                global: settings.global_known_hosts.clone(),
-                revoked: settings.revoked_host_keys.clone(),
-                hash: settings.hash_known_hosts,
-                alias: settings.host_key_alias.clone(),
-            },
-            new_host_keys: settings.new_host_keys,
-            host_key_algorithms: settings.host_key_algorithms.clone(),
-            connect_timeout: settings.connect_timeout,
-            ..Target::new(&question.host, user, host_name, *port, PathBuf::new())
+            ..settings.target.clone()
+        };
+        if let Some(file) = &given.login.known_hosts {
+            target.known_hosts.files = vec![file.clone()];
         }
+        target
     }
 
     /// The options whose values come neither from `question` nor from ssh's defaults.
@@ -214,23 +192,20 @@ impl SshConfig {
             Proxy::Command(_) => Some("ProxyCommand"),
         };
         let named = [
-            (settings.host_name != question.host).then_some("HostName"),
-            (question.port.is_none() && settings.port != settings::SSH_PORT).then_some("Port"),
-            (question.user.is_none() && settings.user != self.here.user).then_some("User"),
+            (settings.target.host != question.host).then_some("HostName"),
+            (question.port.is_none() && settings.target.port != settings::SSH_PORT).then_some("Port"),
+            (question.user.is_none() && settings.target.user != self.here.user).then_some("User"),
             proxy,
         ];
         named.into_iter().flatten().collect()
     }
 
-    async fn settings(&self, question: &HostQuery) -> Answer {
-        let cell = {
-            let mut answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
-            Arc::clone(answers.entry(question.clone()).or_default())
-        };
+    async fn settings(&self, question: &HostQuery) -> Lookup {
+        let cell = Arc::clone(locked(&self.answers).entry(question.clone()).or_default());
         cell.get_or_init(|| self.look_up(question)).await.clone()
     }
 
-    async fn look_up(&self, question: &HostQuery) -> Answer {
+    async fn look_up(&self, question: &HostQuery) -> Lookup {
         let read = self.files.as_ref().map(|files| files.ask(question));
         let settings = match (read, &self.program) {
             (Some(Ok(options)), _) => Settings::of(&options, &Default::default(), question, &self.here),
@@ -238,7 +213,7 @@ impl SshConfig {
                 let (options, defaults) = tokio::join!(program.ask(question), program.defaults());
                 Settings::of(&options?, defaults, question, &self.here)
             }
-            (read, None) => Err(ConfigError::File { why: read.and_then(Result::err).unwrap_or_default() }),
+            (read, None) => Err(error::needs_ssh(&read.and_then(Result::err).unwrap_or_default())),
         };
         settings.map(Arc::new)
     }

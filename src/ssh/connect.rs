@@ -6,16 +6,16 @@ use std::time::Duration;
 use russh::Preferred;
 use russh::client::{self, Handle};
 use russh::keys::{Algorithm, PublicKey};
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep};
 
-use super::ask::{Patience, SecretPrompt};
+use super::ask::{LoginTimer, SecretPrompt};
 use super::auth::{Authentication, LoginEnd};
 use super::error::{ConnectError, ConnectFailure, Unreachable};
 use super::handler::{ConnectionState, HandshakeError, Watcher};
 use super::host_key::{AcceptNew, Certificates, HostKeyPolicy, fingerprint};
-use super::known_hosts::{self, Verdict};
+use super::known_hosts::{self, KnownHostsError, Verdict};
 use super::quick_ack::Acknowledgement;
-use super::route::{Opened, Way, too_slow};
+use super::route::{ReadyRoute, TimeLimit};
 use super::session::Session;
 use super::target::{Options, PinLater, Target};
 
@@ -80,7 +80,7 @@ async fn connect_once(target: &Target, options: &Options) -> Result<Session, Con
     let mut mismatches = Mismatches::default();
     let Target { node, user, host, port, .. } = target;
     tracing::debug!(node, user, host, port, "connecting");
-    let way = Way::prepare(target, options).await?;
+    let way = ReadyRoute::prepare(target, options).await?;
     loop {
         let policy = HostKeyPolicy::read(target, accept.clone(), certificates.clone())?;
         match handshake(target, options, &way, policy, &mismatches.algorithms).await {
@@ -100,7 +100,7 @@ async fn connect_once(target: &Target, options: &Options) -> Result<Session, Con
             // The user is asked between two connections, because the answer may take longer than the server waits. The
             // answer applies to this key only, not to any other key that the next connection may see.
             Err(ConnectFailure::HostKeyUnknown(key)) => match &options.ask {
-                Some(ask) if accept.may_ask() && ask((*key).clone()).await => {
+                Some(ask) if accept != AcceptNew::Never && ask((*key).clone()).await => {
                     if let Some(pin) = &target.pin_later {
                         pin.accept(&key.fingerprint);
                     }
@@ -128,10 +128,7 @@ impl Mismatches {
     fn note(&mut self, failure: ConnectFailure) -> Result<(), ConnectFailure> {
         match failure {
             ConnectFailure::HostKeyMismatch { pinned, mut offered } => {
-                let algorithm = offered
-                    .first()
-                    .and_then(|key| key.split(' ').next())
-                    .and_then(|name| Algorithm::new(name).ok());
+                let algorithm = offered.first().and_then(|key| Algorithm::new(key.split(' ').next()?).ok());
                 self.offered.append(&mut offered);
                 self.pinned = pinned;
                 match algorithm {
@@ -147,11 +144,8 @@ impl Mismatches {
         }
     }
 
-    fn verdict(&mut self) -> ConnectFailure {
-        ConnectFailure::HostKeyMismatch {
-            pinned: std::mem::take(&mut self.pinned),
-            offered: std::mem::take(&mut self.offered),
-        }
+    fn verdict(&self) -> ConnectFailure {
+        ConnectFailure::HostKeyMismatch { pinned: self.pinned.clone(), offered: self.offered.clone() }
     }
 }
 
@@ -159,22 +153,22 @@ impl Mismatches {
 async fn handshake(
     target: &Target,
     options: &Options,
-    way: &Way,
+    way: &ReadyRoute,
     policy: HostKeyPolicy,
     excluded: &[Algorithm],
 ) -> Result<(Handle<Watcher>, ConnectionState), ConnectFailure> {
     let patience = target.connect_timeout.unwrap_or(options.connect_timeout);
-    let deadline = Instant::now() + patience;
+    let limit = TimeLimit { length: patience, end: Instant::now() + patience };
     let acknowledgement = Acknowledgement::default();
-    let Opened { stream, command } = way.open(target, deadline, patience, &acknowledgement).await?;
+    let (stream, command) = way.open(target, limit, &acknowledgement).await?;
     let config = Arc::new(config(options, patience, policy.algorithms(excluded), policy.certificates()));
     let seen = ConnectionState::default();
     let watcher = Watcher { policy, seen: seen.clone(), acknowledgement };
     let exchange = client::connect_stream(config, stream, watcher);
-    let failure = match timeout_at(deadline, exchange).await {
+    let failure = match limit.on("the key exchange", exchange).await {
         Ok(Ok(handle)) => return Ok((handle, seen)),
         Ok(Err(error)) => handshake_failure(error, &seen),
-        Err(_) => too_slow("the key exchange", patience),
+        Err(timeout) => timeout.into(),
     };
     match (failure, command) {
         (ConnectFailure::Unreachable(_), Some(command)) => {
@@ -216,15 +210,15 @@ fn longest_silence(options: &Options, patience: Duration) -> Duration {
 /// What an error of the key exchange says about the host.
 fn handshake_failure(error: HandshakeError, seen: &ConnectionState) -> ConnectFailure {
     let error = match error {
-        HandshakeError::Refused(failure) => return *failure,
+        HandshakeError::Refused(failure) => return failure,
         HandshakeError::Ssh(error) => error,
     };
     match error {
         russh::Error::Disconnect | russh::Error::HUP => {
-            ConnectFailure::Unreachable(Unreachable::Closed { server_said: seen.server_said() })
+            Unreachable::Closed { server_said: seen.server_said() }.into()
         }
         // The connection was reset or ended in the middle of a packet: the server is not ready.
-        russh::Error::IO(_) => ConnectFailure::Unreachable(Unreachable::Closed { server_said: None }),
+        russh::Error::IO(_) => Unreachable::Closed { server_said: None }.into(),
         russh::Error::NoCommonAlgo { kind, theirs, .. } => {
             ConnectFailure::NoCommonAlgorithm { kind: kind_word(&kind).into(), offered: theirs }
         }
@@ -247,13 +241,8 @@ pub(super) async fn record_host_key(target: &Target, seen: &ConnectionState) -> 
     let Some(key) = seen.new_host_key() else {
         return Ok(());
     };
-    let (path, hash, names) =
-        (target.known_hosts.written().to_owned(), target.known_hosts.hash, target.recorded());
-    let recorded = {
-        let key = key.clone();
-        tokio::task::spawn_blocking(move || known_hosts::record(&path, &names, &key, hash)).await
-    };
-    let verdict = recorded.map_err(|error| ConnectFailure::Protocol(error.to_string()))??;
+    let (known, names, new) = (target.known_hosts.clone(), target.recorded(), key.clone());
+    let verdict = on_disk(move || known_hosts::record(known.written(), &names, &new, known.hash)).await?;
     if matches!(verdict, Verdict::Known | Verdict::Unknown) {
         return Ok(());
     }
@@ -282,20 +271,22 @@ pub async fn replace_host_keys(
             let is_written = path == known.written();
             // Nothing is recorded if the file is /dev/null, which means that nothing is to be remembered.
             if path.is_file() || is_written && !path.exists() {
-                known_hosts::replace_host_keys(
-                    path,
-                    &names,
-                    if is_written { &new } else { &[] },
-                    &old,
-                    known.hash,
-                )?;
+                let new = if is_written { &new[..] } else { &[] };
+                known_hosts::replace_host_keys(path, &names, new, &old, known.hash)?;
             }
         }
-        Ok::<_, known_hosts::KnownHostsError>(())
+        Ok(())
     };
-    let done = tokio::task::spawn_blocking(replace).await;
-    let done = done.map_err(|error| failed(ConnectFailure::Protocol(error.to_string())))?;
-    done.map_err(|error| failed(error.into()))
+    on_disk(replace).await.map_err(failed)
+}
+
+/// Changes known_hosts files on another thread, because that may wait for their locks.
+async fn on_disk<T: Send + 'static>(
+    change: impl FnOnce() -> Result<T, KnownHostsError> + Send + 'static,
+) -> Result<T, ConnectFailure> {
+    Ok(tokio::task::spawn_blocking(change)
+        .await
+        .map_err(|error| ConnectFailure::Protocol(error.to_string()))??)
 }
 
 /// None if the server closed the connection before the user answered. The answer is kept for the next connection.
@@ -305,17 +296,14 @@ async fn log_in(
     mut handle: Handle<Watcher>,
     seen: ConnectionState,
 ) -> Result<Option<Session>, ConnectFailure> {
-    let patience = Patience::new(options.login_timeout);
+    let patience = LoginTimer::new(options.login_timeout);
     let asker = SecretPrompt { ask: options.ask_secret.as_ref(), patience: &patience };
-    let login = async {
-        let login = Authentication::prepare(&mut handle, target, &options.identities, asker).await;
-        login.run(&seen).await
-    };
+    let login = Authentication::new(&mut handle, target, &options.identities, asker).run(&seen);
     match patience.limit(login).await {
-        Some(Ok(standing)) => Ok(Some(Session::new(target.node.clone(), handle, seen, standing))),
-        Some(Err(LoginEnd::Refused(failure))) => Err(*failure),
+        Some(Ok(standing)) => Ok(Some(Session::new(handle, seen, standing))),
+        Some(Err(LoginEnd::Refused(failure))) => Err(failure),
         Some(Err(LoginEnd::TooLate)) => Ok(None),
-        None => Err(too_slow("the login", options.login_timeout)),
+        None => Err(Unreachable::Timeout { doing: "the login", after: options.login_timeout }.into()),
     }
 }
 

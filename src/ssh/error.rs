@@ -1,6 +1,5 @@
 //! Why a connection failed, and what to do about it.
 
-use std::fmt;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -10,25 +9,16 @@ use thiserror::Error;
 
 use super::auth::{self, Attempt};
 use super::known_hosts::KnownHostsError;
-use super::target::{Target, UnknownKey};
+use super::target::{Route, Target, UnknownKey};
+use crate::host::Fault;
+use crate::words::list;
 
 /// A failed connection: to which host, why, and what to do about it.
 #[derive(Debug, Error)]
+#[error("{}; {}", self.sentence(), self.help())]
 pub struct ConnectError {
-    /// The inventory's name for the host.
-    pub node: String,
-    /// The login that was tried.
-    pub user: String,
-    /// Name or address that was tried.
-    pub host: String,
-    /// Port that was tried.
-    pub port: u16,
-    /// The name to give to `ssh` for this host.
-    pub asked: String,
-    /// The arguments with which `ssh` connects in the same way: `-p PORT USER@NAME`.
-    pub arguments: String,
-    /// Which of these values come from ssh's configuration: `HostName`, `Port` …
-    pub configured: Vec<&'static str>,
+    /// The host and the login that were tried. Without the route, because a proxy's command may hold a password.
+    pub target: Box<Target>,
     /// Why the connection failed.
     #[source]
     pub cause: Box<ConnectFailure>,
@@ -39,8 +29,8 @@ pub struct ConnectError {
 #[non_exhaustive]
 pub enum ConnectFailure {
     /// No SSH server answers there.
-    #[error("{0}")]
-    Unreachable(Unreachable),
+    #[error(transparent)]
+    Unreachable(#[from] Unreachable),
     /// The host's key is not known, and the user has not confirmed it.
     #[error("its {} host key {} is not known in {}{}", .0.algorithm, .0.fingerprint, .0.known_hosts.display(), certificate_note(.0))]
     HostKeyUnknown(Box<UnknownKey>),
@@ -180,6 +170,28 @@ pub enum Unreachable {
     },
 }
 
+impl Unreachable {
+    fn help(&self, target: &Target) -> String {
+        let Target { host, port, asked, configured, .. } = target;
+        let server = format!("that its SSH server runs: `ssh {} true`", target.arguments());
+        match self {
+            Self::Beyond { login, .. } => format!(
+                "check that the host is switched on, then test the connection from the jump host: \
+                 `ssh {login} getent hosts {host}`, `ssh {login} nc -vz {host} {port}`"
+            ),
+            Self::Name(_) => match configured.contains(&"HostName") {
+                true => format!("check HostName in `ssh -G {asked}`, or `getent hosts {host}`"),
+                false => format!("check the address in the inventory, or `getent hosts {host}`"),
+            },
+            Self::Connection(error) if error.kind() == io::ErrorKind::ConnectionRefused => format!(
+                "check {server}; if the power was cut during the first boot, its host keys may be empty: on \
+                 its console, run `rm /etc/ssh/ssh_host_*; ssh-keygen -A; systemctl restart ssh`"
+            ),
+            _ => format!("check that the host is switched on and {server}"),
+        }
+    }
+}
+
 impl ConnectFailure {
     /// Whether the host may have another address by now: nothing answers at this one, or a different host does.
     pub(super) fn may_be_elsewhere(&self) -> bool {
@@ -189,25 +201,8 @@ impl ConnectFailure {
 
 impl ConnectError {
     pub(super) fn new(target: &Target, cause: ConnectFailure) -> Self {
-        Self {
-            node: target.node.clone(),
-            user: target.user.clone(),
-            host: target.host.clone(),
-            port: target.port,
-            asked: target.asked.clone(),
-            arguments: target.arguments(),
-            configured: target.configured.clone(),
-            cause: Box::new(cause),
-        }
-    }
-
-    /// Whether no SSH server answered. Otherwise the host is there, and one side refused the other.
-    pub fn is_unreachable(&self) -> bool {
-        match &*self.cause {
-            ConnectFailure::Unreachable(_) | ConnectFailure::ProxyCommand { .. } => true,
-            ConnectFailure::Jump { source, .. } => source.is_unreachable(),
-            _ => false,
-        }
+        let target = Target { route: Route::Direct, ..target.clone() };
+        Self { target: Box::new(target), cause: Box::new(cause) }
     }
 
     /// Whether a host that is still booting can cause this, so that it is worth trying again.
@@ -256,52 +251,37 @@ impl ConnectError {
 
     /// What the user can do about it.
     pub fn help(&self) -> String {
-        let Self { host, port, arguments, .. } = self;
+        let arguments = self.target.arguments();
+        let scan = format!("ssh-keyscan -p {} {}", self.target.port, self.target.host);
         match &*self.cause {
             ConnectFailure::Jump { source, .. } => source.help(),
             ConnectFailure::Forwarding { .. } => {
-                "look for AllowTcpForwarding, PermitOpen and DisableForwarding in its sshd_config, and for `restrict` and `no-port-forwarding` in its authorized_keys".into()
+                "look for AllowTcpForwarding, PermitOpen and DisableForwarding in its sshd_config, and for \
+                 `restrict` and `no-port-forwarding` in its authorized_keys"
+                    .into()
             }
             ConnectFailure::ProxyCommand { .. } => {
                 format!("try the command by itself, or `ssh -v {arguments}`")
             }
-            ConnectFailure::Unreachable(Unreachable::Beyond { login, .. }) => format!(
-                "check that the host is switched on, then test the connection from the jump host: `ssh {login} getent hosts {host}`, `ssh {login} nc -vz {host} {port}`"
-            ),
+            ConnectFailure::Unreachable(why) => why.help(&self.target),
             ConnectFailure::HostCertificate(_) => {
-                "have the certificate authority sign the host's key again: `ssh-keygen -s CA -h -I NAME -n HOSTNAME KEY.pub`".into()
+                "have the host's key signed again: `ssh-keygen -s CA -h -I NAME -n HOSTNAME KEY.pub`".into()
             }
-            ConnectFailure::Unreachable(Unreachable::Name(_)) => {
-                self.help_with_name()
-            }
-            ConnectFailure::Unreachable(Unreachable::Connection(error))
-                if error.kind() == io::ErrorKind::ConnectionRefused =>
-            {
-                format!(
-                    "check that its SSH server runs: `ssh {arguments} true`; if the power was cut during the first boot, its host keys may be empty: on its console, run `rm /etc/ssh/ssh_host_*; ssh-keygen -A; systemctl restart ssh`"
-                )
-            }
-            ConnectFailure::Unreachable(_) => format!(
-                "check that the host is switched on and that its SSH server runs: `ssh {arguments} true`"
-            ),
             ConnectFailure::HostKeyUnknown(key) => format!(
-                "compare the fingerprint on the host (`ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub`), then {}pin it in the inventory",
+                "compare the fingerprint on the host (`ssh-keygen -lf /etc/ssh/ssh_host_{}_key.pub`), then \
+                 {}pin it in the inventory",
                 key_file_word(&key.algorithm),
                 // The option does not apply to a host that was found by its hardware address.
                 if key.found { "" } else { "pass --accept-new-host-keys or " }
             ),
             ConnectFailure::HostKeyChanged { known_hosts, algorithm, recorded, recorded_as, .. } => {
-                let forget = format!(
-                    "if the host was reinstalled, remove the old key: `ssh-keygen -f {} -R '{}'`",
-                    known_hosts.display(),
-                    recorded_as
-                );
-                if algorithm == recorded {
-                    forget
-                } else {
-                    format!(
-                        "if this key belongs to the host too, record it as well: `ssh-keyscan -p {port} {host}`; {forget}"
-                    )
+                let remove = format!("ssh-keygen -f {} -R '{recorded_as}'", known_hosts.display());
+                let forget = format!("if the host was reinstalled, remove the old key: `{remove}`");
+                match algorithm == recorded {
+                    true => forget,
+                    false => {
+                        format!("if this key belongs to the host too, record it as well: `{scan}`; {forget}")
+                    }
                 }
             }
             ConnectFailure::HostKeyRevoked { what: "certificate authority", .. } => {
@@ -310,65 +290,46 @@ impl ConnectError {
             ConnectFailure::HostKeyRevoked { .. } => {
                 "remove the old host keys on the host, then create new ones there: `ssh-keygen -A`".into()
             }
-            ConnectFailure::HostKeyMismatch { .. } => format!(
-                "check the pinned fingerprint against the host: `ssh-keyscan -p {port} {host} | ssh-keygen -lf -`"
-            ),
+            ConnectFailure::HostKeyMismatch { .. } => {
+                format!("check the pinned fingerprint against the host: `{scan} | ssh-keygen -lf -`")
+            }
             ConnectFailure::KnownHosts(error) => {
                 format!("check the file's owner and mode: `ls -l {}`", error.path.display())
             }
-            ConnectFailure::AuthFailed { tried, .. } => auth::help(arguments, tried),
-            ConnectFailure::PasswordExpired { .. } => {
-                format!("change it first: `ssh {arguments}`")
-            }
+            ConnectFailure::AuthFailed { tried, .. } => auth::help(&arguments, tried),
+            ConnectFailure::PasswordExpired { .. } => format!("change it first: `ssh {arguments}`"),
             ConnectFailure::NoCommonAlgorithm { kind, .. } if kind == "host key" => {
                 "make an ed25519 key on the host: `ssh-keygen -A`, then restart its SSH server".into()
             }
             ConnectFailure::NoCommonAlgorithm { .. } => {
                 "update the host's SSH server, or allow current algorithms in its sshd_config".into()
             }
-            ConnectFailure::Protocol(_) => {
-                format!("check whether OpenSSH can connect: `ssh -v {arguments}`")
-            }
+            ConnectFailure::Protocol(_) => format!("check whether OpenSSH can connect: `ssh -v {arguments}`"),
         }
     }
-}
 
-impl ConnectError {
+    /// The same as a fault of the node.
+    pub fn fault(&self) -> Fault {
+        Fault::new(&self.target.node, self.what()).help(self.help())
+    }
+
     /// What was tried and why it failed, without the name of the node and without help.
     pub fn what(&self) -> String {
-        let Self { user, host, port, cause, .. } = self;
+        let (Target { user, host, port, .. }, cause) = (&*self.target, &self.cause);
         format!("cannot log in as {user} on {host} port {port}{}: {cause}", self.origin())
     }
 
     /// The same with the name of the node or the jump host.
     pub(super) fn sentence(&self) -> String {
-        format!("{}: {}", self.node, self.what())
+        format!("{}: {}", self.target.node, self.what())
     }
 
     /// Which of user, host and port come from ssh's configuration. Empty if all come from the inventory.
     fn origin(&self) -> String {
-        match self.configured.split_last() {
-            None => String::new(),
-            Some((last, [])) => format!(" ({last} from the ssh configuration for {})", self.asked),
-            Some((last, others)) => {
-                format!(" ({} and {last} from the ssh configuration for {})", others.join(", "), self.asked)
-            }
+        match self.target.configured.as_slice() {
+            [] => String::new(),
+            options => format!(" ({} from the ssh configuration for {})", list(options), self.target.asked),
         }
-    }
-
-    fn help_with_name(&self) -> String {
-        let host = &self.host;
-        if self.configured.contains(&"HostName") {
-            format!("check HostName in `ssh -G {}`, or `getent hosts {host}`", self.asked)
-        } else {
-            format!("check the address in the inventory, or `getent hosts {host}`")
-        }
-    }
-}
-
-impl fmt::Display for ConnectError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}; {}", self.sentence(), self.help())
     }
 }
 

@@ -1,19 +1,20 @@
 //! A running remote command in three parts that can be used separately: its input, its output and its end.
 
-use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::io;
-use std::pin::{Pin, pin};
+use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 
+use futures_util::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use russh::Channel;
 use russh::client::Msg;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::sync::{Notify, mpsc, oneshot};
+use tokio::io::AsyncWrite;
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
-use tokio_util::bytes::{Buf, Bytes};
+use tokio_util::bytes::Bytes;
+use tokio_util::io::StreamReader;
 
 use super::exec_error::ExecError;
 use super::handler::ConnectionState;
@@ -26,7 +27,6 @@ const STDERR_KEPT: usize = 8 * 1024;
 ///
 /// `tokio::io::join(exec.stdout, exec.stdin)` makes one stream of both directions. Once all three parts have been
 /// dropped, the command's channel is closed, which tells the command to end.
-#[derive(Debug)]
 pub struct Exec {
     /// Its standard input.
     pub stdin: Stdin,
@@ -40,7 +40,7 @@ pub struct Exec {
 type Lease = Arc<oneshot::Sender<Infallible>>;
 
 impl Exec {
-    pub(super) fn start(node: String, channel: Channel<Msg>, seen: ConnectionState) -> Self {
+    pub(super) fn start(channel: Channel<Msg>, seen: ConnectionState) -> Self {
         let writer = Box::pin(channel.make_writer());
         let (lease, abandoned) = oneshot::channel();
         let (end_of_input, input_ended) = oneshot::channel();
@@ -54,8 +54,8 @@ impl Exec {
         let task = tokio::spawn(pump.run(input_ended, abandoned, ended));
         Self {
             stdin: Stdin { writer, closed, end_of_input: Some(end_of_input), _lease: lease.clone() },
-            stdout: Stdout { chunks, current: Bytes::new(), backlog, _lease: lease.clone() },
-            exit: Exit { node, task, ending: None, stderr, seen, _lease: lease },
+            stdout: stdout(chunks, backlog, lease.clone()),
+            exit: Exit { task, ending: None, stderr, seen, _lease: lease },
         }
     }
 }
@@ -110,43 +110,20 @@ impl AsyncWrite for Stdin {
     }
 }
 
-impl std::fmt::Debug for Stdin {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Stdin").finish_non_exhaustive()
-    }
-}
-
 /// A remote command's standard output. If the connection breaks, reading fails; it never looks like the end of the
 /// output.
-#[derive(Debug)]
-pub struct Stdout {
-    chunks: mpsc::UnboundedReceiver<io::Result<Bytes>>,
-    current: Bytes,
-    backlog: Arc<AtomicUsize>,
-    _lease: Lease,
-}
+pub type Stdout = StreamReader<BoxStream<'static, io::Result<Bytes>>, Bytes>;
 
-impl AsyncRead for Stdout {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buf: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        while self.current.is_empty() {
-            match ready!(self.chunks.poll_recv(cx)) {
-                Some(Ok(chunk)) => {
-                    self.backlog.fetch_sub(chunk.len(), Ordering::Relaxed);
-                    self.current = chunk;
-                }
-                Some(Err(error)) => return Poll::Ready(Err(error)),
-                None => return Poll::Ready(Ok(())),
-            }
-        }
-        let length = self.current.len().min(buf.remaining());
-        buf.put_slice(&self.current[..length]);
-        self.current.advance(length);
-        Poll::Ready(Ok(()))
-    }
+fn stdout(
+    mut chunks: mpsc::UnboundedReceiver<io::Result<Bytes>>,
+    backlog: Arc<AtomicUsize>,
+    lease: Lease,
+) -> Stdout {
+    let taken = stream::poll_fn(move |context| chunks.poll_recv(context)).inspect_ok(move |chunk| {
+        let _held = &lease;
+        backlog.fetch_sub(chunk.len(), Ordering::Relaxed);
+    });
+    StreamReader::new(taken.boxed())
 }
 
 /// How a remote command ended.
@@ -165,20 +142,8 @@ impl ExitStatus {
     }
 }
 
-impl std::fmt::Display for ExitStatus {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match (self.code, &self.signal) {
-            (Some(code), _) => write!(f, "exit code {code}"),
-            (None, Some(signal)) => write!(f, "signal {signal}"),
-            (None, None) => f.write_str("no exit status"),
-        }
-    }
-}
-
 /// A remote command's standard error and its end.
-#[derive(Debug)]
 pub struct Exit {
-    node: String,
     task: JoinHandle<Ending>,
     ending: Option<Ending>,
     stderr: Tail,
@@ -203,24 +168,20 @@ impl Exit {
     /// # Errors
     /// See [`ExecError`]. A command that fails is not an error here.
     pub async fn wait(&mut self) -> Result<ExitStatus, ExecError> {
-        if self.ending.is_none() {
+        let ending = match &self.ending {
+            Some(ending) => ending,
             // The task fails only if the whole runtime shuts down.
-            let ending = (&mut self.task).await.unwrap_or(Ending::Lost);
-            self.ending = Some(ending);
-        }
-        let node = self.node.clone();
-        match self.ending.clone().unwrap_or(Ending::Lost) {
-            Ending::Status(status) if status.code == Some(1) && self.demands_new_password() => {
-                Err(ExecError::PasswordExpired { node })
+            None => self.ending.insert((&mut self.task).await.unwrap_or(Err(ExecError::Lost(None)))),
+        };
+        match ending.clone() {
+            Ok(status) if status.code == Some(1) && self.demands_new_password() => {
+                Err(ExecError::PasswordExpired)
             }
-            Ending::Status(status) => Ok(status),
-            Ending::Refused => Err(ExecError::Refused { node, why: "the request to run it failed".into() }),
-            Ending::Flooded => Err(ExecError::Output { node, source: super::pump::flooded() }),
-            Ending::NoStatus => Err(ExecError::NoStatus {
-                node,
-                stderr: Some(self.stderr()).filter(|text| !text.trim().is_empty()),
-            }),
-            Ending::Lost => Err(ExecError::Lost { node, why: self.seen.farewell() }),
+            Err(ExecError::NoStatus(_)) => {
+                Err(ExecError::NoStatus(Some(self.stderr()).filter(|text| !text.trim().is_empty())))
+            }
+            Err(ExecError::Lost(_)) => Err(ExecError::Lost(self.seen.farewell())),
+            ending => ending,
         }
     }
 
@@ -232,60 +193,32 @@ impl Exit {
 
 /// The last bytes of a stream, shared between the code that adds to them and the code that reads them.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Tail(Arc<Filling>);
-
-#[derive(Debug, Default)]
-struct Filling {
-    kept: Mutex<Kept>,
-    more: Notify,
-}
+pub(super) struct Tail(watch::Sender<Kept>);
 
 #[derive(Debug, Default)]
 struct Kept {
     /// How many bytes have arrived in total.
     written: u64,
-    last: VecDeque<u8>,
+    last: Vec<u8>,
 }
 
 impl Tail {
     pub(super) fn push(&self, data: &[u8]) {
-        let mut kept = self.kept();
-        kept.written += data.len() as u64;
-        kept.last.extend(&data[data.len().saturating_sub(STDERR_KEPT)..]);
-        let surplus = kept.last.len().saturating_sub(STDERR_KEPT);
-        kept.last.drain(..surplus);
-        drop(kept);
-        self.0.more.notify_waiters();
+        self.0.send_modify(|kept| {
+            kept.written += data.len() as u64;
+            kept.last.extend(data);
+            kept.last.drain(..kept.last.len().saturating_sub(STDERR_KEPT));
+        });
     }
 
     pub(super) fn text(&self) -> String {
-        self.kept().text()
+        String::from_utf8_lossy(&self.0.borrow().last).into_owned()
     }
 
     async fn beyond(&self, beyond: u64) -> (u64, String) {
-        loop {
-            // Registered before looking, so that no bytes arrive unnoticed in between.
-            let mut more = pin!(self.0.more.notified());
-            more.as_mut().enable();
-            let now = {
-                let mut kept = self.kept();
-                (kept.written > beyond).then(|| (kept.written, kept.text()))
-            };
-            match now {
-                Some(now) => return now,
-                None => more.await,
-            }
-        }
-    }
-
-    fn kept(&self) -> MutexGuard<'_, Kept> {
-        self.0.kept.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl Kept {
-    fn text(&mut self) -> String {
-        String::from_utf8_lossy(self.last.make_contiguous()).into_owned()
+        let mut changes = self.0.subscribe();
+        let kept = changes.wait_for(|kept| kept.written > beyond).await.expect("`self` is the sender");
+        (kept.written, String::from_utf8_lossy(&kept.last).into_owned())
     }
 }
 
@@ -324,12 +257,10 @@ mod tests {
     }
 
     #[test]
-    fn statuses_read_well() {
+    fn only_the_exit_code_0_is_a_success() {
         let code = |code| ExitStatus { code: Some(code), signal: None };
         let signal = ExitStatus { code: None, signal: Some("TERM".into()) };
         assert!(code(0).success());
         assert!(!code(1).success() && !signal.success());
-        assert_eq!(code(7).to_string(), "exit code 7");
-        assert_eq!(signal.to_string(), "signal TERM");
     }
 }

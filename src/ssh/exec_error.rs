@@ -1,77 +1,44 @@
 //! Why a command was not run, or why its result is unknown.
 
-use std::io;
 use std::time::Duration;
 
 use thiserror::Error;
 
 use super::error::said;
+use super::pump::BACKLOG_LIMIT;
 
 /// A command that was not run, or whose result is unknown.
-#[derive(Debug, Error)]
+#[derive(Debug, Clone, Error)]
 #[non_exhaustive]
 pub enum ExecError {
     /// The connection was lost. It is unknown what the command did until then and whether it still runs.
+    #[error("the connection was lost{}; run the same command again once the host answers", because(.0))]
+    Lost(Option<String>),
+    /// The server opens no further channel or runs no commands for this login. The text is its reason.
     #[error(
-        "{node}: the connection was lost{}; run the same command again once the host answers",
-        because(why)
+        "the SSH server refuses to run a command ({0}); look for MaxSessions, ForceCommand and PermitTTY in \
+         its sshd_config and for `command=` in authorized_keys"
     )]
-    Lost {
-        /// The inventory's name for the host.
-        node: String,
-        /// Why, as far as this side knows.
-        why: Option<String>,
-    },
-    /// The server opens no further channel or runs no commands for this login.
-    #[error(
-        "{node}: the SSH server refuses to run a command ({why}); look for MaxSessions, ForceCommand and PermitTTY in its sshd_config and for `command=` in authorized_keys"
-    )]
-    Refused {
-        /// The inventory's name for the host.
-        node: String,
-        /// The server's reason.
-        why: String,
-    },
+    Refused(String),
     /// The server did not run the command, because the login's password must be changed first.
-    #[error("{node}: the password of this login has expired; change it first by logging in with `ssh`")]
-    PasswordExpired {
-        /// The inventory's name for the host.
-        node: String,
-    },
-    /// The command ended, but the server did not say how.
+    #[error("the password of this login has expired; log in with `ssh` to change it")]
+    PasswordExpired,
+    /// The command ended, but the server did not say how. The text is the end of its standard error.
+    #[error("the SSH server reported no exit status{}; see `journalctl -u ssh` there", said(.0))]
+    NoStatus(Option<String>),
+    /// This command has not ended within this time. It may still be running.
     #[error(
-        "{node}: the SSH server closed the channel without an exit status{}; see `journalctl -u ssh` there",
-        said(stderr)
+        "{0} has not ended within {seconds} s; a worn card or a full disk can cause this: look at \
+         `dmesg | tail` and `df -h` there",
+        seconds = .1.as_secs()
     )]
-    NoStatus {
-        /// The inventory's name for the host.
-        node: String,
-        /// The end of what the command wrote to its standard error.
-        stderr: Option<String>,
-    },
-    /// The command has not ended within its time limit. It may still be running.
-    #[error(
-        "{node}: {what} has not ended within {} s; a worn card or a full disk can cause this: look at `dmesg | tail` and `df -h` there",
-        limit.as_secs()
-    )]
-    Unended {
-        /// The inventory's name for the host.
-        node: String,
-        /// The command, or what it is for.
-        what: String,
-        /// How long it may take.
-        limit: Duration,
-    },
-    /// The command's output is incomplete.
-    #[error("{node}: the command's output broke off: {source}")]
-    Output {
-        /// The inventory's name for the host.
-        node: String,
-        /// Why.
-        source: io::Error,
-    },
+    Unended(String, Duration),
+    /// The command's output is incomplete, because its reader fell too far behind.
+    #[error("skep fell {} MiB behind in reading the output of a command", BACKLOG_LIMIT >> 20)]
+    Flooded,
 }
 
-fn because(text: &Option<String>) -> String {
+/// The reason in parentheses, if it is known.
+pub(crate) fn because(text: &Option<String>) -> String {
     text.as_ref().map(|text| format!(" ({text})")).unwrap_or_default()
 }

@@ -1,6 +1,6 @@
 //! The callbacks of russh: the host's key, the banner, the end of the connection.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use russh::client::{self, DisconnectReason};
 use russh::keys::{PublicKey, PublicKeyOrCertificate};
@@ -8,6 +8,7 @@ use russh::keys::{PublicKey, PublicKeyOrCertificate};
 use super::error::ConnectFailure;
 use super::host_key::{HostKeyPolicy, Trust};
 use super::quick_ack::Acknowledgement;
+use crate::host::locked;
 
 /// What one connection has shown so far. Shared between the connection's task and the code that waits for it.
 #[derive(Debug, Clone, Default)]
@@ -23,7 +24,7 @@ struct Inner {
 
 impl ConnectionState {
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        locked(&self.0)
     }
 
     /// The host's key, if it is trusted but not recorded yet.
@@ -53,18 +54,14 @@ impl ConnectionState {
 }
 
 /// Why a key exchange failed.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(super) enum HandshakeError {
     /// This side does not trust the host.
-    Refused(Box<ConnectFailure>),
+    #[error(transparent)]
+    Refused(#[from] ConnectFailure),
     /// The protocol failed.
-    Ssh(russh::Error),
-}
-
-impl From<russh::Error> for HandshakeError {
-    fn from(error: russh::Error) -> Self {
-        Self::Ssh(error)
-    }
+    #[error(transparent)]
+    Ssh(#[from] russh::Error),
 }
 
 /// Receives russh's callbacks for one connection.
@@ -84,17 +81,12 @@ impl client::Handler for Watcher {
         if let Some((known, _)) = &seen.host_key {
             return Ok(known.key_data() == key.key_data());
         }
-        let verdict = match offered.certificate() {
-            Some(certificate) => self.policy.judge_certificate(certificate),
-            None => self.policy.judge(&key),
+        let trust = match offered.certificate() {
+            Some(certificate) => self.policy.judge_certificate(certificate)?,
+            None => self.policy.judge(&key)?,
         };
-        match verdict {
-            Ok(trust) => {
-                seen.host_key = Some((key, trust));
-                Ok(true)
-            }
-            Err(failure) => Err(HandshakeError::Refused(Box::new(failure))),
-        }
+        seen.host_key = Some((key, trust));
+        Ok(true)
     }
 
     async fn auth_banner(&mut self, banner: &str, _: &mut client::Session) -> Result<(), Self::Error> {

@@ -5,6 +5,7 @@ use russh::keys::ssh_key::certificate::CertType;
 use russh::keys::{Algorithm, Certificate, HashAlg};
 use thiserror::Error;
 
+use super::host_key::describe;
 use super::known_hosts::{HostRecords, KnownLine, glob_matches};
 
 /// Why a certificate does not prove a host's name.
@@ -47,7 +48,7 @@ pub(super) fn check(
     now: u64,
 ) -> Result<KnownLine, CertificateTrouble> {
     let Some(place) = records.authority_of(certificate) else {
-        let authority = authority(certificate);
+        let authority = describe(&certificate.signature_key().clone().into());
         return Err(CertificateTrouble::OtherAuthority { authority, trusted: trusted.clone() });
     };
     if certificate.cert_type() != CertType::Host {
@@ -88,17 +89,10 @@ fn is_named(name: &str, principals: &[String]) -> bool {
     principals.iter().any(|pattern| glob_matches(&pattern.to_ascii_lowercase(), &name))
 }
 
-/// The key that signed a certificate, for messages.
-pub(super) fn authority(certificate: &Certificate) -> String {
-    let key = certificate.signature_key();
-    format!("{} {}", key.algorithm(), key.fingerprint(HashAlg::Sha256))
-}
-
-fn date(seconds: u64) -> String {
-    i64::try_from(seconds)
-        .ok()
-        .and_then(|seconds| Timestamp::from_second(seconds).ok())
-        .map_or_else(|| format!("second {seconds}"), |time| time.to_string())
+/// A time of a certificate, for messages.
+pub(super) fn date(seconds: u64) -> String {
+    let time = i64::try_from(seconds).ok().and_then(|seconds| Timestamp::from_second(seconds).ok());
+    time.map_or_else(|| "the end of time".into(), |time| time.to_string())
 }
 
 #[cfg(test)]

@@ -1,7 +1,5 @@
 //! Decides whether to trust the key or the certificate that a host offers.
 
-use std::time::SystemTime;
-
 use russh::keys::{Algorithm, Certificate, EcdsaCurve, HashAlg, PublicKey};
 
 use super::error::ConnectFailure;
@@ -9,6 +7,7 @@ use super::handler::printable;
 use super::host_certificate;
 use super::known_hosts::{HostRecords, KnownHostsError, KnownLine, Verdict, glob_matches};
 use super::target::{NewHostKeys, Options, Target, UnknownKey};
+use crate::host::unix_ms;
 
 /// What to trust on one connection.
 #[derive(Debug, Clone)]
@@ -78,17 +77,12 @@ impl HostKeyPolicy {
     /// of any other kind would look like a changed key.
     pub(super) fn algorithms(&self, excluded: &[Algorithm]) -> Vec<Algorithm> {
         let recorded: Vec<Algorithm> = self.records.algorithms().collect();
-        let is_recorded = |kind: &&Algorithm| recorded.iter().any(|known| same_kind(known, kind));
-        let by_record =
-            recorded.iter().flat_map(|known| ALGORITHMS.iter().filter(|kind| same_kind(known, kind)));
-        let rest = ALGORITHMS.iter().filter(|kind| !is_recorded(kind));
-        let mut order: Vec<Algorithm> = Vec::new();
-        for kind in by_record.chain(rest) {
-            let refused = excluded.iter().any(|excluded| same_kind(excluded, kind));
-            if !order.contains(kind) && !refused && self.is_allowed(kind.as_str()) {
-                order.push(kind.clone());
-            }
-        }
+        let rank = |kind: &Algorithm| recorded.iter().position(|known| same_kind(known, kind));
+        let mut order = ALGORITHMS.to_vec();
+        order.retain(|kind| {
+            self.is_allowed(kind.as_str()) && !excluded.iter().any(|excluded| same_kind(excluded, kind))
+        });
+        order.sort_by_key(|kind| rank(kind).unwrap_or(usize::MAX));
         order
     }
 
@@ -119,8 +113,8 @@ impl HostKeyPolicy {
         }
         // The host is only asked for certificates if an authority is trusted.
         let Some(trusted) = self.records.authority() else { return self.judge(&key) };
-        let name = self.target.certified_name();
-        match host_certificate::check(certificate, name, &self.records, &trusted, now()) {
+        let (name, now) = (self.target.certified_name(), unix_ms().unsigned_abs() / 1000);
+        match host_certificate::check(certificate, name, &self.records, &trusted, now) {
             Ok(_) => Ok(Trust::Known),
             Err(trouble) => Err(ConnectFailure::HostCertificate(format!(
                 "its certificate `{}` is not accepted: {trouble}",
@@ -135,10 +129,7 @@ impl HostKeyPolicy {
         match (&self.target.host_key, verdict) {
             (_, Verdict::Revoked(place)) => Err(revoked("host key", key, place)),
             (Some(pinned), _) if !same_fingerprint(pinned, &fingerprint(key)) => {
-                Err(ConnectFailure::HostKeyMismatch {
-                    pinned: pinned.clone(),
-                    offered: vec![format!("{} {}", key.algorithm(), fingerprint(key))],
-                })
+                Err(ConnectFailure::HostKeyMismatch { pinned: pinned.clone(), offered: vec![describe(key)] })
             }
             (_, Verdict::Changed { place, recorded }) => Err(ConnectFailure::HostKeyChanged {
                 fingerprint: fingerprint(key),
@@ -189,11 +180,6 @@ fn same_kind(one: &Algorithm, other: &Algorithm) -> bool {
     one == other || matches!((one, other), (Algorithm::Rsa { .. }, Algorithm::Rsa { .. }))
 }
 
-/// Seconds since 1970.
-fn now() -> u64 {
-    SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |since| since.as_secs())
-}
-
 impl AcceptNew {
     /// The command line takes precedence over ssh's configuration. Neither can accept the key of a host that was found
     /// by its hardware address, because that may be a different host.
@@ -208,11 +194,6 @@ impl AcceptNew {
         }
     }
 
-    /// Whether the user may be asked about a key.
-    pub(super) fn may_ask(&self) -> bool {
-        *self != Self::Never
-    }
-
     fn admits(&self, key: &PublicKey) -> bool {
         match self {
             Self::Never | Self::No => false,
@@ -225,6 +206,11 @@ impl AcceptNew {
 /// The fingerprint as `ssh-keygen -l` prints it.
 pub(super) fn fingerprint(key: &PublicKey) -> String {
     key.fingerprint(HashAlg::Sha256).to_string()
+}
+
+/// `ssh-ed25519 SHA256:…`
+pub(super) fn describe(key: &PublicKey) -> String {
+    format!("{} {}", key.algorithm(), fingerprint(key))
 }
 
 /// The fingerprint of a key in the format of a `.pub` file. None if `line` is not a key.

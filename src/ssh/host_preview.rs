@@ -3,7 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use russh::client;
@@ -58,8 +58,7 @@ pub async fn glimpse(address: SocketAddr, patience: Duration) -> io::Result<Opti
     let exchange = client::connect_stream(Arc::default(), stream, seen.clone());
     // The exchange always ends with an error: if nothing else fails, this side refuses the key.
     let _ = timeout(patience, exchange).await;
-    let key = seen.0.lock().unwrap_or_else(PoisonError::into_inner).take();
-    Ok(Some(HostPreview { identification, key: key.map(HostKey) }))
+    Ok(Some(HostPreview { identification, key: seen.0.get().cloned().map(HostKey) }))
 }
 
 /// The server's identification line. The line stays in the socket's buffer for the key exchange.
@@ -86,14 +85,14 @@ async fn identification(stream: &TcpStream) -> io::Result<Option<String>> {
 
 /// The key that a server showed.
 #[derive(Clone, Default)]
-struct ShownKey(Arc<Mutex<Option<PublicKey>>>);
+struct ShownKey(Arc<OnceLock<PublicKey>>);
 
 impl client::Handler for ShownKey {
     type Error = russh::Error;
 
     /// Refuses the key, so that the connection ends before a login.
     async fn check_server_key(&mut self, offered: &PublicKeyOrCertificate) -> Result<bool, Self::Error> {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(offered.public_key());
+        self.0.get_or_init(|| offered.public_key());
         Ok(false)
     }
 }

@@ -28,11 +28,12 @@ mod target;
 
 pub use ask::{AskSecret, Question};
 pub use auth::{Attempt, PasswordStanding};
-pub use config::{ConfigError, Given, SshConfig};
+pub use config::{Given, SshConfig};
 pub use connect::{connect, replace_host_keys};
 pub use error::{ConnectError, ConnectFailure, Unreachable};
 pub use exec::{Exec, Exit, ExitStatus, Stdin, Stdout};
 pub use exec_error::ExecError;
+pub(crate) use exec_error::because;
 pub(crate) use host_key::fingerprint_of;
 pub use host_preview::{HostKey, HostPreview, glimpse};
 pub use identity::Identities;

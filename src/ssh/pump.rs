@@ -18,27 +18,16 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_util::bytes::Bytes;
 
 use super::exec::{ExitStatus, Tail};
+use super::exec_error::ExecError;
 
 /// How many bytes of a command's output may wait for their reader.
-const BACKLOG_LIMIT: usize = 64 * 1024 * 1024;
+pub(super) const BACKLOG_LIMIT: usize = 64 * 1024 * 1024;
 
 /// The number of standard error in an "extended data" message (RFC 4254, section 5.2).
 const STDERR: u32 = 1;
 
-/// How a channel ended.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Ending {
-    /// The command ended with this status.
-    Status(ExitStatus),
-    /// The server did not run the command.
-    Refused,
-    /// The reader fell too far behind.
-    Flooded,
-    /// The server closed the channel without an exit status.
-    NoStatus,
-    /// The connection ended.
-    Lost,
-}
+/// How a channel ended. [`Exit`](super::Exit) adds the details of an error.
+pub(super) type Ending = Result<ExitStatus, ExecError>;
 
 /// Drains one channel.
 pub(super) struct Pump {
@@ -74,7 +63,7 @@ impl Pump {
         loop {
             tokio::select! {
                 message = self.read.wait() => match message {
-                    Some(ChannelMsg::Close) => return self.ending.unwrap_or(Ending::NoStatus),
+                    Some(ChannelMsg::Close) => return self.ending.unwrap_or(Err(ExecError::NoStatus(None))),
                     Some(message) => self.take(message),
                     None => return self.lost(),
                 },
@@ -86,10 +75,10 @@ impl Pump {
                 }
                 Err(_) = &mut abandoned, if wanted => {
                     wanted = false;
-                    self.end(Ending::NoStatus);
+                    self.end(Err(ExecError::NoStatus(None)));
                 }
             }
-            if let Some(Ending::Refused | Ending::Flooded | Ending::NoStatus) = self.ending {
+            if let Some(Err(_)) = self.ending {
                 return self.hang_up().await;
             }
         }
@@ -101,12 +90,12 @@ impl Pump {
             ChannelMsg::ExtendedData { data, ext: STDERR } => self.stderr.push(&data),
             ChannelMsg::Eof => self.stdout = None,
             ChannelMsg::ExitStatus { exit_status } => {
-                self.end(Ending::Status(ExitStatus { code: Some(exit_status), signal: None }))
+                self.end(Ok(ExitStatus { code: Some(exit_status), signal: None }))
             }
             ChannelMsg::ExitSignal { signal_name, .. } => {
-                self.end(Ending::Status(ExitStatus { code: None, signal: Some(signal(signal_name)) }))
+                self.end(Ok(ExitStatus { code: None, signal: Some(signal(signal_name)) }))
             }
-            ChannelMsg::Failure => self.end(Ending::Refused),
+            ChannelMsg::Failure => self.end(Err(ExecError::Refused("the request to run it failed".into()))),
             _ => {}
         }
     }
@@ -114,8 +103,8 @@ impl Pump {
     fn take_output(&mut self, data: Bytes) {
         let waiting = self.backlog.load(Ordering::Relaxed);
         if waiting + data.len() > BACKLOG_LIMIT {
-            self.end(Ending::Flooded);
-            self.output(Err(flooded()));
+            self.end(Err(ExecError::Flooded));
+            self.output(Err(io::Error::other(ExecError::Flooded)));
         } else {
             self.output(Ok(data));
         }
@@ -149,7 +138,7 @@ impl Pump {
         self.ending.take().unwrap_or_else(|| {
             let broken = io::ErrorKind::ConnectionReset;
             self.output(Err(io::Error::new(broken, "the connection was lost")));
-            Ending::Lost
+            Err(ExecError::Lost(None))
         })
     }
 
@@ -158,14 +147,8 @@ impl Pump {
         // Dropped first, so that the connection's task does not wait for somebody to drain the channel.
         drop(self.read);
         let _ = self.write.close().await;
-        self.ending.unwrap_or(Ending::NoStatus)
+        self.ending.unwrap_or(Err(ExecError::NoStatus(None)))
     }
-}
-
-/// The error for a reader that fell too far behind.
-pub(super) fn flooded() -> io::Error {
-    let limit = BACKLOG_LIMIT / (1024 * 1024);
-    io::Error::other(format!("skep fell {limit} MiB behind in reading it"))
 }
 
 fn signal(signal: Sig) -> String {

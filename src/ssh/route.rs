@@ -1,20 +1,17 @@
 //! Opens a stream of bytes to a host's SSH server: by TCP, through a jump host or through a command.
 
 use std::io;
-use std::net::SocketAddr;
-use std::pin::Pin;
 use std::process::Stdio;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 use std::time::Duration;
 
-use russh::ChannelOpenFailure;
-use russh::ChannelStream;
 use russh::client::Msg;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
-use tokio::net::TcpStream;
+use russh::{ChannelOpenFailure, ChannelStream};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
+use tokio::net::{TcpStream, lookup_host};
 use tokio::process::{ChildStderr, Command};
 use tokio::time::{Instant, timeout, timeout_at};
+use tokio_util::io::InspectReader;
 
 use super::error::{ConnectFailure, Unreachable};
 use super::exec::Tail;
@@ -26,7 +23,7 @@ use super::target::{Options, Route, Target};
 const STDERR_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A route that is ready to use.
-pub(super) enum Way {
+pub(super) enum ReadyRoute {
     Direct,
     Jump { session: Arc<Session>, hop: Arc<Target> },
     Command(String),
@@ -37,12 +34,9 @@ pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
 /// A stream to an SSH server, and the command whose messages explain why the stream broke off early.
-pub(super) struct Opened {
-    pub(super) stream: Box<dyn Stream>,
-    pub(super) command: Option<CommandStderr>,
-}
+type Opened = (Box<dyn Stream>, Option<CommandStderr>);
 
-impl Way {
+impl ReadyRoute {
     /// Prepares the route to `target`. The time that this takes does not count for `target`: the jump host has a time
     /// limit of its own, and the user may have to answer questions about it.
     pub(super) async fn prepare(target: &Target, options: &Options) -> Result<Self, ConnectFailure> {
@@ -60,64 +54,38 @@ impl Way {
     pub(super) async fn open(
         &self,
         target: &Target,
-        deadline: Instant,
-        patience: Duration,
+        limit: TimeLimit,
         acknowledgement: &Acknowledgement,
     ) -> Result<Opened, ConnectFailure> {
-        let (stream, command): (Box<dyn Stream>, _) = match self {
+        match self {
             Self::Direct => {
-                let stream = connect(target, deadline, patience, acknowledgement.clone()).await?;
-                (Box::new(stream), None)
+                Ok((Box::new(prompt(connect(target, limit).await?, acknowledgement.clone())), None))
             }
             Self::Jump { session, hop } => {
-                let opening = through(session, hop, target);
-                let opened = timeout_at(deadline, opening).await;
-                let channel =
-                    opened.map_err(|_| too_slow("the connection through the jump host", patience))??;
-                (Box::new(HoldingStream { stream: channel, _held: Arc::clone(session) }), None)
+                let opening = limit.on("the connection through the jump host", through(session, hop, target));
+                Ok((holding(opening.await??, Arc::clone(session)), None))
             }
-            Self::Command(command) => {
-                let (stream, stderr) = spawn(command)?;
-                (Box::new(stream), Some(stderr))
-            }
-        };
-        Ok(Opened { stream, command })
+            Self::Command(command) => spawn(command)
+                .map_err(|error| ConnectFailure::ProxyCommand { last_words: Some(error.to_string()) }),
+        }
     }
 }
 
-async fn connect(
-    target: &Target,
-    deadline: Instant,
-    patience: Duration,
-    acknowledgement: Acknowledgement,
-) -> Result<impl Stream + 'static, ConnectFailure> {
-    let addresses =
-        timeout_at(deadline, resolve(target)).await.map_err(|_| too_slow("the name lookup", patience))??;
-    let mut last = None;
+async fn connect(target: &Target, limit: TimeLimit) -> Result<TcpStream, Unreachable> {
+    let addresses = limit.on("the name lookup", lookup_host((target.host.as_str(), target.port))).await?;
+    let addresses: Vec<_> = addresses.map_err(Unreachable::Name)?.collect();
+    let mut last = Unreachable::Name(io::Error::other("it has no address"));
     for (index, address) in addresses.iter().enumerate() {
         // Each address gets an equal share of the time that is left: a broken IPv6 route must not use it up.
-        let left = deadline.saturating_duration_since(Instant::now());
-        let share = left / (addresses.len() - index) as u32;
-        last = Some(match timeout(share, TcpStream::connect(address)).await {
-            Ok(Ok(stream)) => return Ok(prompt(stream, acknowledgement)),
+        let left = limit.end.saturating_duration_since(Instant::now());
+        let share = TimeLimit { end: Instant::now() + left / (addresses.len() - index) as u32, ..limit };
+        last = match share.on("the connection attempt", TcpStream::connect(address)).await {
+            Ok(Ok(stream)) => return Ok(stream),
             Ok(Err(error)) => Unreachable::Connection(error),
-            Err(_) => Unreachable::Timeout { doing: "the connection attempt", after: patience },
-        });
+            Err(timeout) => timeout,
+        };
     }
-    Err(ConnectFailure::Unreachable(
-        last.unwrap_or_else(|| Unreachable::Name(io::Error::other("it has no address"))),
-    ))
-}
-
-async fn resolve(target: &Target) -> Result<Vec<SocketAddr>, ConnectFailure> {
-    tokio::net::lookup_host((target.host.as_str(), target.port))
-        .await
-        .map(Iterator::collect)
-        .map_err(|error| ConnectFailure::Unreachable(Unreachable::Name(error)))
-}
-
-pub(super) fn too_slow(doing: &'static str, after: Duration) -> ConnectFailure {
-    ConnectFailure::Unreachable(Unreachable::Timeout { doing, after })
+    Err(last)
 }
 
 /// Connects through a jump host, which also looks up the name.
@@ -126,15 +94,15 @@ async fn through(
     hop: &Target,
     target: &Target,
 ) -> Result<ChannelStream<Msg>, ConnectFailure> {
-    let (name, login) = (|| hop.asked.clone(), || hop.arguments());
+    let (login, hop) = (hop.arguments(), hop.asked.clone());
     session.forward(&target.host, target.port).await.map_err(|error| match error {
         russh::Error::ChannelOpenFailure(ChannelOpenFailure::ConnectFailed) => {
-            ConnectFailure::Unreachable(Unreachable::Beyond { hop: name(), login: login() })
+            Unreachable::Beyond { hop, login }.into()
         }
         russh::Error::ChannelOpenFailure(reason) => {
-            ConnectFailure::Forwarding { hop: name(), why: reason_word(&reason) }
+            ConnectFailure::Forwarding { hop, why: reason_word(&reason) }
         }
-        _ => ConnectFailure::Unreachable(Unreachable::JumpLost { hop: name() }),
+        _ => Unreachable::JumpLost { hop }.into(),
     })
 }
 
@@ -150,22 +118,17 @@ fn reason_word(reason: &ChannelOpenFailure) -> String {
 /// Starts the user's command, whose standard streams lead to a server. The command ends with the stream.
 ///
 /// Ctrl-C on the terminal does not reach the command, because skep finishes the current step before it stops.
-fn spawn(command: &str) -> Result<(impl Stream + 'static, CommandStderr), ConnectFailure> {
+fn spawn(command: &str) -> io::Result<Opened> {
     const SHIELDED: &str = r#"trap '' INT; exec "$0" -c "$1""#;
     let shell =
         std::env::var_os("SHELL").filter(|shell| !shell.is_empty()).unwrap_or_else(|| "/bin/sh".into());
     let mut process = Command::new("/bin/sh");
     process.arg("-c").arg(SHIELDED).arg(shell).arg(format!("exec {command}"));
     process.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
-    let failed = |error: io::Error| ConnectFailure::ProxyCommand { last_words: Some(error.to_string()) };
-    let mut child = process.spawn().map_err(failed)?;
-    let (Some(stdin), Some(stdout), Some(stderr)) =
-        (child.stdin.take(), child.stdout.take(), child.stderr.take())
-    else {
-        return Err(failed(io::Error::other("no streams")));
-    };
-    let stream = HoldingStream { stream: tokio::io::join(stdout, stdin), _held: child };
-    Ok((stream, CommandStderr::read(stderr)))
+    let mut child = process.spawn()?;
+    let streams = child.stdout.take().zip(child.stdin.take()).zip(child.stderr.take());
+    let ((stdout, stdin), stderr) = streams.ok_or_else(|| io::Error::other("no streams"))?;
+    Ok((holding(tokio::io::join(stdout, stdin), child), Some(CommandStderr::read(stderr))))
 }
 
 /// What a command writes to its standard error.
@@ -197,36 +160,23 @@ impl CommandStderr {
     }
 }
 
-/// A stream, and a value that must live as long as the stream.
-struct HoldingStream<S, K> {
-    stream: S,
-    _held: K,
+/// The stream, with a value that must live as long as the stream.
+fn holding(stream: impl Stream + 'static, held: impl Send + Unpin + 'static) -> Box<dyn Stream> {
+    Box::new(InspectReader::new(stream, move |_| {
+        let _held = &held;
+    }))
 }
 
-impl<S: AsyncRead + Unpin, K: Unpin> AsyncRead for HoldingStream<S, K> {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_read(context, buffer)
-    }
+/// The time in which a connection must be open.
+#[derive(Clone, Copy)]
+pub(super) struct TimeLimit {
+    pub(super) length: Duration,
+    pub(super) end: Instant,
 }
 
-impl<S: AsyncWrite + Unpin, K: Unpin> AsyncWrite for HoldingStream<S, K> {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        data: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(context, data)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(context)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(context)
+impl TimeLimit {
+    /// Waits for `work`. `doing` names it in the error.
+    pub(super) async fn on<F: Future>(self, doing: &'static str, work: F) -> Result<F::Output, Unreachable> {
+        timeout_at(self.end, work).await.map_err(|_| Unreachable::Timeout { doing, after: self.length })
     }
 }

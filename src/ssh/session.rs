@@ -23,7 +23,6 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 ///
 /// Dropping it ends the connection once the last of its commands has ended or been dropped.
 pub struct Session {
-    node: String,
     pub(super) handle: Handle<Watcher>,
     seen: ConnectionState,
     standing: PasswordStanding,
@@ -41,13 +40,8 @@ pub struct Output {
 }
 
 impl Session {
-    pub(super) fn new(
-        node: String,
-        handle: Handle<Watcher>,
-        seen: ConnectionState,
-        standing: PasswordStanding,
-    ) -> Self {
-        Self { node, handle, seen, standing }
+    pub(super) fn new(handle: Handle<Watcher>, seen: ConnectionState, standing: PasswordStanding) -> Self {
+        Self { handle, seen, standing }
     }
 
     /// The state of the login's password.
@@ -70,11 +64,6 @@ impl Session {
     pub async fn pin(&self, target: &Target) -> Result<(), ConnectError> {
         let recorded = record_host_key(target, &self.seen).await;
         recorded.map_err(|failure| ConnectError::new(target, failure))
-    }
-
-    /// The inventory's name for the host.
-    pub fn node(&self) -> &str {
-        &self.node
     }
 
     /// Whether the connection has ended, for whatever reason.
@@ -109,14 +98,13 @@ impl Session {
             channel.exec(true, command).await?;
             Ok(channel)
         };
-        match opened.await {
-            Ok(channel) => Ok(Exec::start(self.node.clone(), channel, self.seen.clone())),
-            Err(russh::Error::ChannelOpenFailure(reason)) => Err(ExecError::Refused {
-                node: self.node.clone(),
-                why: format!("no further channel: {reason:?}"),
-            }),
-            Err(_) => Err(ExecError::Lost { node: self.node.clone(), why: self.seen.farewell() }),
-        }
+        let channel = opened.await.map_err(|error| match error {
+            russh::Error::ChannelOpenFailure(reason) => {
+                ExecError::Refused(format!("no further channel: {reason:?}"))
+            }
+            _ => ExecError::Lost(self.seen.farewell()),
+        })?;
+        Ok(Exec::start(channel, self.seen.clone()))
     }
 
     /// Runs `command` to its end with `input` on its standard input.
@@ -135,7 +123,8 @@ impl Session {
         let mut output = Vec::new();
         let read = stdout.read_to_end(&mut output).await;
         let status = exit.wait().await?;
-        read.map_err(|source| ExecError::Output { node: self.node.clone(), source })?;
+        // The connection was not lost, or there would be no status.
+        read.map_err(|_| ExecError::Flooded)?;
         Ok(Output { status, stdout: output, stderr: exit.stderr() })
     }
 
@@ -157,9 +146,6 @@ impl Session {
 
 impl fmt::Debug for Session {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Session")
-            .field("node", &self.node)
-            .field("closed", &self.is_closed())
-            .finish_non_exhaustive()
+        f.debug_struct("Session").field("closed", &self.is_closed()).finish_non_exhaustive()
     }
 }

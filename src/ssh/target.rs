@@ -1,9 +1,8 @@
 //! What to connect to, and how.
 
-use std::fmt;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
@@ -14,9 +13,10 @@ use super::error::ConnectError;
 use super::identity::Identities;
 use super::jump::Jumps;
 use super::known_hosts::Names;
+use crate::host::locked;
 
 /// One host and the login on it. [`SshConfig`](super::SshConfig) fills it in as the user's own `ssh` would.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Target {
     /// The inventory's name for the host, for messages.
     pub node: String,
@@ -80,33 +80,8 @@ pub struct Target {
 impl Target {
     /// A host that is reached directly, with the usual keys. The file `known_hosts` records its key.
     pub fn new(node: &str, user: &str, host: &str, port: u16, known_hosts: PathBuf) -> Self {
-        Self {
-            node: node.to_owned(),
-            asked: host.to_owned(),
-            asked_with: None,
-            configured: Vec::new(),
-            host: host.to_owned(),
-            port,
-            user: user.to_owned(),
-            route: Route::Direct,
-            jump_host: false,
-            keys: Vec::new(),
-            certificates: Vec::new(),
-            identities_only: false,
-            agent: WhichAgent::Usual,
-            password: None,
-            keys_only: false,
-            renew: None,
-            pin_later: None,
-            whereabouts: None,
-            found_for: None,
-            key_passphrase: None,
-            host_key: None,
-            known_hosts: KnownHosts::file(known_hosts),
-            new_host_keys: NewHostKeys::Ask,
-            host_key_algorithms: None,
-            connect_timeout: None,
-        }
+        let [node, user, host, asked] = [node, user, host, host].map(str::to_owned);
+        Self { node, user, host, asked, port, known_hosts: KnownHosts::file(known_hosts), ..Self::default() }
     }
 
     /// The arguments with which `ssh` connects in the same way.
@@ -146,11 +121,11 @@ pub struct PinLater(Arc<Mutex<Option<String>>>);
 impl PinLater {
     /// The fingerprint that the user has accepted.
     pub(super) fn accepted(&self) -> Option<String> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        locked(&self.0).clone()
     }
 
     pub(super) fn accept(&self, fingerprint: &str) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(fingerprint.to_owned());
+        *locked(&self.0) = Some(fingerprint.to_owned());
     }
 }
 
@@ -172,20 +147,16 @@ impl CurrentAddress {
         Self { mac: mac.to_owned(), seen: Arc::default() }
     }
 
-    fn seen(&self) -> MutexGuard<'_, (Option<IpAddr>, Option<Instant>)> {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The target at the address where the host was found last. The keys that are known for its own address still
     /// apply: a host with the right hardware address must still prove its identity.
     pub(super) fn target(&self, target: &Target) -> Target {
-        let Some(found) = self.seen().0 else { return target.clone() };
+        let Some(found) = locked(&self.seen).0 else { return target.clone() };
         Target { host: found.to_string(), found_for: Some(target.host.clone()), ..target.clone() }
     }
 
     /// Whether to search for the host now. If so, notes the time of the search.
     pub(super) fn begin_search(&self) -> bool {
-        let mut seen = self.seen();
+        let mut seen = locked(&self.seen);
         let due = seen.1.is_none_or(|last| last.elapsed() >= SEARCH_PAUSE);
         if due {
             seen.1 = Some(Instant::now());
@@ -195,7 +166,7 @@ impl CurrentAddress {
 
     /// Notes the host's address. Returns whether the address has changed.
     pub(super) fn found(&self, address: IpAddr) -> bool {
-        self.seen().0.replace(address) != Some(address)
+        locked(&self.seen).0.replace(address) != Some(address)
     }
 }
 
@@ -218,9 +189,8 @@ pub enum Route {
 impl Target {
     /// Whether a session on one target can be used for the other.
     pub(super) fn same_login(&self, other: &Self) -> bool {
-        let what =
-            |target: &Self| (target.host.clone(), target.port, target.user.clone(), target.agent.clone());
-        what(self) == what(other)
+        (&self.host, self.port, &self.user, &self.agent)
+            == (&other.host, other.port, &other.user, &other.agent)
             && self.keys == other.keys
             && self.certificates == other.certificates
             && self.identities_only == other.identities_only
@@ -248,19 +218,8 @@ pub enum WhichAgent {
     None,
 }
 
-impl WhichAgent {
-    /// The socket of the agent to ask, if any. `usual` is the socket of [`Identities`].
-    pub(super) fn socket<'a>(&'a self, usual: Option<&'a Path>) -> Option<&'a Path> {
-        match self {
-            Self::Usual => usual,
-            Self::At(socket) => Some(socket),
-            Self::None => None,
-        }
-    }
-}
-
 /// Where the keys of hosts are recorded.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct KnownHosts {
     /// The user's files, which need not exist. New keys are recorded in the first.
     pub files: Vec<PathBuf>,
@@ -277,7 +236,7 @@ pub struct KnownHosts {
 impl KnownHosts {
     /// One file, with plain names.
     pub fn file(path: PathBuf) -> Self {
-        Self { files: vec![path], global: Vec::new(), revoked: None, hash: false, alias: None }
+        Self { files: vec![path], ..Self::default() }
     }
 
     /// The file that new keys are recorded in.
@@ -354,20 +313,6 @@ impl Options {
             identities,
             jumps: Arc::default(),
         }
-    }
-}
-
-impl fmt::Debug for Options {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Options")
-            .field("connect_timeout", &self.connect_timeout)
-            .field("login_timeout", &self.login_timeout)
-            .field("keepalive", &self.keepalive)
-            .field("retry_for", &self.retry_for)
-            .field("accept_new_host_keys", &self.accept_new_host_keys)
-            .field("ask", &self.ask.is_some())
-            .field("ask_secret", &self.ask_secret.is_some())
-            .finish_non_exhaustive()
     }
 }
 

@@ -63,12 +63,12 @@ async fn the_hop_that_fails_is_named() {
         panic!("{error}")
     };
     assert_eq!(hop, "second");
-    assert!(error.is_unreachable() && error.is_transient());
+    assert!(crate::is_unreachable(&error) && error.is_transient());
     assert!(error.to_string().contains("jump host second cannot connect to the host"), "{error}");
 
     second.stop();
     let error = refusal(&target, &trusting()).await;
-    assert!(error.is_unreachable() && error.is_transient());
+    assert!(crate::is_unreachable(&error) && error.is_transient());
     let text = error.to_string();
     assert!(text.contains("jump host second: cannot log in as"), "{text}");
     assert!(text.contains("jump host first cannot connect to the host; check"), "{text}");
@@ -88,7 +88,7 @@ async fn a_hop_that_does_not_let_this_login_in_is_named_and_not_tried_again() {
         let error = refusal(&target, &options).await;
         let ConnectFailure::Jump { source, .. } = &*error.cause else { panic!("{error}") };
         assert!(matches!(*source.cause, ConnectFailure::AuthFailed { .. }), "{error}");
-        assert!(!error.is_transient() && !error.is_unreachable());
+        assert!(!error.is_transient() && !crate::is_unreachable(&error));
         let text = error.to_string();
         assert!(text.contains(&format!("-p {} {}@hop`", hop.port, sshd::this_user())), "{text}");
         assert!(!text.contains("in the inventory"), "{text}");
@@ -241,7 +241,7 @@ async fn a_session_through_a_jump_host_that_goes_away_is_lost() {
     let mut running = session.exec("cat").await.unwrap();
     hop.stop();
     let error = running.exit.wait().await.unwrap_err();
-    assert!(matches!(error, skep::ssh::ExecError::Lost { .. }), "{error}");
+    assert!(matches!(error, skep::ssh::ExecError::Lost(_)), "{error}");
 }
 
 // ---- ProxyCommand
@@ -292,7 +292,7 @@ async fn a_command_that_fails_is_told_with_its_last_words() {
     ] {
         let target = by_command(&server, command).target(Some(ssh.clone()), "pi").await;
         let error = refusal(&target, &trusting()).await;
-        assert!(error.is_unreachable() && error.is_transient());
+        assert!(crate::is_unreachable(&error) && error.is_transient());
         assert!(matches!(*error.cause, ConnectFailure::ProxyCommand { .. }), "{error}");
         let text = error.to_string();
         assert!(
@@ -317,5 +317,5 @@ async fn a_command_that_says_nothing_runs_into_the_connect_timeout() {
     let target = by_command(&server, "sleep 600").target(Some(ssh), "pi").await;
     let options = Options { connect_timeout: Duration::from_millis(300), ..trusting() };
     let error = refusal(&target, &options).await;
-    assert!(error.is_unreachable(), "{error}");
+    assert!(crate::is_unreachable(&error), "{error}");
 }

@@ -159,7 +159,7 @@ async fn a_key_that_stays_locked_is_told_with_each_way_out() {
     ] {
         let error = refusal(target, &options).await;
         assert_eq!(error.to_string(), told(why, &help));
-        for text in [format!("{error:?}"), format!("{target:?}"), format!("{options:?}")] {
+        for text in [format!("{error:?}"), format!("{target:?}")] {
             assert!(!text.contains("wrong-secret"), "{text}");
         }
     }

@@ -48,6 +48,15 @@ async fn session(server: &Sshd) -> Session {
     connect(&target(server), &trusting()).await.expect("a session")
 }
 
+/// Whether no SSH server answered. Otherwise the host is there, and one side refused the other.
+fn is_unreachable(error: &ConnectError) -> bool {
+    match &*error.cause {
+        ConnectFailure::Unreachable(_) | ConnectFailure::ProxyCommand { .. } => true,
+        ConnectFailure::Jump { source, .. } => is_unreachable(source),
+        _ => false,
+    }
+}
+
 async fn refusal(target: &Target, options: &Options) -> ConnectError {
     connect(target, options).await.expect_err("a refusal")
 }
@@ -66,7 +75,7 @@ async fn a_closed_port_is_unreachable() {
     let Some(server) = Sshd::start() else { return };
     let target = Target { port: sshd::free_port(), ..target(&server) };
     let error = refusal(&target, &trusting()).await;
-    assert!(error.is_unreachable() && error.is_transient());
+    assert!(is_unreachable(&error) && error.is_transient());
     assert!(matches!(*error.cause, ConnectFailure::Unreachable(Unreachable::Connection(_))));
     assert!(error.to_string().contains(&format!("n1: cannot log in as {} on 127.0.0.1", target.user)));
 }
@@ -147,7 +156,7 @@ async fn an_unknown_key_is_refused_and_shown() {
     assert_eq!(key.algorithm, "ssh-ed25519");
     assert_eq!(key.fingerprint, server.fingerprint("ed25519"));
     assert!(error.to_string().contains(&key.fingerprint));
-    assert!(!error.is_unreachable() && !error.is_transient());
+    assert!(!is_unreachable(&error) && !error.is_transient());
     assert!(!server.path("known_hosts").exists());
 }
 
@@ -363,7 +372,7 @@ async fn a_reader_that_falls_too_far_behind_ends_its_own_command_only() {
     let session = session(&server).await;
     let mut unread = session.exec("cat /dev/zero").await.unwrap();
     let error = unread.exit.wait().await.unwrap_err();
-    assert!(matches!(error, ExecError::Output { .. }), "{error}");
+    assert!(matches!(error, ExecError::Flooded), "{error}");
     let error = unread.stdout.read_to_end(&mut Vec::new()).await.unwrap_err();
     assert!(error.to_string().contains("behind"), "{error}");
     assert!(session.run("true", b"").await.unwrap().status.success());
@@ -378,10 +387,10 @@ async fn a_connection_that_is_cut_is_an_error_and_no_end_of_file() {
     server.stop();
     assert!(stdout.read(&mut [0; 8]).await.is_err());
     let error = exit.wait().await.unwrap_err();
-    assert!(matches!(error, ExecError::Lost { .. }), "{error}");
+    assert!(matches!(error, ExecError::Lost(_)), "{error}");
     assert!(stdin.write_all(&[0; 64]).await.is_err() || stdin.shutdown().await.is_err());
     assert!(session.is_closed());
-    assert!(matches!(session.exec("true").await, Err(ExecError::Lost { .. })));
+    assert!(matches!(session.exec("true").await, Err(ExecError::Lost(_))));
 }
 
 #[tokio::test]
@@ -392,7 +401,7 @@ async fn a_host_that_hangs_is_noticed_by_keepalives() {
     let mut running = session.exec("cat").await.unwrap();
     server.freeze();
     let error = running.exit.wait().await.unwrap_err();
-    let ExecError::Lost { why: Some(why), .. } = &error else { panic!("{error}") };
+    let ExecError::Lost(Some(why)) = &error else { panic!("{error}") };
     assert!(why.contains("Keepalive"), "{why}");
 }
 
@@ -400,7 +409,7 @@ async fn a_host_that_hangs_is_noticed_by_keepalives() {
 async fn a_server_that_opens_no_channels_is_told_from_a_lost_connection() {
     let Some(server) = Sshd::start_with("MaxSessions 0\n") else { return };
     let error = session(&server).await.run("true", b"").await.unwrap_err();
-    assert!(matches!(error, ExecError::Refused { .. }), "{error}");
+    assert!(matches!(error, ExecError::Refused(_)), "{error}");
 }
 
 #[tokio::test]
@@ -410,7 +419,7 @@ async fn close_ends_what_still_runs() {
     let mut running = session.exec("cat").await.unwrap();
     assert!(!session.is_closed());
     session.close().await;
-    assert!(matches!(running.exit.wait().await, Err(ExecError::Lost { .. })));
+    assert!(matches!(running.exit.wait().await, Err(ExecError::Lost(_))));
 }
 
 #[tokio::test]

@@ -143,7 +143,7 @@ async fn a_host_that_is_still_booting_is_worth_another_try() {
         .unwrap();
     let Some(server) = Sshd::start_with(&format!("Banner {}\n", banner.display())) else { return };
     let error = refusal(&Target { keys: Vec::new(), ..target(&server) }, &trusting()).await;
-    assert!(error.is_transient() && !error.is_unreachable(), "{error}");
+    assert!(error.is_transient() && !crate::is_unreachable(&error), "{error}");
 }
 
 #[tokio::test]

@@ -16,17 +16,16 @@ pub(super) async fn run(
     command: &str,
     input: &[u8],
 ) -> Result<Output, ExecError> {
-    within(LIMIT, session.node(), what, session.run(command, input)).await
+    within(LIMIT, what, session.run(command, input)).await
 }
 
 /// The result of `work`, which is given up after `limit`.
 pub(super) async fn within<T, E: From<ExecError>>(
     limit: Duration,
-    node: &str,
     what: &str,
     work: impl Future<Output = Result<T, E>>,
 ) -> Result<T, E> {
-    let unended = || ExecError::Unended { node: node.to_owned(), what: what.to_owned(), limit };
+    let unended = || ExecError::Unended(what.to_owned(), limit);
     timeout(limit, work).await.unwrap_or_else(|_| Err(unended().into()))
 }
 
@@ -37,10 +36,10 @@ mod tests {
     #[tokio::test]
     async fn one_that_hangs_is_named() {
         let limit = Duration::from_millis(1);
-        let hung = within::<(), ExecError>(limit, "n1", "`passwd`", std::future::pending()).await;
+        let hung = within::<(), ExecError>(limit, "`passwd`", std::future::pending()).await;
         let words = hung.unwrap_err().to_string();
-        assert!(words.starts_with("n1: `passwd` has not ended within 0 s; "), "{words}");
-        let done = within::<_, ExecError>(LIMIT, "n1", "`passwd`", async { Ok(7) }).await;
+        assert!(words.starts_with("`passwd` has not ended within 0 s; "), "{words}");
+        let done = within::<_, ExecError>(LIMIT, "`passwd`", async { Ok(7) }).await;
         assert_eq!(done.unwrap(), 7);
     }
 }

@@ -5,10 +5,11 @@ use tokio::io::AsyncWriteExt;
 
 use super::command;
 use super::password::{ARMBIAN, transition};
-use crate::fleet::denied::Denied;
+use crate::fleet::denied::DenialReason;
 use crate::fleet::failure::Bootstrap;
 use crate::fleet::remote::{Channel, Remote};
-use crate::inventory::model::FirstLogin;
+use crate::inventory::model::Node;
+use crate::plan::password_that_stays;
 use crate::ssh::{self, ExecError, Target};
 
 /// Reads one password from its input for each try.
@@ -16,30 +17,27 @@ const TRY: &str = "LC_ALL=C sudo -S -p '' true";
 
 /// Whether a key opens the host, but the image's password is in the way. Then either the password has expired, or sudo
 /// accepts the image's or the temporary password instead of the final one. The latter is only checked if there is a
-/// final password (`is_replaced`). False if `error` only comes from a mistyped password.
+/// final password. False if `error` only comes from a mistyped password.
 pub(in crate::fleet) async fn is_left_halfway(
     error: &Bootstrap,
-    first: &FirstLogin,
-    is_replaced: bool,
+    node: &Node,
     target: &Target,
     ssh: &ssh::Options,
 ) -> bool {
+    let Some(first) = &node.first_login else { return false };
+    let wrong = DenialReason::WrongPassword(first.user.clone());
     match error {
-        Bootstrap::Exec(ExecError::PasswordExpired { .. }) => true,
-        Bootstrap::Denied(Denied::Wrong { owner, .. }) if *owner == first.user && is_replaced => {
-            let image = match &first.password {
-                Some(source) => source.resolve().await.ok(),
-                None => Some(SecretString::from(ARMBIAN)),
-            };
-            let Some(image) = image else { return false };
-            let Ok(session) = ssh::connect(target, ssh).await else { return false };
-            let left = transition(&first.user, &image);
-            let old = [left, image];
-            let taken = sudo_takes(&session, &old);
-            command::within(command::LIMIT, session.node(), "sudo", taken).await.unwrap_or(false)
-        }
-        _ => false,
+        Bootstrap::Denied(denied) if denied.reason == wrong && password_that_stays(node).is_some() => {}
+        error => return matches!(error, Bootstrap::Exec(ExecError::PasswordExpired)),
     }
+    let image = match &first.password {
+        Some(source) => source.resolve().await,
+        None => Ok(SecretString::from(ARMBIAN)),
+    };
+    let Ok(image) = image else { return false };
+    let Ok(session) = ssh::connect(target, ssh).await else { return false };
+    let old = [transition(&first.user, &image), image];
+    command::within(command::LIMIT, "sudo", sudo_takes(&session, &old)).await.unwrap_or(false)
 }
 
 /// Whether sudo accepts one of the passwords. sudo is started only once, since hosts count failures.

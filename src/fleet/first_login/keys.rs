@@ -1,6 +1,6 @@
 //! Installs public keys on a host.
 
-use super::{command, fault};
+use super::command;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::ssh::Session;
@@ -17,12 +17,8 @@ const INSTALL: &str = "sh -c 'set -e; umask 077; cd; mkdir -p .ssh; cd .ssh; \
 pub(super) async fn install(session: &Session, node: &NodeName, lines: &[String]) -> Result<(), Fault> {
     let input: String = lines.iter().flat_map(|line| [line, "\n"]).collect();
     let output = command::run(session, "installing keys", INSTALL, input.as_bytes()).await;
-    let output = output.map_err(|error| fault(node, error))?;
-    match output.status.success() {
-        true => Ok(()),
-        false => {
-            let cause = format!("the keys could not be installed: {}", output.stderr.trim());
-            Err(Fault::new(node, cause).help("look at `df -h` and `ls -ld ~ ~/.ssh` there"))
-        }
-    }
+    let output = output.map_err(|error| Fault::new(node, error))?;
+    let cause = format!("the keys could not be installed: {}", output.stderr.trim());
+    let fault = Fault::new(node, cause).help("look at `df -h` and `ls -ld ~ ~/.ssh` there");
+    if output.status.success() { Ok(()) } else { Err(fault) }
 }

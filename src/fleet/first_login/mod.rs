@@ -15,9 +15,9 @@ mod wizard;
 
 use std::time::{Duration, Instant};
 
-use password::{ARMBIAN, Change, transition};
+use password::{ARMBIAN, PasswdResult, transition};
 use secrecy::{ExposeSecret, SecretString};
-use settle::Look;
+use settle::FirstBoot;
 
 use crate::event::{Event, Sink};
 use crate::host::Fault;
@@ -28,7 +28,7 @@ use crate::ssh::{self, ConnectError, ExecError, PasswordStanding, Session, Targe
 pub(super) use halfway::is_left_halfway;
 #[cfg(test)]
 pub(super) use halfway::sudo_takes;
-pub(super) use replace::{Known, replace};
+pub(super) use replace::{KnownPasswords, replace};
 pub(super) use settle::{is_interrupted, settle};
 pub(super) use wizard::outlast;
 
@@ -103,7 +103,7 @@ impl FirstLoginRun<'_> {
         }
         let by_key = Target { pin_later: self.target.pin_later.clone(), ..self.by_key() };
         let Ok(session) = self.connect(&by_key).await else { return false };
-        let known = Known { image: self.image.clone(), new: self.new.clone(), needed: None };
+        let known = KnownPasswords { image: self.image.clone(), new: self.new.clone(), needed: None };
         let is_done = replace::early(&session, self.first, &known).await;
         session.close().await;
         is_done
@@ -155,7 +155,7 @@ impl FirstLoginRun<'_> {
                 return self.ensure_commands_run(logged_in, &self.image, &left).await;
             }
             Err(error) if error.is_refused_login() => {}
-            Err(error) => return Err(unreachable(&error)),
+            Err(error) => return Err(error.fault()),
         }
         // With presets, root has Armbian's password until the wizard sets theirs. That may happen between two tries.
         let armbian = SecretString::from(ARMBIAN);
@@ -171,7 +171,7 @@ impl FirstLoginRun<'_> {
                     return self.ensure_commands_run(logged_in, password, &left).await;
                 }
                 Err(error) if error.is_refused_login() => refused = refused.or(Some(error)),
-                Err(error) => return Err(unreachable(&error)),
+                Err(error) => return Err(error.fault()),
             }
         }
         let cause = refused.map_or_else(String::new, |error| format!(": {}", error.what()));
@@ -197,7 +197,7 @@ impl FirstLoginRun<'_> {
             match command::run(&session, "`true`", "true", b"").await {
                 Ok(_) => return Ok(LoggedIn { session, target, by_image_password }),
                 // A server without PAM only says this now.
-                Err(ExecError::PasswordExpired { .. }) => {}
+                Err(ExecError::PasswordExpired) => {}
                 Err(error) => return Err(self.fault(error)),
             }
         }
@@ -209,11 +209,11 @@ impl FirstLoginRun<'_> {
         let target = self.by_password(left, left);
         let session = self.connect(&target).await.map_err(|error| match error.is_refused_login() {
             true => self.not_changed(&change),
-            false => unreachable(&error),
+            false => error.fault(),
         })?;
         match command::run(&session, "`true`", "true", b"").await {
             Ok(_) => Ok(LoggedIn { session, target, by_image_password: true }),
-            Err(ExecError::PasswordExpired { .. }) => Err(self.not_changed(&change)),
+            Err(ExecError::PasswordExpired) => Err(self.not_changed(&change)),
             Err(error) => Err(self.fault(error)),
         }
     }
@@ -259,7 +259,7 @@ impl FirstLoginRun<'_> {
     }
 
     /// Reboots a host that needs this to enlarge its file system. Nothing runs on the host yet that this could disturb.
-    async fn reboot(&self, session: Session, target: &Target, look: &Look) -> Result<Session, Fault> {
+    async fn reboot(&self, session: Session, target: &Target, look: &FirstBoot) -> Result<Session, Fault> {
         self.tell("rebooting, so that its file system fills the card");
         let root = if self.first.user == "root" { "" } else { "sudo -n " };
         // The connection usually ends before the answer.
@@ -309,10 +309,10 @@ impl FirstLoginRun<'_> {
     }
 
     fn fault(&self, cause: impl ToString) -> Fault {
-        fault(self.node, cause)
+        Fault::new(self.node, cause)
     }
 
-    fn not_changed(&self, change: &Change) -> Fault {
+    fn not_changed(&self, change: &PasswdResult) -> Fault {
         self.fault(format!("the password of {} could not be changed: {}", self.first.user, change.words))
             .help("look at the rules for passwords in /etc/pam.d/common-password there")
     }
@@ -329,19 +329,9 @@ pub(super) fn tell(sink: &Sink, node: &NodeName, what: &str) {
     sink(Event::StepProgress { node: node.clone(), progress: Progress::text(what) });
 }
 
-/// Errors of the ssh module already name the node.
-fn fault(node: &NodeName, cause: impl ToString) -> Fault {
-    let cause = cause.to_string();
-    Fault::new(node, cause.strip_prefix(&format!("{node}: ")).unwrap_or(&cause))
-}
-
-fn unreachable(error: &ConnectError) -> Fault {
-    Fault::new(&error.node, error.what()).help(error.help())
-}
-
 /// The fault for a host that has answered before. Its first boot may have given it another address.
 fn gone(error: &ConnectError) -> Fault {
     let help = "it may have another address now: `skep scan` lists the hosts, and with `mac:` in the inventory, skep \
                 finds it by itself";
-    if error.is_transient() { unreachable(error).help(help) } else { unreachable(error) }
+    if error.is_transient() { error.fault().help(help) } else { error.fault() }
 }

@@ -17,6 +17,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
 use super::command::{LIMIT, within};
+use crate::host::hex;
 use crate::ssh::dialogue::{Asked, Dialogue};
 use crate::ssh::{Exec, ExecError, Session};
 
@@ -46,18 +47,11 @@ pub(super) fn random() -> SecretString {
 }
 
 fn spell(bytes: &[u8]) -> SecretString {
-    let mut text = Zeroizing::new(String::with_capacity(KINDS.len() + 2 * bytes.len()));
-    text.push_str(KINDS);
-    for byte in bytes {
-        text.extend(
-            [byte >> 4, byte & 15].into_iter().filter_map(|digit| char::from_digit(digit.into(), 16)),
-        );
-    }
-    SecretString::from(text.as_str())
+    SecretString::from([KINDS, &Zeroizing::new(hex(bytes))].concat())
 }
 
 /// The result of running `passwd`.
-pub(super) struct Change {
+pub(super) struct PasswdResult {
     /// The password was changed.
     pub(super) done: bool,
     /// The current password was right, or was not asked for.
@@ -72,28 +66,19 @@ pub(super) async fn change(
     command: &str,
     current: &SecretString,
     new: &SecretString,
-) -> Result<Change, ExecError> {
-    within(LIMIT, session.node(), "`passwd`", talk(session, command, current, new)).await
+) -> Result<PasswdResult, ExecError> {
+    let talk = async { talk(session.exec_on_terminal(command).await?, current, new).await };
+    within(LIMIT, "`passwd`", talk).await
 }
 
-async fn talk(
-    session: &Session,
-    command: &str,
-    current: &SecretString,
-    new: &SecretString,
-) -> Result<Change, ExecError> {
-    let Exec { mut stdin, mut stdout, mut exit } = session.exec_on_terminal(command).await?;
+async fn talk(passwd: Exec, current: &SecretString, new: &SecretString) -> Result<PasswdResult, ExecError> {
+    let Exec { mut stdin, mut stdout, mut exit } = passwd;
     let mut dialogue = Dialogue::default();
     let (mut buffer, mut current_taken, mut silent) = ([0; 1024], false, false);
     while dialogue.refusal().is_none() {
-        let size = match timeout(PROMPT_LIMIT, stdout.read(&mut buffer)).await {
-            Ok(Ok(0) | Err(_)) => break,
-            Ok(Ok(size)) => size,
-            Err(_) => {
-                silent = true;
-                break;
-            }
-        };
+        let read = timeout(PROMPT_LIMIT, stdout.read(&mut buffer)).await;
+        silent = read.is_err();
+        let Ok(Ok(size @ 1..)) = read else { break };
         for asked in dialogue.hear(&buffer[..size]) {
             current_taken |= asked != Asked::Current;
             let answer = if asked == Asked::Current { current } else { new };
@@ -106,11 +91,11 @@ async fn talk(
     let ended = dialogue.refusal().is_none() && !silent;
     let done = ended && dialogue.is_over() && exit.wait().await?.success();
     let words = match dialogue.refusal().map_or_else(|| dialogue.last_words(), str::to_owned) {
-        words if words.is_empty() && silent => "it says nothing".to_owned(),
+        words if words.is_empty() && silent => "it does not answer".to_owned(),
         words if words.is_empty() => "it gives no reason".to_owned(),
         words => words,
     };
-    Ok(Change { done, current_taken, words })
+    Ok(PasswdResult { done, current_taken, words })
 }
 
 #[cfg(test)]

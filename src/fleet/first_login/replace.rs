@@ -18,7 +18,7 @@ pub(super) const BEGUN: &str = "/run/skep-first-login";
 const PROGRAM: &str = include_str!("replace.pl");
 
 /// The passwords that the replacement needs.
-pub(in crate::fleet) struct Known<'a> {
+pub(in crate::fleet) struct KnownPasswords<'a> {
     /// The image's password.
     pub(in crate::fleet) image: SecretString,
     /// The password that replaces it. If None, a random one.
@@ -32,7 +32,7 @@ pub(in crate::fleet) struct Known<'a> {
 pub(in crate::fleet) async fn replace(
     session: &HostSession,
     first: &FirstLogin,
-    known: Known<'_>,
+    known: KnownPasswords<'_>,
     sink: &Sink,
 ) -> Result<(), Fault> {
     let (node, user) = (session.node(), &first.user);
@@ -40,8 +40,8 @@ pub(in crate::fleet) async fn replace(
     // If sudo asks for this password, a random one would lock the user out.
     let new = known.new.clone().or_else(|| (!session.sudo_wants(user)).then(random));
     let program = program(first, &known, new.as_ref(), &password_note(user).to_string_lossy());
-    let result = command::within(command::LIMIT, &node.0, "`chpasswd`", session.perl(&program)).await;
-    let (status, said) = result.map_err(|error| error.fault(&node.0))?;
+    let result = command::within(command::LIMIT, "`chpasswd`", session.perl(&program)).await;
+    let (status, said) = result.map_err(|error| error.fault(node))?;
     match (said.trim(), new) {
         ("replaced", Some(new)) => session.password_changed(user, &new),
         ("another", _) => {}
@@ -55,7 +55,7 @@ pub(in crate::fleet) async fn replace(
         _ => {
             let cause = format!("the password of {user} could not be changed: {}", status.stderr.trim());
             return Err(Fault::new(node, cause).help(
-                "look at `ls -ld /etc /var/lib/skep` there, or take another `first_login.new_password`",
+                "look at `ls -ld /etc /var/lib/skep` there, or choose another `first_login.new_password`",
             ));
         }
     }
@@ -63,14 +63,19 @@ pub(in crate::fleet) async fn replace(
 }
 
 /// Replaces only root's password, in a session as root. Returns whether no known password opens the account now.
-pub(super) async fn early(session: &Session, first: &FirstLogin, known: &Known<'_>) -> bool {
+pub(super) async fn early(session: &Session, first: &FirstLogin, known: &KnownPasswords<'_>) -> bool {
     let program = program(first, known, Some(&known.new.clone().unwrap_or_else(random)), BEGUN);
     let output = command::run(session, "`chpasswd`", "perl -", program.expose_secret().as_bytes()).await;
     output.is_ok_and(|output| output.status.success())
 }
 
 /// The program, followed by its input. `note` is the file that it creates at its end.
-fn program(first: &FirstLogin, known: &Known<'_>, new: Option<&SecretString>, note: &str) -> SecretString {
+fn program(
+    first: &FirstLogin,
+    known: &KnownPasswords<'_>,
+    new: Option<&SecretString>,
+    note: &str,
+) -> SecretString {
     let user = &first.user;
     let left = transition(user, &known.image);
     let others = known.new.clone().unwrap_or_else(random);

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use super::replace::BEGUN;
-use super::{command, fault, gone, unreachable};
+use super::{command, gone};
 use crate::event::Sink;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
@@ -31,7 +31,7 @@ const LOOK: &str = "sh -c 'for u in armbian-firstrun cloud-init cloud-config clo
 
 /// How far a host is in its first boot.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(in crate::fleet) struct Look {
+pub(in crate::fleet) struct FirstBoot {
     /// What is still running.
     pending: Option<String>,
     /// Its public host keys.
@@ -42,7 +42,7 @@ pub(in crate::fleet) struct Look {
     pub(in crate::fleet) resize_reboot: bool,
 }
 
-impl Look {
+impl FirstBoot {
     fn read(text: &str) -> Self {
         let mut look = Self::default();
         let stages = text.lines().any(|line| line == "stages");
@@ -82,9 +82,9 @@ fn is_running(unit: &str, stages: bool) -> bool {
 }
 
 /// None if the output was cut short, for example by a shutdown. Then nothing is known.
-pub(super) async fn look(session: &Session) -> Result<Option<Look>, ExecError> {
+pub(super) async fn look(session: &Session) -> Result<Option<FirstBoot>, ExecError> {
     let output = command::run(session, "the check of its first boot", LOOK, b"").await?;
-    let look = Look::read(&String::from_utf8_lossy(&output.stdout));
+    let look = FirstBoot::read(&String::from_utf8_lossy(&output.stdout));
     Ok(Some(look).filter(|look| output.status.success() && !look.boot.is_empty()))
 }
 
@@ -95,7 +95,7 @@ pub(in crate::fleet) async fn settle(
     target: &Target,
     ssh: &ssh::Options,
     sink: &Sink,
-) -> Result<(Session, Look), Fault> {
+) -> Result<(Session, FirstBoot), Fault> {
     let node = NodeName(target.node.clone());
     let begun = Instant::now();
     let mut replaced = 0;
@@ -111,11 +111,11 @@ pub(in crate::fleet) async fn settle(
                 let cause = "it does not report how far its first boot is";
                 return Err(Fault::new(&node, cause).help("look at `systemctl list-jobs` there"));
             }
-            Err(ExecError::Lost { .. }) if !overdue => {
+            Err(ExecError::Lost(_)) if !overdue => {
                 session = connect(target, ssh).await?;
                 continue;
             }
-            Err(error) => return Err(fault(&node, error)),
+            Err(error) => return Err(Fault::new(&node, error)),
         };
         if let Some(unit) = &look.pending {
             if overdue {
@@ -134,7 +134,7 @@ pub(in crate::fleet) async fn settle(
             session = connect(target, ssh).await?;
             continue;
         }
-        session.pin(target).await.map_err(|error| unreachable(&error))?;
+        session.pin(target).await.map_err(|error| error.fault())?;
         return Ok((session, look));
     }
 }
@@ -207,7 +207,7 @@ mod tests {
 
     #[test]
     fn answers_are_read_and_keys_compared_without_their_comments() {
-        let look = Look::read(
+        let look = FirstBoot::read(
             "unit armbian-firstrun/enabled/activating\nunit cloud-final//inactive\nkey ssh-ed25519 AAAA root@board\n\
              key ssh-rsa BBBB\nboot 12-34\nresize\n",
         );
@@ -218,11 +218,12 @@ mod tests {
                 && !look.replaced("ssh-rsa BBBB ")
                 && look.replaced("ssh-ed25519 CC")
         );
-        let between =
-            Look::read("unit cloud-init/enabled/active\nunit cloud-final/enabled/inactive\nstages\nboot x\n");
+        let between = FirstBoot::read(
+            "unit cloud-init/enabled/active\nunit cloud-final/enabled/inactive\nstages\nboot x\n",
+        );
         assert_eq!(between.pending.as_deref(), Some("cloud-final"));
-        let settled = Look::read("unit armbian-firstrun/disabled/inactive\nboot x\n");
+        let settled = FirstBoot::read("unit armbian-firstrun/disabled/inactive\nboot x\n");
         assert_eq!((settled.pending, settled.resize_reboot), (None, false));
-        assert!(!Look::read("").replaced("ssh-ed25519 AAAA"), "keys that cannot be read are no others");
+        assert!(!FirstBoot::read("").replaced("ssh-ed25519 AAAA"), "keys that cannot be read are no others");
     }
 }

@@ -8,7 +8,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::{command, fault, keys, settle, tell};
+use super::{command, keys, settle, tell};
 use crate::event::Sink;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
@@ -60,10 +60,8 @@ pub(in crate::fleet) async fn outlast(
         match works {
             Ok(false) => return Ok(session),
             Ok(true) if overdue => {
-                let cause = format!(
-                    "Armbian's first-login wizard has not finished within {} s",
-                    WIZARD_LIMIT.as_secs()
-                );
+                let limit = WIZARD_LIMIT.as_secs();
+                let cause = format!("Armbian's first-login wizard has not finished within {limit} s");
                 return Err(Fault::new(&node, cause).help(
                     "look at its console and at `journalctl -u skep-provisioning`, then run `skep up` again",
                 ));
@@ -72,8 +70,8 @@ pub(in crate::fleet) async fn outlast(
                 tell(sink, &node, "waiting for Armbian's first-login wizard");
                 tokio::time::sleep(PAUSE).await;
             }
-            Err(ExecError::Lost { .. }) if !overdue => session = settle::connect(target, ssh).await?,
-            Err(error) => return Err(fault(&node, error)),
+            Err(ExecError::Lost(_)) if !overdue => session = settle::connect(target, ssh).await?,
+            Err(error) => return Err(Fault::new(&node, error)),
         }
     }
 }

@@ -131,7 +131,7 @@ async fn a_wrong_password_is_tried_once_and_asked_for_again() {
         let host = Odd::new();
         host.program("sudo", &sudo("root", tries));
         let denied = host.denied(Elevation::Sudo, known("wrong")).await;
-        assert_eq!(denied, Denied::Wrong { user: "pi".into(), owner: "root".into() });
+        assert_eq!(denied, Denied::wrong_password("root"));
         assert_eq!(host.lines("told"), ["wrong"], "nobody typed another");
     }
 }
@@ -157,7 +157,7 @@ async fn whoever_types_wrong_ones_is_asked_three_times() {
     let host = Odd::new();
     host.program("sudo", &sudo("pi", "9"));
     let denied = host.denied(Elevation::Sudo, typed(&["a", "b", "c", "d"])).await;
-    assert_eq!(denied, Denied::Wrong { user: "pi".into(), owner: "pi".into() });
+    assert_eq!(denied, Denied::wrong_password("pi"));
     assert_eq!(host.lines("told"), ["a", "b", "c"]);
 }
 
@@ -176,8 +176,8 @@ async fn nobody_to_ask_is_told_what_to_do() {
     let host = Odd::new();
     host.program("sudo", &sudo("pi", "3"));
     let denied = host.denied(Elevation::Auto, Passwords::of("n1", "pi", Arc::default())).await;
-    assert_eq!(denied, Denied::Password { user: "pi".into(), owner: "pi".into() });
-    assert!(denied.help().expect("something helps").contains("sudo_password: {command:"));
+    assert_eq!(denied, Denied::password("pi", "pi"));
+    assert!(denied.help.contains("sudo_password: {command:"));
     assert!(host.lines("told").is_empty());
 }
 
@@ -187,7 +187,7 @@ async fn other_questions_are_not_answered_with_the_password() {
         printf "skep-password-of-pi:" >&2; read a; printf "skep-password-of-pi:" >&2; read b; echo "$b" >> BIN/told"#;
     let host = Odd::new();
     host.program("sudo", twice);
-    assert_eq!(host.denied(Elevation::Sudo, typed(&["a", "b"])).await, Denied::Second { user: "pi".into() });
+    assert_eq!(host.denied(Elevation::Sudo, typed(&["a", "b"])).await, Denied::second_question("pi"));
     assert!(host.lines("told").concat().is_empty());
     // A program that reads without asking gets no password.
     let host = Odd::new();
@@ -206,7 +206,7 @@ async fn some_commands_alone_are_not_enough_and_no_password_is_asked_for() {
     let denies = r#"[ "$2" = -l ] && exit 1; echo "sudo: a password is required" >&2; exit 1"#;
     host.program("sudo", denies);
     let denied = host.denied(Elevation::Sudo, typed(&["sesame"])).await;
-    assert_eq!(denied, Denied::Restricted { user: "pi".into() });
+    assert_eq!(denied, Denied::restricted("pi"));
 }
 
 #[tokio::test]
@@ -219,21 +219,26 @@ async fn doas_stands_in_for_sudo() {
         std::os::unix::fs::symlink(real.expect("it is installed"), host.bin.join(program)).expect("a link");
     }
     host.setup.remote.path = host.bin.to_str().expect("text").to_owned();
-    let missing = |tools: &[&str]| Denied::Missing {
-        user: "pi".into(),
-        tools: tools.iter().map(|tool| (*tool).to_owned()).collect(),
-    };
+    let missing = |tools: &[&str]| Denied::missing("pi", tools);
     let nobody = || Passwords::of("n1", "pi", Arc::default());
     assert_eq!(host.denied(Elevation::Auto, nobody()).await, missing(&["sudo", "doas"]));
     assert_eq!(host.denied(Elevation::Sudo, nobody()).await, missing(&["sudo"]));
     host.program("doas", "echo 'doas: Authentication required' >&2; exit 1");
-    assert_eq!(host.denied(Elevation::Auto, nobody()).await, Denied::DoasPassword { user: "pi".into() });
+    assert_eq!(
+        host.denied(Elevation::Auto, nobody()).await.to_string(),
+        "doas wants a password, which it reads from a terminal only"
+    );
     host.program("doas", "[ \"$1 $2 $3\" = '-n /bin/sh -c' ] || exit 9; shift; exec \"$@\"");
     for elevation in [Elevation::Auto, Elevation::Doas] {
         host.open(elevation, known("not asked for")).await.expect("doas lets it");
     }
     // If both are installed, sudo comes first, unless doas is chosen.
     host.program("sudo", "echo 'pi is not in the sudoers file.' >&2; exit 1");
-    assert!(matches!(host.denied(Elevation::Auto, nobody()).await, Denied::Forbidden { .. }));
+    assert!(
+        host.denied(Elevation::Auto, nobody())
+            .await
+            .to_string()
+            .starts_with("sudo does not let pi become root")
+    );
     host.open(Elevation::Doas, nobody()).await.expect("doas lets it");
 }

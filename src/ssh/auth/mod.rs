@@ -25,10 +25,11 @@ use super::error::{ConnectFailure, is_expired};
 use super::handler::{ConnectionState, Watcher};
 use super::identity::Identities;
 use super::target::Target;
-use attempt::{Outcome, outcome};
-use offer::{Credential, Holdings, Offer, PasswordFrom, credentials, plural};
+use crate::words::count;
+use attempt::{Tried, outcome};
+use offer::{Credential, Holdings, PasswordFrom, credentials};
 use refusal::Remedy;
-use signing::Unsigned;
+use signing::Rejection;
 
 pub use refusal::Attempt;
 pub(super) use refusal::help;
@@ -38,7 +39,7 @@ const MOST_STEPS: usize = 4;
 
 /// Why a login did not lead to a session.
 pub(super) enum LoginEnd {
-    Refused(Box<ConnectFailure>),
+    Refused(ConnectFailure),
     /// The server closed the connection before the user answered. The answer is kept for the next connection.
     TooLate,
 }
@@ -61,38 +62,29 @@ pub(super) struct Authentication<'a> {
     identities: &'a Identities,
     asker: SecretPrompt<'a>,
     agent: Option<AgentClient<UnixStream>>,
-    credentials: Vec<Credential>,
     /// What the server accepts next. None before the server's first answer.
     allowed: Option<MethodSet>,
     tried: Vec<Attempt>,
-    /// Whether skep has waited for the user since the server's last answer.
-    waited: bool,
     /// Whether the password was changed during the login.
     renewed: bool,
 }
 
 impl<'a> Authentication<'a> {
-    /// Collects all ways to log in to `target`.
-    pub(super) async fn prepare(
+    pub(super) fn new(
         handle: &'a mut Handle<Watcher>,
         target: &'a Target,
         identities: &'a Identities,
         asker: SecretPrompt<'a>,
     ) -> Self {
-        let mut login = Self {
-            handle,
-            target,
-            identities,
-            asker,
-            agent: None,
-            credentials: Vec::new(),
-            allowed: None,
-            tried: Vec::new(),
-            waited: false,
-            renewed: false,
-        };
+        let (agent, allowed, tried) = (None, None, Vec::new());
+        Self { handle, target, identities, asker, agent, allowed, tried, renewed: false }
+    }
+
+    /// Collects all ways to log in.
+    async fn credentials(&mut self) -> Vec<Credential> {
+        let Self { target, identities, .. } = *self;
         let agent = match identities.agent_socket(target) {
-            Some(socket) => login.connect_agent(socket).await,
+            Some(socket) => self.connect_agent(socket).await,
             None => Vec::new(),
         };
         let holdings = Holdings {
@@ -103,13 +95,12 @@ impl<'a> Authentication<'a> {
             only_named: target.identities_only,
         };
         let (credentials, notes) =
-            credentials(holdings, login.password_from(), &target.user, Timestamp::now());
+            credentials(holdings, self.password_from(), &target.user, Timestamp::now());
         let keyless = notes.is_empty()
             && !credentials.iter().any(Credential::is_key)
-            && login.known_password().is_none();
-        login.credentials = credentials;
-        login.tried.extend(notes.into_iter().chain(keyless.then(no_key)));
-        login
+            && self.known_password().is_none();
+        self.tried.extend(notes.into_iter().chain(keyless.then(no_key)));
+        credentials
     }
 
     fn password_from(&self) -> PasswordFrom {
@@ -152,22 +143,19 @@ impl<'a> Authentication<'a> {
 
     /// Logs in, or returns why that failed.
     pub(super) async fn run(mut self, seen: &ConnectionState) -> Result<PasswordStanding, LoginEnd> {
-        let mut credentials = std::mem::take(&mut self.credentials);
+        let mut credentials = self.credentials().await;
         for number in 0..MOST_STEPS {
             match self.step(&credentials, number == 0, seen).await? {
-                Step::Done => return self.standing(seen),
-                Step::NeedsMore(used) => {
+                Round::Done => return self.standing(seen),
+                Round::NeedsMore(used) => {
                     credentials.remove(used);
                 }
-                Step::Refused => break,
+                Round::Refused => break,
             }
         }
-        Err(LoginEnd::Refused(Box::new(ConnectFailure::AuthFailed {
-            tried: self.tried,
-            offered: self.allowed.iter().flat_map(|set| set.iter()).map(String::from).collect(),
-            server_said: seen.server_said(),
-            cut: seen.cut(),
-        })))
+        let offered = self.allowed.iter().flat_map(|set| set.iter()).map(String::from).collect();
+        let (tried, server_said, cut) = (self.tried, seen.server_said(), seen.cut());
+        Err(LoginEnd::Refused(ConnectFailure::AuthFailed { tried, offered, server_said, cut }))
     }
 
     /// Tries one credential after the other until the server accepts one.
@@ -176,14 +164,14 @@ impl<'a> Authentication<'a> {
         credentials: &[Credential],
         first: bool,
         seen: &ConnectionState,
-    ) -> Result<Step, LoginEnd> {
+    ) -> Result<Round, LoginEnd> {
         let mut unwanted = 0;
         for (index, credential) in credentials.iter().enumerate() {
             if !self.is_allowed(credential.method()) {
                 unwanted += usize::from(credential.is_key());
                 continue;
             }
-            self.waited = false;
+            self.asker.patience.take_waited();
             let what = credential.what();
             tracing::debug!(node = self.target.node, "trying {what}");
             let outcome = match self.ask_methods(credential).await {
@@ -192,34 +180,31 @@ impl<'a> Authentication<'a> {
                 None => continue,
             };
             match outcome {
-                Outcome::Accepted => return Ok(Step::Done),
-                Outcome::Partial(methods) => {
+                Tried::Accepted => return Ok(Round::Done),
+                Tried::Partial(methods) => {
                     self.tried.push(Attempt::new(what, "accepted as one step of several"));
                     self.allowed = Some(methods);
-                    return Ok(Step::NeedsMore(index));
+                    return Ok(Round::NeedsMore(index));
                 }
-                Outcome::Rejected(methods, why) => {
+                Tried::Rejected(methods, why) => {
                     self.allowed = methods.or(self.allowed.take());
                     self.note(credential, what, why);
                 }
-                Outcome::Abandoned(why) => {
+                Tried::Abandoned(why) => {
                     self.note(credential, what, Some(why));
-                    return Ok(Step::Refused);
+                    return Ok(Round::Refused);
                 }
-                Outcome::HungUp => return self.hung_up(&credentials[index..], seen).await,
-                Outcome::PasswordExpired => {
-                    let failure = ConnectFailure::PasswordExpired { server_said: None };
-                    return Err(LoginEnd::Refused(Box::new(failure)));
+                Tried::HungUp => return self.hung_up(&credentials[index..], seen).await,
+                Tried::PasswordExpired => {
+                    return Err(LoginEnd::Refused(ConnectFailure::PasswordExpired { server_said: None }));
                 }
             }
         }
         if first && unwanted > 0 {
-            self.tried.push(Attempt::new(
-                plural(unwanted, "key", "keys"),
-                "not offered, since the server accepts no keys",
-            ));
+            self.tried
+                .push(Attempt::new(count(unwanted, "key"), "not offered, since the server accepts no keys"));
         }
-        Ok(Step::Refused)
+        Ok(Round::Refused)
     }
 
     fn is_allowed(&self, method: MethodKind) -> bool {
@@ -228,12 +213,12 @@ impl<'a> Authentication<'a> {
 
     /// Asks the server what it accepts, if that is not known yet. This happens before a password is sent or the user is
     /// asked for one. Returns an outcome only if the login is decided by that.
-    async fn ask_methods(&mut self, credential: &Credential) -> Option<Outcome> {
+    async fn ask_methods(&mut self, credential: &Credential) -> Option<Tried> {
         if self.allowed.is_some() || !matches!(credential, Credential::Password | Credential::Prompts) {
             return None;
         }
         match outcome(self.handle.authenticate_none(&self.target.user).await) {
-            Outcome::Rejected(methods, _) => {
+            Tried::Rejected(methods, _) => {
                 self.allowed = methods;
                 None
             }
@@ -242,18 +227,10 @@ impl<'a> Authentication<'a> {
     }
 
     /// Notes that `credential` was not accepted.
-    fn note(&mut self, credential: &Credential, what: String, why: Option<Unsigned>) {
-        let attempt = match (why, credential) {
-            (Some(Unsigned { why, remedy }), _) => Attempt::new(what, why).remedy(remedy),
-            (None, Credential::Key(offer)) => refused(what, offer),
-            (None, Credential::Sealed(path, _)) => {
-                Attempt::new(what, "refused").remedy(Remedy::Install(path.clone()))
-            }
-            (None, _) if self.target.password.is_some() => Attempt::new(what, "refused")
-                .remedy(Remedy::say("check the source of `password` in the inventory")),
-            (None, _) => {
-                Attempt::new(what, "refused").remedy(Remedy::say("run skep again and retype the password"))
-            }
+    fn note(&mut self, credential: &Credential, what: String, why: Option<Rejection>) {
+        let attempt = match why {
+            Some(Rejection { why, remedy }) => Attempt::new(what, why).remedy(remedy),
+            None => refused(what, credential, self.target),
         };
         // Several methods take a password. That no password is known is only noted once.
         let said = |before: &Attempt| before.what == "password" && before.result == attempt.result;
@@ -263,30 +240,29 @@ impl<'a> Authentication<'a> {
     }
 
     /// The server closed the connection when the first of `left` was tried.
-    async fn hung_up(&mut self, left: &[Credential], seen: &ConnectionState) -> Result<Step, LoginEnd> {
+    async fn hung_up(&mut self, left: &[Credential], seen: &ConnectionState) -> Result<Round, LoginEnd> {
         // The connection's task may be about to note the reason.
         let _ = (&mut *self.handle).await;
         let too_many = seen.farewell().is_some_and(|farewell| farewell.contains("oo many"));
-        if self.waited && !too_many {
+        if self.asker.patience.take_waited() && !too_many {
             return Err(LoginEnd::TooLate);
         }
         if let [credential, left @ ..] = left {
             self.tried.push(Attempt::new(credential.what(), "the server closed the connection"));
             let keys = left.iter().filter(|credential| credential.is_key()).count();
             if keys > 0 {
-                let attempt = Attempt::new(plural(keys, "more key", "more keys"), "not offered any more");
+                let attempt = Attempt::new(count(keys, "more key"), "not offered any more");
                 let remedy =
                     Remedy::say("name the right key as `key` in the inventory, so that it is tried first");
                 self.tried.push(attempt.remedy(remedy));
             }
         }
-        if self.password_could_do(left) {
-            let (password, _) = self.identities.ask_password(self.target, self.asker).await;
-            if password.is_some() {
-                return Err(LoginEnd::TooLate);
-            }
+        if self.password_could_do(left)
+            && self.identities.ask_password(self.target, self.asker).await.is_some()
+        {
+            return Err(LoginEnd::TooLate);
         }
-        Ok(Step::Refused)
+        Ok(Round::Refused)
     }
 
     /// Whether a password might still work: it was not tried yet, the server accepts one, and the user can be asked for
@@ -298,27 +274,19 @@ impl<'a> Authentication<'a> {
         });
         untried && taken && self.password_from() == PasswordFrom::Asking
     }
-}
-
-impl Authentication<'_> {
     /// A login with an expired password succeeds, but the server runs no command.
     fn standing(&self, seen: &ConnectionState) -> Result<PasswordStanding, LoginEnd> {
-        if self.renewed {
-            return Ok(PasswordStanding::Renewed);
-        }
-        match seen.server_said() {
-            Some(said) if is_expired(&said) && self.target.renew.is_some() => Ok(PasswordStanding::Expired),
-            Some(said) if is_expired(&said) => {
-                let failure = ConnectFailure::PasswordExpired { server_said: Some(said) };
-                Err(LoginEnd::Refused(Box::new(failure)))
-            }
-            _ => Ok(PasswordStanding::Good),
+        match seen.server_said().filter(|said| is_expired(said)) {
+            _ if self.renewed => Ok(PasswordStanding::Renewed),
+            None => Ok(PasswordStanding::Good),
+            Some(_) if self.target.renew.is_some() => Ok(PasswordStanding::Expired),
+            server_said => Err(LoginEnd::Refused(ConnectFailure::PasswordExpired { server_said })),
         }
     }
 }
 
 /// The result of one round through the credentials.
-enum Step {
+enum Round {
     Done,
     /// The credential with this index was accepted, and the server wants another one.
     NeedsMore(usize),
@@ -348,16 +316,20 @@ impl Credential {
     }
 }
 
-/// The note about a key that the server refused.
-fn refused(what: String, offer: &Offer) -> Attempt {
-    if let Some(objection) = &offer.objection {
-        return Attempt::new(what, format!("refused ({objection})"));
-    }
-    let install = match (&offer.certificate, &offer.file) {
-        (None, Some(file)) => Some(Remedy::Install(file.clone())),
-        _ => None,
+/// The note about a credential that the server refused.
+fn refused(what: String, credential: &Credential, target: &Target) -> Attempt {
+    let remedy = match credential {
+        Credential::Key(offer) => match &offer.objection {
+            Some(objection) => return Attempt::new(what, format!("refused ({objection})")),
+            None => offer.file.clone().filter(|_| offer.certificate.is_none()).map(Remedy::Install),
+        },
+        Credential::Sealed(path, _) => Some(Remedy::Install(path.clone())),
+        _ if target.password.is_some() => {
+            Some(Remedy::say("check the source of `password` in the inventory"))
+        }
+        _ => Some(Remedy::say("run skep again and retype the password")),
     };
-    Attempt::new(what, "refused").remedy(install)
+    Attempt::new(what, "refused").remedy(remedy)
 }
 
 fn no_key() -> Attempt {

@@ -7,16 +7,19 @@
 #[cfg(test)]
 mod tests;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use jiff::Timestamp;
 use russh::keys::agent::AgentIdentity;
-use russh::keys::{Certificate, HashAlg, PublicKey};
+use russh::keys::{Certificate, PublicKey};
 
 use super::refusal::{Attempt, Remedy};
-use super::signing::Holder;
-use crate::ssh::identity::{CertificateFile, KeyFile, objection};
+use super::signing::KeyHolder;
+use crate::ssh::handler::printable;
+use crate::ssh::host_key::describe;
+use crate::ssh::identity::{CertificateFile, KeyFile, Locked, objection};
+use crate::words::count;
 
 /// How many keys are tried before a known password. OpenSSH's server closes the connection after six failures, and an
 /// agent with many keys must not use them all up.
@@ -27,7 +30,7 @@ const KEYS_BEFORE_PASSWORD: usize = 4;
 pub(super) enum Credential {
     Key(Box<Offer>),
     /// An encrypted key whose public key is only known after unlocking it.
-    Sealed(PathBuf, Arc<KeyFile>),
+    Sealed(PathBuf, Arc<Locked>),
     /// The password from the inventory or from the user.
     Password,
     /// Answers to the server's own questions.
@@ -41,7 +44,7 @@ pub(super) struct Offer {
     pub(super) what: String,
     pub(super) public: PublicKey,
     pub(super) certificate: Option<Certificate>,
-    pub(super) holder: Holder,
+    pub(super) holder: KeyHolder,
     /// The file that it comes from.
     pub(super) file: Option<PathBuf>,
     /// A reason why the server may refuse it. Only shown if the server does.
@@ -76,13 +79,13 @@ pub(super) fn credentials(
     user: &str,
     now: Timestamp,
 ) -> (Vec<Credential>, Vec<Attempt>) {
-    let mut keys = Keys::new(user, now);
+    let mut keys = Keys { user, now, ..Keys::default() };
     keys.gather(holdings);
     let Keys { first, agent, last, sealed, notes, .. } = keys;
     let unasked = first.len() + agent.len();
     let offers = first.into_iter().chain(agent).chain(last);
     let mut credentials: Vec<_> = offers.map(|offer| Credential::Key(Box::new(offer))).collect();
-    credentials.extend(sealed.into_iter().map(|(path, file)| Credential::Sealed(path, file)));
+    credentials.extend(sealed);
     let at = match password {
         PasswordFrom::Known => unasked.min(KEYS_BEFORE_PASSWORD),
         PasswordFrom::Asking | PasswordFrom::Nowhere => credentials.len(),
@@ -91,6 +94,7 @@ pub(super) fn credentials(
     (credentials, notes)
 }
 
+#[derive(Default)]
 struct Keys<'a> {
     user: &'a str,
     now: Timestamp,
@@ -100,15 +104,11 @@ struct Keys<'a> {
     agent: Vec<Offer>,
     /// Usual files for which the user may have to be asked. They come later, since an earlier key may be accepted.
     last: Vec<Offer>,
-    sealed: Vec<(PathBuf, Arc<KeyFile>)>,
+    sealed: Vec<Credential>,
     notes: Vec<Attempt>,
 }
 
-impl<'a> Keys<'a> {
-    fn new(user: &'a str, now: Timestamp) -> Self {
-        Self { user, now, first: vec![], agent: vec![], last: vec![], sealed: vec![], notes: vec![] }
-    }
-
+impl Keys<'_> {
     fn gather(&mut self, holdings: Holdings) {
         let Holdings { files, named, mut certificates, agent: mut held, only_named } = holdings;
         for (path, file) in files {
@@ -117,13 +117,11 @@ impl<'a> Keys<'a> {
         self.certificates(certificates, &held);
         // A certificate is tried before the plain key.
         held.sort_by_key(|identity| !matches!(identity, AgentIdentity::Certificate { .. }));
-        if only_named {
-            self.note_left_out(held.len());
-            return;
-        }
-        for identity in held {
-            let offer = self.held(identity);
-            self.agent.push(offer);
+        if !only_named {
+            self.agent = held.into_iter().map(|identity| self.held(identity)).collect();
+        } else if !held.is_empty() {
+            let what = format!("{} of the agent", count(held.len(), "other key"));
+            self.notes.push(Attempt::new(what, "not offered, since IdentitiesOnly is set"));
         }
     }
 
@@ -143,11 +141,13 @@ impl<'a> Keys<'a> {
         };
         let in_agent = mine.iter().find(|identity| matches!(identity, AgentIdentity::PublicKey { .. }));
         let holder = match (&*file, in_agent) {
-            (KeyFile::Ready(key), _) => Some(Holder::Key(Arc::clone(key))),
+            (KeyFile::Ready(key), _) => Some(KeyHolder::Key(Arc::clone(key))),
             (KeyFile::Unusable(why), _) => return self.note(&path, why),
-            (_, Some(identity)) => Some(Holder::Agent(Box::new(identity.clone()))),
-            (KeyFile::Locked(_), None) if public.is_none() => return self.sealed.push((path, file)),
-            (KeyFile::Locked(_), None) => Some(Holder::Locked(Arc::clone(&file))),
+            (_, Some(identity)) => Some(KeyHolder::Agent(Box::new(identity.clone()))),
+            (KeyFile::Locked(locked), None) if public.is_none() => {
+                return self.sealed.push(Credential::Sealed(path, Arc::clone(locked)));
+            }
+            (KeyFile::Locked(locked), None) => Some(KeyHolder::Locked(Arc::clone(locked))),
             (KeyFile::NeedsAgent { .. }, None) => None,
         };
         let Some(public) = public else {
@@ -167,17 +167,15 @@ impl<'a> Keys<'a> {
             if let AgentIdentity::Certificate { certificate, .. } = &identity
                 && !offers.iter().any(|offer| offer.certificate.as_ref() == Some(certificate))
             {
-                let mut offer = self.held(identity);
-                offer.file = Some(path.clone());
-                offers.push(offer);
+                offers.push(Offer { file: Some(path.clone()), ..self.held(identity) });
             }
         }
         match holder {
-            Some(holder) => offers.push(plain(path, public, holder)),
+            Some(holder) => offers.push(Offer::of_file(&path, public, holder)),
             None if offers.is_empty() => self.note_needs_agent(&path, &file),
             None => {}
         }
-        let asks = |offer: &Offer| matches!(offer.holder, Holder::Locked(_));
+        let asks = |offer: &Offer| matches!(offer.holder, KeyHolder::Locked(_));
         let later = !named && offers.iter().any(asks);
         if later { &mut self.last } else { &mut self.first }.extend(offers);
     }
@@ -185,79 +183,50 @@ impl<'a> Keys<'a> {
     /// Adds certificates whose keys are in no file.
     fn certificates(&mut self, certificates: Vec<CertificateFile>, held: &[AgentIdentity]) {
         for (path, read) in certificates {
-            let certificate = match read {
-                Ok(certificate) => certificate,
-                Err(why) => {
-                    self.notes.push(Attempt::new(format!("certificate {}", path.display()), why));
-                    continue;
-                }
-            };
-            let public = PublicKey::from(certificate.public_key().clone());
-            let holder = held.iter().find(|identity| same_key(identity, &public));
-            match holder {
-                Some(identity) => {
-                    let offer =
-                        self.certificate(&path, certificate, Holder::Agent(Box::new(identity.clone())));
-                    self.first.push(offer);
-                }
-                None => self.notes.push(Attempt::new(
-                    format!("certificate {}", path.display()),
-                    "its private key is neither in a key file that skep read nor in the agent",
-                )),
+            let offer = read.and_then(|certificate| {
+                let public = PublicKey::from(certificate.public_key().clone());
+                let identity = held.iter().find(|identity| same_key(identity, &public));
+                let identity = identity
+                    .ok_or("its private key is neither in a key file that skep read nor in the agent")?;
+                Ok(self.certificate(&path, certificate, KeyHolder::Agent(Box::new(identity.clone()))))
+            });
+            match offer {
+                Ok(offer) => self.first.push(offer),
+                Err(why) => self.notes.push(Attempt::new(format!("certificate {}", path.display()), why)),
             }
         }
     }
 
-    fn certificate(&self, path: &std::path::Path, certificate: Certificate, holder: Holder) -> Offer {
-        let what = format!("certificate {} ({})", path.display(), describe_certificate(&certificate));
-        self.certified(what, certificate, holder, Some(path.to_owned()))
+    fn certificate(&self, path: &Path, certificate: Certificate, holder: KeyHolder) -> Offer {
+        let offer = self.certified(format!("certificate {}", path.display()), certificate, holder);
+        Offer { file: Some(path.to_owned()), ..offer }
     }
 
-    fn certified(
-        &self,
-        what: String,
-        certificate: Certificate,
-        holder: Holder,
-        file: Option<PathBuf>,
-    ) -> Offer {
-        Offer {
-            what,
-            public: certificate.public_key().clone().into(),
-            objection: objection(&certificate, self.user, self.now),
-            certificate: Some(certificate),
-            holder,
-            file,
-        }
+    fn certified(&self, name: String, certificate: Certificate, holder: KeyHolder) -> Offer {
+        let public = PublicKey::from(certificate.public_key().clone());
+        let what = format!("{name} ({}, ID \"{}\")", describe(&public), printable(certificate.key_id()));
+        let objection = objection(&certificate, self.user, self.now);
+        Offer { objection, certificate: Some(certificate), ..Offer::new(what, public, holder) }
     }
 
     /// Offers a key or certificate that the agent holds.
     fn held(&self, identity: AgentIdentity) -> Offer {
-        let holder = Holder::Agent(Box::new(identity.clone()));
+        let holder = KeyHolder::Agent(Box::new(identity.clone()));
         match identity {
-            AgentIdentity::PublicKey { key, comment } => Offer {
-                what: format!("agent key {} ({})", printable(&comment), describe(&key)),
-                public: key,
-                certificate: None,
-                holder,
-                file: None,
-                objection: None,
-            },
+            AgentIdentity::PublicKey { key, comment } => {
+                Offer::new(format!("agent key {} ({})", printable(&comment), describe(&key)), key, holder)
+            }
             AgentIdentity::Certificate { certificate, comment } => {
-                let what = format!(
-                    "agent certificate {} ({})",
-                    printable(&comment),
-                    describe_certificate(&certificate)
-                );
-                self.certified(what, certificate, holder, None)
+                self.certified(format!("agent certificate {}", printable(&comment)), certificate, holder)
             }
         }
     }
 
-    fn note(&mut self, path: &std::path::Path, why: &str) {
+    fn note(&mut self, path: &Path, why: &str) {
         self.notes.push(Attempt::new(format!("key {}", path.display()), why));
     }
 
-    fn note_needs_agent(&mut self, path: &std::path::Path, file: &KeyFile) {
+    fn note_needs_agent(&mut self, path: &Path, file: &KeyFile) {
         let why = match file {
             KeyFile::NeedsAgent { why, .. } => why,
             _ => "cannot be used",
@@ -267,46 +236,19 @@ impl<'a> Keys<'a> {
             Attempt::new(format!("key {}", path.display()), format!("{why}, and the agent does not hold it"));
         self.notes.push(attempt.remedy(remedy));
     }
+}
 
-    fn note_left_out(&mut self, count: usize) {
-        if count > 0 {
-            self.notes.push(Attempt::new(
-                plural(count, "other key of the agent", "other keys of the agent"),
-                "not offered, since IdentitiesOnly is set",
-            ));
-        }
+impl Offer {
+    fn new(what: String, public: PublicKey, holder: KeyHolder) -> Self {
+        Self { what, public, holder, certificate: None, file: None, objection: None }
     }
-}
 
-fn plain(path: PathBuf, public: PublicKey, holder: Holder) -> Offer {
-    let through = if matches!(holder, Holder::Agent(_)) { " through the agent" } else { "" };
-    Offer {
-        what: format!("key {}{through} ({})", path.display(), describe(&public)),
-        public,
-        certificate: None,
-        holder,
-        file: Some(path),
-        objection: None,
+    /// The plain key of a file.
+    pub(super) fn of_file(path: &Path, public: PublicKey, holder: KeyHolder) -> Self {
+        let through = if matches!(holder, KeyHolder::Agent(_)) { " through the agent" } else { "" };
+        let what = format!("key {}{through} ({})", path.display(), describe(&public));
+        Self { file: Some(path.to_owned()), ..Self::new(what, public, holder) }
     }
-}
-
-pub(super) fn plural(count: usize, one: &str, many: &str) -> String {
-    format!("{count} {}", if count == 1 { one } else { many })
-}
-
-/// `ssh-ed25519 SHA256:…`
-pub(super) fn describe(key: &PublicKey) -> String {
-    format!("{} {}", key.algorithm(), key.fingerprint(HashAlg::Sha256))
-}
-
-/// `ssh-ed25519 SHA256:…, ID "anna"`, without characters that are not printable.
-fn describe_certificate(certificate: &Certificate) -> String {
-    let key = PublicKey::from(certificate.public_key().clone());
-    format!("{}, ID \"{}\"", describe(&key), printable(certificate.key_id()))
-}
-
-fn printable(text: &str) -> String {
-    crate::ssh::handler::printable(text)
 }
 
 fn certifies(certificate: &Certificate, public: &PublicKey) -> bool {

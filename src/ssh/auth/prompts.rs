@@ -6,7 +6,7 @@ use crate::ssh::dialogue::{Asked, password_prompt};
 
 /// What a prompt asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Wanted {
+pub(super) enum PromptKind {
     /// The login's password.
     Password,
     /// The current password, because it has expired.
@@ -19,19 +19,19 @@ pub(super) enum Wanted {
 
 /// What `prompt` asks for. `alone` means that it is the first and only prompt. Such a prompt asks for the password, in
 /// whatever language, unless it names something else.
-pub(super) fn wanted(prompt: &Prompt, alone: bool) -> Wanted {
+pub(super) fn wanted(prompt: &Prompt, alone: bool) -> PromptKind {
     let text = prompt.prompt.trim_end();
     match password_prompt(text) {
-        Some(Asked::Current) => return Wanted::Current,
-        Some(Asked::New | Asked::Again) => return Wanted::New,
+        Some(Asked::Current) => return PromptKind::Current,
+        Some(Asked::New | Asked::Again) => return PromptKind::New,
         None => {}
     }
     let text = text.to_lowercase();
     let code = ["code", "otp", "token", "one-time", "one time", "verification", "passphrase", "pin:", "pin "];
     if prompt.echo || code.iter().any(|word| text.contains(word)) {
-        return Wanted::Other;
+        return PromptKind::Other;
     }
-    if alone || text.contains("password") { Wanted::Password } else { Wanted::Other }
+    if alone || text.contains("password") { PromptKind::Password } else { PromptKind::Other }
 }
 
 #[cfg(test)]
@@ -40,7 +40,7 @@ mod tests {
 
     #[test]
     fn prompts_for_the_password_are_told_from_all_others() {
-        use Wanted::{Current, New, Other, Password};
+        use PromptKind::{Current, New, Other, Password};
         for (text, echo, alone, expected) in [
             ("Password: ", false, true, Password),
             ("(root@pi) Password: ", false, false, Password),

@@ -7,56 +7,58 @@ use russh::keys::agent::AgentIdentity;
 use russh::keys::agent::client::AgentClient;
 use russh::keys::ssh_encoding::Encode;
 use russh::{SendError, Signer};
-use secrecy::SecretString;
 use tokio::net::UnixStream;
 
 use super::refusal::Remedy;
 use crate::ssh::ask::SecretPrompt;
-use crate::ssh::identity::{KeyFile, Locked, Refused, SigningKey};
+use crate::ssh::identity::{Locked, Refused, SigningKey};
+use crate::ssh::target::Target;
 
 /// Who holds the private key.
 #[derive(Debug, Clone)]
-pub(super) enum Holder {
+pub(super) enum KeyHolder {
     Key(Arc<SigningKey>),
     /// An encrypted file. It is only unlocked if the server accepts its public key.
-    Locked(Arc<KeyFile>),
+    Locked(Arc<Locked>),
     /// An agent, which knows the key by this identity.
     Agent(Box<AgentIdentity>),
 }
 
 /// One signature. russh asks for it after the server has accepted the public key.
 pub(super) struct Signing<'a> {
-    pub(super) holder: &'a Holder,
+    pub(super) holder: &'a KeyHolder,
     pub(super) agent: Option<&'a mut AgentClient<UnixStream>>,
-    pub(super) passphrase: Option<&'a SecretString>,
+    pub(super) target: &'a Target,
     pub(super) asker: SecretPrompt<'a>,
-    /// Whether skep had to wait for the user.
-    pub(super) waited: bool,
     /// Whether a signature was requested. That means that the server accepts the key.
     pub(super) accepted: bool,
 }
 
 /// Why there is no signature.
 #[derive(Debug)]
-pub(super) struct Unsigned {
+pub(super) struct Rejection {
     pub(super) why: String,
     pub(super) remedy: Option<Remedy>,
 }
 
-impl From<SendError> for Unsigned {
+impl From<SendError> for Rejection {
     fn from(_: SendError) -> Self {
         Self::new("the connection was lost")
     }
 }
 
-impl Unsigned {
+impl Rejection {
     pub(super) fn new(why: impl Into<String>) -> Self {
         Self { why: why.into(), remedy: None }
+    }
+
+    pub(super) fn remedy(self, remedy: impl Into<String>) -> Self {
+        Self { remedy: Some(Remedy::say(remedy)), ..self }
     }
 }
 
 impl Signer for Signing<'_> {
-    type Error = Unsigned;
+    type Error = Rejection;
 
     /// Returns `data` with the signature after it, as russh expects it.
     async fn auth_sign(
@@ -64,67 +66,58 @@ impl Signer for Signing<'_> {
         _: &AgentIdentity,
         hash: Option<HashAlg>,
         mut data: Vec<u8>,
-    ) -> Result<Vec<u8>, Unsigned> {
+    ) -> Result<Vec<u8>, Rejection> {
         self.accepted = true;
         let key = match self.holder {
-            Holder::Agent(identity) => {
-                let agent = self.agent.as_mut().ok_or_else(|| Unsigned::new("the agent is gone"))?;
+            KeyHolder::Agent(identity) => {
+                let agent = self.agent.as_mut().ok_or_else(|| Rejection::new("the agent is gone"))?;
                 return agent.sign_request(identity, hash, data).await.map_err(|error| agent_said(&error));
             }
-            Holder::Key(key) => Arc::clone(key),
-            Holder::Locked(file) => self.unlock(file).await?,
+            KeyHolder::Key(key) => Arc::clone(key),
+            KeyHolder::Locked(file) => unlock(file, self.target, self.asker).await?,
         };
-        let signature = key.sign(hash, &data).map_err(Unsigned::new)?;
-        signature.encode(&mut data).map_err(|error| Unsigned::new(error.to_string()))?;
+        let signature = key.sign(hash, &data).map_err(Rejection::new)?;
+        signature.encode(&mut data).map_err(|error| Rejection::new(error.to_string()))?;
         Ok(data)
     }
 }
 
-impl Signing<'_> {
-    async fn unlock(&mut self, file: &KeyFile) -> Result<Arc<SigningKey>, Unsigned> {
-        let KeyFile::Locked(locked) = file else {
-            return Err(Unsigned::new("is not encrypted"));
-        };
-        let (key, waited) = locked.unlock(self.passphrase, self.asker).await;
-        self.waited |= waited;
-        key.map_err(|refused| still_locked(locked, refused))
-    }
+/// Unlocks an encrypted key. The error is the note about a key that stays locked.
+pub(super) async fn unlock(
+    locked: &Locked,
+    target: &Target,
+    asker: SecretPrompt<'_>,
+) -> Result<Arc<SigningKey>, Rejection> {
+    let unlocked = locked.unlock(target.key_passphrase.as_ref(), asker).await;
+    unlocked.map_err(|refused| still_locked(locked, refused))
 }
 
-/// The note about an encrypted key that stays locked.
-pub(super) fn still_locked(locked: &Locked, refused: Refused) -> Unsigned {
+fn still_locked(locked: &Locked, refused: Refused) -> Rejection {
     let path = locked.path().display();
-    let (why, remedy) = match refused {
+    let add = format!("`ssh-add {path}`");
+    let (why, remedy) = match &refused {
         Refused::NobodyToAsk { named: false } => (
-            "is encrypted, and skep cannot ask you for its passphrase".to_owned(),
-            format!("`ssh-add {path}`, or give `key_passphrase` a source in the inventory"),
+            "skep cannot ask you for its passphrase",
+            format!("{add}, or give `key_passphrase` a source in the inventory"),
         ),
-        Refused::NobodyToAsk { named: true } => (
-            "is encrypted, and `key_passphrase` in the inventory does not open it".to_owned(),
-            format!("correct its source, or `ssh-add {path}`"),
-        ),
-        Refused::NoAnswer => {
-            ("is encrypted, and no passphrase was given".to_owned(), format!("`ssh-add {path}`"))
+        Refused::NobodyToAsk { named: true } => {
+            ("`key_passphrase` in the inventory does not open it", format!("correct its source, or {add}"))
         }
-        Refused::Wrong => (
-            "is encrypted, and none of the passphrases given opens it".to_owned(),
-            format!("try them with `ssh-keygen -y -f {path}`"),
-        ),
-        Refused::Unfit(why) => {
-            (format!("is encrypted, and skep cannot use it: {why}"), format!("`ssh-add {path}`"))
+        Refused::NoAnswer => ("no passphrase was given", add),
+        Refused::Wrong => {
+            ("none of the passphrases given opens it", format!("try them with `ssh-keygen -y -f {path}`"))
         }
+        Refused::Unfit(why) => (&*format!("skep cannot use it: {why}"), add),
     };
-    Unsigned { why, remedy: Some(Remedy::Do(remedy)) }
+    Rejection::new(format!("is encrypted, and {why}")).remedy(remedy)
 }
 
-fn agent_said(error: &russh::keys::Error) -> Unsigned {
+fn agent_said(error: &russh::keys::Error) -> Rejection {
     match error {
-        russh::keys::Error::AgentFailure => Unsigned {
-            why: "the server accepts it, but the agent did not sign".into(),
-            remedy: Some(Remedy::say(
-                "check whether the agent waits for a touch or a confirmation: `ssh-add -T KEY.pub`",
-            )),
-        },
-        other => Unsigned::new(format!("the agent did not sign: {other}")),
+        russh::keys::Error::AgentFailure => {
+            Rejection::new("the server accepts it, but the agent did not sign")
+                .remedy("check whether the agent waits for a touch or a confirmation: `ssh-add -T KEY.pub`")
+        }
+        other => Rejection::new(format!("the agent did not sign: {other}")),
     }
 }

@@ -91,10 +91,10 @@ impl Files {
         }
         let files = self.parsed.get_or_init(|| self.parse()).as_ref().map_err(Clone::clone)?;
         let mut found = OptionValues::default();
-        let mut keys = 0;
         for items in files {
-            add(items, host, true, &mut found, &mut keys)?;
+            add(items, host, true, &mut found)?;
         }
+        let keys = found.all("identityfile").len() + found.all("certificatefile").len();
         if self.has_ssh && keys >= MANY_KEYS { Err(uncertain("IdentityFile")) } else { Ok(found) }
     }
 
@@ -119,15 +119,14 @@ impl Files {
         // `ssh` refuses files that others can write to.
         let is_safe = metadata.mode() & 0o22 == 0 && [0, self.uid].contains(&metadata.uid());
         if !metadata.is_file() || (self.has_ssh && !is_safe) {
-            return Err(fail(&"it is not a file of yours alone"));
+            return Err(fail(&"it is not a plain file, or others can write to it"));
         }
         let mut bytes = Vec::new();
         file.read_to_end(&mut bytes).map_err(|error| fail(&error))?;
-        let text = match String::from_utf8(bytes) {
-            Ok(text) => text,
-            Err(_) if self.has_ssh => return Err(fail(&"it is not UTF-8")),
-            Err(error) => String::from_utf8_lossy(error.as_bytes()).into_owned(),
-        };
+        if self.has_ssh && str::from_utf8(&bytes).is_err() {
+            return Err(fail(&"it is not UTF-8"));
+        }
+        let text = String::from_utf8_lossy(&bytes);
         let line = |line| self.line(line, path, depth);
         text.lines().map(line).collect::<Result<_, _>>().map(Some).map_err(|why| fail(&why))
     }
@@ -243,6 +242,10 @@ const IGNORED: &str = "AddKeysToAgent Ciphers ControlMaster ControlPath ControlP
     ObscureKeystrokeTiming PermitLocalCommand PubkeyAcceptedAlgorithms PubkeyAcceptedKeyTypes RekeyLimit \
     RemoteCommand RemoteForward RequestTTY SetEnv UpdateHostKeys XAuthLocation";
 
+/// The same for options that are `yes` or `no`.
+const IGNORED_FLAGS: &str = "Compression ForwardAgent ForwardX11 ForwardX11Trusted GSSAPIAuthentication \
+    GSSAPIDelegateCredentials TCPKeepAlive VisualHostKey";
+
 fn uncertain(what: &str) -> String {
     format!("only `ssh` understands {what}")
 }
@@ -278,14 +281,9 @@ fn option(name: String, word: &str) -> Option<Item> {
         "identityfile" => (is_plain_path(word), word.to_owned()),
         "identitiesonly" | "hashknownhosts" => (is_flag, word.to_owned()),
         "stricthostkeychecking" => (is_flag || ["ask", "accept-new"].contains(&word), word.to_owned()),
-        "gssapiauthentication"
-        | "gssapidelegatecredentials"
-        | "compression"
-        | "tcpkeepalive"
-        | "forwardx11"
-        | "forwardx11trusted"
-        | "forwardagent"
-        | "visualhostkey" => return is_flag.then_some(Item::Nothing),
+        name if IGNORED_FLAGS.split(' ').any(|flag| flag.eq_ignore_ascii_case(name)) => {
+            return is_flag.then_some(Item::Nothing);
+        }
         "serveraliveinterval" | "serveralivecountmax" => return is_number(86400).then_some(Item::Nothing),
         _ => return None,
     };
@@ -305,31 +303,22 @@ fn is_plain_host(host: &str) -> bool {
 }
 
 /// Adds the options of these lines that apply to `host` and are not set yet. Fails if only `ssh` understands a line.
-fn add(
-    items: &[Item],
-    host: &str,
-    active: bool,
-    found: &mut OptionValues,
-    keys: &mut usize,
-) -> Result<(), String> {
+fn add(items: &[Item], host: &str, active: bool, found: &mut OptionValues) -> Result<(), String> {
     let mut here = active;
     for item in items {
         match item {
             Item::Host(patterns) => here = active && matches(patterns, host),
-            Item::Included(items) => add(items, host, here, found, keys)?,
+            Item::Included(items) => add(items, host, here, found)?,
             Item::NeedsSsh if here => return Err(uncertain("a proxy")),
             Item::Option(name, value) if here => match name.as_str() {
-                "identityfile" | "certificatefile" => {
-                    *keys += 1;
-                    found.add(name, value);
-                }
-                "hostname" => found.first(name, Some(host_name(value, host))),
+                "identityfile" | "certificatefile" => found.add(name, value),
+                "hostname" => found.first(name, host_name(value, host)),
                 // A ProxyCommand applies even after a `ProxyJump none`, but a ProxyJump does not apply after a
                 // ProxyCommand.
                 "proxyjump" if found.has("proxycommand") => {}
                 "proxycommand"
                     if found.one("proxyjump").is_some_and(|jump| !jump.eq_ignore_ascii_case("none")) => {}
-                _ => found.first(name, Some(value.clone())),
+                _ => found.first(name, value.clone()),
             },
             Item::Nothing | Item::NeedsSsh | Item::Option(..) => {}
         }

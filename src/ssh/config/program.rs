@@ -1,6 +1,5 @@
 //! Asks `ssh` itself what its configuration means.
 
-use std::ffi::OsString;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -12,16 +11,17 @@ use tokio::sync::OnceCell;
 use tokio::time::timeout;
 
 use super::HostQuery;
-use super::error::ConfigError;
+use super::error::{failed, refused};
 use super::hop;
 use super::settings::OptionValues;
 use super::surroundings::LocalUser;
+use crate::resource::Problem;
 
 /// How long `ssh -G` may take: `Match exec` runs commands, and canonical names are looked up.
 const SSH_CONFIG_LIMIT: Duration = Duration::from_secs(30);
 
 /// The user's `ssh`.
-pub(super) struct Program {
+pub(super) struct SshProgram {
     path: PathBuf,
     /// The file that `ssh` must read instead of its usual ones, if those are not the user's.
     file: Result<Option<NamedTempFile>, String>,
@@ -34,7 +34,7 @@ pub(super) fn find() -> Option<PathBuf> {
     std::env::split_paths(&path).map(|dir| dir.join("ssh")).find(|program| program.is_file())
 }
 
-impl Program {
+impl SshProgram {
     pub(super) fn new(path: PathBuf, here: &LocalUser, system: &Path) -> Self {
         let usual = here.is_at_home() && system == Path::new(super::SYSTEM);
         let file = if usual { Ok(None) } else { includes(here, system).map(Some) };
@@ -42,49 +42,31 @@ impl Program {
     }
 
     /// The options that `ssh` would use for this command line.
-    pub(super) async fn ask(&self, question: &HostQuery) -> Result<OptionValues, ConfigError> {
-        let mut arguments: Vec<OsString> = Vec::new();
-        match &self.file {
-            Ok(Some(file)) => arguments.extend(["-F".into(), file.path().into()]),
-            Ok(None) => {}
-            Err(why) => return Err(failed(&question.host, why.clone())),
-        }
-        arguments.extend(flags(question).into_iter().map(OsString::from));
-        self.run(&question.host, arguments).await
+    pub(super) async fn ask(&self, question: &HostQuery) -> Result<OptionValues, Problem> {
+        let file = self.file.as_ref().map_err(|why| failed(&question.host, why))?;
+        self.run(&question.host, file.as_ref().map(NamedTempFile::path), &flags(question)).await
     }
 
     /// The options that `ssh` would use without any configuration.
     pub(super) async fn defaults(&self) -> &OptionValues {
-        let ask = || async {
-            let arguments = ["-F", "none"].map(OsString::from).to_vec();
-            // Without the defaults, every option looks as if the user had set it. That only makes messages longer.
-            self.run("localhost", arguments).await.unwrap_or_default()
-        };
+        // Without the defaults, every option looks as if the user had set it. That only makes messages longer.
+        let ask = || async { self.run("localhost", Some("none".as_ref()), &[]).await.unwrap_or_default() };
         self.defaults.get_or_init(ask).await
     }
 
-    async fn run(&self, host: &str, arguments: Vec<OsString>) -> Result<OptionValues, ConfigError> {
+    async fn run(&self, host: &str, file: Option<&Path>, flags: &[String]) -> Result<OptionValues, Problem> {
         let mut command = Command::new(&self.path);
         // Without -T, `ssh` would warn that it has no terminal.
-        command.args(["-G", "-T"]).args(arguments).args(["--", host]);
-        command.stdin(Stdio::null()).kill_on_drop(true);
-        let output = match timeout(SSH_CONFIG_LIMIT, command.output()).await {
-            Ok(Ok(output)) => output,
-            Ok(Err(error)) => return Err(failed(host, format!("cannot be run: {error}"))),
-            Err(_) => {
-                return Err(failed(host, format!("did not end within {} s", SSH_CONFIG_LIMIT.as_secs())));
-            }
-        };
+        command.args(["-G", "-T"]).args(file.into_iter().flat_map(|file| ["-F".as_ref(), file]));
+        command.args(flags).args(["--", host]).stdin(Stdio::null()).kill_on_drop(true);
+        let late = |_| failed(host, &format!("did not end within {} s", SSH_CONFIG_LIMIT.as_secs()));
+        let output = timeout(SSH_CONFIG_LIMIT, command.output()).await.map_err(late)?;
+        let output = output.map_err(|error| failed(host, &format!("cannot be run: {error}")))?;
         if output.status.success() {
             return Ok(OptionValues::parse(&String::from_utf8_lossy(&output.stdout)));
         }
-        let words = words(&String::from_utf8_lossy(&output.stderr));
-        Err(ConfigError::Refused { host: host.to_owned(), words })
+        Err(refused(host, &words(&String::from_utf8_lossy(&output.stderr))))
     }
-}
-
-fn failed(host: &str, why: String) -> ConfigError {
-    ConfigError::Program { host: host.to_owned(), why }
 }
 
 /// A file that includes both configurations. `ssh` looks for the user's configuration in the home of the account,
@@ -116,7 +98,7 @@ fn flags(question: &HostQuery) -> Vec<String> {
 fn words(stderr: &str) -> String {
     let lines = stderr.lines().map(|line| line.trim_end_matches('\r').trim());
     let lines: Vec<_> = lines.filter(|line| !line.is_empty() && !line.contains(": terminating, ")).collect();
-    if lines.is_empty() { "it does not say why".to_owned() } else { lines.join("; ") }
+    if lines.is_empty() { "it gives no reason".to_owned() } else { lines.join("; ") }
 }
 
 #[cfg(test)]
@@ -132,7 +114,7 @@ mod tests {
                 "/h/config line 2: Bad configuration option: portt",
             ),
             ("jumphost loop via b\r\n", "jumphost loop via b"),
-            ("", "it does not say why"),
+            ("", "it gives no reason"),
         ] {
             assert_eq!(words(stderr), expected);
         }

@@ -5,13 +5,14 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::HostQuery;
-use super::error::ConfigError;
+use super::error::bad_value;
 use super::hop;
 use super::surroundings::LocalUser;
 use super::tokens::Tokens;
 use crate::inventory::HostArg;
 use crate::inventory::model::Jump;
-use crate::ssh::target::{NewHostKeys, WhichAgent};
+use crate::resource::Problem;
+use crate::ssh::target::{KnownHosts, NewHostKeys, Target, WhichAgent};
 
 /// The port of an SSH server, unless something else is configured.
 pub(super) const SSH_PORT: u16 = 22;
@@ -37,17 +38,15 @@ impl OptionValues {
     }
 
     /// Adds a value unless the option already has one.
-    pub(super) fn first(&mut self, option: &str, value: Option<String>) {
-        if let Some(value) = value.filter(|_| !self.has(option)) {
-            self.add(option, &value);
-        }
+    pub(super) fn first(&mut self, option: &str, value: String) {
+        self.0.entry(option.to_ascii_lowercase()).or_insert(vec![value]);
     }
 
     pub(super) fn has(&self, option: &str) -> bool {
         self.0.contains_key(option)
     }
 
-    fn all(&self, option: &str) -> &[String] {
+    pub(super) fn all(&self, option: &str) -> &[String] {
         self.0.get(option).map_or(&[], Vec::as_slice)
     }
 
@@ -67,25 +66,11 @@ impl OptionValues {
 }
 
 /// The part of an ssh configuration that skep uses, for one host.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub(super) struct Settings {
-    pub(super) user: String,
-    pub(super) host_name: String,
-    pub(super) port: u16,
+    /// The host, without its route.
+    pub(super) target: Target,
     pub(super) proxy: Proxy,
-    /// None if there are only those that `ssh` tries by default.
-    pub(super) keys: Option<Vec<PathBuf>>,
-    pub(super) certificates: Vec<PathBuf>,
-    pub(super) identities_only: bool,
-    pub(super) agent: WhichAgent,
-    pub(super) known_hosts: Vec<PathBuf>,
-    pub(super) global_known_hosts: Vec<PathBuf>,
-    pub(super) revoked_host_keys: Option<PathBuf>,
-    pub(super) hash_known_hosts: bool,
-    pub(super) host_key_alias: Option<String>,
-    pub(super) new_host_keys: NewHostKeys,
-    pub(super) host_key_algorithms: Option<Vec<String>>,
-    pub(super) connect_timeout: Option<Duration>,
 }
 
 /// What the connection to a host goes through.
@@ -104,43 +89,27 @@ impl Settings {
         defaults: &OptionValues,
         question: &HostQuery,
         here: &LocalUser,
-    ) -> Result<Self, ConfigError> {
+    ) -> Result<Self, Problem> {
         let reader = Reader { options, defaults, question, here };
-        let mut settings = Self {
-            user: question.user.as_deref().or(options.one("user")).unwrap_or(&here.user).to_owned(),
-            host_name: reader.host_name(),
-            port: reader.port()?,
-            proxy: reader.proxy()?,
-            keys: None,
-            certificates: Vec::new(),
+        let user = question.user.as_deref().or(options.one("user")).unwrap_or(&here.user);
+        let mut login =
+            Target::new(&question.host, user, &reader.host_name(), reader.port()?, PathBuf::new());
+        login.asked.clone_from(&question.host);
+        login.known_hosts.alias = options.one("hostkeyalias").map(str::to_owned);
+        let (proxy, tokens) = (reader.proxy()?, Tokens { target: &login, here });
+        let keys = options.named("identityfile", defaults).unwrap_or_default();
+        let target = Target {
+            connect_timeout: reader.connect_timeout()?,
+            keys: reader.paths("IdentityFile", keys, &tokens)?,
+            certificates: reader.paths("CertificateFile", options.all("certificatefile"), &tokens)?,
             identities_only: options.is_yes("identitiesonly"),
-            agent: WhichAgent::Usual,
-            known_hosts: Vec::new(),
-            global_known_hosts: Vec::new(),
-            revoked_host_keys: None,
-            hash_known_hosts: options.is_yes("hashknownhosts"),
-            host_key_alias: options.one("hostkeyalias").map(str::to_owned),
+            agent: reader.agent(&tokens)?,
+            known_hosts: reader.known_hosts(&tokens)?,
             new_host_keys: reader.new_host_keys(),
             host_key_algorithms: reader.host_key_algorithms(),
-            connect_timeout: reader.connect_timeout()?,
+            ..login
         };
-        let tokens = Tokens::of(question, &settings, here);
-        let keys = options.named("identityfile", defaults);
-        let keys = keys.map(|keys| reader.paths("IdentityFile", keys, &tokens)).transpose()?;
-        let certificates = reader.paths("CertificateFile", options.all("certificatefile"), &tokens)?;
-        let agent = reader.agent(&tokens)?;
-        let revoked = reader.paths("RevokedHostKeys", options.all("revokedhostkeys"), &tokens)?;
-        let (user, global) = (["known_hosts", "known_hosts2"], ["ssh_known_hosts", "ssh_known_hosts2"]);
-        let known_hosts = reader.known_hosts("UserKnownHostsFile", &tokens)?;
-        let global_known_hosts = reader.known_hosts("GlobalKnownHostsFile", &tokens)?;
-        settings.keys = keys;
-        settings.certificates = certificates;
-        settings.agent = agent;
-        settings.revoked_host_keys = revoked.into_iter().next();
-        settings.known_hosts = known_hosts.unwrap_or_else(|| user.map(|name| here.in_ssh(name)).into());
-        settings.global_known_hosts = global_known_hosts
-            .unwrap_or_else(|| global.map(|name| PathBuf::from("/etc/ssh").join(name)).into());
-        Ok(settings)
+        Ok(Self { target, proxy })
     }
 }
 
@@ -152,8 +121,8 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    fn fail(&self, option: &'static str, why: String) -> ConfigError {
-        ConfigError::value(&self.question.host, option, why)
+    fn fail(&self, option: &str, why: String) -> Problem {
+        bad_value(&self.question.host, option, &why)
     }
 
     /// `ssh` converts names to lower case. The spelling in the inventory is kept.
@@ -163,14 +132,14 @@ impl Reader<'_> {
         if name.eq_ignore_ascii_case(asked) { asked.clone() } else { name.to_owned() }
     }
 
-    fn port(&self) -> Result<u16, ConfigError> {
+    fn port(&self) -> Result<u16, Problem> {
         let configured = self.options.one("port").filter(|_| self.question.port.is_none());
         let read = configured.map(|text| text.parse().ok().filter(|port| *port > 0).ok_or(text));
         let read = read.transpose().map_err(|text| self.fail("Port", format!("`{text}` is not a port")))?;
         Ok(self.question.port.or(read).unwrap_or(SSH_PORT))
     }
 
-    fn proxy(&self) -> Result<Proxy, ConfigError> {
+    fn proxy(&self) -> Result<Proxy, Problem> {
         match &self.question.jump {
             Some(Jump::None) => return Ok(Proxy::None),
             Some(Jump::Via(hops)) => return Ok(Proxy::Jump(hops.clone())),
@@ -184,19 +153,14 @@ impl Reader<'_> {
         })
     }
 
-    fn paths(
-        &self,
-        option: &'static str,
-        values: &[String],
-        tokens: &Tokens<'_>,
-    ) -> Result<Vec<PathBuf>, ConfigError> {
+    fn paths(&self, option: &str, values: &[String], tokens: &Tokens<'_>) -> Result<Vec<PathBuf>, Problem> {
         // As in `ssh`, each file counts once.
         let mut seen = HashSet::new();
         let named = values.iter().filter(|value| !value.eq_ignore_ascii_case("none") && seen.insert(*value));
         named.map(|value| tokens.path(value).map_err(|why| self.fail(option, why))).collect()
     }
 
-    fn agent(&self, tokens: &Tokens<'_>) -> Result<WhichAgent, ConfigError> {
+    fn agent(&self, tokens: &Tokens<'_>) -> Result<WhichAgent, Problem> {
         let value = self.options.one("identityagent").unwrap_or("SSH_AUTH_SOCK");
         Ok(match value.strip_prefix('$').filter(|name| !name.starts_with('{')) {
             Some(name) => {
@@ -208,12 +172,23 @@ impl Reader<'_> {
         })
     }
 
+    fn known_hosts(&self, tokens: &Tokens<'_>) -> Result<KnownHosts, Problem> {
+        let own = ["known_hosts", "known_hosts2"].map(|name| self.here.in_ssh(name));
+        let global = ["/etc/ssh/ssh_known_hosts", "/etc/ssh/ssh_known_hosts2"].map(PathBuf::from);
+        Ok(KnownHosts {
+            revoked: self
+                .paths("RevokedHostKeys", self.options.all("revokedhostkeys"), tokens)?
+                .into_iter()
+                .next(),
+            files: self.files("UserKnownHostsFile", tokens)?.unwrap_or(own.into()),
+            global: self.files("GlobalKnownHostsFile", tokens)?.unwrap_or(global.into()),
+            hash: self.options.is_yes("hashknownhosts"),
+            alias: tokens.target.known_hosts.alias.clone(),
+        })
+    }
+
     /// None if the option is not set. If the option is `none`, a file that is always empty.
-    fn known_hosts(
-        &self,
-        option: &'static str,
-        tokens: &Tokens<'_>,
-    ) -> Result<Option<Vec<PathBuf>>, ConfigError> {
+    fn files(&self, option: &str, tokens: &Tokens<'_>) -> Result<Option<Vec<PathBuf>>, Problem> {
         let Some(values) = self.options.named(&option.to_ascii_lowercase(), self.defaults) else {
             return Ok(None);
         };
@@ -236,14 +211,11 @@ impl Reader<'_> {
         Some(named.iter().flat_map(|list| list.split(',')).map(str::to_owned).collect())
     }
 
-    fn connect_timeout(&self) -> Result<Option<Duration>, ConfigError> {
-        match self.options.one("connecttimeout") {
-            None | Some("none" | "0") => Ok(None),
-            Some(text) => match text.parse() {
-                Ok(seconds) => Ok(Some(Duration::from_secs(seconds))),
-                Err(_) => Err(self.fail("ConnectTimeout", format!("`{text}` is not a number of seconds"))),
-            },
-        }
+    fn connect_timeout(&self) -> Result<Option<Duration>, Problem> {
+        let text = self.options.one("connecttimeout").filter(|text| !["none", "0"].contains(text));
+        let Some(text) = text else { return Ok(None) };
+        let fail = |_| self.fail("ConnectTimeout", format!("`{text}` is not a number of seconds"));
+        Ok(Some(Duration::from_secs(text.parse().map_err(fail)?)))
     }
 }
 

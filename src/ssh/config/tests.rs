@@ -34,7 +34,7 @@ impl Home {
         }
     }
 
-    async fn target(&self, ssh: Option<PathBuf>, given: Given) -> Result<Target, ConfigError> {
+    async fn target(&self, ssh: Option<PathBuf>, given: Given) -> Result<Target, Problem> {
         self.config(ssh).target(given).await
     }
 }
@@ -192,7 +192,7 @@ async fn circles_are_refused() {
         for (ssh, expected) in [(Some(ssh()), ssh_says), (None, parser_says)] {
             let error = Home::with(config).target(ssh, given("pi")).await.unwrap_err();
             assert!(error.to_string().contains(expected), "{error}");
-            assert!(error.help().contains("none"), "{}", error.help());
+            assert!(error.help.contains("none"), "{}", error.help);
         }
     }
 }
@@ -207,7 +207,7 @@ async fn an_error_is_told_in_the_words_of_ssh_with_file_and_line() {
         path.display()
     );
     assert_eq!(error.to_string(), expected);
-    assert_eq!(error.help(), "correct it until `ssh -G pi` reports no error");
+    assert_eq!(error.help, "correct it until `ssh -G pi` reports no error");
 
     let error = home.target(Some("/nowhere/ssh".into()), given("pi")).await.unwrap_err();
     assert!(error.to_string().starts_with("`ssh -G pi` cannot be run"), "{error}");

@@ -2,34 +2,16 @@
 
 use std::path::PathBuf;
 
-use super::HostQuery;
-use super::settings::Settings;
 use super::surroundings::LocalUser;
+use crate::ssh::target::Target;
 
 /// What the tokens stand for on one host.
 pub(super) struct Tokens<'a> {
-    /// Name or address connected to.
-    pub(super) host: &'a str,
-    /// The name that `ssh` was given.
-    pub(super) asked: &'a str,
-    pub(super) port: u16,
-    pub(super) user: &'a str,
-    pub(super) alias: Option<&'a str>,
+    pub(super) target: &'a Target,
     pub(super) here: &'a LocalUser,
 }
 
-impl<'a> Tokens<'a> {
-    pub(super) fn of(question: &'a HostQuery, settings: &'a Settings, here: &'a LocalUser) -> Self {
-        Self {
-            host: &settings.host_name,
-            asked: &question.host,
-            port: settings.port,
-            user: &settings.user,
-            alias: settings.host_key_alias.as_deref(),
-            here,
-        }
-    }
-
+impl Tokens<'_> {
     /// The file that `text` names.
     pub(super) fn path(&self, text: &str) -> Result<PathBuf, String> {
         let text = self.percent(&variables(text, self.here)?)?;
@@ -63,12 +45,13 @@ impl<'a> Tokens<'a> {
 
     fn value(&self, token: char) -> Result<String, String> {
         let LocalUser { home, user, uid, host_name, .. } = self.here;
+        let Target { host, asked, port, known_hosts, .. } = self.target;
         Ok(match token {
-            'h' => self.host.to_owned(),
-            'n' => self.asked.to_owned(),
-            'p' => self.port.to_string(),
-            'r' => self.user.to_owned(),
-            'k' => self.alias.unwrap_or(self.asked).to_owned(),
+            'h' => host.clone(),
+            'n' => asked.clone(),
+            'p' => port.to_string(),
+            'r' => self.target.user.clone(),
+            'k' => known_hosts.alias.as_ref().unwrap_or(asked).clone(),
             'd' => home.clone().unwrap_or_default().to_string_lossy().into_owned(),
             'u' => user.clone(),
             'i' => uid.to_string(),
@@ -111,7 +94,11 @@ pub(super) mod tests {
     }
 
     fn tokens(here: &LocalUser) -> Tokens<'_> {
-        Tokens { host: "10.0.0.7", asked: "pi", port: 2222, user: "root", alias: None, here }
+        static TARGET: std::sync::LazyLock<Target> = std::sync::LazyLock::new(|| Target {
+            asked: "pi".into(),
+            ..Target::new("n1", "root", "10.0.0.7", 2222, PathBuf::new())
+        });
+        Tokens { target: &TARGET, here }
     }
 
     #[test]

@@ -23,7 +23,7 @@ pub(crate) enum KeyFile {
     /// A key to sign with.
     Ready(Arc<SigningKey>),
     /// An encrypted key.
-    Locked(Box<Locked>),
+    Locked(Arc<Locked>),
     /// A key that only an agent can sign with, and the reason.
     NeedsAgent { public: Option<PublicKey>, why: String },
     /// No usable key, and the reason.
@@ -31,12 +31,15 @@ pub(crate) enum KeyFile {
 }
 
 /// An encrypted key. Unlocked once for all hosts.
+#[derive(Debug)]
 pub(crate) struct Locked {
     path: PathBuf,
     public: Option<PublicKey>,
     text: SecretString,
     format: Format,
-    state: Mutex<State>,
+    /// The result of unlocking it. None also if skep could not ask: the next host may have a passphrase. After a
+    /// failure, the user is not asked again.
+    state: Mutex<Option<Unlocked>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,16 +49,7 @@ enum Format {
     LegacyPem,
 }
 
-/// The result of unlocking a key so far.
-#[derive(Default)]
-enum State {
-    /// No result yet. Also if skep could not ask: the next host may have more luck.
-    #[default]
-    Untouched,
-    Open(Arc<SigningKey>),
-    /// The user was asked without success, or the key cannot be used. The user is not asked again.
-    Given(Refused),
-}
+type Unlocked = Result<Arc<SigningKey>, Refused>;
 
 /// Why an encrypted key stays locked.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -67,12 +61,6 @@ pub(crate) enum Refused {
     /// None of the typed passphrases opens the key.
     Wrong,
     /// The key cannot be used, whatever the passphrase.
-    Unfit(String),
-}
-
-/// Why a passphrase does not open a key.
-enum Unopened {
-    Wrong,
     Unfit(String),
 }
 
@@ -123,8 +111,8 @@ impl KeyFile {
         match format {
             Ok(format) => Self::locked(path, public_beside(path), text, format),
             Err(why) => {
-                let path_shown = path.display();
-                let why = format!("cannot be read ({why}; `ssh-keygen -p -f {path_shown}` converts it)");
+                let why =
+                    format!("cannot be read ({why}; `ssh-keygen -p -f {}` converts it)", path.display());
                 Self::needs_agent(public_beside(path), &why)
             }
         }
@@ -139,7 +127,7 @@ impl KeyFile {
 
     fn locked(path: &Path, public: Option<PublicKey>, text: SecretString, format: Format) -> Self {
         let state = Mutex::default();
-        Self::Locked(Box::new(Locked { path: path.to_owned(), public, text, format, state }))
+        Self::Locked(Arc::new(Locked { path: path.to_owned(), public, text, format, state }))
     }
 
     fn needs_agent(public: Option<PublicKey>, why: &str) -> Self {
@@ -170,109 +158,67 @@ impl Locked {
     }
 
     /// Unlocks the key with the passphrase `named` in the inventory, or with one that the user types. The user is asked
-    /// only once, even if many hosts want the key. Also returns whether skep had to wait for the user.
-    pub(crate) async fn unlock(
-        &self,
-        named: Option<&SecretString>,
-        asker: SecretPrompt<'_>,
-    ) -> (Result<Arc<SigningKey>, Refused>, bool) {
-        let (mut state, waited) = match self.state.try_lock() {
-            Ok(state) => (state, false),
-            // The user is probably typing the passphrase already.
-            Err(_) => (asker.patience.pause(self.state.lock()).await, true),
-        };
-        match &*state {
-            State::Open(key) => return (Ok(Arc::clone(key)), waited),
-            State::Given(Refused::Unfit(why)) => return (Err(Refused::Unfit(why.clone())), waited),
-            State::Untouched | State::Given(_) => {}
+    /// only once, even if many hosts want the key.
+    pub(crate) async fn unlock(&self, named: Option<&SecretString>, asker: SecretPrompt<'_>) -> Unlocked {
+        let mut state = asker.lock(&self.state).await;
+        if let Some(settled @ (Ok(_) | Err(Refused::Unfit(_)))) = &*state {
+            return settled.clone();
         }
-        let mut wrong = false;
         if let Some(passphrase) = named {
             match self.open(passphrase).await {
-                Ok(key) => return (settle(&mut state, Ok(key)), waited),
-                Err(Unopened::Unfit(why)) => return (settle(&mut state, Err(Refused::Unfit(why))), waited),
-                Err(Unopened::Wrong) => wrong = true,
+                Err(Refused::Wrong) => {}
+                opened => return state.insert(opened).clone(),
             }
         }
-        if let State::Given(refused) = &*state {
-            return (Err(refused.clone()), waited);
+        match &*state {
+            Some(refused) => refused.clone(),
+            None if asker.ask.is_none() => Err(Refused::NobodyToAsk { named: named.is_some() }),
+            None => state.insert(self.ask(asker).await).clone(),
         }
-        if asker.ask.is_none() {
-            return (Err(Refused::NobodyToAsk { named: wrong }), waited);
-        }
-        let typed = self.ask(asker).await;
-        (settle(&mut state, typed), true)
     }
 
-    async fn ask(&self, asker: SecretPrompt<'_>) -> Result<SigningKey, Refused> {
+    async fn ask(&self, asker: SecretPrompt<'_>) -> Unlocked {
         let path = self.path.display();
         let mut prompt = format!("Passphrase of {path}: ");
         for _ in 0..MOST_TRIES {
-            let Some(passphrase) = asker.ask(Question { prompt, echo: false }).await else {
-                return Err(Refused::NoAnswer);
-            };
+            let passphrase = asker.ask(Question { prompt, echo: false }).await.ok_or(Refused::NoAnswer)?;
             match self.open(&passphrase).await {
-                Ok(key) => return Ok(key),
-                Err(Unopened::Unfit(why)) => return Err(Refused::Unfit(why)),
-                Err(Unopened::Wrong) => prompt = format!("Wrong passphrase. Passphrase of {path}: "),
+                Err(Refused::Wrong) => prompt = format!("Wrong passphrase. Passphrase of {path}: "),
+                opened => return opened,
             }
         }
         Err(Refused::Wrong)
     }
 
     /// Tries a passphrase. Runs on a thread of its own, because deriving a key from a passphrase is slow on purpose.
-    async fn open(&self, passphrase: &SecretString) -> Result<SigningKey, Unopened> {
+    async fn open(&self, passphrase: &SecretString) -> Unlocked {
         let (format, text, passphrase) = (self.format, self.text.clone(), passphrase.clone());
         let opened = tokio::task::spawn_blocking(move || decrypt(format, &text, &passphrase)).await;
-        let key = opened.map_err(|error| Unopened::Unfit(error.to_string()))??;
+        let key = opened.map_err(|error| Refused::Unfit(error.to_string()))??;
         let beside = self.public.as_ref().map(PublicKey::key_data);
         if beside.is_some_and(|public| public != key.public_key().key_data()) {
             let public = public_path(&self.path);
-            return Err(Unopened::Unfit(format!("its public key is not the one in {}", public.display())));
+            return Err(Refused::Unfit(format!("its public key is not the one in {}", public.display())));
         }
-        SigningKey::new(key).map_err(|unfit| Unopened::Unfit(unfit.why))
+        SigningKey::new(key).map(Arc::new).map_err(|unfit| Refused::Unfit(unfit.why))
     }
 }
 
-impl std::fmt::Debug for Locked {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Locked")
-            .field("path", &self.path)
-            .field("format", &self.format)
-            .finish_non_exhaustive()
-    }
-}
-
-/// Remembers the result of unlocking.
-fn settle(state: &mut State, opened: Result<SigningKey, Refused>) -> Result<Arc<SigningKey>, Refused> {
-    match opened {
-        Ok(key) => {
-            let key = Arc::new(key);
-            *state = State::Open(Arc::clone(&key));
-            Ok(key)
-        }
-        Err(refused) => {
-            *state = State::Given(refused.clone());
-            Err(refused)
-        }
-    }
-}
-
-fn decrypt(format: Format, text: &SecretString, passphrase: &SecretString) -> Result<PrivateKey, Unopened> {
-    let (text, unfit) = (text.expose_secret(), |error: String| Unopened::Unfit(error));
+fn decrypt(format: Format, text: &SecretString, passphrase: &SecretString) -> Result<PrivateKey, Refused> {
+    let (text, unfit) = (text.expose_secret(), |error: String| Refused::Unfit(error));
     match format {
         Format::OpenSsh => {
             let locked = PrivateKey::from_openssh(text).map_err(|error| unfit(error.to_string()))?;
             let passphrase = passphrase.expose_secret();
             locked.decrypt(passphrase).or_else(|error| match error {
-                ssh_key::Error::Crypto => Err(Unopened::Wrong),
+                ssh_key::Error::Crypto => Err(Refused::Wrong),
                 other => short_scalar::unlock(&locked, passphrase).ok_or_else(|| unfit(other.to_string())),
             })
         }
-        Format::LegacyPem => LegacyPem::parse(text).map_err(unfit)?.open(passphrase).ok_or(Unopened::Wrong),
+        Format::LegacyPem => LegacyPem::parse(text).map_err(unfit)?.open(passphrase).ok_or(Refused::Wrong),
         Format::Pkcs8 => decode_secret_key(text, Some(passphrase.expose_secret())).map_err(|error| {
             let error = error.to_string();
-            if error.contains("unsupported OID") { unfit(error) } else { Unopened::Wrong }
+            if error.contains("unsupported OID") { unfit(error) } else { Refused::Wrong }
         }),
     }
 }
@@ -306,6 +252,10 @@ fn public_beside(path: &Path) -> Option<PublicKey> {
 /// The key of a file that has a public key in the place of the private one. The agent is then asked for the private
 /// one.
 fn public_line(text: &str) -> Option<PublicKey> {
-    let line = text.lines().map(str::trim).find(|line| !line.is_empty() && !line.starts_with('#'))?;
-    PublicKey::from_openssh(line).ok()
+    PublicKey::from_openssh(first_line(text)).ok()
+}
+
+/// The first line that is neither empty nor a comment.
+pub(super) fn first_line(text: &str) -> &str {
+    text.lines().map(str::trim).find(|line| !line.is_empty() && !line.starts_with('#')).unwrap_or_default()
 }

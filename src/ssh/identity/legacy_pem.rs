@@ -1,7 +1,7 @@
 //! Encrypted keys as OpenSSL and OpenSSH before 7.8 wrote them: PEM with a `DEK-Info` line.
 
 use aes::cipher::block_padding::Pkcs7;
-use aes::cipher::{BlockModeDecrypt, KeyIvInit};
+use aes::cipher::{BlockCipherDecrypt, BlockModeDecrypt, KeyInit, KeyIvInit};
 use russh::keys::PrivateKey;
 use russh::keys::pkcs8::decode_pkcs8;
 use russh::keys::ssh_encoding::base64::{Base64, Encoding};
@@ -10,17 +10,13 @@ use secrecy::{ExposeSecret, SecretSlice, SecretString};
 /// Such a key, still encrypted.
 pub(super) struct LegacyPem {
     rsa: bool,
-    cipher: Cipher,
+    decrypt: Decrypt,
     iv: [u8; 16],
     body: Vec<u8>,
 }
 
-#[derive(Clone, Copy)]
-enum Cipher {
-    Aes128,
-    Aes192,
-    Aes256,
-}
+/// Decrypts a body with a key and an initial vector.
+type Decrypt = fn(&[u8], &[u8], &[u8]) -> Option<Vec<u8>>;
 
 impl LegacyPem {
     /// Whether `text` is such a key.
@@ -38,15 +34,15 @@ impl LegacyPem {
         let rsa = match label {
             Some("RSA PRIVATE KEY") => true,
             Some("EC PRIVATE KEY") => false,
-            other => return Err(format!("a `{}` is not understood", other.unwrap_or_default())),
+            other => return Err(format!("skep cannot read a `{}`", other.unwrap_or_default())),
         };
         let info =
             text.lines().find_map(|line| line.strip_prefix("DEK-Info:")).ok_or("it has no DEK-Info line")?;
-        let (name, iv) = info.trim().split_once(',').ok_or("its DEK-Info line is not understood")?;
-        let cipher = match name {
-            "AES-128-CBC" => Cipher::Aes128,
-            "AES-192-CBC" => Cipher::Aes192,
-            "AES-256-CBC" => Cipher::Aes256,
+        let (name, iv) = info.trim().split_once(',').ok_or("its DEK-Info line is invalid")?;
+        let decrypt: Decrypt = match name {
+            "AES-128-CBC" => decrypt::<aes::Aes128>,
+            "AES-192-CBC" => decrypt::<aes::Aes192>,
+            "AES-256-CBC" => decrypt::<aes::Aes256>,
             other => return Err(format!("it is encrypted with {other}")),
         };
         let body: String = text
@@ -56,35 +52,22 @@ impl LegacyPem {
             .collect();
         let body = Base64::decode_vec(&body).map_err(|_| "its body is not base64")?;
         let iv = bytes(iv).ok_or("its initial vector is not 16 bytes in hexadecimal")?;
-        Ok(Self { rsa, cipher, iv, body })
+        Ok(Self { rsa, decrypt, iv, body })
     }
 
     /// The key. None if the passphrase is wrong.
     pub(super) fn open(&self, passphrase: &SecretString) -> Option<PrivateKey> {
-        let der = self.decrypt(passphrase)?;
+        let key = derive(passphrase.expose_secret().as_bytes(), &self.iv[..8]);
+        let der = SecretSlice::from((self.decrypt)(&self.body, key.expose_secret(), &self.iv)?);
         let der = der.expose_secret();
         // About one in 256 wrong passphrases gets this far.
         if self.rsa { decode_pkcs8(wrapped(der).expose_secret(), None) } else { decode_pkcs8(der, None) }.ok()
     }
+}
 
-    fn decrypt(&self, passphrase: &SecretString) -> Option<SecretSlice<u8>> {
-        let salt = &self.iv[..8];
-        let key = derive(passphrase.expose_secret().as_bytes(), salt);
-        let key = key.expose_secret();
-        let body = self.body.as_slice();
-        let opened = match self.cipher {
-            Cipher::Aes128 => cbc::Decryptor::<aes::Aes128>::new_from_slices(&key[..16], &self.iv)
-                .ok()?
-                .decrypt_padded_vec::<Pkcs7>(body),
-            Cipher::Aes192 => cbc::Decryptor::<aes::Aes192>::new_from_slices(&key[..24], &self.iv)
-                .ok()?
-                .decrypt_padded_vec::<Pkcs7>(body),
-            Cipher::Aes256 => cbc::Decryptor::<aes::Aes256>::new_from_slices(key, &self.iv)
-                .ok()?
-                .decrypt_padded_vec::<Pkcs7>(body),
-        };
-        opened.ok().map(SecretSlice::from)
-    }
+fn decrypt<C: BlockCipherDecrypt + KeyInit>(body: &[u8], key: &[u8], iv: &[u8]) -> Option<Vec<u8>> {
+    let decryptor = cbc::Decryptor::<C>::new_from_slices(&key[..C::key_size()], iv).ok()?;
+    decryptor.decrypt_padded_vec::<Pkcs7>(body).ok()
 }
 
 /// OpenSSL's EVP_BytesToKey with MD5 and one round: 32 bytes. Shorter keys are the beginning of these.
@@ -99,15 +82,9 @@ fn derive(passphrase: &[u8], salt: &[u8]) -> SecretSlice<u8> {
 }
 
 fn bytes(hexadecimal: &str) -> Option<[u8; 16]> {
-    let digits = hexadecimal.trim().as_bytes();
-    let mut bytes = [0; 16];
-    if digits.len() != 2 * bytes.len() || !digits.iter().all(u8::is_ascii_hexdigit) {
-        return None;
-    }
-    for (byte, pair) in bytes.iter_mut().zip(digits.chunks(2)) {
-        *byte = u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok()?;
-    }
-    Some(bytes)
+    let digits = hexadecimal.trim();
+    let is_whole = digits.len() == 32 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
+    u128::from_str_radix(digits, 16).ok().filter(|_| is_whole).map(u128::to_be_bytes)
 }
 
 /// An RSA key of PKCS#1 in the envelope of PKCS#8 (RFC 5208, section 5).
@@ -145,9 +122,9 @@ mod tests {
         };
         let iv = "00112233445566778899AABBCCDDEEFF";
         for (label, info, expected) in [
-            ("DSA PRIVATE KEY", "DEK-Info: AES-128-CBC,00", "a `DSA PRIVATE KEY` is not understood"),
+            ("DSA PRIVATE KEY", "DEK-Info: AES-128-CBC,00", "skep cannot read a `DSA PRIVATE KEY`"),
             ("RSA PRIVATE KEY", "", "it has no DEK-Info line"),
-            ("RSA PRIVATE KEY", "DEK-Info: AES-128-CBC", "its DEK-Info line is not understood"),
+            ("RSA PRIVATE KEY", "DEK-Info: AES-128-CBC", "its DEK-Info line is invalid"),
             (
                 "RSA PRIVATE KEY",
                 "DEK-Info: DES-EDE3-CBC,0011223344556677",

@@ -11,13 +11,14 @@ mod tests;
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use russh::keys::Certificate;
 use secrecy::SecretString;
 
 use super::ask::{Question, SecretPrompt};
-use super::target::Target;
+use super::target::{Target, WhichAgent};
+use crate::host::locked;
 use certificate::{certificate_path, read_certificate};
 
 pub(crate) use certificate::objection;
@@ -56,7 +57,11 @@ impl Identities {
 
     /// The socket of the agent to ask about `target`, if any.
     pub(crate) fn agent_socket<'a>(&'a self, target: &'a Target) -> Option<&'a Path> {
-        target.agent.socket(self.agent_socket.as_deref())
+        match &target.agent {
+            WhichAgent::Usual => self.agent_socket.as_deref(),
+            WhichAgent::At(socket) => Some(socket),
+            WhichAgent::None => None,
+        }
     }
 
     /// The key files for a host: those named for it. If there are none, the usual ones that exist.
@@ -76,7 +81,7 @@ impl Identities {
     pub(crate) fn certificates(&self, target: &Target) -> Vec<CertificateFile> {
         let keys = if target.keys.is_empty() { self.usual_files() } else { target.keys.clone() };
         let beside = keys.iter().map(|key| certificate_path(key)).filter(|path| path.exists());
-        let mut paths: Vec<PathBuf> = target.certificates.clone();
+        let mut paths = target.certificates.clone();
         for path in beside {
             if !paths.contains(&path) {
                 paths.push(path);
@@ -90,23 +95,17 @@ impl Identities {
         self.passwords.try_lock().ok()?.get(&target.password_owner()).cloned().flatten()
     }
 
-    /// The password for `target`. The user is asked once for all hosts with the same user name. Also returns whether
-    /// skep had to wait for the user.
+    /// The password for `target`. The user is asked once for all hosts with the same user name.
     pub(crate) async fn ask_password(
         &self,
         target: &Target,
         asker: SecretPrompt<'_>,
-    ) -> (Option<SecretString>, bool) {
-        if asker.ask.is_none() {
-            return (None, false);
-        }
-        let (mut passwords, waited) = match self.passwords.try_lock() {
-            Ok(passwords) => (passwords, false),
-            Err(_) => (asker.patience.pause(self.passwords.lock()).await, true),
-        };
+    ) -> Option<SecretString> {
+        asker.ask?;
+        let mut passwords = asker.lock(&self.passwords).await;
         let owner = target.password_owner();
         if let Some(password) = passwords.get(&owner) {
-            return (password.clone(), waited);
+            return password.clone();
         }
         let Target { user, node, .. } = target;
         let prompt = match target.jump_host {
@@ -115,29 +114,17 @@ impl Identities {
         };
         let password = asker.ask(Question { prompt, echo: false }).await;
         passwords.insert(owner, password.clone());
-        (password, true)
+        password
     }
 
     fn usual_files(&self) -> Vec<PathBuf> {
-        let Some(dir) = &self.ssh_dir else {
-            return Vec::new();
-        };
-        let paths = USUAL_NAMES.iter().map(|name| dir.join(name));
+        let paths = self.ssh_dir.iter().flat_map(|dir| USUAL_NAMES.map(|name| dir.join(name)));
         paths.filter(|path| path.exists()).collect()
     }
 
     fn load(&self, path: PathBuf) -> Arc<KeyFile> {
-        let mut files = self.files.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut files = locked(&self.files);
         let file = files.entry(path).or_insert_with_key(|path| Arc::new(KeyFile::read(path)));
         Arc::clone(file)
-    }
-}
-
-impl std::fmt::Debug for Identities {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Identities")
-            .field("ssh_dir", &self.ssh_dir)
-            .field("agent_socket", &self.agent_socket)
-            .finish_non_exhaustive()
     }
 }

@@ -27,22 +27,22 @@ enum PrivateHalf {
 
 /// A key that skep cannot sign with, but an agent can.
 #[derive(Debug)]
-pub(crate) struct Unfit {
+pub(crate) struct AgentOnlyKey {
     pub(crate) public: PublicKey,
     /// The reason: `belongs to a security key`.
     pub(crate) why: String,
 }
 
 impl SigningKey {
-    pub(crate) fn new(key: PrivateKey) -> Result<Self, Box<Unfit>> {
+    pub(crate) fn new(key: PrivateKey) -> Result<Self, Box<AgentOnlyKey>> {
         let public = key.public_key().clone();
         let private = match (key.key_data(), key.algorithm()) {
             (KeypairData::Rsa(pair), _) => match rsa(pair) {
                 Some(pair) => PrivateHalf::Rsa(Box::new(pair)),
-                None => return Err(Box::new(Unfit { why: unfit_rsa(pair), public })),
+                None => return Err(Box::new(AgentOnlyKey { why: unfit_rsa(pair), public })),
             },
             (_, Algorithm::Ed25519 | Algorithm::Ecdsa { .. }) => PrivateHalf::Elliptic(Box::new(key)),
-            (_, other) => return Err(Box::new(Unfit { why: unfit(&other), public })),
+            (_, other) => return Err(Box::new(AgentOnlyKey { why: unfit(&other), public })),
         };
         Ok(Self { public, private })
     }
@@ -57,9 +57,7 @@ impl SigningKey {
             PrivateHalf::Elliptic(key) => key.try_sign(data).map_err(|error| error.to_string())?,
             PrivateHalf::Rsa(pair) => sign_rsa(pair, hash, data)?,
         };
-        let mut encoded = Vec::new();
-        signature.encode(&mut encoded).map_err(|error| error.to_string())?;
-        Ok(encoded)
+        signature.encode_vec().map_err(|error| error.to_string())
     }
 }
 

@@ -9,7 +9,7 @@ use russh::keys::load_public_key;
 use secrecy::SecretString;
 
 use super::*;
-use crate::ssh::ask::{AskSecret, Patience};
+use crate::ssh::ask::{AskSecret, LoginTimer};
 
 /// Makes a key pair with OpenSSH's own tool; the format is its own, or PEM or PKCS8.
 fn generate(path: &Path, kind: &str, bits: &str, passphrase: &str, format: Option<&str>) {
@@ -51,9 +51,9 @@ async fn unlock(
     ask: Option<&AskSecret>,
 ) -> Result<Arc<SigningKey>, Refused> {
     let KeyFile::Locked(locked) = file else { panic!("{file:?}") };
-    let patience = Patience::new(Duration::from_secs(600));
+    let patience = LoginTimer::new(Duration::from_secs(600));
     let named = named.map(SecretString::from);
-    locked.unlock(named.as_ref(), SecretPrompt { ask, patience: &patience }).await.0
+    locked.unlock(named.as_ref(), SecretPrompt { ask, patience: &patience }).await
 }
 
 /// Checks that `key` signs and that its public key confirms the signature.

@@ -3,22 +3,21 @@
 //! sshd(8) describes the format. russh's own helper does not support patterns, negation, markers or ports with
 //! patterns, and treats an unreadable file like an empty one.
 
-mod entry;
 mod pattern;
+mod records;
 
-use std::fmt;
 use std::fs::{DirBuilder, File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use nix::fcntl::{Flock, FlockArg};
-use russh::keys::{Certificate, PublicKey, PublicKeyBase64};
+use russh::keys::{PublicKey, PublicKeyBase64};
 use thiserror::Error;
 
-pub(crate) use entry::{Records, Verdict};
 pub(crate) use pattern::glob_matches;
 use pattern::recorded_name;
+pub(crate) use records::{HostRecords, HostRecords as Records, KnownLine, Verdict};
 
 /// A known_hosts file that could not be read or written.
 #[derive(Debug, Error)]
@@ -43,13 +42,17 @@ pub(crate) struct Names {
 impl Names {
     /// The names of a host at this port. If there is an `alias` (`HostKeyAlias`), only that.
     pub(crate) fn of(host: &str, port: u16, alias: Option<&str>) -> Self {
-        match alias {
-            Some(alias) => Self { own: alias.to_ascii_lowercase(), bare: None },
-            None => {
-                let (own, bare) = (recorded_name(host, port), recorded_name(host, 22));
-                Self { bare: (bare != own).then_some(bare), own }
-            }
-        }
+        let (own, bare) = (recorded_name(host, port), recorded_name(host, 22));
+        alias.map_or(Self { bare: (bare != own).then_some(bare), own }, Self::only)
+    }
+
+    fn only(name: &str) -> Self {
+        Self { own: name.to_ascii_lowercase(), bare: None }
+    }
+
+    /// The name to write into a new line.
+    fn written(&self, hash: bool) -> io::Result<String> {
+        Ok(if hash { pattern::hashed(&self.own, &salt()?) } else { self.own.clone() })
     }
 
     /// The name under which new keys are recorded, and which `ssh-keygen -F` finds.
@@ -58,48 +61,21 @@ impl Names {
     }
 }
 
-/// A line of a known_hosts file, counted from 1.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct KnownLine {
-    /// The file.
-    pub(crate) path: PathBuf,
-    /// The line.
-    pub(crate) line: usize,
-}
-
-impl fmt::Display for KnownLine {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.path.display(), self.line)
-    }
-}
-
-/// What the files say about one host.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct HostRecords(Vec<FileRecords>);
-
-/// What one file says about a host: under its name with the port, and under its name alone.
-#[derive(Debug, Clone)]
-struct FileRecords {
-    path: PathBuf,
-    own: Records,
-    bare: Records,
-}
-
 impl HostRecords {
     /// Reads what the files at `paths` say about a host. A missing file says nothing.
     pub(crate) fn read<'a>(
         paths: impl IntoIterator<Item = &'a PathBuf>,
         names: &Names,
     ) -> Result<Self, KnownHostsError> {
-        let mut files = Vec::new();
+        let mut records = Self::default();
         for path in paths {
             match std::fs::read(path) {
-                Ok(bytes) => files.push(FileRecords::find(path, &String::from_utf8_lossy(&bytes), names)),
+                Ok(bytes) => records.add(path, Self::find(&String::from_utf8_lossy(&bytes), names)),
                 Err(source) if source.kind() == io::ErrorKind::NotFound => {}
                 Err(source) => return Err(failed(path, "read", source)),
             }
         }
-        Ok(Self(files))
+        Ok(records)
     }
 
     /// Adds the keys that the file at `path` revokes for all hosts (`RevokedHostKeys`). The file must exist.
@@ -110,70 +86,8 @@ impl HostRecords {
                        one per line";
             return Err(failed(path, "use", io::Error::other(why)));
         }
-        let own = Records::revocations(&String::from_utf8_lossy(&bytes));
-        self.0.push(FileRecords { path: path.to_owned(), own, bare: Records::default() });
+        self.add(path, Self::revocations(&String::from_utf8_lossy(&bytes)));
         Ok(())
-    }
-
-    /// What `text`, the content of a known_hosts file, says about a host.
-    pub(crate) fn find(text: &str, names: &Names) -> Self {
-        Self(vec![FileRecords::find(Path::new("known_hosts"), text, names)])
-    }
-
-    /// What the records say about `key`. The name without a port can confirm or revoke a key, but not contradict it:
-    /// another port may lead to another machine behind the same address.
-    pub(crate) fn judge(&self, key: &PublicKey) -> Verdict<KnownLine> {
-        if let Some(place) = self.revoked(key) {
-            return Verdict::Revoked(place);
-        }
-        let own: Vec<_> = self.0.iter().map(|file| (file, file.own.judge(key))).collect();
-        if own.iter().any(|(_, verdict)| *verdict == Verdict::Known) {
-            return Verdict::Known;
-        }
-        for (file, verdict) in own {
-            if let Verdict::Changed { place, recorded } = verdict {
-                return Verdict::Changed { place: file.place(place), recorded };
-            }
-        }
-        match self.0.iter().any(|file| file.bare.judge(key) == Verdict::Known) {
-            true => Verdict::Known,
-            false => Verdict::Unknown,
-        }
-    }
-
-    /// Where `key` is revoked. It may be the key of a host or of an authority.
-    pub(crate) fn revoked(&self, key: &PublicKey) -> Option<KnownLine> {
-        self.first(|records| records.revoked(key))
-    }
-
-    /// The algorithms of the recorded keys. The host is asked for these first.
-    pub(crate) fn algorithms(&self) -> impl Iterator<Item = russh::keys::Algorithm> {
-        self.0.iter().flat_map(|file| file.own.algorithms().chain(file.bare.algorithms()))
-    }
-
-    /// Where the authority that signed `certificate` is trusted for this host.
-    pub(crate) fn authority_of(&self, certificate: &Certificate) -> Option<KnownLine> {
-        self.first(|records| records.authority_of(certificate))
-    }
-
-    /// Where any certificate authority is trusted for this host.
-    pub(crate) fn authority(&self) -> Option<KnownLine> {
-        self.first(Records::authority)
-    }
-
-    fn first(&self, find: impl Fn(&Records) -> Option<usize>) -> Option<KnownLine> {
-        self.0.iter().find_map(|file| Some(file.place(find(&file.own).or_else(|| find(&file.bare))?)))
-    }
-}
-
-impl FileRecords {
-    fn find(path: &Path, text: &str, names: &Names) -> Self {
-        let bare = names.bare.as_ref().map(|name| Records::find(text, name));
-        Self { path: path.to_owned(), own: Records::find(text, &names.own), bare: bare.unwrap_or_default() }
-    }
-
-    fn place(&self, line: usize) -> KnownLine {
-        KnownLine { path: self.path.clone(), line }
     }
 }
 
@@ -188,11 +102,11 @@ pub(crate) fn record(
     names: &Names,
     key: &PublicKey,
     hash: bool,
-) -> Result<Verdict<KnownLine>, KnownHostsError> {
+) -> Result<Verdict, KnownHostsError> {
     append(path, names, key, hash).map_err(|source| failed(path, "write", source))
 }
 
-fn append(path: &Path, names: &Names, key: &PublicKey, hash: bool) -> io::Result<Verdict<KnownLine>> {
+fn append(path: &Path, names: &Names, key: &PublicKey, hash: bool) -> io::Result<Verdict> {
     if let Some(parent) = path.parent().filter(|dir| !dir.as_os_str().is_empty()) {
         DirBuilder::new().recursive(true).mode(0o700).create(parent)?;
     }
@@ -200,12 +114,12 @@ fn append(path: &Path, names: &Names, key: &PublicKey, hash: bool) -> io::Result
     let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;
 
-    let records = FileRecords::find(path, &String::from_utf8_lossy(&bytes), names);
-    let verdict = HostRecords(vec![records]).judge(key);
+    let mut records = HostRecords::default();
+    records.add(path, HostRecords::find(&String::from_utf8_lossy(&bytes), names));
+    let verdict = records.judge(key);
     if verdict == Verdict::Unknown {
-        let name = if hash { pattern::hashed(&names.own, &salt()?) } else { names.own.clone() };
         let missing_newline = bytes.last().is_some_and(|&last| last != b'\n');
-        file.write_all(line(&name, key, missing_newline).as_bytes())?;
+        file.write_all(line(&names.written(hash)?, key, missing_newline).as_bytes())?;
     }
     Ok(verdict)
 }
@@ -219,28 +133,20 @@ pub(crate) fn replace_host_keys(
     forget: &[PublicKey],
     hash: bool,
 ) -> Result<(), KnownHostsError> {
-    replace(path, names, add, forget, hash).map_err(|source| failed(path, "write", source))
-}
-
-fn replace(
-    path: &Path,
-    names: &Names,
-    add: &[PublicKey],
-    forget: &[PublicKey],
-    hash: bool,
-) -> io::Result<()> {
-    let mut file = open_locked(path)?;
-    let mut before = String::new();
-    file.read_to_string(&mut before)?;
-    let mut text = entry::without(&before, &names.own, forget);
-    for key in add {
-        if Records::find(&text, &names.own).judge(key) != Verdict::Known {
-            let name = if hash { pattern::hashed(&names.own, &salt()?) } else { names.own.clone() };
-            let missing_newline = !text.is_empty() && !text.ends_with('\n');
-            text += &line(&name, key, missing_newline);
+    let replace = || {
+        let mut file = open_locked(path)?;
+        let mut before = String::new();
+        file.read_to_string(&mut before)?;
+        let mut text = records::without(&before, &names.own, forget);
+        for key in add {
+            if HostRecords::find(&text, &Names::only(&names.own)).judge(key) != Verdict::Known {
+                let missing_newline = !text.is_empty() && !text.ends_with('\n');
+                text += &line(&names.written(hash)?, key, missing_newline);
+            }
         }
-    }
-    if text == before { Ok(()) } else { crate::atomic::replace(path, &text) }
+        if text == before { Ok(()) } else { crate::atomic::replace(path, &text) }
+    };
+    replace().map_err(|source| failed(path, "write", source))
 }
 
 /// The line that records `key`. If the line before it does not end with a newline, begins with one.

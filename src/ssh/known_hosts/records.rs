@@ -1,21 +1,42 @@
-//! Reads the lines of a known_hosts file and collects what they say about one host. Pure functions.
+//! Reads the lines of known_hosts files and collects what they say about one host. Pure functions.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
 
 use russh::keys::{Algorithm, Certificate, PublicKey, parse_public_key_base64};
 
+use super::Names;
 use super::pattern::field_matches;
 
-/// What a known_hosts file says about one host.
+/// What known_hosts files say about one host, in the order of the files.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Records {
-    trusted: Vec<(usize, PublicKey)>,
-    revoked: Vec<(usize, PublicKey)>,
-    authorities: Vec<(usize, PublicKey)>,
+pub(crate) struct HostRecords(Vec<Record>);
+
+#[derive(Debug, Clone)]
+struct Record {
+    place: KnownLine,
+    marker: Option<Marker>,
+    key: PublicKey,
+    /// Whether the line is for the host's name without its port.
+    is_bare: bool,
 }
 
-/// What the records say about a key that the host offers. `P` is the place: a line, counted from 1, or a file and a
-/// line.
+/// A line of a known_hosts file, counted from 1.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Verdict<P = usize> {
+pub(crate) struct KnownLine {
+    pub(crate) path: PathBuf,
+    pub(crate) line: usize,
+}
+
+impl fmt::Display for KnownLine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.path.display(), self.line)
+    }
+}
+
+/// What the records say about a key that the host offers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Verdict {
     /// This key is recorded for this host.
     Known,
     /// Nothing is recorded that this key could contradict.
@@ -24,95 +45,99 @@ pub(crate) enum Verdict<P = usize> {
     ///
     /// A key of another algorithm counts as changed too, as in OpenSSH. Otherwise somebody who intercepts the
     /// connection could offer an algorithm that was never recorded, and pass for a new host.
-    Changed { place: P, recorded: Algorithm },
+    Changed { place: KnownLine, recorded: Algorithm },
     /// This key is recorded as revoked.
-    Revoked(P),
+    Revoked(KnownLine),
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Marker {
     CertAuthority,
     Revoked,
 }
 
-impl Records {
-    /// What `text`, the content of a known_hosts file, says about `name` (in the form of
-    /// [`recorded_name`](super::pattern::recorded_name)). Invalid lines are skipped, as in OpenSSH: the file is shared
-    /// with other programs.
-    pub(crate) fn find(text: &str, name: &str) -> Self {
-        let mut records = Self::default();
-        for (index, line) in text.split('\n').enumerate() {
-            records.read_line(index + 1, line, name);
-        }
-        records
+impl HostRecords {
+    /// What `text`, the content of a known_hosts file, says about a host. Invalid lines are skipped, as in OpenSSH: the
+    /// file is shared with other programs.
+    pub(crate) fn find(text: &str, names: &Names) -> Self {
+        let of = |(name, is_bare)| {
+            text.split('\n').zip(1..).filter_map(move |(line, number)| {
+                // Some editors begin a file with a byte-order mark.
+                let entry = split(line.trim_start_matches('\u{feff}'));
+                // The name is checked first: decoding a key costs more than comparing names.
+                let (marker, _, key) = entry.filter(|(_, hosts, _)| field_matches(hosts, name))?;
+                Record::new(number, marker, key, is_bare)
+            })
+        };
+        let bare = names.bare.as_deref().map(|name| (name, true));
+        Self([(names.own(), false)].into_iter().chain(bare).flat_map(of).collect())
     }
 
     /// What `text`, a list of keys with one per line, revokes for all hosts.
     pub(crate) fn revocations(text: &str) -> Self {
-        let lines = text.lines().enumerate().map(|(index, line)| (index + 1, line.trim()));
-        Self {
-            revoked: lines.filter_map(|(number, line)| Some((number, parse_key(line)?))).collect(),
-            ..Self::default()
-        }
+        let record =
+            |(line, number): (&str, _)| Record::new(number, Some(Marker::Revoked), line.trim(), false);
+        Self(text.lines().zip(1..).filter_map(record).collect())
     }
 
-    fn read_line(&mut self, number: usize, line: &str, name: &str) {
-        // Some editors begin a file with a byte-order mark.
-        let Some((marker, hosts, key)) = split(line.trim_start_matches('\u{feff}')) else {
-            return;
-        };
-        // The name is checked first: decoding a key costs more than comparing names.
-        if !field_matches(hosts, name) {
-            return;
-        }
-        let Some(key) = parse_key(key) else {
-            return;
-        };
-        match marker {
-            None => self.trusted.push((number, key)),
-            Some(Marker::Revoked) => self.revoked.push((number, key)),
-            Some(Marker::CertAuthority) => self.authorities.push((number, key)),
-        }
+    /// Adds the records of the file at `path`.
+    pub(super) fn add(&mut self, path: &Path, mut file: Self) {
+        file.0.iter_mut().for_each(|record| record.place.path = path.to_owned());
+        self.0.extend(file.0);
     }
 
-    /// What these records say about `key`.
+    /// What the records say about `key`. The name without a port can confirm or revoke a key, but not contradict it:
+    /// another port may lead to another machine behind the same address.
     pub(crate) fn judge(&self, key: &PublicKey) -> Verdict {
-        if let Some(line) = self.revoked(key) {
-            return Verdict::Revoked(line);
+        if let Some(place) = self.revoked(key) {
+            return Verdict::Revoked(place);
         }
-        if self.trusted.iter().any(|(_, trusted)| same(trusted, key)) {
+        let (bare, own): (Vec<_>, Vec<_>) = self.marked(None).partition(|record| record.is_bare);
+        if (if own.is_empty() { &bare } else { &own }).iter().any(|record| same(&record.key, key)) {
             return Verdict::Known;
         }
         // If there are several, report the one with the same algorithm: that is the line to replace.
-        let conflict = self
-            .trusted
-            .iter()
-            .find(|(_, trusted)| trusted.algorithm() == key.algorithm())
-            .or(self.trusted.first());
-        match conflict {
-            Some((line, trusted)) => Verdict::Changed { place: *line, recorded: trusted.algorithm() },
+        match own.iter().find(|record| record.key.algorithm() == key.algorithm()).or(own.first()) {
+            Some(Record { place, key, .. }) => {
+                Verdict::Changed { place: place.clone(), recorded: key.algorithm() }
+            }
             None => Verdict::Unknown,
         }
     }
 
-    /// The algorithms of the keys recorded for this host, in the file's order.
+    /// The algorithms of the recorded keys. The host is asked for these first.
     pub(crate) fn algorithms(&self) -> impl Iterator<Item = Algorithm> {
-        self.trusted.iter().map(|(_, key)| key.algorithm())
+        self.marked(None).map(|record| record.key.algorithm())
     }
 
-    /// The line that revokes `key`.
-    pub(crate) fn revoked(&self, key: &PublicKey) -> Option<usize> {
-        self.revoked.iter().find(|(_, revoked)| same(revoked, key)).map(|(line, _)| *line)
+    /// Where `key` is revoked. It may be the key of a host or of an authority.
+    pub(crate) fn revoked(&self, key: &PublicKey) -> Option<KnownLine> {
+        self.place(Marker::Revoked, |revoked| same(revoked, key))
     }
 
-    /// The line that trusts the authority which signed `certificate`, if there is one for this host.
-    pub(crate) fn authority_of(&self, certificate: &Certificate) -> Option<usize> {
-        let signed_by = |key: &PublicKey| key.key_data() == certificate.signature_key();
-        self.authorities.iter().find(|(_, key)| signed_by(key)).map(|(line, _)| *line)
+    /// Where the authority that signed `certificate` is trusted for this host.
+    pub(crate) fn authority_of(&self, certificate: &Certificate) -> Option<KnownLine> {
+        self.place(Marker::CertAuthority, |key| key.key_data() == certificate.signature_key())
     }
 
-    /// The first line that trusts a certificate authority for this host.
-    pub(crate) fn authority(&self) -> Option<usize> {
-        self.authorities.first().map(|(line, _)| *line)
+    /// Where any certificate authority is trusted for this host.
+    pub(crate) fn authority(&self) -> Option<KnownLine> {
+        self.place(Marker::CertAuthority, |_| true)
+    }
+
+    fn place(&self, marker: Marker, fits: impl Fn(&PublicKey) -> bool) -> Option<KnownLine> {
+        self.marked(Some(marker)).find(|record| fits(&record.key)).map(|record| record.place.clone())
+    }
+
+    fn marked(&self, marker: Option<Marker>) -> impl Iterator<Item = &Record> {
+        self.0.iter().filter(move |record| record.marker == marker)
+    }
+}
+
+impl Record {
+    fn new(line: usize, marker: Option<Marker>, key: &str, is_bare: bool) -> Option<Self> {
+        let place = KnownLine { path: "known_hosts".into(), line };
+        Some(Self { place, marker, key: parse_key(key)?, is_bare })
     }
 }
 
@@ -182,13 +207,18 @@ mod tests {
         parse_key(line).expect("a key of the tests")
     }
 
+    fn at(line: usize) -> KnownLine {
+        KnownLine { path: "known_hosts".into(), line }
+    }
+
     fn judge(text: &str, offered: &str) -> Verdict {
-        Records::find(text, "pi").judge(&key(offered))
+        HostRecords::find(text, &Names::only("pi")).judge(&key(offered))
     }
 
     #[test]
     fn verdicts() {
-        let changed = |place, recorded: &str| Verdict::Changed { place, recorded: key(recorded).algorithm() };
+        let changed =
+            |line, recorded: &str| Verdict::Changed { place: at(line), recorded: key(recorded).algorithm() };
         for (text, offered, expected) in [
             (String::new(), ED1, Verdict::Unknown),
             (format!("pi {ED1}\n"), ED1, Verdict::Known),
@@ -201,7 +231,7 @@ mod tests {
             (format!("pi {ED2}\npi {ED1}\n"), ED1, Verdict::Known),
             (format!("pi {EC}\n"), ED1, changed(1, EC)),
             (format!("pi {EC}\npi {ED2}\n"), ED1, changed(2, ED2)),
-            (format!("@revoked * {ED1}\npi {ED1}\n"), ED1, Verdict::Revoked(1)),
+            (format!("@revoked * {ED1}\npi {ED1}\n"), ED1, Verdict::Revoked(at(1))),
             (format!("@revoked * {ED2}\npi {ED1}\n"), ED1, Verdict::Known),
             (format!("@revoked * {ED2}\n"), ED1, Verdict::Unknown),
             (format!("@cert-authority * {ED1}\n"), ED1, Verdict::Unknown),
@@ -216,24 +246,24 @@ mod tests {
     #[test]
     fn algorithms_and_authorities_are_told() {
         let text = format!("pi {EC}\npi {ED1}\nother {ED2}\n@cert-authority p* {ED2}\n");
-        let records = Records::find(&text, "pi");
+        let records = HostRecords::find(&text, &Names::only("pi"));
         let algorithms: Vec<_> = records.algorithms().collect();
         assert_eq!(algorithms, [key(EC).algorithm(), Algorithm::Ed25519]);
-        assert_eq!(records.authority(), Some(4));
-        assert_eq!(Records::find(&text, "other").authority(), None);
+        assert_eq!(records.authority(), Some(at(4)));
+        assert_eq!(HostRecords::find(&text, &Names::only("other")).authority(), None);
     }
 
     proptest! {
         #[test]
         fn any_bytes_are_read_without_a_panic(bytes in prop::collection::vec(any::<u8>(), 0..400), name in ".{0,12}") {
             let text = String::from_utf8_lossy(&bytes);
-            Records::find(&text, &name).judge(&key(ED1));
+            HostRecords::find(&text, &Names::only(&name)).judge(&key(ED1));
         }
 
         #[test]
         fn near_misses_are_read_without_a_panic(fields in prop::collection::vec(
             prop_oneof!["[@|!*?,1\\[\\]: \t#a-z-]{0,8}", Just(ED1.to_owned()), Just("@revoked".to_owned()), Just("|1|".to_owned())], 0..6)) {
-            Records::find(&fields.join(" "), "pi").judge(&key(ED1));
+            HostRecords::find(&fields.join(" "), &Names::only("pi")).judge(&key(ED1));
         }
 
         #[test]

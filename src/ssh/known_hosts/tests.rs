@@ -20,7 +20,7 @@ fn names(host: &str, port: u16) -> Names {
     Names::of(host, port, None)
 }
 
-fn changed(path: &Path, line: usize) -> Verdict<KnownLine> {
+fn changed(path: &Path, line: usize) -> Verdict {
     Verdict::Changed { place: KnownLine { path: path.to_owned(), line }, recorded: key(ED1).algorithm() }
 }
 
@@ -221,7 +221,7 @@ fn matching_agrees_with_ssh_keygen() {
                 hash_names(&path);
             }
             let text = std::fs::read_to_string(&path).unwrap();
-            let ours = Records::find(&text, &name).judge(&key(ED1)) == Verdict::Known;
+            let ours = HostRecords::find(&text, &Names::only(&name)).judge(&key(ED1)) == Verdict::Known;
             prop_assert_eq!(ours, ssh_keygen_finds(&path, &name), "{} for {}", text, name);
             Ok(())
         })

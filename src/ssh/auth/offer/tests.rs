@@ -1,8 +1,6 @@
-use std::path::Path;
-
-use russh::keys::PrivateKey;
 use russh::keys::ssh_key::certificate::{Builder, CertType};
 use russh::keys::ssh_key::private::{Ed25519Keypair, KeypairData};
+use russh::keys::{HashAlg, PrivateKey};
 
 use super::*;
 use crate::ssh::identity::SigningKey;
@@ -62,9 +60,9 @@ fn order(holdings: Holdings, password: PasswordFrom) -> (String, String) {
             let name =
                 name.replace("certificate ", "").replace("agent ", "").replace(" through the agent", "");
             match &offer.holder {
-                Holder::Key(_) => name,
-                Holder::Locked(_) => format!("{name}(locked)"),
-                Holder::Agent(_) => format!("{name}(agent)"),
+                KeyHolder::Key(_) => name,
+                KeyHolder::Locked(_) => format!("{name}(locked)"),
+                KeyHolder::Agent(_) => format!("{name}(agent)"),
             }
         }
     };
@@ -189,12 +187,9 @@ fn keys_are_told_by_kind_and_fingerprint_and_nothing_unprintable_is_shown() {
     let Credential::Key(offer) = &credentials[0] else { panic!("{credentials:?}") };
     let print = key(1).fingerprint(HashAlg::Sha256);
     assert_eq!(offer.what, format!("agent key a[2J (ssh-ed25519 {print})"));
-    let described = describe_certificate(&certificate(1));
-    assert_eq!(described, format!("ssh-ed25519 {print}, ID \"id1\""));
-    assert_eq!(
-        Keys::new("pi", Timestamp::UNIX_EPOCH)
-            .certificate(Path::new("c"), certificate(1), Holder::Locked(Arc::new(locked(None))))
-            .objection,
-        None
-    );
+    let KeyFile::Locked(file) = locked(None) else { panic!("it is encrypted") };
+    let keys = Keys { user: "pi", now: Timestamp::UNIX_EPOCH, ..Keys::default() };
+    let offer = keys.certificate(Path::new("c"), certificate(1), KeyHolder::Locked(file));
+    assert_eq!(offer.what, format!("certificate c (ssh-ed25519 {print}, ID \"id1\")"));
+    assert_eq!(offer.objection, None);
 }

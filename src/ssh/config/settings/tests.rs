@@ -15,46 +15,45 @@ fn question() -> HostQuery {
 }
 
 /// The settings from a configuration with these lines.
-fn settings_of(lines: &str, question: &HostQuery) -> Result<Settings, ConfigError> {
+fn settings_of(lines: &str, question: &HostQuery) -> Result<Settings, Problem> {
     let mut said = OptionValues::parse(lines);
-    said.first("hostname", Some("pi".into()));
+    said.first("hostname", "pi".into());
     for (option, values) in OptionValues::parse(DEFAULTS).0 {
         said.0.entry(option).or_insert(values);
     }
     Settings::of(&said, &OptionValues::parse(DEFAULTS), question, &here())
 }
 
-fn settings(lines: &str) -> Settings {
-    settings_of(lines, &question()).expect("settings")
+/// The settings as text, because a target has secrets and cannot be compared.
+fn settings(lines: &str, question: &HostQuery) -> String {
+    format!("{:?}", settings_of(lines, question).expect("settings"))
 }
 
-fn plain() -> Settings {
-    Settings {
-        user: "me".into(),
-        host_name: "Pi".into(),
-        port: 22,
-        proxy: Proxy::None,
-        keys: None,
-        certificates: Vec::new(),
-        identities_only: false,
-        agent: WhichAgent::Usual,
-        known_hosts: ["known_hosts", "known_hosts2"].map(|name| here().in_ssh(name)).into(),
-        global_known_hosts: vec!["/etc/ssh/ssh_known_hosts".into(), "/etc/ssh/ssh_known_hosts2".into()],
-        revoked_host_keys: None,
-        hash_known_hosts: false,
-        host_key_alias: None,
-        new_host_keys: NewHostKeys::Ask,
-        host_key_algorithms: None,
-        connect_timeout: None,
-    }
+fn direct(target: Target) -> String {
+    format!("{:?}", Settings { target, proxy: Proxy::None })
+}
+
+fn plain() -> Target {
+    let known_hosts = KnownHosts {
+        files: ["known_hosts", "known_hosts2"].map(|name| here().in_ssh(name)).into(),
+        global: vec!["/etc/ssh/ssh_known_hosts".into(), "/etc/ssh/ssh_known_hosts2".into()],
+        revoked: None,
+        hash: false,
+        alias: None,
+    };
+    Target { known_hosts, ..Target::new("Pi", "me", "Pi", 22, PathBuf::new()) }
+}
+
+fn known(known_hosts: KnownHosts) -> Target {
+    Target { known_hosts, ..plain() }
 }
 
 #[test]
 fn without_a_configuration_nothing_is_named() {
-    assert_eq!(settings(""), plain());
+    assert_eq!(settings("", &question()), direct(plain()));
     // No output at all means the same.
     let silent = Settings::of(&OptionValues::default(), &OptionValues::default(), &question(), &here());
-    assert_eq!(silent, Ok(plain()));
+    assert_eq!(format!("{:?}", silent.unwrap()), direct(plain()));
 }
 
 #[test]
@@ -64,58 +63,68 @@ fn each_option() {
         Ok(Jump::Via(hops)) => Proxy::Jump(hops),
         other => panic!("{other:?}"),
     };
+    for (lines, proxy) in [
+        ("proxyjump a@b:2,c", hops("a@b:2,c")),
+        ("proxycommand nc %h %p # x", Proxy::Command("nc %h %p # x".into())),
+    ] {
+        assert_eq!(settings(lines, &question()), format!("{:?}", Settings { target: plain(), proxy }));
+    }
     for (lines, expected) in [
-        ("user root", Settings { user: "root".into(), ..plain() }),
-        ("port 2222", Settings { port: 2222, ..plain() }),
-        ("hostname 10.0.0.7", Settings { host_name: "10.0.0.7".into(), ..plain() }),
-        ("proxyjump a@b:2,c", Settings { proxy: hops("a@b:2,c"), ..plain() }),
+        ("user root", Target { user: "root".into(), ..plain() }),
+        ("port 2222", Target { port: 2222, ..plain() }),
+        ("hostname 10.0.0.7", Target { host: "10.0.0.7".into(), ..plain() }),
         ("proxyjump none", plain()),
         ("proxycommand none", plain()),
-        ("proxycommand nc %h %p # x", Settings { proxy: Proxy::Command("nc %h %p # x".into()), ..plain() }),
         ("proxyusefdpass no", plain()),
-        (
-            "identityfile ~/.ssh/id_ed25519",
-            Settings { keys: Some(paths(&["/home/me/.ssh/id_ed25519"])), ..plain() },
-        ),
+        ("identityfile ~/.ssh/id_ed25519", Target { keys: paths(&["/home/me/.ssh/id_ed25519"]), ..plain() }),
         (
             "identityfile ~/%h_%r\nidentityfile /with space/id\nidentityfile none\nidentityfile ~/%h_%r",
-            Settings { keys: Some(paths(&["/home/me/Pi_me", "/with space/id"])), ..plain() },
+            Target { keys: paths(&["/home/me/Pi_me", "/with space/id"]), ..plain() },
         ),
         (
             "certificatefile ~ann/%n-cert.pub",
-            Settings { certificates: paths(&["/home/ann/Pi-cert.pub"]), ..plain() },
+            Target { certificates: paths(&["/home/ann/Pi-cert.pub"]), ..plain() },
         ),
-        ("identitiesonly yes", Settings { identities_only: true, ..plain() }),
-        ("identityagent none", Settings { agent: WhichAgent::None, ..plain() }),
+        ("identitiesonly yes", Target { identities_only: true, ..plain() }),
+        ("identityagent none", Target { agent: WhichAgent::None, ..plain() }),
         ("identityagent SSH_AUTH_SOCK", plain()),
-        ("identityagent $WORK", Settings { agent: WhichAgent::At("/srv/50%".into()), ..plain() }),
-        ("identityagent $NOTHING", Settings { agent: WhichAgent::None, ..plain() }),
-        ("identityagent /run/agent", Settings { agent: WhichAgent::At("/run/agent".into()), ..plain() }),
-        ("userknownhostsfile none", Settings { known_hosts: paths(&["/dev/null"]), ..plain() }),
+        ("identityagent $WORK", Target { agent: WhichAgent::At("/srv/50%".into()), ..plain() }),
+        ("identityagent $NOTHING", Target { agent: WhichAgent::None, ..plain() }),
+        ("identityagent /run/agent", Target { agent: WhichAgent::At("/run/agent".into()), ..plain() }),
+        (
+            "userknownhostsfile none",
+            known(KnownHosts { files: paths(&["/dev/null"]), ..plain().known_hosts }),
+        ),
         (
             "userknownhostsfile /a /b c ~/d",
-            Settings { known_hosts: paths(&["/a", "/b c", "/home/me/d"]), ..plain() },
+            known(KnownHosts { files: paths(&["/a", "/b c", "/home/me/d"]), ..plain().known_hosts }),
         ),
-        ("userknownhostsfile here there", Settings { known_hosts: paths(&["here", "there"]), ..plain() }),
-        ("globalknownhostsfile /g", Settings { global_known_hosts: paths(&["/g"]), ..plain() }),
-        ("revokedhostkeys ~/no", Settings { revoked_host_keys: Some("/home/me/no".into()), ..plain() }),
+        (
+            "userknownhostsfile here there",
+            known(KnownHosts { files: paths(&["here", "there"]), ..plain().known_hosts }),
+        ),
+        ("globalknownhostsfile /g", known(KnownHosts { global: paths(&["/g"]), ..plain().known_hosts })),
+        (
+            "revokedhostkeys ~/no",
+            known(KnownHosts { revoked: Some("/home/me/no".into()), ..plain().known_hosts }),
+        ),
         ("revokedhostkeys none", plain()),
-        ("hashknownhosts yes", Settings { hash_known_hosts: true, ..plain() }),
-        ("hostkeyalias board", Settings { host_key_alias: Some("board".into()), ..plain() }),
-        ("stricthostkeychecking true", Settings { new_host_keys: NewHostKeys::Refuse, ..plain() }),
-        ("stricthostkeychecking yes", Settings { new_host_keys: NewHostKeys::Refuse, ..plain() }),
-        ("stricthostkeychecking false", Settings { new_host_keys: NewHostKeys::Accept, ..plain() }),
-        ("stricthostkeychecking accept-new", Settings { new_host_keys: NewHostKeys::Accept, ..plain() }),
+        ("hashknownhosts yes", known(KnownHosts { hash: true, ..plain().known_hosts })),
+        ("hostkeyalias board", known(KnownHosts { alias: Some("board".into()), ..plain().known_hosts })),
+        ("stricthostkeychecking true", Target { new_host_keys: NewHostKeys::Refuse, ..plain() }),
+        ("stricthostkeychecking yes", Target { new_host_keys: NewHostKeys::Refuse, ..plain() }),
+        ("stricthostkeychecking false", Target { new_host_keys: NewHostKeys::Accept, ..plain() }),
+        ("stricthostkeychecking accept-new", Target { new_host_keys: NewHostKeys::Accept, ..plain() }),
         (
             "hostkeyalgorithms rsa-sha2-512,ssh-ed25519",
-            Settings {
+            Target {
                 host_key_algorithms: Some(vec!["rsa-sha2-512".into(), "ssh-ed25519".into()]),
                 ..plain()
             },
         ),
-        ("connecttimeout 7", Settings { connect_timeout: Some(Duration::from_secs(7)), ..plain() }),
+        ("connecttimeout 7", Target { connect_timeout: Some(Duration::from_secs(7)), ..plain() }),
     ] {
-        assert_eq!(settings(lines), expected, "{lines}");
+        assert_eq!(settings(lines, &question()), direct(expected), "{lines}");
     }
 }
 
@@ -123,8 +132,8 @@ fn each_option() {
 fn the_inventory_counts_first() {
     let given = HostQuery { user: Some("ann".into()), port: Some(23), jump: Some(Jump::None), ..question() };
     let lines = "user root\nport 2222\nproxyjump b\nidentityfile /k/%r-%p";
-    let expected = Settings { user: "ann".into(), port: 23, keys: Some(vec!["/k/ann-23".into()]), ..plain() };
-    assert_eq!(settings_of(lines, &given), Ok(expected));
+    let expected = Target { user: "ann".into(), port: 23, keys: vec!["/k/ann-23".into()], ..plain() };
+    assert_eq!(settings(lines, &given), direct(expected));
 }
 
 #[test]
@@ -144,7 +153,7 @@ fn what_cannot_be_used_is_named() {
             text.contains(&format!("{option} in ssh's configuration of Pi")) && text.contains(why),
             "{text}"
         );
-        assert!(error.help().contains("ssh -G Pi"), "{}", error.help());
+        assert!(error.help.contains("ssh -G Pi"), "{}", error.help);
     }
 }
 
