@@ -5,21 +5,9 @@ use std::path::PathBuf;
 use clap::{Parser, Subcommand};
 use clap_complete::Shell;
 
-use super::audit::Audit;
-use super::init::Init;
-use super::inventory::Arguments as Inventory;
-use super::lab::Arguments as Lab;
-use super::node::Node;
-use super::plan::Plan;
-use super::runs::Runs;
-use super::scan::Scan;
-use super::ssh::Ssh;
-use super::stack::Stack;
-use super::status::Status;
-use super::swarm::Swarm;
-use super::templates::Arguments as Templates;
-use super::undo::Undo;
-use super::upgrade::Upgrade;
+use super::{
+    audit, init, inventory, lab, node, plan, runs, scan, ssh, stack, status, swarm, templates, undo, upgrade,
+};
 use crate::run::exit;
 use crate::run::options::{Changing, Common};
 
@@ -46,71 +34,73 @@ pub(super) struct Arguments {
 pub(super) enum Command {
     /// Write an inventory for these hosts
     #[command(after_help = "Example:\n  skep init pi@192.168.2.1 192.168.2.2 192.168.2.3")]
-    Init(Init),
+    Init(init::Init),
     /// Show what `up` would change; changes nothing
     #[command(
         after_help = "Examples:\n  skep plan\n  skep plan --exit-code --limit n3   exit 3 if n3 needs changes"
     )]
-    Plan(Plan),
-    /// Bring the hosts to the state in the inventory: show the plan, ask, make the changes, verify
+    Plan(plan::Plan),
+    /// Make the hosts match the inventory: show the plan, ask, make the changes, verify
     #[command(
-        after_help = "Examples:\n  skep up\n  skep up --yes --limit n3\n  skep up --replace-engine     replace engines from another source, node by node\n  skep up --reboot             reboot nodes with new boot settings, one after another\n  skep up --repair-clones      give nodes with copied cards their own identities\n  skep up --json --yes | jq .\n  skep up --take-over          take over from a run that sleeps or hangs"
+        after_help = "Examples:\n  skep up\n  skep up --yes --limit n3\n  skep up --replace-engine     replace engines from another source, node by node\n  skep up --reboot             reboot nodes with new boot settings, one after another\n  skep up --repair-clones      give nodes with copied cards their own identities\n  skep up --json --yes | jq .\n  skep up --take-over          take over from a run that no longer responds"
     )]
     Up(Changing),
     /// Show the cluster: nodes, roles, leader, quorum, and how many managers may fail
-    #[command(after_help = "Examples:\n  skep status\n  skep status --watch   a picture for a second screen")]
-    Status(Status),
-    /// Find what stops hosts from doing their job, and how to fix it; changes nothing
     #[command(
-        after_help = "Examples:\n  skep audit\n  skep audit --no-ports --limit n3\n  skep audit --deep                 also test the shares by using them\n  skep audit --html audit.html      a page for the browser\n  skep audit --save --since last    what changed since the last saved audit\n  skep audit --explain clock        explain a check\n  skep audit --kernel-config .config   check a kernel before it is built\n  skep audit --quiet || mail …      exit code 4: it found errors"
+        after_help = "Examples:\n  skep status\n  skep status --watch   update it whenever something changes"
     )]
-    Audit(Audit),
+    Status(status::Status),
+    /// List what stops hosts from doing their job, and how to fix it; changes nothing
+    #[command(
+        after_help = "Examples:\n  skep audit\n  skep audit --no-ports --limit n3\n  skep audit --deep                 also test the shares by using them\n  skep audit --html audit.html      a page for the browser\n  skep audit --save --since last    what changed since the last saved audit\n  skep audit --explain clock        explain a check\n  skep audit --kernel-config .config   check a kernel before it is built\n  skep audit --quiet || mail …      exit 4 if there are errors"
+    )]
+    Audit(audit::Audit),
     /// Check an inventory, show it with all defaults, or import one from another tool
     #[command(subcommand)]
-    Inventory(Inventory),
+    Inventory(inventory::Arguments),
     /// Find hosts that answer SSH, and propose inventory lines for new ones; does not log in
     #[command(
         after_help = "Examples:\n  skep scan                       the networks that this computer is in\n  skep scan 192.168.2.0/24\n  skep scan 192.168.2.7 --timeout 5\n  skep scan --json | jq -r 'select(.node == null).address'"
     )]
-    Scan(Scan),
+    Scan(scan::Scan),
     /// Add, remove, promote, demote and drain nodes
     #[command(subcommand)]
-    Node(Node),
-    /// Change the swarm as a whole: its keys, its lock, its backups
+    Node(node::Node),
+    /// Manage the swarm's keys, lock and backups
     #[command(subcommand)]
-    Swarm(Swarm),
+    Swarm(swarm::Swarm),
     /// Upgrade the packages of all nodes, one node after another
     #[command(
         after_help = "Examples:\n  skep upgrade --plan   show what would be upgraded, and which services move\n  skep upgrade engine   only Docker\n  skep upgrade system   everything else, with reboots for new kernels"
     )]
-    Upgrade(Upgrade),
-    /// Stop all services, then switch all nodes off: workers, managers, servers of shares
+    Upgrade(upgrade::Upgrade),
+    /// Stop all services, then switch all nodes off: workers, managers, then file servers
     Shutdown,
     /// Start the services again after `shutdown`, once the nodes have booted
     #[command(after_help = "Examples:\n  skep start\n  skep start --wait 600   for boards that boot slowly")]
     Start,
     /// Run compose files on the swarm: deploy, compare, list, read logs, roll back
     #[command(subcommand)]
-    Stack(Stack),
+    Stack(stack::Stack),
     /// Open a shell or run a command on a node, with the login of the inventory
     #[command(after_help = "Examples:\n  skep ssh n2\n  skep ssh n2 df -h")]
-    Ssh(Ssh),
-    /// List past runs of this computer, or show one again
+    Ssh(ssh::Ssh),
+    /// List past runs from this computer, or show one again
     #[command(
         after_help = "Examples:\n  skep runs -n 5\n  skep runs show last -v\n  skep runs show 1204 --json | jq ."
     )]
-    Runs(Runs),
+    Runs(runs::Runs),
     /// Undo the changes of a past run: show the plan, ask, make the changes, verify
     #[command(
         after_help = "Examples:\n  skep undo last --plan   show what would be undone\n  skep undo last          the newest run that changed something\n  skep undo 1204 --yes    the run with 1204 in its ID; `skep runs` lists them"
     )]
-    Undo(Undo),
+    Undo(undo::Undo),
     /// Run throwaway nodes on this computer
     #[command(subcommand)]
-    Lab(Lab),
+    Lab(lab::Arguments),
     /// List, print or copy the templates of files that skep writes
     #[command(subcommand)]
-    Templates(Templates),
+    Templates(templates::Arguments),
     /// Print the JSON Schema of the inventory, for editors
     Schema,
     /// Print completions for a shell; names of nodes come from the inventory
@@ -127,7 +117,7 @@ pub(super) enum Command {
         /// The folder
         folder: PathBuf,
     },
-    /// What the exit codes mean
+    /// Explain the exit codes
     #[command(name = "exit-codes", after_help = exit::table(), help_template = "{about}{after-help}")]
     ExitCodes,
 }

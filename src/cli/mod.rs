@@ -41,21 +41,17 @@ pub fn main() -> ExitCode {
     let printer = arguments.common.printer();
     // This thread may wait for the user. All connections share one other thread, because skep mostly waits for hosts.
     // With more threads, the tasks of one connection would wake each other's threads all the time.
-    let runtime = match tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build() {
-        Ok(runtime) => runtime,
-        Err(error) => {
-            let failure = Failure::new(exit::FAILED, format!("cannot start: {error}"));
-            failure.print(&printer);
-            return ExitCode::from(failure.code);
-        }
-    };
-    let code = runtime.block_on(run(arguments)).unwrap_or_else(|failure| {
-        failure.print(&printer);
-        failure.code
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
+    let runtime = runtime.map_err(|error| Failure::new(exit::FAILED, format!("cannot start: {error}")));
+    let ended = runtime.and_then(|runtime| {
+        let ended = runtime.block_on(run(arguments));
+        // Tasks that wait for a prompt or a dead host must not keep the process running.
+        runtime.shutdown_background();
+        ended
     });
-    // Tasks that wait for a prompt or a dead host must not keep the process running.
-    runtime.shutdown_background();
-    ExitCode::from(code)
+    ExitCode::from(
+        ended.inspect_err(|failure| failure.print(&printer)).unwrap_or_else(|failure| failure.code),
+    )
 }
 
 /// Parses the command line. Commands that read an inventory look for it in the folders above too.

@@ -51,7 +51,7 @@ pub(super) async fn run(common: &Common, command: &Scan) -> Result<u8, Failure> 
     printer.note(&format!("scanning {} in {}", count_addresses(addresses.len()), list(&networks)));
     let begun = Instant::now();
     let found = scan::scan(&addresses, command.port, command.timeout).await;
-    let places = scan::places(&found, command.port, nodes.as_deref().unwrap_or_default())
+    let places = scan::identify_nodes(&found, command.port, nodes.as_deref().unwrap_or_default())
         .map_err(|error| Failure::new(exit::FAILED, error).help("check the file's permissions"))?;
     let rows: Vec<Row> = found.into_iter().zip(places).map(|(host, place)| Row { host, place }).collect();
     if common.json {

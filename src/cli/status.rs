@@ -12,7 +12,7 @@ use crate::run::{Run, exit, watch};
 
 #[derive(Debug, Default, Args)]
 pub(super) struct Status {
-    /// Show it again whenever it changes, until Ctrl-C
+    /// Update the status whenever it changes, until Ctrl-C
     #[arg(short, long)]
     watch: bool,
 }

@@ -16,7 +16,7 @@ use crate::run::{exit, inputs};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Arguments {
-    /// List the templates: what each one writes, and whether it is skep's or your own
+    /// List the templates: what each one writes, and whether you have replaced it
     Ls,
     /// Print skep's own version of a template
     #[command(after_help = "Example:\n  skep templates show exports.j2 | diff - templates/exports.j2")]
@@ -92,7 +92,7 @@ fn ls(common: &Common) -> Result<u8, Failure> {
 /// Copies a template into the user's folder. Does not replace an existing file.
 fn eject(common: &Common, template: &Template) -> Result<u8, Failure> {
     let folder = folder(common)?.ok_or_else(|| {
-        Failure::new(exit::USAGE, "skep does not know the folder of your templates").help(format!(
+        Failure::new(exit::USAGE, "no folder for your templates is set").help(format!(
             "write `templates: ./templates` into {}, or use `--templates DIR`",
             common.inventory.display()
         ))

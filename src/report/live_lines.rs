@@ -1,7 +1,7 @@
 //! Live lines on a terminal: one per node, redrawn in place. Permanent output appears above them.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressState, ProgressStyle};
@@ -13,6 +13,7 @@ use super::terminal::Screen;
 use super::{Reporter, Status};
 use crate::audit;
 use crate::event::Event;
+use crate::host::locked;
 
 /// Draws the board, and prints the lines of [`Plain`] above it.
 pub(super) struct Live {
@@ -30,14 +31,10 @@ struct Canvas {
 }
 
 impl Canvas {
-    fn board(&self) -> MutexGuard<'_, Board> {
-        self.board.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The whole board, for the current size of the terminal.
     fn draw(&self) -> String {
         let (rows, columns) = console::Term::stderr().size();
-        self.board().lines(self.begun.elapsed(), rows.into(), columns.into(), &self.surface).join("\n")
+        locked(&self.board).lines(self.begun.elapsed(), rows.into(), columns.into(), &self.surface).join("\n")
     }
 }
 
@@ -76,7 +73,7 @@ impl Live {
 
 impl Reporter for Live {
     fn event(&mut self, event: &Event) {
-        self.canvas.board().apply(event, self.canvas.begun.elapsed());
+        locked(&self.canvas.board).apply(event, self.canvas.begun.elapsed());
         match event {
             // The user reads the output that follows, and may have to answer a question. So nothing may move.
             Event::Planned { .. }

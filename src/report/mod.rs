@@ -61,19 +61,15 @@ pub trait Reporter {
 /// Returns the reporter for the output that the user wants: JSON, quiet, live lines or plain lines.
 pub fn reporter(printer: &Printer) -> Box<dyn Reporter + Send> {
     let (out, err) = (Box::new(io::stdout()), Box::new(io::stderr()));
-    let steps = !printer.live() || printer.verbosity() == Verbosity::Verbose;
-    match (printer.json(), printer.verbosity()) {
-        (true, _) => Box::new(json::Json::new(out)),
-        (_, Verbosity::Quiet) => Box::new(quiet::Quiet::new(printer, plain::Streams { out, err })),
-        _ => {
-            let plain = plain::Plain::new(printer, steps, plain::Streams { out, err });
-            if printer.live() {
-                Box::new(live_lines::Live::new(plain, *printer.stderr()))
-            } else {
-                Box::new(plain)
-            }
-        }
+    if printer.json() {
+        return Box::new(json::Json::new(out));
     }
+    let steps = match printer.verbosity() {
+        Verbosity::Normal => !printer.live(),
+        verbosity => verbosity == Verbosity::Verbose,
+    };
+    let plain = plain::Plain::new(printer, steps, plain::Streams { out, err });
+    if printer.live() { Box::new(live_lines::Live::new(plain, *printer.stderr())) } else { Box::new(plain) }
 }
 
 /// Returns the reporter for a past run. Everything goes to standard output, because it is the result that the user

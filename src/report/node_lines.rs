@@ -69,12 +69,7 @@ impl Board {
             Event::Pushing { node, done, total } => {
                 let text = format!("{} of {}", bytes(*done), bytes(*total));
                 let progress = Progress { text, done: *done, total: *total };
-                self.set(node, |old| State::Working {
-                    since: old.since(now),
-                    phase: "connect".to_owned(),
-                    title: "push the agent".to_owned(),
-                    progress: Some(progress),
-                });
+                self.set(node, |old| State::connecting(old.since(now), "push the agent").with(progress));
             }
             Event::Connected { node, .. } => self.set(node, |old| match old.tells_more() {
                 true => old.with(Progress::text("connected again")),
@@ -92,12 +87,9 @@ impl Board {
                     self.node(&step.node).into_iter().for_each(|node| node.await_step());
                 }
             }
-            Event::StepStarted { node, phase, title, .. } => self.set(node, |_| State::Working {
-                since: now,
-                phase: phase.to_string(),
-                title: clean(title),
-                progress: None,
-            }),
+            Event::StepStarted { node, phase, title, .. } => {
+                self.set(node, |_| State::working(now, phase, title))
+            }
             Event::StepProgress { node, progress } => self.set(node, |old| old.with(progress.clone())),
             Event::StepDone { node, .. } => self.node(node).into_iter().for_each(NodeLine::finish_step),
             Event::StepFailed { node, phase, fault, .. } => {
@@ -109,12 +101,7 @@ impl Board {
                 if self.node(&name).is_none() {
                     self.nodes.push(NodeLine::new(name.clone()));
                 }
-                self.set(&name, |_| State::Working {
-                    since: now,
-                    phase: String::new(),
-                    title: String::new(),
-                    progress: None,
-                });
+                self.set(&name, |_| State::working(now, "", ""));
             }
             Event::ServiceProgress { service, progress } => {
                 self.set(&service.as_str().into(), |old| old.with(progress.clone()));

@@ -5,11 +5,11 @@ use std::io::Write;
 
 use super::errors::{Level, findings};
 use super::node_lines::Board;
-use super::printer::{Printer, write_line};
+use super::printer::{Printer, Verbosity, write_line};
 use super::seen::{Goal, Nodes};
 use super::surface::{Surface, Tone};
 use super::text::{bytes, clean, duration, pad};
-use super::{Reporter, Status, audits, plan, stack, status, summary};
+use super::{Reporter, Status, audits, plan, quiet, stack, status, summary};
 use crate::audit;
 use crate::cluster::Finding;
 use crate::event::{Event, Summary};
@@ -65,7 +65,12 @@ impl Plain {
     /// The lines for an event.
     pub(super) fn tell(&mut self, event: &Event) -> Vec<Line> {
         self.nodes.apply(event);
-        let lines = self.lines(event);
+        let lines = match self.printer.verbosity() {
+            Verbosity::Quiet if !self.steps => {
+                quiet::lines(event, &self.nodes, self.printer.stdout(), self.printer.stderr())
+            }
+            _ => self.lines(event),
+        };
         self.board.apply(event, std::time::Duration::ZERO);
         lines
     }
@@ -211,7 +216,10 @@ impl Reporter for Plain {
     }
 
     fn audit(&mut self, report: &audit::Report, since: Option<&audit::Changes>) {
-        let text = audits::text(report, since, self.printer.stdout());
+        let text = match self.printer.verbosity() {
+            Verbosity::Quiet => audits::errors(report, self.printer.stdout()),
+            _ => audits::text(report, since, self.printer.stdout()),
+        };
         self.write(&[Line::Out(text)]);
     }
 }

@@ -1,87 +1,32 @@
 //! Shows only results that the user asked for, errors and final failures. A successful `skep up` prints nothing.
 
 use super::errors::{Level, findings};
-use super::plain::Streams;
-use super::printer::{Printer, write_line};
+use super::plain::Line;
 use super::seen::Nodes;
 use super::surface::Surface;
-use super::{Reporter, Status, audits, plan, stack, status, summary};
-use crate::audit;
+use super::{plan, stack, summary};
 use crate::event::Event;
-use crate::plan::Plan;
 
-/// Writes results to stdout and failures to stderr.
-pub(super) struct Quiet {
-    out: Surface,
-    err: Surface,
-    nodes: Nodes,
-    /// Whether the plan is the result that the user asked for, as with `skep plan`.
-    plan_is_result: bool,
-    streams: Streams,
-}
-
-impl Quiet {
-    pub(super) fn new(printer: &Printer, streams: Streams) -> Self {
-        let (out, err) = (*printer.stdout(), *printer.stderr());
-        Self { out, err, nodes: Nodes::default(), plan_is_result: false, streams }
-    }
-
-    fn result(&mut self, text: &str) {
-        write_line(&mut self.streams.out, text);
-    }
-
-    fn errors(&mut self, errors: &[String]) {
-        for error in errors {
-            write_line(&mut self.streams.err, error);
+/// The lines for an event with `--quiet`.
+pub(super) fn lines(event: &Event, nodes: &Nodes, out: &Surface, err: &Surface) -> Vec<Line> {
+    let (errors, result) = match event {
+        Event::Planned { plan } if nodes.plan_is_result => {
+            (summary::causes(nodes, err), Some(plan::plan(plan, nodes, out)))
         }
-    }
-
-    fn planned(&mut self, plan: &Plan) {
-        self.errors(&summary::causes(&self.nodes, &self.err));
-        if self.plan_is_result {
-            let text = plan::plan(plan, &self.nodes, &self.out);
-            return self.result(&text);
+        Event::Planned { plan } => {
+            let found = findings(Level::Error, &[&plan.problems[..], &plan.refusals].concat(), err);
+            ([summary::causes(nodes, err), found].concat(), None)
         }
-        let both: Vec<_> = plan.problems.iter().chain(&plan.refusals).cloned().collect();
-        self.errors(&findings(Level::Error, &both, &self.err));
-    }
-}
-
-impl Reporter for Quiet {
-    fn status(&mut self, status: &Status) {
-        let text = status::status(status, &self.out);
-        self.result(&text);
-    }
-
-    fn audit(&mut self, report: &audit::Report, _since: Option<&audit::Changes>) {
-        let text = audits::errors(report, &self.out);
-        self.result(&text);
-    }
-
-    fn event(&mut self, event: &Event) {
-        self.nodes.apply(event);
-        match event {
-            Event::Started { command, .. } => self.plan_is_result = command.only_plans(),
-            Event::Planned { plan } => self.planned(plan),
-            Event::Verified { findings: found } => self.errors(&findings(Level::Error, found, &self.err)),
-            Event::StackPlanned { plan } if self.plan_is_result => {
-                let text = stack::plan(plan, &self.out);
-                self.result(&text);
-            }
-            Event::StackPlanned { plan } => {
-                let text = stack::problems(plan, &self.err);
-                self.errors(&text);
-            }
-            Event::ServiceFailed { service, cause, log } => {
-                let text = stack::failed(service, cause, log, &self.err);
-                self.errors(&[text]);
-            }
-            Event::Finished { summary } if summary.exit_code != 0 => {
-                self.errors(&summary::failures(summary, &self.nodes, &self.err))
-            }
-            _ => {}
+        Event::Verified { findings: found } => (findings(Level::Error, found, err), None),
+        Event::StackPlanned { plan } if nodes.plan_is_result => (vec![], Some(stack::plan(plan, out))),
+        Event::StackPlanned { plan } => (stack::problems(plan, err), None),
+        Event::ServiceFailed { service, cause, log } => (vec![stack::failed(service, cause, log, err)], None),
+        Event::Finished { summary } if summary.exit_code != 0 => {
+            (summary::failures(summary, nodes, err), None)
         }
-    }
+        _ => return vec![],
+    };
+    errors.into_iter().map(Line::Err).chain(result.map(Line::Out)).collect()
 }
 
 #[cfg(test)]
@@ -89,16 +34,18 @@ mod tests {
     use super::*;
     use crate::cluster::health::Health;
     use crate::cluster::quorum::Managers;
-    use crate::report::printer::Verbosity;
+    use crate::plan::Plan;
+    use crate::report::plain::{Plain, Streams};
     use crate::report::samples::{
         SharedBuffer, begun, calm_run, eventful_run, finding, no_route, swarm_plan,
     };
+    use crate::report::{Printer, Reporter, Status, Verbosity, status};
 
     /// What goes to stdout and to stderr.
-    fn tell(act: impl Fn(&mut Quiet)) -> (String, String) {
+    fn tell(act: impl Fn(&mut Plain)) -> (String, String) {
         let (out, err) = (SharedBuffer::default(), SharedBuffer::default());
         let streams = Streams { out: Box::new(out.clone()), err: Box::new(err.clone()) };
-        act(&mut Quiet::new(&Printer::plain(Verbosity::Quiet), streams));
+        act(&mut Plain::new(&Printer::plain(Verbosity::Quiet), false, streams));
         (out.text(), err.text())
     }
 

@@ -14,6 +14,8 @@ pub(super) struct Nodes {
     seen: BTreeSet<NodeName>,
     /// What the run brings about.
     pub(super) goal: Goal,
+    /// Whether the plan is the result that the user asked for, as with `skep plan`.
+    pub(super) plan_is_result: bool,
     /// Why nodes were not reached.
     unreachable: BTreeMap<NodeName, Fault>,
     /// Whether the last thing that happened is a plan with errors.
@@ -49,7 +51,12 @@ impl Nodes {
         match event {
             Event::Started { nodes, undoes, command, .. } => {
                 let goal = Goal::of(command, undoes.as_ref());
-                *self = Self { all: nodes.clone(), goal, ..Self::default() };
+                *self = Self {
+                    all: nodes.clone(),
+                    goal,
+                    plan_is_result: command.only_plans(),
+                    ..Self::default()
+                };
             }
             Event::Surveyed { node, .. } => {
                 self.unreachable.remove(node);

@@ -21,45 +21,13 @@ const DIGITS: usize = 12;
 
 /// The plan of a stack: new parts, changes, warnings and errors, and a line that sums them up.
 pub(super) fn plan(plan: &StackPlan, surface: &Surface) -> String {
-    let mut lines = Vec::new();
-    let made = |kind: &str, name: &str| {
-        format!("  {}  {}", surface.paint(Tone::Good, "create"), clean(&format!("{kind} {name}")))
-    };
-    lines.extend(plan.networks.iter().map(|name| made("network", name)));
-    for file in &plan.files {
-        lines.push(made(&file.kind, &file.name));
-        let diff = file.text.iter().filter(|text| text.before.is_some() || surface.verbose);
-        lines.extend(
-            diff.flat_map(|text| diff::lines(text, &file.name, &[], surface))
-                .map(|line| format!("      {line}")),
-        );
-    }
-    lines.extend(
-        plan.folders
-            .iter()
-            .map(|folder| made("folder", &format!("{} on {}", folder.path.display(), folder.node))),
-    );
-    lines.extend(plan.plugins.iter().map(|plugin| {
-        let (name, nodes) = (&plugin.name, list(&plugin.nodes));
-        let text = match Plugin::is_managed(name) {
-            true => format!("plugin {name} on {nodes}, which may use: {}", rights(&plugin.rights)),
-            false => format!("plugin {name} on {nodes}, once, so that the swarm knows it"),
-        };
-        let what = if Plugin::is_managed(name) { "add   " } else { "use   " };
-        format!("  {}  {}", surface.paint(Tone::Good, what), clean(&text))
-    }));
-    let is_unchanged = |service: &&ServicePlan| service.fate == ServiceAction::Unchanged;
-    for service in plan.services.iter().filter(|service| !is_unchanged(service)) {
-        lines.extend(service_lines(service, surface));
-    }
+    let mut lines = new_parts(plan, surface);
+    let changed = plan.services.iter().filter(|service| service.fate != ServiceAction::Unchanged);
+    lines.extend(changed.flat_map(|service| service_lines(service, surface)));
     for health in &plan.unsettled {
-        let what = if health.condition == Condition::Stopped { "resume" } else { "await " };
-        lines.push(format!(
-            "  {}  service {}, {}",
-            surface.paint(Tone::Warn, what),
-            clean(&health.service),
-            clean(&health.summary())
-        ));
+        let verb = if health.condition == Condition::Stopped { "resume" } else { "await " };
+        let what = format!("service {}, {}", clean(&health.service), clean(&health.summary()));
+        lines.push(item(Tone::Warn, verb, &what, surface));
     }
     let mut blocks = Vec::new();
     if !lines.is_empty() {
@@ -70,6 +38,35 @@ pub(super) fn plan(plan: &StackPlan, surface: &Surface) -> String {
     blocks.extend(problems(plan, surface));
     blocks.push(verdict(plan));
     blocks.join("\n\n")
+}
+
+/// The networks, files, folders and plugins that a deployment adds.
+fn new_parts(plan: &StackPlan, surface: &Surface) -> Vec<String> {
+    let made = |what: String| item(Tone::Good, "create", &what, surface);
+    let mut lines: Vec<_> = plan.networks.iter().map(|name| made(format!("network {name}"))).collect();
+    for file in &plan.files {
+        lines.push(made(format!("{} {}", file.kind, file.name)));
+        let diff = file.text.iter().filter(|text| text.before.is_some() || surface.verbose);
+        let diff = diff.flat_map(|text| diff::lines(text, &file.name, &[], surface));
+        lines.extend(diff.map(|line| format!("      {line}")));
+    }
+    for folder in &plan.folders {
+        lines.push(made(format!("folder {} on {}", folder.path.display(), folder.node)));
+    }
+    for plugin in &plan.plugins {
+        let (verb, why) = match Plugin::is_managed(&plugin.name) {
+            true => ("add   ", format!("which may use: {}", rights(&plugin.rights))),
+            false => ("use   ", "once, so that the swarm knows it".to_owned()),
+        };
+        let what = format!("plugin {} on {}, {why}", plugin.name, list(&plugin.nodes));
+        lines.push(item(Tone::Good, verb, &what, surface));
+    }
+    lines
+}
+
+/// A line of a plan.
+fn item(tone: Tone, verb: &str, what: &str, surface: &Surface) -> String {
+    format!("  {}  {}", surface.paint(tone, verb), clean(what))
 }
 
 /// The errors that prevent a deployment.
@@ -95,23 +92,15 @@ fn service_lines(service: &ServicePlan, surface: &Surface) -> Vec<String> {
 }
 
 fn change_line(change: &Change, width: usize, surface: &Surface) -> String {
-    let value = |text: &String| short(&clean(text));
+    let value = |tone, sign: &str, text: &str| surface.paint(tone, &format!("{sign}{}", short(&clean(text))));
     let values = match (&change.before, &change.after) {
-        (Some(before), Some(after)) => {
-            format!(
-                "{} → {}",
-                surface.paint(Tone::Bad, &value(before)),
-                surface.paint(Tone::Good, &value(after))
-            )
-        }
-        (None, Some(after)) => surface.paint(Tone::Good, &format!("+ {}", value(after))),
-        (Some(before), None) => surface.paint(Tone::Bad, &format!("- {}", value(before))),
+        (Some(before), Some(after)) => value(Tone::Bad, "", before) + " → " + &value(Tone::Good, "", after),
+        (None, Some(after)) => value(Tone::Good, "+ ", after),
+        (Some(before), None) => value(Tone::Bad, "- ", before),
         (None, None) => String::new(),
     };
-    let arrow = if surface.unicode { "→" } else { "->" };
-    format!("            {}  {}", pad(&clean(&change.key), width), values.replace('→', arrow))
-        .trim_end()
-        .to_owned()
+    let values = if surface.unicode { values } else { values.replace('→', "->") };
+    format!("            {}  {values}", pad(&clean(&change.key), width)).trim_end().to_owned()
 }
 
 /// The text with a shortened image digest.
@@ -130,7 +119,7 @@ fn short(text: &str) -> String {
 fn verdict(plan: &StackPlan) -> String {
     let stack = clean(&plan.stack);
     if !plan.problems.is_empty() {
-        return format!("{stack} cannot be deployed like this.");
+        return format!("{stack} cannot be deployed until these errors are fixed.");
     }
     let number = |fate| plan.services.iter().filter(|service| service.fate == fate).count();
     let kept = number(ServiceAction::Unchanged).saturating_sub(plan.unsettled.len());
@@ -165,12 +154,8 @@ pub(super) fn progress(progress: &Progress) -> String {
 /// A service that runs.
 pub(super) fn done(service: &str, how: &str, ms: u64, surface: &Surface) -> String {
     let sign = surface.paint(Tone::Good, surface.symbols().done);
-    format!(
-        "{sign} {}  {}  {}",
-        surface.paint(Tone::Strong, &clean(service)),
-        clean(how),
-        surface.paint(Tone::Dim, &duration(ms))
-    )
+    let took = surface.paint(Tone::Dim, &duration(ms));
+    format!("{sign} {}  {}  {took}", surface.paint(Tone::Strong, &clean(service)), clean(how))
 }
 
 /// A service that failed, with the last lines that its task printed.

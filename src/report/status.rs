@@ -84,18 +84,14 @@ fn prospect(health: &Health) -> (Tone, String) {
         return (Tone::Bad, "no manager answers".to_owned());
     }
     if health.leader.is_none() || reachable < health.quorum {
-        return (
-            Tone::Bad,
-            format!("no quorum: {reachable} of {total} answer, {} are needed", health.quorum),
-        );
+        let needed = health.quorum;
+        return (Tone::Bad, format!("no quorum: {reachable} of {total} answer, {needed} are needed"));
     }
     let more = if reachable < total { "more " } else { "" };
     match health.tolerance {
         0 if total == 1 => (Tone::Warn, "losing this manager means losing the swarm".to_owned()),
-        0 => (
-            Tone::Warn,
-            format!("does not survive the loss of {} manager", if more.is_empty() { "a" } else { "another" }),
-        ),
+        0 if more.is_empty() => (Tone::Warn, "does not survive the loss of a manager".to_owned()),
+        0 => (Tone::Warn, "does not survive the loss of another manager".to_owned()),
         losses => (Tone::Good, format!("survives the loss of {}", count(losses, &format!("{more}manager")))),
     }
 }
@@ -125,17 +121,11 @@ fn groups(health: &Health, surface: &Surface) -> Vec<(String, Vec<Item>)> {
 
 fn member(node: &NodeHealth, surface: &Surface) -> Item {
     let symbols = surface.symbols();
-    let (sign, tone) = match () {
-        () if !is_up(node) => (symbols.down, Tone::Bad),
-        () if node.availability != "active" => (symbols.up, Tone::Warn),
-        () if node.leader => (symbols.leader, Tone::Good),
-        () => (symbols.up, Tone::Good),
-    };
-    let note = match () {
-        () if !is_up(node) => state(node),
-        () if node.availability != "active" => clean(&node.availability),
-        () if node.leader => "leader".to_owned(),
-        () => String::new(),
+    let (sign, tone, note) = match () {
+        () if !is_up(node) => (symbols.down, Tone::Bad, state(node)),
+        () if node.availability != "active" => (symbols.up, Tone::Warn, clean(&node.availability)),
+        () if node.leader => (symbols.leader, Tone::Good, "leader".to_owned()),
+        () => (symbols.up, Tone::Good, String::new()),
     };
     Item { sign, tone, name: display_name(node), note }
 }

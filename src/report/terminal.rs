@@ -6,10 +6,12 @@
 
 use std::fmt;
 use std::io::{self, Write};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use console::measure_text_width;
 use indicatif::TermLike;
+
+use crate::host::locked;
 
 /// Returns the columns and rows of a terminal.
 type Size = fn() -> (u16, u16);
@@ -17,10 +19,10 @@ type Size = fn() -> (u16, u16);
 /// A terminal on which indicatif draws.
 pub(super) struct Screen {
     size: Size,
-    state: Mutex<State>,
+    state: Mutex<Drawing>,
 }
 
-struct State {
+struct Drawing {
     out: Box<dyn Write + Send>,
     /// Text that has not been written yet.
     buffer: String,
@@ -38,16 +40,12 @@ impl Screen {
     }
 
     fn new(out: Box<dyn Write + Send>, size: Size) -> Self {
-        Self { size, state: Mutex::new(State { out, buffer: String::new(), drawn: vec![] }) }
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        Self { size, state: Mutex::new(Drawing { out, buffer: String::new(), drawn: vec![] }) }
     }
 
     /// Erases the drawn lines. The cursor is then at the start of the first one.
     fn erase(&self) -> io::Result<()> {
-        let mut state = self.state();
+        let mut state = locked(&self.state);
         let drawn = std::mem::take(&mut state.drawn);
         if drawn.is_empty() {
             return Ok(());
@@ -95,7 +93,7 @@ impl TermLike for Screen {
     }
 
     fn write_line(&self, text: &str) -> io::Result<()> {
-        let mut state = self.state();
+        let mut state = locked(&self.state);
         state.buffer.push_str(text);
         state.buffer.push('\n');
         Ok(())
@@ -106,7 +104,7 @@ impl TermLike for Screen {
         if text.trim().is_empty() {
             return Ok(());
         }
-        let mut state = self.state();
+        let mut state = locked(&self.state);
         if !state.drawn.is_empty() {
             state.buffer.push('\n');
         }
@@ -116,7 +114,7 @@ impl TermLike for Screen {
     }
 
     fn flush(&self) -> io::Result<()> {
-        let mut state = self.state();
+        let mut state = locked(&self.state);
         let text = std::mem::take(&mut state.buffer);
         state.out.write_all(text.as_bytes())?;
         state.out.flush()

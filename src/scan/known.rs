@@ -23,7 +23,11 @@ pub enum InventoryMatch {
 ///
 /// # Errors
 /// Fails if a known_hosts file exists but cannot be read.
-pub fn places(hosts: &[Found], port: u16, nodes: &[Node]) -> Result<Vec<InventoryMatch>, KnownHostsError> {
+pub fn identify_nodes(
+    hosts: &[Found],
+    port: u16,
+    nodes: &[Node],
+) -> Result<Vec<InventoryMatch>, KnownHostsError> {
     let listed: Vec<Option<&Node>> =
         hosts.iter().map(|host| nodes.iter().find(|node| is_at(node, host, port))).collect();
     // A board with a copy of a node's card has the node's key too. The real node is the one at the node's address.

@@ -14,7 +14,7 @@ use futures_util::StreamExt;
 use futures_util::stream;
 
 pub use by_mac::by_mac;
-pub use known::{InventoryMatch, places};
+pub use known::{InventoryMatch, identify_nodes};
 pub use range::{RangeError, addresses, own, parse};
 
 use crate::ssh::{HostKey, HostPreview, glimpse};

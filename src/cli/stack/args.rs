@@ -27,7 +27,7 @@ pub(in crate::cli) enum Stack {
         after_help = "Examples:\n  skep stack config -c web.yml -c prod.yml\n  skep stack config web --format json   a stack of the inventory"
     )]
     Config(Config),
-    /// Find mistakes in the files, and what a swarm refuses or ignores; needs no host
+    /// Check the files for mistakes, and for keys that a swarm refuses or ignores; needs no host
     #[command(
         after_help = "Examples:\n  skep stack check -c web.yml\n  skep stack check web --json   for editors"
     )]
@@ -40,12 +40,12 @@ pub(in crate::cli) enum Stack {
         /// The stack
         stack: String,
     },
-    /// Print the logs of a stack or of services, from all nodes, sorted by time
+    /// Print the logs of a stack or its services from all nodes, sorted by time
     #[command(
         after_help = "Examples:\n  skep stack logs web\n  skep stack logs web api db -f --tail 20\n  skep stack logs web_api --since 2h --grep 'error|panic'"
     )]
     Logs(Logs),
-    /// Open a shell or run a command in a task of a service, on whatever node it is
+    /// Open a shell or run a command in a task of a service, on any node
     #[command(
         after_help = "Examples:\n  skep stack exec web_api\n  skep stack exec web_api.2 env   the second replica\n  skep stack exec web_db psql < dump.sql"
     )]
@@ -55,9 +55,9 @@ pub(in crate::cli) enum Stack {
         after_help = "Examples:\n  skep stack restart web_api\n  skep stack restart web   all its services"
     )]
     Restart(Services),
-    /// Return services to their state before the last change
+    /// Undo the last change of services
     #[command(
-        after_help = "Examples:\n  skep stack rollback web api\n  skep stack rollback web        all services that can go back"
+        after_help = "Examples:\n  skep stack rollback web api\n  skep stack rollback web        all services that have an earlier version"
     )]
     Rollback(Services),
     /// Move tasks to nodes that have fewer, for example after a node was added
@@ -68,9 +68,9 @@ pub(in crate::cli) enum Stack {
         /// Only this stack
         stack: Option<String>,
     },
-    /// Replace NFS volumes that nodes keep with old options; their files stay
+    /// Recreate NFS volumes whose options have changed; their files stay
     #[command(
-        after_help = "A node never changes an existing volume. This drains the nodes whose containers use one, one after another.\n\nExample:\n  skep stack recreate-volumes web   after `skep stack deploy web` with other `driver_opts`"
+        after_help = "A node never changes an existing volume. This drains each node that uses such a volume, one node at a time.\n\nExample:\n  skep stack recreate-volumes web   after `skep stack deploy web` with other `driver_opts`"
     )]
     RecreateVolumes {
         /// The stack

@@ -18,7 +18,7 @@ use crate::words::count;
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Check {
-    /// The stack's name [default: COMPOSE_PROJECT_NAME, else `name` in the file, else that of its folder]
+    /// The stack's name [default: COMPOSE_PROJECT_NAME, `name` in the file, or the name of its folder]
     stack: Option<String>,
     #[command(flatten)]
     sources: Sources,
@@ -28,7 +28,7 @@ pub(in crate::cli) struct Check {
 pub(in crate::cli) struct Config {
     #[command(flatten)]
     files: Check,
-    /// How to print it
+    /// The output format
     #[arg(long, value_enum, default_value = "yaml")]
     format: Format,
 }

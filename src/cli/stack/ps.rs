@@ -11,6 +11,7 @@ use crate::run::stack::manager;
 use crate::run::{Run, exit};
 use crate::stack::plan::of_stack;
 use crate::stack::tasks::{cause, has_ended, is_down, name, task_name, text};
+use crate::words::rough_time;
 
 pub(super) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
@@ -34,7 +35,6 @@ pub(super) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
     let printer = common.printer();
     let mut table = Table::new(&["task", "node", "state", "since", "image", "error"]);
     for task in &tasks {
-        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let state = text(&task["Status"]["State"]);
         let is_lost = !has_ended(task) && observed.node_of(task).is_some_and(is_down);
         let error = match task["Status"]["Err"].is_string() {
@@ -43,14 +43,14 @@ pub(super) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
             false => String::new(),
         };
         let image = text(&task["Spec"]["ContainerSpec"]["Image"]);
-        let image = image.split('@').next().unwrap_or_default().to_owned();
+        let image = image.split('@').next().unwrap_or_default();
         let since = text(&task["Status"]["Timestamp"]);
         if printer.json() {
             let task = json!({ "task": name_of(task), "id": task["ID"], "node": node_of(task), "state": state, "desired": task["DesiredState"], "since": since, "image": image, "error": error });
             printer.result(&task.to_string());
             continue;
         }
-        let tone = match (state.as_str(), task["DesiredState"].as_str()) {
+        let tone = match (state, task["DesiredState"].as_str()) {
             _ if is_lost => Tone::Bad,
             ("running" | "complete", _) => Tone::Good,
             ("failed" | "rejected", _) => Tone::Bad,
@@ -60,8 +60,8 @@ pub(super) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
         table.row(vec![
             name_of(task).into(),
             node_of(task).into(),
-            Cell::new(&state, tone),
-            ago(&since).into(),
+            Cell::new(state, tone),
+            ago(since).into(),
             image.into(),
             error.into(),
         ]);
@@ -80,11 +80,5 @@ pub(super) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
 /// The rough time since then.
 fn ago(timestamp: &str) -> String {
     let Ok(then) = timestamp.parse::<jiff::Timestamp>() else { return String::new() };
-    let seconds = jiff::Timestamp::now().duration_since(then).as_secs().max(0);
-    match seconds {
-        0..120 => format!("{seconds} s"),
-        120..7200 => format!("{} min", seconds / 60),
-        7200..172_800 => format!("{} h", seconds / 3600),
-        _ => format!("{} days", seconds / 86_400),
-    }
+    rough_time(jiff::Timestamp::now().duration_since(then).as_secs().try_into().unwrap_or(0))
 }

@@ -15,8 +15,12 @@ pub(super) enum State {
 }
 
 impl State {
+    pub(super) fn working(since: Duration, phase: impl ToString, title: &str) -> Self {
+        Self::Working { since, phase: phase.to_string(), title: clean(title), progress: None }
+    }
+
     pub(super) fn connecting(since: Duration, title: &str) -> Self {
-        Self::Working { since, phase: "connect".to_owned(), title: title.to_owned(), progress: None }
+        Self::working(since, "connect", title)
     }
 
     /// Whether the state shows a step or a failure. News about the connection must not replace it then.
