@@ -262,7 +262,7 @@ fn has_octal_escape(bytes: &[u8]) -> bool {
     bytes.windows(4).any(|window| matches!(window, [b'\\', b'0'..=b'3', b'0'..=b'7', b'0'..=b'7']))
 }
 
-/// Writes the entry as a line of exports(5), without its line end. If the entry [is writable](ExportEntry::is_writable),
+/// Writes the entry as a line of exports(5), without its line end. If the entry [is writable](Self::is_writable),
 /// reading that line gives the same entry.
 impl fmt::Display for ExportEntry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
