@@ -13,7 +13,7 @@ use crate::inventory::model::{Inventory, Position};
 use crate::inventory::show::show;
 use crate::inventory::{Diagnostics, Loaded, Surroundings, read};
 use crate::resource::exports::parse;
-use crate::ssh::known_hosts::{HostRecords, Names, Records, Verdict, line};
+use crate::ssh::known_hosts::{HostRecords, Names, Verdict, line};
 use crate::stack::compare::{Difference, compare_services};
 use crate::stack::convert::convert;
 use crate::stack::env_file::EnvFile;
@@ -65,7 +65,7 @@ pub fn known_hosts(bytes: &[u8]) {
     let verdict = before.judge(&key);
     before.algorithms().for_each(drop);
     before.authority();
-    Records::revocations(file);
+    HostRecords::revocations(file);
     // If the name can be that of a host, the line that skep adds for it must be found again.
     let plain = |c: char| c.is_ascii_alphanumeric() || ".:-".contains(c);
     if verdict == Verdict::Unknown && !host.is_empty() && host.chars().all(plain) {

@@ -23,7 +23,7 @@ use skep::fleet::{
     Privilege, Refusal, Remote, SessionError,
 };
 use skep::host::Fault;
-use skep::inventory::model::{Login, Node, NodeName, Place, Role};
+use skep::inventory::model::{Login, Node, NodeName, Position, Role};
 use skep::resource::Key;
 use skep::ssh::{self, Identities, Options, Route, Target};
 use skep::wire::{Answer, Body, Claim, LockOwner};
@@ -317,7 +317,7 @@ async fn a_host_that_is_off_is_tried_again_and_does_not_hold_up_the_others() {
     let off = support::sshd::free_port();
     let node = |name: &str| Node {
         name: name.into(),
-        place: Place { line: 1, column: 1 },
+        place: Position { line: 1, column: 1 },
         address: "127.0.0.1".into(),
         host_name: None,
         role: Role::Worker,

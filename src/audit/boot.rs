@@ -163,7 +163,7 @@ fn wait_online(subject: &InspectedHost<'_>) -> Option<Finding> {
 mod tests {
     use super::super::world::{Audited, cluster, single};
     use super::*;
-    use crate::inventory::model::{Owner, Place, Share, ShareMount};
+    use crate::inventory::model::{Owner, Position, Share, ShareMount};
 
     fn with(change: impl FnOnce(&mut Boot)) -> Audited {
         single().inspection("n1", |inspection| change(&mut inspection.boot))
@@ -241,7 +241,7 @@ mod tests {
                         keeps_mode: false,
                         elsewhere: None,
                         name: "shared".to_owned(),
-                        place: Place { line: 1, column: 1 },
+                        place: Position { line: 1, column: 1 },
                         server: "n1".into(),
                         path: "/srv".into(),
                         clients: vec!["192.168.2.0/24".to_owned()],

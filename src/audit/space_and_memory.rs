@@ -238,7 +238,7 @@ mod tests {
     use super::*;
     use crate::facts::inspection::Room;
     use crate::facts::inspection::space_and_memory::Swap;
-    use crate::inventory::model::{Owner, Place, Share};
+    use crate::inventory::model::{Owner, Position, Share};
 
     fn with(change: impl FnOnce(&mut Room)) -> Audited {
         single().inspection("n1", |inspection| change(&mut inspection.room))
@@ -339,7 +339,7 @@ mod tests {
                 keeps_mode: false,
                 elsewhere: None,
                 name: "s".into(),
-                place: Place { line: 1, column: 1 },
+                place: Position { line: 1, column: 1 },
                 server: "n1".into(),
                 path: "/srv/s".into(),
                 clients: vec!["10.0.0.0/8".into()],

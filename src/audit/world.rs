@@ -18,7 +18,7 @@ use crate::facts::{Facts, Inspection, Storage};
 use crate::host::Fault;
 use crate::inventory::model::{Inventory, NodeName};
 use crate::plan::{Action, Plan, desire};
-use crate::resource::repository::sources::{Entry, Source};
+use crate::resource::repository::sources::{Source, SourceEntry};
 use crate::resource::{self, Change, Key, Observed};
 use crate::rules::distribution;
 
@@ -257,7 +257,7 @@ fn room() -> Room {
 }
 
 fn packages() -> Packages {
-    let entry = Entry {
+    let entry = SourceEntry {
         uri: "http://deb.debian.org/debian".to_owned(),
         suite: "bookworm".to_owned(),
         signed_by: String::new(),

@@ -65,7 +65,7 @@ pub(super) enum Command {
     Scan(scan::Scan),
     /// Add, remove, promote, demote and drain nodes
     #[command(subcommand)]
-    Node(node::Node),
+    Node(node::NodeCommand),
     /// Manage the swarm's keys, lock and backups
     #[command(subcommand)]
     Swarm(swarm::Swarm),

@@ -16,8 +16,6 @@ use crate::run::members::Remains;
 use crate::run::options::Common;
 use crate::run::{candidates, exit, members, up};
 
-pub(super) use NodeCommand as Node;
-
 #[derive(Debug, Subcommand)]
 pub(super) enum NodeCommand {
     /// Add nodes to the inventory, then set them up
@@ -109,10 +107,10 @@ async fn add(common: &Common, hosts: Vec<HostArg>, name: Option<String>, role: R
     let inventory = load_without_files(common)?;
     let mut names: Vec<String> = inventory.nodes.into_iter().map(|node| node.name.0).collect();
     let mut new = Vec::new();
-    for HostArg { user, host: address, port } in hosts {
+    for at in hosts {
         let name = name.clone().unwrap_or_else(|| free_name(names.iter().map(String::as_str)));
         names.push(name.clone());
-        new.push(NewNode { name, address, role: Some(role), user, port });
+        new.push(NewNode { name, at, role: Some(role) });
     }
     let change = InventoryChange::prepare(common, |path, text| {
         new.iter().try_fold(text.to_owned(), |text, node| add_node(path, &text, node))

@@ -10,7 +10,7 @@ use crate::facts::{
     System,
 };
 use crate::host::Fault;
-use crate::inventory::model::{self, EngineSource, Inventory, Login, Node, NodeName, Place, Role};
+use crate::inventory::model::{self, EngineSource, Inventory, Login, Node, NodeName, Position, Role};
 
 /// The address of the `n`th node of the inventory, counted from 1: 192.168.2.`n`.
 pub(crate) fn ip(n: usize) -> IpAddr {
@@ -289,7 +289,7 @@ pub(crate) fn interface(name: &str, addresses: &[&str]) -> Interface {
 fn node(name: &str, role: Role, place: usize) -> Node {
     Node {
         name: name.into(),
-        place: Place { line: place as u64, column: 3 },
+        place: Position { line: place as u64, column: 3 },
         address: ip(place).to_string(),
         host_name: None,
         role,

@@ -7,6 +7,7 @@ mod outline;
 use std::path::Path;
 
 use self::outline::{Form, Outline, WrittenNode, outline};
+use super::HostArg;
 use super::address::machine;
 use super::diagnostic::Diagnostics;
 use super::file::{self, File};
@@ -23,14 +24,10 @@ pub use change::{remove_node, set_host, set_role};
 pub struct NewNode {
     /// Its name; [`free_name`] finds one.
     pub name: String,
-    /// IP address or host name.
-    pub address: String,
+    /// Its address, user and port.
+    pub at: HostArg,
     /// Role in the swarm.
     pub role: Option<Role>,
-    /// User to log in as.
-    pub user: Option<String>,
-    /// Port of the SSH server.
-    pub port: Option<u16>,
 }
 
 /// Why an inventory was not changed.
@@ -114,10 +111,10 @@ fn refuse_taken(old: &Inventory, file: &File, node: &NewNode) -> Result<(), Edit
     if old.nodes.iter().any(|other| other.name.0 == node.name) {
         return Err(EditError::NameTaken(node.name.clone()));
     }
-    let new = machine(&node.address, node.port.or(file.defaults.port.as_deref().copied()));
+    let new = machine(&node.at.host, node.at.port.or(file.defaults.port.as_deref().copied()));
     let same = old.nodes.iter().find(|other| machine(&other.address, other.login.port) == new);
     same.map_or(Ok(()), |other| {
-        Err(EditError::AddressTaken { address: node.address.clone(), node: other.name.0.clone() })
+        Err(EditError::AddressTaken { address: node.at.host.clone(), node: other.name.0.clone() })
     })
 }
 
@@ -125,10 +122,10 @@ fn refuse_taken(old: &Inventory, file: &File, node: &NewNode) -> Result<(), Edit
 fn with(mut file: File, node: &NewNode) -> File {
     let spot = |text: &String| Spot::new(text.clone(), 0..0);
     let added = file::NodeKeys {
-        address: Some(spot(&node.address)),
+        address: Some(spot(&node.at.host)),
         role: node.role,
-        user: node.user.as_ref().map(spot),
-        port: node.port.map(|port| Spot::new(port, 0..0)),
+        user: node.at.user.as_ref().map(spot),
+        port: node.at.port.map(|port| Spot::new(port, 0..0)),
         ..file::NodeKeys::default()
     };
     if let Some(nodes) = &mut file.nodes {
@@ -238,10 +235,10 @@ fn padding(neighbour: &str) -> &'static str {
 }
 
 fn fields(node: &NewNode) -> Vec<(&'static str, String)> {
-    let mut fields = vec![("address", scalar(&node.address))];
+    let mut fields = vec![("address", scalar(&node.at.host))];
     fields.extend(node.role.map(|role| ("role", role.to_string())));
-    fields.extend(node.user.as_ref().map(|user| ("user", scalar(user))));
-    fields.extend(node.port.map(|port| ("port", port.to_string())));
+    fields.extend(node.at.user.as_ref().map(|user| ("user", scalar(user))));
+    fields.extend(node.at.port.map(|port| ("port", port.to_string())));
     fields
 }
 

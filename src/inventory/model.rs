@@ -104,9 +104,6 @@ pub struct Position {
     pub column: u64,
 }
 
-/// The former name of [`Position`].
-pub type Place = Position;
-
 /// One machine.
 #[derive(Debug, Clone, Serialize)]
 pub struct Node {

@@ -34,8 +34,8 @@ pub(crate) fn mounts<'a>(
 }
 
 /// The exports of a share, one for each client.
-pub(crate) fn entries(share: &Share) -> impl Iterator<Item = exports::Entry> {
-    share.clients.iter().map(|client| exports::Entry {
+pub(crate) fn entries(share: &Share) -> impl Iterator<Item = exports::ExportEntry> {
+    share.clients.iter().map(|client| exports::ExportEntry {
         path: share.path.clone(),
         client: client.clone(),
         options: share.options.clone(),

@@ -13,7 +13,7 @@ use crate::cluster::Host;
 use crate::inventory::model::{Inventory, LocalFile, Node, NodeName, Placed};
 use crate::plan::Step;
 use crate::resource::file::sha256;
-use crate::resource::tree::{self, Entry, WHOLE};
+use crate::resource::tree::{self, TreeItem, WHOLE};
 use crate::resource::{Change, Resource};
 
 /// What a node should have of the user's files: only logins for SMB shares, or only the others.
@@ -34,7 +34,7 @@ fn desired(inventory: &Inventory, node: &Node, placed: &Placed) -> tree::Desired
             None => file.mode,
         };
         let (uid, gid) = placed.owner.map_or((0, 0), |owner| (owner.uid, owner.gid));
-        (file.name.clone(), Entry { sha256, mode, uid, gid })
+        (file.name.clone(), TreeItem { sha256, mode, uid, gid })
     };
     // What is private on this computer is not shown, whatever its mode on the nodes.
     let only = placed.files.first().filter(|file| placed.is_file() && file.mode & 0o004 != 0);
@@ -177,7 +177,7 @@ pub fn on_nodes(files: &[Placed], local: &Path) -> Option<(PathBuf, Option<Strin
 mod tests {
     use super::*;
     use crate::cluster::world::World;
-    use crate::inventory::model::Place;
+    use crate::inventory::model::Position;
     use crate::plan::tests::{on_settled_hosts, titles};
 
     fn file(name: &str, text: Option<&str>) -> LocalFile {
@@ -195,7 +195,7 @@ mod tests {
         let mut world = World::new("home").manager("n1").worker("n2");
         world.inventory.files = vec![Placed {
             name: "site".to_owned(),
-            place: Place { line: 1, column: 1 },
+            place: Position { line: 1, column: 1 },
             from: "/home/me/site".into(),
             to: "/srv/site".into(),
             on: vec!["n2".into()],

@@ -190,7 +190,7 @@ mod tests {
     use crate::facts::inspection::nfs::place::{self as looked_at, Found};
     use crate::facts::own_mounts::OwnMount;
     use crate::host::mounts;
-    use crate::inventory::model::{Owner, Place};
+    use crate::inventory::model::{Owner, Position};
     use crate::plan::tests::bare;
     use crate::plan::{Action, Plan};
     use crate::resource::Observed;
@@ -199,7 +199,7 @@ mod tests {
     fn share(server: &str, path: &str, at: &str) -> Share {
         Share {
             name: "shared".to_owned(),
-            place: Place { line: 1, column: 1 },
+            place: Position { line: 1, column: 1 },
             server: server.into(),
             path: path.into(),
             clients: vec!["*".to_owned()],

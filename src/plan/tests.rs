@@ -6,7 +6,7 @@ use crate::cluster::Host;
 use crate::cluster::world::World;
 use crate::facts::{Engine, Support};
 use crate::host::mounts::MountInfo;
-use crate::inventory::model::{Inventory, NodeName, Owner, Place, Share, ShareMount};
+use crate::inventory::model::{Inventory, NodeName, Owner, Position, Share, ShareMount};
 use crate::plan::templates::Texts;
 use crate::plan::{PhaseName, Plan, desire, make};
 use crate::resource::{
@@ -77,7 +77,7 @@ pub(super) fn bare(key: &Key) -> Observed {
 }
 
 /// An export as `exportfs -s` prints it.
-fn as_told(mut entry: exports::Entry) -> exports::Entry {
+fn as_told(mut entry: exports::ExportEntry) -> exports::ExportEntry {
     entry.options.push("no_subtree_check".to_owned());
     entry
 }
@@ -223,7 +223,7 @@ pub(super) fn share(inventory: &mut Inventory) {
         keeps_mode: false,
         elsewhere: None,
         name: "shared".to_owned(),
-        place: Place { line: 9, column: 3 },
+        place: Position { line: 9, column: 3 },
         server: "n1".into(),
         path: "/srv/my share".into(),
         clients: vec!["192.168.2.0/24".to_owned(), "10.1.0.7".to_owned()],

@@ -1,8 +1,5 @@
 //! Which steps of a phase run at the same time.
 
-use std::iter::FlatMap;
-use std::slice;
-
 use serde::{Deserialize, Serialize};
 
 use super::swarm::SwarmAction::{Drain, Join, Label, Undrain};
@@ -52,16 +49,7 @@ impl Turns {
     }
 
     /// The steps of all turns, in order.
-    pub fn iter(&self) -> <&Self as IntoIterator>::IntoIter {
-        self.into_iter()
-    }
-}
-
-impl<'a> IntoIterator for &'a Turns {
-    type Item = &'a Step;
-    type IntoIter = FlatMap<slice::Iter<'a, Turn>, &'a Vec<Step>, fn(&Turn) -> &Vec<Step>>;
-
-    fn into_iter(self) -> Self::IntoIter {
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Step> + Clone {
         self.0.iter().flat_map(|turn| &turn.steps)
     }
 }

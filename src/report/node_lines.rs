@@ -80,7 +80,7 @@ impl Board {
                 self.set(node, |_| State::failed("connect", &fault.to_string()))
             }
             Event::Planned { plan } => {
-                for step in plan.phases.iter().flat_map(|phase| &phase.steps) {
+                for (_, step) in plan.steps() {
                     if step.node.0 == CONTROLLER && self.node(&step.node).is_none() {
                         self.nodes.push(NodeLine { state: State::Done, ..NodeLine::new(step.node.clone()) });
                     }

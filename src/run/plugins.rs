@@ -13,7 +13,7 @@ use crate::plan::Plan;
 use crate::plan::volumes::{self, VolumeAction};
 use crate::run::Run;
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::stack::kept_plugins::{Seen, missing};
+use crate::stack::kept_plugins::{InstalledPlugins, missing};
 use crate::stack::login::Logins;
 use crate::stack::program;
 
@@ -60,7 +60,11 @@ pub(super) async fn set_up(flow: &mut Workflow<'_>) -> bool {
     flow.agree(DO_THIS, &plan) && flow.execute(&plan).await && plan.problems.is_empty()
 }
 
-async fn look(run: &Run<'_>, session: &HostSession, architecture: String) -> Result<Seen, String> {
+async fn look(
+    run: &Run<'_>,
+    session: &HostSession,
+    architecture: String,
+) -> Result<InstalledPlugins, String> {
     let images = Manager::new(session).api().get("list the plugins", "/plugins").await;
     let images = images.map_err(|error| error.to_string())?;
     let is_program = |kind: &PluginKind| matches!(kind, PluginKind::Program { .. });
@@ -73,13 +77,13 @@ async fn look(run: &Run<'_>, session: &HostSession, architecture: String) -> Res
             printed.map_err(|fault| fault.to_string())?
         }
     };
-    Ok(Seen { architecture, images, programs: String::from_utf8_lossy(&printed).into_owned() })
+    Ok(InstalledPlugins { architecture, images, programs: String::from_utf8_lossy(&printed).into_owned() })
 }
 
 fn compare(
     run: &Run<'_>,
     node: &NodeName,
-    seen: &Seen,
+    seen: &InstalledPlugins,
     changes: &mut Vec<(NodeName, VolumeAction)>,
     plan: &mut Plan,
 ) {

@@ -12,7 +12,7 @@ use super::plan::{ServiceChange, advice};
 use super::plugins::{Plugin, missing};
 use super::published::ports;
 use super::tasks::{hint, inventory_name, is_down, is_global};
-use super::trial::{Fault, Volume, volumes};
+use super::trial::{Volume, VolumeTrouble, volumes};
 use crate::cluster::Finding;
 use crate::inventory::model::NodeName;
 use crate::inventory::nfs_options::address;
@@ -22,7 +22,7 @@ use crate::words::list;
 
 /// What was found on a node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Seen {
+pub struct HostAnswer {
     /// Paths that do not exist.
     pub missing: BTreeSet<PathBuf>,
     /// Whether its kernel lacks IP_VS, which distributes requests to the tasks.
@@ -32,7 +32,7 @@ pub struct Seen {
     /// The volume plugins that are programs beside its engine. None if that is not known.
     pub plugins: Option<BTreeSet<String>>,
     /// What is wrong with NFS volumes.
-    pub volumes: BTreeSet<(Volume, Fault)>,
+    pub volumes: BTreeSet<(Volume, VolumeTrouble)>,
 }
 
 /// What to look for on a node. It is always checked for IP_VS and for ports and plugins.
@@ -75,7 +75,7 @@ pub fn questions(work: &[ServiceChange], nodes: &[Value]) -> BTreeMap<NodeName, 
 pub fn findings(
     work: &[ServiceChange],
     nodes: &[Value],
-    seen: &BTreeMap<NodeName, Seen>,
+    seen: &BTreeMap<NodeName, HostAnswer>,
 ) -> (Vec<Finding>, Vec<Finding>) {
     let (mut errors, mut warnings) = (unknown_plugins(work, nodes, seen), Vec::new());
     for work in work {
@@ -98,7 +98,7 @@ pub fn findings(
             let of = if without.len() == all.len() { &mut errors } else { &mut warnings };
             of.push(advice(message, help));
         }
-        let mut faulty: BTreeMap<&(Volume, Fault), Vec<&NodeName>> = BTreeMap::new();
+        let mut faulty: BTreeMap<&(Volume, VolumeTrouble), Vec<&NodeName>> = BTreeMap::new();
         for name in &all {
             for fault in seen[name].volumes.iter().filter(|(volume, _)| volumes(&work.spec).contains(volume))
             {
@@ -107,7 +107,7 @@ pub fn findings(
         }
         for ((volume, fault), on) in faulty {
             let (message, help) = about_volume(service, volume, fault, &list(&on));
-            let fails = on.len() == all.len() && *fault != Fault::Other;
+            let fails = on.len() == all.len() && *fault != VolumeTrouble::Other;
             (if fails { &mut errors } else { &mut warnings }).push(advice(message, help));
         }
         let without: Vec<_> = all.iter().filter(|name| seen[*name].lacks_ip_vs).collect();
@@ -119,7 +119,11 @@ pub fn findings(
     (errors, warnings)
 }
 
-fn unknown_plugins(work: &[ServiceChange], nodes: &[Value], seen: &BTreeMap<NodeName, Seen>) -> Vec<Finding> {
+fn unknown_plugins(
+    work: &[ServiceChange],
+    nodes: &[Value],
+    seen: &BTreeMap<NodeName, HostAnswer>,
+) -> Vec<Finding> {
     let programs = missing(work, nodes).into_iter().filter(|(plugin, _)| !Plugin::is_managed(plugin));
     let unknown = |(plugin, on): (String, BTreeSet<NodeName>)| {
         let lacks = |name: &&NodeName| {
@@ -133,7 +137,7 @@ fn unknown_plugins(work: &[ServiceChange], nodes: &[Value], seen: &BTreeMap<Node
 }
 
 /// The published ports that programs of the nodes have, each with whether that prevents the deploy.
-fn taken_ports(spec: &Value, nodes: &[Value], seen: &BTreeMap<NodeName, Seen>) -> Vec<(bool, Finding)> {
+fn taken_ports(spec: &Value, nodes: &[Value], seen: &BTreeMap<NodeName, HostAnswer>) -> Vec<(bool, Finding)> {
     let service = spec["Name"].as_str().unwrap_or_default();
     let mut findings = Vec::new();
     for port in ports(spec) {
@@ -171,21 +175,21 @@ fn publishers(spec: &Value, nodes: &[Value]) -> Vec<NodeName> {
     names(if publishes_on_all_nodes(spec) { &Value::Null } else { spec }, nodes)
 }
 
-fn about_volume(service: &str, volume: &Volume, fault: &Fault, nodes: &str) -> (String, String) {
+fn about_volume(service: &str, volume: &Volume, fault: &VolumeTrouble, nodes: &str) -> (String, String) {
     let Volume { name, device, options, .. } = volume;
     let server = address(options).unwrap_or_default();
     match fault {
-        Fault::NoDirectory => (
+        VolumeTrouble::NoDirectory => (
             format!("{service}: the server {server} has no directory `{device}`"),
             "create it there, or correct the path".to_owned(),
         ),
-        Fault::Mount(reason) => (
+        VolumeTrouble::Mount(reason) => (
             format!("{service}: {nodes} cannot mount `{device}` of {server}: {reason}"),
             hint(reason)
                 .unwrap_or("check the server with `skep audit`, and that its exports name these nodes")
                 .to_owned(),
         ),
-        Fault::Other => (
+        VolumeTrouble::Other => (
             format!("{service}: {nodes} would keep the old options of the volume `{name}`"),
             "after the deploy, run `skep stack recreate-volumes STACK`; or write `share: NAME`".to_owned(),
         ),
@@ -239,11 +243,13 @@ mod tests {
         let workers = work(spec("node.role == worker"));
         let asked = questions(&workers, &nodes);
         assert_eq!(asked.keys().map(|name| name.0.as_str()).collect::<Vec<_>>(), ["n2", "n3"]);
-        let missing = Seen { missing: asked[&NodeName::from("n2")].paths.clone(), ..Seen::default() };
-        let seen = |n3: &Seen| BTreeMap::from([("n2".into(), missing.clone()), ("n3".into(), n3.clone())]);
+        let missing =
+            HostAnswer { missing: asked[&NodeName::from("n2")].paths.clone(), ..HostAnswer::default() };
+        let seen =
+            |n3: &HostAnswer| BTreeMap::from([("n2".into(), missing.clone()), ("n3".into(), n3.clone())]);
         let (errors, warnings) = findings(&workers, &nodes, &seen(&missing));
         assert!(errors[0].message.contains("no /srv/x on n2 and n3") && warnings.is_empty(), "{errors:?}");
-        let (errors, warnings) = findings(&workers, &nodes, &seen(&Seen::default()));
+        let (errors, warnings) = findings(&workers, &nodes, &seen(&HostAnswer::default()));
         assert!(warnings[0].message.contains("no /srv/x on n2,") && errors.is_empty(), "{warnings:?}");
     }
 
@@ -256,7 +262,7 @@ mod tests {
             )
         };
         assert!(questions(&port("host"), &nodes).is_empty());
-        let seen = BTreeMap::from([("n1".into(), Seen { lacks_ip_vs: true, ..Seen::default() })]);
+        let seen = BTreeMap::from([("n1".into(), HostAnswer { lacks_ip_vs: true, ..HostAnswer::default() })]);
         assert!(findings(&port("ingress"), &nodes, &seen).1[0].message.contains("lacks IP_VS"));
     }
 }

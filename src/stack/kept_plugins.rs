@@ -9,7 +9,7 @@ use crate::plan::volumes::VolumeAction;
 
 /// What a node has.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Seen {
+pub struct InstalledPlugins {
     /// Its architecture, by dpkg's name for it.
     pub architecture: String,
     /// The plugins that its engine runs, as the engine lists them.
@@ -22,7 +22,7 @@ pub struct Seen {
 ///
 /// # Errors
 /// Fails with the architecture if the plugin has no program for it.
-pub fn missing(plugin: &Plugin, seen: &Seen) -> Result<Option<VolumeAction>, String> {
+pub fn missing(plugin: &Plugin, seen: &InstalledPlugins) -> Result<Option<VolumeAction>, String> {
     let name = plugin.name.clone();
     match &plugin.kind {
         PluginKind::Image { image, settings } => {
@@ -86,7 +86,10 @@ mod tests {
             let settings = json!({"Env": [debug], "Mounts": [{"Name": "keys", "Source": "/root/.ssh"}]});
             json!([{"Name": "fs:latest", "PluginReference": reference, "Enabled": enabled, "Settings": settings}])
         };
-        let update = |images: Value| match missing(&plugin, &Seen { images, ..Seen::default() }) {
+        let update = |images: Value| match missing(
+            &plugin,
+            &InstalledPlugins { images, ..InstalledPlugins::default() },
+        ) {
             Ok(Some(VolumeAction::Plugin { update, .. })) => Some(update),
             other => {
                 assert_eq!(other, Ok(None));
@@ -107,7 +110,10 @@ mod tests {
         let plugin =
             Plugin { name: "fs".into(), kind: PluginKind::Program { downloads, arguments: Vec::new() } };
         let on = |architecture: &str| {
-            missing(&plugin, &Seen { architecture: architecture.into(), ..Seen::default() })
+            missing(
+                &plugin,
+                &InstalledPlugins { architecture: architecture.into(), ..InstalledPlugins::default() },
+            )
         };
         assert_eq!(on("amd64"), Err("amd64".to_owned()));
         assert!(matches!(on("arm64"), Ok(Some(VolumeAction::Program { update: false, .. }))));

@@ -5,8 +5,6 @@ use std::path::{Path, PathBuf};
 use crate::inventory::yaml::joined;
 use crate::inventory::{Diagnostic, Location};
 
-/// The former name of [`Diagnostic`].
-pub use crate::inventory::Diagnostic as Problem;
 use crate::words::list;
 
 /// How many messages are shown, and how many places of one message.

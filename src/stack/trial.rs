@@ -27,7 +27,7 @@ pub struct Volume {
 
 /// What is wrong with a volume on a node.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Fault {
+pub enum VolumeTrouble {
     /// The server has no such directory.
     NoDirectory,
     /// The node cannot mount it, for this reason.
@@ -80,7 +80,7 @@ pub fn script(volumes: &BTreeSet<Volume>) -> String {
 }
 
 /// Reads what the script printed.
-pub fn faults(volumes: &BTreeSet<Volume>, printed: &str) -> BTreeSet<(Volume, Fault)> {
+pub fn faults(volumes: &BTreeSet<Volume>, printed: &str) -> BTreeSet<(Volume, VolumeTrouble)> {
     let mut faults = BTreeSet::new();
     for line in printed.lines() {
         let mut parts = line.splitn(4, '\t');
@@ -90,18 +90,19 @@ pub fn faults(volumes: &BTreeSet<Volume>, printed: &str) -> BTreeSet<(Volume, Fa
             continue;
         };
         if serde_json::from_str(was).is_ok_and(|was| !is_same(volume, &was)) {
-            faults.insert((volume.clone(), Fault::Other));
+            faults.insert((volume.clone(), VolumeTrouble::Other));
         }
         match code {
             "0" => {}
             "124" | "137" => {
                 let reason = "the server did not answer within 15 seconds".to_owned();
-                faults.insert((volume.clone(), Fault::Mount(reason)));
+                faults.insert((volume.clone(), VolumeTrouble::Mount(reason)));
             }
             _ => {
                 let is_missing =
                     ["No such file or directory", "does not exist"].iter().any(|words| said.contains(words));
-                let fault = if is_missing { Fault::NoDirectory } else { Fault::Mount(reason(said)) };
+                let fault =
+                    if is_missing { VolumeTrouble::NoDirectory } else { VolumeTrouble::Mount(reason(said)) };
                 faults.insert((volume.clone(), fault));
             }
         }
@@ -151,13 +152,13 @@ mod tests {
             let faults = faults(&volumes, line);
             faults.into_iter().map(|(of, fault)| (of == only, fault)).collect::<Vec<_>>()
         };
-        let mount = |reason: &str| vec![(true, Fault::Mount(reason.to_owned()))];
+        let mount = |reason: &str| vec![(true, VolumeTrouble::Mount(reason.to_owned()))];
         assert_eq!(fault("0\t0\t\t\n"), []);
         assert_eq!(fault("0\t0\t{\"device\":\":/x\",\"o\":\"rw,addr=10.0.0.1\",\"type\":\"nfs\"}\t"), []);
-        assert_eq!(fault("0\t0\tnull\t"), [(true, Fault::Other)]);
+        assert_eq!(fault("0\t0\tnull\t"), [(true, VolumeTrouble::Other)]);
         assert_eq!(fault("0\t124\t\t"), mount("the server did not answer within 15 seconds"));
         let missing = "mount: /run/skep-volume-trial: special device :/x does not exist.";
-        assert_eq!(fault(&format!("0\t32\t\t{missing}")), [(true, Fault::NoDirectory)]);
+        assert_eq!(fault(&format!("0\t32\t\t{missing}")), [(true, VolumeTrouble::NoDirectory)]);
         for (said, reason) in [
             (
                 "mount: /run/skep-volume-trial: mount(2) system call failed: Connection refused.",

@@ -270,5 +270,3 @@ fn restore(change: &Change, host: &Host) {
     }
     let _ = host.run("exportfs", &["-ra"]);
 }
-
-pub use self::ExportEntry as Entry;

@@ -280,7 +280,5 @@ pub fn in_source(source: &Path, name: &str) -> PathBuf {
     source.join(if name == WHOLE { ONLY } else { name })
 }
 
-pub use self::TreeItem as Entry;
-
 #[cfg(test)]
 mod tests;

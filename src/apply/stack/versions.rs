@@ -17,12 +17,12 @@ use serde_json::{Value, json};
 
 use super::Manager;
 use crate::engine::Error;
+use crate::inventory::Diagnostic;
 use crate::resource::TextChange;
 use crate::stack::content;
 use crate::stack::convert::{FileObject, Stack};
 use crate::stack::load::Project;
 use crate::stack::plan::{Observed, Version, Versions, of_stack};
-use crate::stack::source::Problem;
 use crate::stack::tasks::text;
 
 /// The label of later versions. Its value is the name of the first version.
@@ -76,7 +76,7 @@ pub async fn versions(
     project: &Project,
     stack: &Stack,
     observed: &Observed,
-) -> Result<(Versions, Contents), Vec<Problem>> {
+) -> Result<(Versions, Contents), Vec<Diagnostic>> {
     let (mut versions, mut contents, mut problems) = (Versions::new(), Contents::default(), Vec::new());
     let configs = stack.configs.iter().map(|object| (ObjectKind::CONFIG, object, &observed.configs));
     let secrets = stack.secrets.iter().map(|object| (ObjectKind::SECRET, object, &observed.secrets));
@@ -91,7 +91,7 @@ pub async fn versions(
                 of_stack(there, &stack.name).filter(|one| is_version(one, &object.name)).collect();
             let holding = manager.holding(kind, &known, object, &bytes).await;
             if let Some(there) =
-                holding.map_err(|error| Problem::error(&object.place, error.to_string(), ""))?
+                holding.map_err(|error| Diagnostic::error(&object.place, error.to_string(), ""))?
             {
                 return Ok(version(there));
             }
@@ -108,11 +108,11 @@ pub async fn versions(
     if problems.is_empty() { Ok((versions, contents)) } else { Err(problems) }
 }
 
-fn missing(section: &str, object: &FileObject) -> Problem {
+fn missing(section: &str, object: &FileObject) -> Diagnostic {
     let what = section.trim_end_matches('s');
     let message = format!("`{}` is external, and the swarm has no {what} of that name", object.name);
     let help = format!("make it on a manager: `docker {what} create {} FILE`", object.name);
-    Problem::error(&object.place, message, help)
+    Diagnostic::error(&object.place, message, help)
 }
 
 fn version(there: &Value) -> Version {

@@ -499,7 +499,7 @@ fn share(server: &str, on: &[&str], options: &[&str]) -> Share {
         keeps_mode: false,
         elsewhere: None,
         name: "shared".to_owned(),
-        place: crate::inventory::model::Place { line: 1, column: 1 },
+        place: crate::inventory::model::Position { line: 1, column: 1 },
         server: server.into(),
         path: "/srv/shared".into(),
         clients: vec!["192.168.2.0/24".to_owned()],

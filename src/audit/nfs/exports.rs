@@ -3,7 +3,7 @@
 use crate::audit::open_steps::{NO_STEP, open_step};
 use crate::audit::{Check, CheckInput, Family, Finding, InspectedHost};
 use crate::inventory::sharing;
-use crate::resource::exports::{self, Entry, FILE, Observed, served};
+use crate::resource::exports::{self, ExportEntry, FILE, Observed, served};
 use crate::resource::{Change, Key};
 use crate::rules::{SKEP_UP, or_ok};
 
@@ -24,7 +24,7 @@ pub(in crate::audit) const EXPORTS: Check = Check {
 };
 
 fn judge(case: &CheckInput<'_>, subject: &InspectedHost<'_>) -> Vec<Finding> {
-    let entries: Vec<Entry> = subject.serves().flat_map(sharing::entries).collect();
+    let entries: Vec<ExportEntry> = subject.serves().flat_map(sharing::entries).collect();
     if entries.is_empty() {
         return Vec::new();
     }
@@ -62,12 +62,13 @@ fn judge(case: &CheckInput<'_>, subject: &InspectedHost<'_>) -> Vec<Finding> {
 /// Judges an export of a share's directory that no plan removes, because skep's own file does not have it.
 fn extra(
     subject: &InspectedHost<'_>,
-    entries: &[Entry],
+    entries: &[ExportEntry],
     observed: &Observed,
-    served: &Entry,
+    served: &ExportEntry,
 ) -> Option<Finding> {
     let (path, client) = (served.path.display(), &served.client);
-    let is_same = |entry: &Entry| entry.path == served.path && served::same_client(&entry.client, client);
+    let is_same =
+        |entry: &ExportEntry| entry.path == served.path && served::same_client(&entry.client, client);
     let own = observed.text.as_deref()?;
     if entries.iter().any(is_same) || exports::parse(own).entries.iter().any(|(_, entry)| is_same(entry)) {
         return None;

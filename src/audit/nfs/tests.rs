@@ -30,7 +30,7 @@ use crate::facts::inspection::nfs::rpc::Answer;
 use crate::facts::{Engine, Support, SwarmState};
 use crate::host::Fault;
 use crate::host::mounts::{Row, rows};
-use crate::inventory::model::{Owner, Place as Line};
+use crate::inventory::model::{Owner, Position};
 use crate::resource::exports::{FILE, Located, parse};
 use crate::resource::{Key, Observed, exports as resource, mount};
 use crate::resource::{dropin, unit};
@@ -52,7 +52,7 @@ fn share(options: &str) -> Share {
         keeps_mode: false,
         elsewhere: None,
         name: "shared".to_owned(),
-        place: Line { line: 12, column: 3 },
+        place: Position { line: 12, column: 3 },
         server: "n1".into(),
         path: SHARED.into(),
         clients: vec!["192.168.2.0/24".to_owned()],

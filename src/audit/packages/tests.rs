@@ -1,10 +1,10 @@
 use super::super::world::{Audited, single};
 use super::*;
 use crate::host::Fault;
-use crate::inventory::model::{Owner, Place, Share};
+use crate::inventory::model::{Owner, Position, Share};
 use crate::resource::Observed;
 use crate::resource::packages::Observed as Packages;
-use crate::resource::repository::sources::{Entry, Source};
+use crate::resource::repository::sources::{Source, SourceEntry};
 
 fn key() -> Key {
     Key::Packages(distribution::asked().into())
@@ -76,7 +76,7 @@ fn holds() {
             keeps_mode: false,
             elsewhere: None,
             name: "shared".to_owned(),
-            place: Place { line: 1, column: 1 },
+            place: Position { line: 1, column: 1 },
             server: "n1".into(),
             path: "/srv".into(),
             clients: vec!["192.168.2.0/24".to_owned()],
@@ -93,7 +93,7 @@ fn from(sources: &[(&str, &str, &str)]) -> Audited {
     single().inspection("n1", |inspection| {
         let source = |(file, uri, signed_by): &(&str, &str, &str)| Source {
             file: (*file).to_owned(),
-            entry: Entry {
+            entry: SourceEntry {
                 uri: (*uri).to_owned(),
                 suite: "bookworm".to_owned(),
                 signed_by: (*signed_by).to_owned(),

@@ -3,6 +3,7 @@
 use clap::{Args, ValueEnum};
 use serde_json::json;
 
+use crate::inventory::Diagnostic;
 use crate::inventory::{Inventory, Severity};
 use crate::run::exit;
 use crate::run::failure::Failure;
@@ -13,7 +14,6 @@ use crate::run::stack::project::{converted, request, told};
 use crate::stack::config::config;
 use crate::stack::convert::convert;
 use crate::stack::load::load;
-use crate::stack::source::Problem;
 use crate::words::count;
 
 #[derive(Debug, Args)]
@@ -53,7 +53,7 @@ pub(super) fn print(common: &Common, arguments: &Config) -> Result<u8, Failure> 
     let project = load(&request(files.inventory(common)?.as_ref(), files.stack.as_deref(), &files.sources)?);
     told(&project, &project.problems.iter().collect::<Vec<_>>(), &printer)?;
     let (_, problems) = convert(&project, &project.name);
-    let is_mistake = |problem: &&Problem| problem.severity == Severity::Error && !problem.of_swarm;
+    let is_mistake = |problem: &&Diagnostic| problem.severity == Severity::Error && !problem.of_swarm;
     told(&project, &problems.iter().filter(is_mistake).collect::<Vec<_>>(), &printer)?;
     let config = config(&project);
     printer.result(&match arguments.format {

@@ -4,7 +4,7 @@ use super::*;
 
 fn node(name: &str, address: &str) -> NewNode {
     let role = Some(Role::Worker);
-    NewNode { name: name.into(), address: address.into(), role, user: None, port: None }
+    NewNode { name: name.into(), at: HostArg { user: None, host: address.into(), port: None }, role }
 }
 
 fn add(text: &str, node: &NewNode) -> Result<String, EditError> {
@@ -117,13 +117,7 @@ fn anchors_aliases_and_merges_are_left_alone() {
 
 #[test]
 fn all_fields_are_written() {
-    let node = NewNode {
-        name: "n4".into(),
-        address: "fd00::4".into(),
-        role: None,
-        user: Some("pi".into()),
-        port: Some(2222),
-    };
+    let node = NewNode { name: "n4".into(), at: "pi@[fd00::4]:2222".parse().unwrap(), role: None };
     let old = format!("defaults: {{role: worker}}\nnodes:\n  {N1}\n");
     let new = add(&old, &node).expect("added");
     assert!(new.ends_with("  n4: {address: \"fd00::4\", user: pi, port: 2222}\n"), "{new}");
@@ -134,7 +128,7 @@ fn taken_names_and_addresses_are_refused() {
     let old = format!("nodes:\n  {N1}\n");
     assert!(matches!(add(&old, &node("n1", "10.0.0.4")), Err(EditError::NameTaken(_))));
     assert!(matches!(add(&old, &node("n4", "10.0.0.1")), Err(EditError::AddressTaken { .. })));
-    let other_port = NewNode { port: Some(2222), ..node("n4", "10.0.0.1") };
+    let other_port = NewNode { at: "10.0.0.1:2222".parse().unwrap(), ..node("n4", "10.0.0.1") };
     assert!(add(&old, &other_port).is_ok());
 }
 

@@ -7,14 +7,14 @@ use crate::cluster::Finding;
 use crate::facts::inspection::nfs::ETAB;
 use crate::inventory::sharing;
 use crate::resource::exports::options::{self, Effective};
-use crate::resource::exports::{self, Entry, served::same_client};
+use crate::resource::exports::{self, ExportEntry, served::same_client};
 use crate::rules::InspectedHost;
 
 /// One export, and its sources.
 #[derive(Debug, Clone)]
 pub(super) struct Export {
     /// What is exported to whom.
-    pub(super) entry: Entry,
+    pub(super) entry: ExportEntry,
     /// The effect of its options.
     pub(super) options: Effective,
     /// Its sources: `cluster.yml:12, share shared`, `/etc/exports:3`, `/var/lib/nfs/etab:1`.
@@ -24,7 +24,7 @@ pub(super) struct Export {
 }
 
 impl Export {
-    fn new(entry: Entry, source: String, wanted: bool) -> Self {
+    fn new(entry: ExportEntry, source: String, wanted: bool) -> Self {
         let options = options::effective(&entry.options);
         Self { entry, options, sources: vec![source], wanted }
     }

@@ -10,7 +10,7 @@ use crate::fleet::HostSession;
 use crate::inventory::model::Inventory;
 use crate::resource::{Key, Observed, directory};
 use crate::run::Run;
-use crate::stack::hosts::{Question, Seen, findings, questions};
+use crate::stack::hosts::{HostAnswer, Question, findings, questions};
 use crate::stack::plan::{Folder, Planned};
 use crate::stack::volumes::folder;
 use crate::stack::{listeners, plugins, trial};
@@ -34,7 +34,7 @@ pub(crate) async fn check(run: &Run<'_>, planned: &mut Planned, members: &[Value
             plugins.extend(run.inventory.plugins.iter().map(|plugin| plugin.name.clone()));
         }
         if detach {
-            seen.volumes.retain(|(_, fault)| !matches!(fault, trial::Fault::Mount(_)));
+            seen.volumes.retain(|(_, fault)| !matches!(fault, trial::VolumeTrouble::Mount(_)));
         }
     }
     planned.shown.folders.sort();
@@ -45,7 +45,7 @@ pub(crate) async fn check(run: &Run<'_>, planned: &mut Planned, members: &[Value
 }
 
 /// Looks for the paths on a node, and tries the volumes.
-async fn look(session: &HostSession, question: Question) -> Option<Seen> {
+async fn look(session: &HostSession, question: Question) -> Option<HostAnswer> {
     let Question { paths, volumes } = question;
     let survey = session.survey(paths.into_iter().map(Key::Directory).collect());
     let script = [listeners::SCRIPT, plugins::SCRIPT].join("\n");
@@ -68,14 +68,15 @@ async fn look(session: &HostSession, question: Question) -> Option<Seen> {
     let support = survey.facts.kernel.options.get("IP_VS").copied();
     let lacks_ip_vs = matches!(support, Some(Support::Missing | Support::ModuleMissing));
     let plugins = printed.as_deref().map(plugins::programs);
-    Some(Seen { missing, lacks_ip_vs, listeners, plugins, volumes })
+    Some(HostAnswer { missing, lacks_ip_vs, listeners, plugins, volumes })
 }
 
 /// The missing directories that are folders of shares. skep creates them, so they are no longer faults.
-fn take_folders(inventory: &Inventory, seen: &mut Seen) -> Vec<Folder> {
+fn take_folders(inventory: &Inventory, seen: &mut HostAnswer) -> Vec<Folder> {
     let mut folders = Vec::new();
     seen.volumes.retain(|(volume, fault)| {
-        let missing = (*fault == trial::Fault::NoDirectory).then(|| folder(volume, inventory)).flatten();
+        let missing =
+            (*fault == trial::VolumeTrouble::NoDirectory).then(|| folder(volume, inventory)).flatten();
         let stays = missing.is_none();
         folders.extend(missing);
         stays

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use crate::inventory::Diagnostic;
 use crate::inventory::{Inventory, Severity};
 use crate::report::Printer;
 use crate::run::exit;
@@ -13,7 +14,6 @@ use crate::run::stack::options::Sources;
 use crate::stack::convert::{Stack, convert};
 use crate::stack::load::{Project, Request, load};
 use crate::stack::placed::bind_placed;
-use crate::stack::source::Problem;
 use crate::stack::volumes;
 
 /// The files that skep looks for if the user names none. `docker compose` does the same.
@@ -78,7 +78,7 @@ pub(crate) fn converted(request: &Request, inventory: Option<&Inventory>) -> (Pr
 }
 
 /// Prints warnings, and ends with the errors if there are any.
-pub(crate) fn told(project: &Project, problems: &[&Problem], printer: &Printer) -> Result<(), Failure> {
+pub(crate) fn told(project: &Project, problems: &[&Diagnostic], printer: &Printer) -> Result<(), Failure> {
     let colour = printer.stderr().colour;
     let of = |severity| {
         project

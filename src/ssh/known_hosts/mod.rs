@@ -17,7 +17,7 @@ use thiserror::Error;
 
 pub(crate) use pattern::glob_matches;
 use pattern::recorded_name;
-pub(crate) use records::{HostRecords, HostRecords as Records, KnownLine, Verdict};
+pub(crate) use records::{HostRecords, KnownLine, Verdict};
 
 /// A known_hosts file that could not be read or written.
 #[derive(Debug, Error)]

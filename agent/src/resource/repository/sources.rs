@@ -205,8 +205,6 @@ fn fields(stanza: &str) -> Vec<Field<'_>> {
     fields
 }
 
-pub use self::SourceEntry as Entry;
-
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

@@ -3,7 +3,7 @@ use crate::audit::Protocol::{Tcp as T, Udp as U};
 use crate::audit::TryResult::{Blocked, Open, Untried};
 use crate::cluster::world::{World, ip};
 use crate::facts::port_holders::Program;
-use crate::inventory::model::{Owner, Place, Share, ShareMount};
+use crate::inventory::model::{Owner, Position, Share, ShareMount};
 use crate::wire::reach::Datagram;
 
 fn inventory() -> Inventory {
@@ -267,7 +267,7 @@ fn nfs_is_tried_from_clients_to_servers_where_they_mount_from() {
         keeps_mode: false,
         elsewhere: None,
         name: "data".into(),
-        place: Place { line: 1, column: 1 },
+        place: Position { line: 1, column: 1 },
         server: "n3".into(),
         path: "/srv/data".into(),
         clients: vec!["192.168.2.0/24".into()],
