@@ -9,8 +9,7 @@ for name in cryptsetup debug gpt-auto hibernate-resume integritysetup rc-local r
     ln -sf /dev/null "systemd/system-generators/systemd-$name-generator"
 done
 for unit in apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub_all.timer fstrim.timer \
-    e2scrub_reap.service nfs-blkmap.service modprobe@.service systemd-binfmt.service systemd-pstore.service \
-    dev-hugepages.mount sys-kernel-debug.mount sys-kernel-tracing.mount sys-kernel-config.mount; do
+    e2scrub_reap.service nfs-blkmap.service modprobe@.service systemd-binfmt.service systemd-pstore.service; do
     ln -sf /dev/null "systemd/system/$unit"
 done
 cat >systemd/system/systemd-udev-trigger.service.d/lab.conf <<'END'
