@@ -128,13 +128,13 @@ fn ctrl_c_at_a_question_ends_the_run() {
 
 #[test]
 fn each_line_answers_one_question() {
-    let Some((_server, folder)) = three_hosts() else { return };
+    let Some((server, folder)) = three_hosts() else { return };
     let mut command = Command::new("timeout");
     command.args(skep(&folder, &[]).get_args().filter(|word| *word != "--accept-new-host-keys"));
     command.current_dir(folder.path()).env("HOME", folder.path()).env_remove("SSH_AUTH_SOCK");
-    // Without the key, skep has no other question.
+    // With a key that needs no passphrase, skep has no other question.
     let inventory = std::fs::read_to_string(folder.path().join("three.yml")).unwrap();
-    sshd::generate_key(folder.path(), "other", "ed25519", "");
+    server.authorize(&sshd::generate_key(folder.path(), "other", "ed25519", ""));
     std::fs::write(folder.path().join("three.yml"), inventory.replace("locked", "other")).unwrap();
     let seen = on_terminal(command, &[("[y/N]", "y"), ("[y/N]", "what"), ("y or n", "YES"), ("[y/N]", "y")]);
     let known = std::fs::read_to_string(folder.path().join("known_hosts")).unwrap();
