@@ -8,6 +8,7 @@ mod deb;
 mod dist;
 mod failure;
 mod fuzz;
+mod image;
 mod policy;
 mod python;
 mod release;

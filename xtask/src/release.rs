@@ -1,4 +1,4 @@
-//! Makes the files of a release: an archive and a `.deb` package for each architecture, the bill of materials and the
+//! Makes the files of a release: an archive, a `.deb` package and a container image for each architecture, the bill of materials and the
 //! checksums. The same sources give the same files.
 
 use std::env;
@@ -11,7 +11,7 @@ use crate::build::{Profile, output, repository, run};
 use crate::deb;
 use crate::dist::{copy, human};
 use crate::failure::{Failure, Result};
-use crate::sbom;
+use crate::{image, sbom};
 
 /// The version of skep that is built.
 pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -31,6 +31,7 @@ pub(crate) fn publish(dist: &Path, host: &Arch) -> Result<()> {
         let binary = dist.join(format!("skep-{}", arch.name));
         published.push(archive(dist, arch, &binary, &written, &date)?);
         published.push(deb::package(dist, arch, &binary, &written, &date)?);
+        published.push(image::archive(dist, arch, &binary, &date)?);
     }
     published.push(sbom::write(dist)?);
     let sums = checksums(dist, &published)?;
@@ -69,14 +70,24 @@ fn archive(dist: &Path, arch: &Arch, binary: &Path, written: &Written, date: &st
         copy_tree(path, &folder)?;
     }
     let archive = dist.join(format!("{name}.tar.gz"));
-    let mut tar = Command::new("tar");
-    tar.args(["--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mode=u+rw,go+r-w,a+X"]);
-    let gzip = format!("gzip -{}n", Profile::asked().packing());
-    tar.arg(format!("--mtime=@{date}")).arg("--use-compress-program").arg(gzip);
-    tar.arg("--create").arg("--file").arg(&archive).arg("--directory").arg(dist).arg(&name);
-    run(&mut tar, "tar")?;
+    pack(&archive, dist, &[&name], date)?;
     fs::remove_dir_all(&folder).map_err(Failure::io(folder.display()))?;
     Ok(archive)
+}
+
+/// Writes a compressed archive with these files of a folder.
+pub(crate) fn pack(archive: &Path, folder: &Path, names: &[&str], date: &str) -> Result<()> {
+    let mut tar = tar(date, 0);
+    tar.arg("--use-compress-program").arg(format!("gzip -{}n", Profile::asked().packing()));
+    run(tar.arg("--create").arg("--file").arg(archive).arg("--directory").arg(folder).args(names), "tar")
+}
+
+/// tar, with the options that make the same files give the same bytes.
+pub(crate) fn tar(date: &str, owner: u32) -> Command {
+    let mut tar = Command::new("tar");
+    tar.args(["--sort=name", "--numeric-owner", "--mode=u+rw,go+r-w,a+X"]);
+    tar.args([format!("--owner={owner}"), format!("--group={owner}"), format!("--mtime=@{date}")]);
+    tar
 }
 
 /// `SHA256SUMS` over `files`, for `sha256sum -c` beside them.
