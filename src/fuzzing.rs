@@ -24,7 +24,7 @@ use crate::wire::{Reply, Request, frame, parse_hello};
 pub type Target = fn(&[u8]);
 
 /// The targets by name.
-pub const TARGETS: [(&str, Target); 7] = [
+pub const TARGETS: [(&str, Target); 8] = [
     ("compose", compose),
     ("exports", exports),
     ("frame", frame),
@@ -32,6 +32,7 @@ pub const TARGETS: [(&str, Target); 7] = [
     ("inventory", inventory),
     ("known_hosts", known_hosts),
     ("os_release", os_release),
+    ("webhook", webhook),
 ];
 
 /// An ed25519 public key that no host has.
@@ -51,6 +52,26 @@ pub fn compose(bytes: &[u8]) {
             assert_eq!(again, Difference::default());
         }
     }
+}
+
+/// Headers, an empty line and a body. Without the secret no request is accepted, and hints are plain text.
+pub fn webhook(bytes: &[u8]) {
+    use crate::serve::signature::{Proof, Secrets};
+    let text = String::from_utf8_lossy(bytes);
+    let (head, body) = text.split_once("\n\n").unwrap_or(("", &text));
+    let header = |line: &str| {
+        line.split_once(": ").and_then(|(name, value)| name.parse().ok().zip(value.parse().ok()))
+    };
+    let headers = head.lines().take(100).filter_map(header).collect::<Vec<(hyper::header::HeaderName, _)>>();
+    let (headers, body) = (headers.into_iter().collect(), body.as_bytes());
+    let Ok(secrets) = Secrets::read(&crate::resource::file::sha256(bytes)) else {
+        unreachable!("a sum is long")
+    };
+    assert!(secrets.check(&Proof { headers: &headers, body, payload: body, in_url: head }, 0).is_err());
+    for hint in crate::serve::senders::read(&headers, body).unwrap_or_default() {
+        assert!(!hint.to_string().contains(char::is_control));
+    }
+    crate::inventory::serve::GitAddress::read(head);
 }
 
 /// A first line with a host and its port, then a known_hosts file.

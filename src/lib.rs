@@ -27,6 +27,7 @@ pub mod report;
 pub mod rules;
 mod run;
 pub mod scan;
+mod serve;
 pub mod ssh;
 pub mod stack;
 mod subnets;

@@ -21,6 +21,7 @@ mod recover;
 
 mod restart_engine;
 mod script;
+pub mod serve;
 pub mod stack;
 mod state_files;
 mod stop;
@@ -224,6 +225,7 @@ impl Executor<'_> {
             Action::Change(change) => done.receipt = self.change(node, change).await?,
             Action::Swarm(action) => done.swarm = self.change_swarm(node, action).await?,
             Action::Volumes(action) => self.volumes(node, action).await?,
+            Action::Serve(action) => self.serve(node, action).await?,
             Action::Local(hook) => local::run(hook, self.reporter(node)).await?,
             Action::PowerOff => self.power_off(node).await?,
             Action::Repair(repair) => self.repair(node, repair).await?,

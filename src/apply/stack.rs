@@ -19,10 +19,10 @@ use crate::stack::plan::Observed;
 use crate::stack::tasks::text;
 
 pub use deploy::{Deploy, deploy};
-pub use images::{Resolve, images};
+pub use images::{Resolve, image, images};
 pub use logs::{Line, LogRange, Logs, logs};
 pub use remove::{clean, remove};
-pub use rollback::{restart, rollback};
+pub use rollback::{replace, restart, rollback};
 pub use versions::{Contents, versions};
 pub use wait::Waiting;
 
@@ -40,7 +40,15 @@ pub struct Manager {
 impl Manager {
     /// Reaches the engine through the agent of a host. Connections are opened when they are first needed.
     pub fn new(session: &HostSession) -> Self {
-        let api = || Api::new(session.dialer(SOCKET));
+        Self::through(|| Api::new(session.dialer(SOCKET)))
+    }
+
+    /// Reaches the engine of this computer.
+    pub fn local() -> Self {
+        Self::through(|| Api::new(|| tokio::net::UnixStream::connect(SOCKET)))
+    }
+
+    fn through(api: impl Fn() -> Api) -> Self {
         Self { api: api(), more: (0..RELAYS).map(|_| api()).collect() }
     }
 

@@ -6,7 +6,8 @@ use clap::{Parser, Subcommand};
 use clap_complete::Shell;
 
 use super::{
-    audit, init, inventory, lab, node, plan, runs, scan, ssh, stack, status, swarm, templates, undo, upgrade,
+    audit, init, inventory, lab, node, outdated, plan, runs, scan, serve, ssh, stack, status, swarm,
+    templates, undo, upgrade,
 };
 use crate::run::exit;
 use crate::run::options::{Changing, Common};
@@ -82,6 +83,16 @@ pub(super) enum Command {
     /// Run compose files on the swarm: deploy, compare, list, read logs, roll back
     #[command(subcommand)]
     Stack(stack::Stack),
+    /// Deploy pushes and new images without you; `skep up` starts it on a manager
+    #[command(
+        after_help = "Examples:\n  skep serve status\n  skep serve now\n  skep serve pause web/db   leave one service as it is\n  skep serve webhook        what to enter at GitHub, Gitea or a registry\n  skep serve --forward http://192.168.2.1:9327/hook --secret-file secret   on a public host"
+    )]
+    Serve(serve::Serve),
+    /// List the services whose tag stands for a newer image
+    #[command(
+        after_help = "Examples:\n  skep outdated\n  skep outdated --exit-code   exit 3 if there are any"
+    )]
+    Outdated(outdated::Outdated),
     /// Open a shell or run a command on a node, with the login of the inventory
     #[command(after_help = "Examples:\n  skep ssh n2\n  skep ssh n2 df -h")]
     Ssh(ssh::Ssh),

@@ -10,10 +10,12 @@ mod inventory;
 mod lab;
 mod man;
 mod node;
+mod outdated;
 mod plan;
 mod runs;
 mod scan;
 mod schema;
+mod serve;
 mod ssh;
 mod stack;
 mod status;
@@ -87,6 +89,8 @@ async fn run(arguments: Arguments) -> Result<u8, Failure> {
         Command::Node(command) => node::run(&common, command).await,
         Command::Ssh(command) => ssh::run(&common, &command).await,
         Command::Stack(command) => stack::run(&common, command).await,
+        Command::Serve(command) => serve::run(&common, command).await,
+        Command::Outdated(command) => outdated::run(&common, &command).await,
         Command::Lab(command) => lab::run(&common, command).await,
         Command::Templates(command) => templates::run(&common, &command),
         Command::Schema => schema::run(&common),

@@ -7,6 +7,7 @@ use crate::plan;
 use crate::run::failure::Failure;
 use crate::run::inputs::{WholeInventory, choices};
 use crate::run::options::{Changing, Common};
+use crate::run::serve_setup;
 use crate::run::workflow::Workflow;
 use crate::run::{Run, exit, managers, plugins, stack};
 
@@ -32,6 +33,7 @@ pub(super) async fn run(common: &Common, arguments: Plan) -> Result<u8, Failure>
     flow.show(&plan);
     let plugins = plugins::plan(&flow).await.inspect(|plugins| flow.show(plugins));
     let pending = stacks.plan(&flow.run, &flow.observation).await? || !plan.is_empty() || plugins.is_some();
+    let pending = serve_setup::plan(&flow).await.inspect(|serve| flow.show(serve)).is_some() || pending;
     flow.code = Some(match () {
         () if !plan.refusals.is_empty() => exit::REFUSED,
         () if !flow.observation.unreachable.is_empty() => exit::UNREACHABLE,

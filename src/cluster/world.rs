@@ -52,6 +52,7 @@ impl World {
             boot: model::Boot::default(),
             templates: model::Templates::default(),
             hooks: Vec::new(),
+            serve: None,
             plugins: Vec::new(),
             stacks: Vec::new(),
         };

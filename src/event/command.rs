@@ -74,6 +74,8 @@ pub enum Command {
     StackRestart,
     #[serde(rename = "stack recreate-volumes")]
     StackRecreateVolumes,
+    Outdated,
+    Serve,
     /// A command in the journal of another version of skep.
     #[serde(untagged)]
     Other(String),

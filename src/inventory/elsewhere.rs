@@ -39,7 +39,7 @@ pub(super) fn read(text: &str) -> Option<(OtherServer, PathBuf)> {
 /// The lines `username=`, `password=` and `domain=` of a file with a login, as mount.cifs(8) needs them.
 ///
 /// Plans and journals contain the file's SHA-256. The last line makes each guess at the password from it slow.
-pub(super) fn credentials(text: &str) -> Result<String, String> {
+pub(crate) fn credentials(text: &str) -> Result<String, String> {
     let (mut user, mut password, mut domain) = (None, None, None);
     // Old editors end lines with `\r` alone.
     let text = text.replace("\r\n", "\n").replace('\r', "\n");

@@ -63,6 +63,8 @@ pub struct File {
     /// Your own commands, which run before or after a phase that has something to do.
     #[serde(default)]
     pub hooks: Vec<Hook>,
+    /// Lets a manager deploy each push to a repository, and new images. Default: nothing of skep runs on the nodes.
+    pub serve: Option<Spot<super::serve::ServeKeys>>,
 }
 
 impl File {

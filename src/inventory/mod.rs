@@ -13,6 +13,7 @@ pub mod import;
 pub mod scaffold;
 pub mod schema;
 pub mod secret;
+pub mod serve;
 pub mod show;
 pub mod yaml;
 

@@ -51,6 +51,8 @@ pub struct Inventory {
     pub templates: Templates,
     /// The user's own commands, in the order of the file.
     pub hooks: Vec<Hook>,
+    /// What `skep serve` does, if it runs.
+    pub serve: Option<super::serve::Serve>,
 }
 
 /// A stack of compose files.

@@ -75,6 +75,7 @@ pub fn show(file: &File, surroundings: &Surroundings) -> Yaml {
         boot,
         templates,
         hooks,
+        serve,
     } = &inventory;
     let nodes =
         nodes.iter().zip(file.nodes()).map(|(one, (_, written))| (&one.name.0, node(one, written, file)));
@@ -102,6 +103,7 @@ pub fn show(file: &File, surroundings: &Surroundings) -> Yaml {
         ("boot", boot),
         ("templates", Yaml::of(&templates.folder)),
         ("hooks", Yaml::new(Value::List(hooks.collect()), &(0..0))),
+        ("serve", serve.as_ref().map_or_else(|| Yaml::of(serve), self::serve)),
     ]);
     mark_default(&mut shown, "name", &file.name);
     shown.without_unset(&[])
@@ -130,6 +132,12 @@ fn node(node: &Node, written: &file::NodeKeys, file: &File) -> Yaml {
         pair.comment = Some(Comment::Beside(origin));
     }
     shown.without_unset(NODE)
+}
+
+fn serve(serve: &super::serve::Serve) -> Yaml {
+    let mut shown = Yaml::of(serve);
+    explain(&mut shown, "repository", &[("host_key", "the key at the first `skep up`")]);
+    shown.without_unset(&[("window", "always")])
 }
 
 fn engine(engine: &Engine, written: &file::Engine) -> Yaml {

@@ -89,6 +89,7 @@ pub fn keys(inventory: &Inventory, node: &Node, choices: &Choices) -> Vec<Key> {
     let mut keys = engine::keys(inventory, &texts);
     keys.extend(first_login::key(node));
     keys.extend(clones::keys(choices));
+    keys.push(Key::Unit(super::serve::UNIT.to_owned()));
     for (_, resource) in want(inventory, node, &bare, Part::default(), &texts) {
         let key = resource.key();
         if !keys.contains(&key) {
@@ -194,6 +195,7 @@ fn packages(inventory: &Inventory, node: &Node, traits: &Traits) -> packages::De
         .iter()
         .copied()
         .chain(needed.into_iter().flatten())
+        .chain(super::serve::packages(inventory, &node.name))
         .map(str::to_owned)
         .collect();
     packages::Desired { install, asked: distribution::asked(), ..packages::Desired::default() }

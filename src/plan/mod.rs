@@ -15,6 +15,7 @@ mod in_turn;
 mod make;
 pub mod placed;
 mod reboot;
+pub mod serve;
 pub(crate) mod shares;
 pub mod shutdown;
 pub(crate) mod storage;
@@ -197,6 +198,8 @@ pub enum Action {
     FirstLogin(FirstLogin),
     /// A host that was copied from another host's card gets an identity of its own, such as a machine-id.
     Repair(Repair),
+    /// `skep serve` is installed or removed.
+    Serve(serve::ServeAction),
     /// The host is switched off.
     PowerOff,
 }
@@ -219,7 +222,9 @@ impl Action {
             Self::Swarm(action) => action.impact().0,
             Self::Repair(Repair::Engine { .. }) => Effect::RestartsEngine,
             Self::PowerOff => Effect::SwitchesOff,
-            Self::Volumes(_) | Self::Local(_) | Self::FirstLogin(_) | Self::Repair(_) => Effect::None,
+            Self::Volumes(_) | Self::Serve(_) | Self::Local(_) | Self::FirstLogin(_) | Self::Repair(_) => {
+                Effect::None
+            }
         }
     }
 
@@ -231,6 +236,7 @@ impl Action {
             Self::Repair(Repair::Hostname(change)) => return change.describe(),
             Self::Swarm(action) => action.title(),
             Self::Volumes(action) => action.title(),
+            Self::Serve(action) => action.title(),
             Self::FirstLogin(first) => first.title(),
             Self::Repair(repair) => repair.title(),
             Self::PowerOff => "switch the host off".to_owned(),
@@ -261,6 +267,8 @@ pub enum PhaseName {
     Swarm,
     /// Node labels.
     Labels,
+    /// `skep serve`.
+    Serve,
 }
 
 impl std::fmt::Display for PhaseName {
@@ -275,6 +283,7 @@ impl std::fmt::Display for PhaseName {
             Self::Files => "files",
             Self::Swarm => "swarm",
             Self::Labels => "labels",
+            Self::Serve => "serve",
         })
     }
 }

@@ -92,6 +92,8 @@ impl Action {
         match self {
             Self::Swarm(action) => action.impact().1,
             Self::Volumes(_) | Self::Repair(Repair::Engine { .. }) => Exclusion::Restart,
+            // One node after another, because the first one makes the keys.
+            Self::Serve(_) => Exclusion::Interrupt,
             Self::Local(_) => Exclusion::ControllerHook,
             Self::FirstLogin(_) | Self::Repair(_) | Self::PowerOff => Exclusion::None,
             Self::Change(_) => match self.effect() {

@@ -1,11 +1,12 @@
-//! One HTTP request without a body, from this computer.
+//! One HTTP request from this computer.
 
 use std::error::Error;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use http_body_util::{BodyExt, Empty, Limited};
+use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Bytes;
+use hyper::http::request::Builder;
 use hyper::{Method, Request, Response, Uri, header};
 use hyper_util::rt::TokioIo;
 use secrecy::{ExposeSecret, SecretString};
@@ -40,24 +41,28 @@ pub(super) async fn request(
     accept: &str,
     authorization: Option<&SecretString>,
 ) -> Result<Response<Bytes>, String> {
-    let host = url.host().unwrap_or_default();
-    let mut request = Request::builder()
-        .method(method)
-        .uri(url.path_and_query().map_or("/", |path| path.as_str()))
-        .header(header::HOST, url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}")))
-        .header(header::USER_AGENT, concat!("skep/", env!("CARGO_PKG_VERSION")))
-        .header(header::ACCEPT, accept);
+    let mut request = Request::builder().method(method).header(header::ACCEPT, accept);
     if let Some(authorization) = authorization {
         request = request.header(header::AUTHORIZATION, authorization.expose_secret());
     }
+    send(url, request, Vec::new()).await
+}
+
+/// Sends a request that has its method and its own headers.
+pub(crate) async fn send(url: &Uri, request: Builder, body: Vec<u8>) -> Result<Response<Bytes>, String> {
+    let host = url.host().unwrap_or_default();
+    let request = request
+        .uri(url.path_and_query().map_or("/", |path| path.as_str()))
+        .header(header::HOST, url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}")))
+        .header(header::USER_AGENT, concat!("skep/", env!("CARGO_PKG_VERSION")));
     let answer =
-        tokio::time::timeout(TIME_LIMIT, async { connect(url, request.body(Empty::new())?).await }).await;
+        tokio::time::timeout(TIME_LIMIT, async { connect(url, request.body(body.into())?).await }).await;
     answer
         .map_err(|_| format!("{host} did not answer within {TIME_LIMIT:?}"))?
         .map_err(|error| format!("{host}: {error}"))
 }
 
-async fn connect(url: &Uri, request: Request<Empty<Bytes>>) -> Answer {
+async fn connect(url: &Uri, request: Request<Full<Bytes>>) -> Answer {
     let (host, is_plain) =
         (url.host().unwrap_or_default().trim_matches(['[', ']']), url.scheme_str() == Some("http"));
     let stream =
@@ -70,7 +75,7 @@ async fn connect(url: &Uri, request: Request<Empty<Bytes>>) -> Answer {
 
 async fn exchange(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    request: Request<Empty<Bytes>>,
+    request: Request<Full<Bytes>>,
 ) -> Answer {
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     tokio::spawn(connection);

@@ -1,6 +1,6 @@
 //! Asks a registry for the digest of a tag. It uses HEAD, which Docker Hub does not count as a pull.
 
-mod http;
+pub(crate) mod http;
 
 use hyper::body::Bytes;
 use hyper::{Method, Response, StatusCode, Uri};

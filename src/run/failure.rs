@@ -50,6 +50,15 @@ impl Failure {
         self
     }
 
+    /// The failure with its help, without colours.
+    pub(crate) fn text(&self) -> String {
+        match &self.report {
+            Report::Error { message, help: None } => message.clone(),
+            Report::Error { message, help: Some(help) } => format!("{message}; {help}"),
+            Report::Formatted(text) => text.clone(),
+        }
+    }
+
     /// Prints the failure.
     pub(crate) fn print(&self, printer: &Printer) {
         match &self.report {

@@ -37,7 +37,8 @@ pub(crate) fn load_without_files(common: &Common) -> Result<Inventory, Failure> 
     complete(common, Inventory { files: Vec::new(), ..read_and_warn(common)? })
 }
 
-fn read_and_warn(common: &Common) -> Result<Inventory, Failure> {
+/// Reads the inventory of `--inventory` without its other files, and prints what is wrong with it.
+pub(crate) fn read_and_warn(common: &Common) -> Result<Inventory, Failure> {
     let Loaded { inventory, warnings, .. } =
         read(&common.inventory).map_err(|wrong| failure(common, &wrong))?;
     let printer = common.printer();
@@ -88,10 +89,16 @@ impl WholeInventory {
         Self::of(common, change.inventory.clone()).await
     }
 
-    async fn of(common: &Common, inventory: Inventory) -> Result<Self, Failure> {
+    /// Reads the other files of an inventory that the caller has read.
+    pub(crate) async fn of(common: &Common, inventory: Inventory) -> Result<Self, Failure> {
         let mut inventory = complete(common, inventory)?;
         aliases::look_up(&mut inventory).await;
         Ok(Self(inventory))
+    }
+
+    /// The same inventory for a run that leaves all stacks as they are.
+    pub(crate) fn without_stacks(&self) -> Self {
+        Self(Inventory { stacks: Vec::new(), ..self.0.clone() })
     }
 }
 

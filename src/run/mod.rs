@@ -25,6 +25,7 @@ mod outdated;
 pub(crate) mod plugins;
 pub(crate) mod power;
 mod read_hosts;
+pub(crate) mod serve_setup;
 mod settle;
 pub(crate) mod shared_reporter;
 pub(crate) mod stack;

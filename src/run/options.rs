@@ -57,6 +57,19 @@ pub(crate) struct Common {
     /// Take over from a run that has been silent for two minutes, after its current step
     #[arg(long, global = true, hide_short_help = true)]
     pub(crate) take_over: bool,
+    #[arg(skip)]
+    pub(crate) caller: Caller,
+}
+
+/// Who runs a command.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum Caller {
+    #[default]
+    User,
+    /// `skep serve`, with a login to all nodes.
+    ServeWithHosts,
+    /// `skep serve`, with the socket of its own engine only.
+    ServeAlone,
 }
 
 impl Common {

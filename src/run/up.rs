@@ -10,6 +10,7 @@ use crate::run::failure::Failure;
 use crate::run::inputs::WholeInventory;
 use crate::run::inventory_change::InventoryChange;
 use crate::run::options::Common;
+use crate::run::serve_setup;
 use crate::run::settle::Differences;
 use crate::run::stack::{self, Stacks};
 use crate::run::workflow::{DO_THIS, Workflow};
@@ -75,7 +76,7 @@ async fn converge(flow: &mut Workflow<'_>, stacks: &Stacks) -> Option<Vec<Phase<
     }
 }
 
-/// Verifies the changes. If the swarm is whole, installs plugins and deploys stacks.
+/// Verifies the changes. If the swarm is whole, installs plugins, deploys stacks and installs `skep serve`.
 async fn complete(flow: &mut Workflow<'_>, stacks: &Stacks) {
     flow.verify(differences).await;
     flow.run.remember(&flow.observation, flow.run.inventory, flow.run.file.as_ref()).await;
@@ -88,6 +89,10 @@ async fn complete(flow: &mut Workflow<'_>, stacks: &Stacks) {
     if !plugins::set_up(flow).await || !stacks.deploy(&flow.run, &flow.observation).await {
         flow.code = Some(exit::FAILED);
     }
+    // A stack that fails must not keep its fix from arriving.
+    let code = flow.code.take();
+    flow.code =
+        if flow.run.stop.is_asked() || serve_setup::set_up(flow).await { code } else { Some(exit::FAILED) };
 }
 
 /// Runs the hooks that have waited for plugins and stacks. As in any plan, a node that has failed runs none.

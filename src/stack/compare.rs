@@ -32,6 +32,9 @@ const SETS: [&str; 10] = [
 /// The label of a service whose update skep has resumed. Only a changed specification ends an update that hangs.
 pub const RESUMED: &str = "skep.resumed";
 
+/// The label with the commit from which `skep serve` deployed a service. It is not a difference.
+pub const COMMIT: &str = "skep.commit";
+
 /// A difference in one part of a service.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
@@ -141,7 +144,9 @@ fn usual(spec: &Value, names: &BTreeMap<String, String>) -> Value {
             }
         }
     }
-    spec["Labels"].as_object_mut().map(|labels| labels.remove(RESUMED));
+    for label in [RESUMED, COMMIT] {
+        spec["Labels"].as_object_mut().map(|labels| labels.remove(label));
+    }
     reduced("", &spec).unwrap_or_else(|| json!({}))
 }
 

@@ -55,6 +55,8 @@ pub struct Options {
     pub prune: bool,
     /// Deploy only these services. If empty, deploy all.
     pub only: Vec<String>,
+    /// Services that stay as they are, whatever the files say, by their names in the swarm.
+    pub kept: Vec<String>,
     /// Services may start later, for example when a file server is on again.
     pub detach: bool,
 }
@@ -249,7 +251,10 @@ pub fn plan(
     check::networks(stack, observed, &mut shown);
     check::names(stack, observed, &mut shown);
     let mut planned = Planned { shown, ..Planned::default() };
-    let wanted = |service: &&Service| options.only.is_empty() || options.only.contains(&service.key);
+    let wanted = |service: &&Service| {
+        (options.only.is_empty() || options.only.contains(&service.key))
+            && !options.kept.contains(&service.name)
+    };
     for service in in_order(&stack.services).into_iter().filter(wanted) {
         let running = observed.service(&service.name);
         let mut spec = specification(service, running, images, versions, &mut planned.shown.warnings);
@@ -365,7 +370,7 @@ fn services_not_in_files(
         if stack.services.iter().any(|service| service.name == name) {
             continue;
         }
-        let prune = options.prune && options.only.is_empty();
+        let prune = options.prune && options.only.is_empty() && !options.kept.iter().any(|kept| kept == name);
         let fate = if prune { ServiceAction::Removed } else { ServiceAction::Left };
         shown.services.push(ServicePlan {
             name: name.to_owned(),

@@ -32,6 +32,7 @@ mod reached;
 mod repository;
 mod rescue;
 mod scan;
+mod serve;
 mod stacks;
 mod support;
 mod survive;
@@ -65,6 +66,7 @@ fn main() -> ExitCode {
     let rooms = [
         random::trials(),
         systems::trials(),
+        serve::trials(),
         members::trials(),
         bare::trials(),
         lifecycle::trials(),

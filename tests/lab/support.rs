@@ -218,6 +218,15 @@ impl Bench {
         out.into_owned()
     }
 
+    /// Copies a file of this computer to a node.
+    pub(crate) fn copy(&self, from: &Path, node: &str, to: &str) {
+        let mut words = self.lab().ssh_command(node).expect("the node is in the lab");
+        words.push(format!("cat >{to}"));
+        let input = fs::File::open(from).expect("the file opens");
+        let status = Command::new(&words[0]).args(&words[1..]).stdin(Stdio::from(input)).status();
+        assert!(status.expect("ssh runs").success(), "{} is copied", from.display());
+    }
+
     /// `docker node ls` as a manager tells it: hostname, status, manager status. While the managers choose a leader it
     /// fails or lists nobody, and is asked again for a minute.
     pub(crate) fn members(&self, manager: &str) -> Vec<String> {

@@ -1,9 +1,8 @@
 //! An aarch64 board: freshly flashed, taken in, a worker beside an amd64 manager, then the controller itself.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 use std::time::Instant;
 
 use serde_json::Value;
@@ -158,10 +157,10 @@ fn is_a_worker(bench: &Bench) {
 /// The board has skep, the lab's key and an inventory with paths of its own.
 fn is_the_controller(bench: &Bench, skep: &Path) {
     let lab = bench.lab();
-    copy(bench, skep, "/usr/local/bin/skep");
-    copy(bench, &lab.key(), "/root/lab-key");
-    copy(bench, &lab.known_hosts(), "/root/lab-hosts");
-    copy(bench, &bench.file("image"), "/root/image");
+    bench.copy(skep, "n2", "/usr/local/bin/skep");
+    bench.copy(&lab.key(), "n2", "/root/lab-key");
+    bench.copy(&lab.known_hosts(), "n2", "/root/lab-hosts");
+    bench.copy(&bench.file("image"), "n2", "/root/image");
     bench.on("n2", "chmod 755 /usr/local/bin/skep; chmod 600 /root/lab-key");
     let inventory = fs::read_to_string(bench.inventory_path()).expect("the inventory is there");
     let inventory = inventory
@@ -169,20 +168,11 @@ fn is_the_controller(bench: &Bench, skep: &Path) {
         .replace(&lab.known_hosts().display().to_string(), "/root/lab-hosts");
     let path = bench.file("board.yml");
     fs::write(&path, inventory).expect("the board's inventory is written");
-    copy(bench, &path, "/root/cluster.yml");
+    bench.copy(&path, "n2", "/root/cluster.yml");
     let said = bench.on("n2", "cd /root && skep -i cluster.yml plan --exit-code 2>&1");
     assert!(said.contains("Nothing to do"), "{said}");
     bench.on("n2", "cd /root && rm /etc/modules-load.d/*skep* && skep -i cluster.yml up --yes 2>&1");
     let said =
         bench.on("n2", "cd /root && skep -i cluster.yml plan --exit-code && skep -i cluster.yml status 2>&1");
     eprintln!("{said}");
-}
-
-/// Copies a file to the board.
-fn copy(bench: &Bench, from: &Path, to: &str) {
-    let mut words = bench.lab().ssh_command("n2").expect("the board is in the lab");
-    words.push(format!("cat >{to}"));
-    let input = File::open(from).expect("the file opens");
-    let status = Command::new(&words[0]).args(&words[1..]).stdin(Stdio::from(input)).status();
-    assert!(status.expect("ssh runs").success(), "{} is copied", from.display());
 }

@@ -46,15 +46,19 @@ pub async fn images(
     let share = |at: usize| asked.iter().skip(at).step_by(apis.len());
     let ask = |(at, api)| async move {
         let mut found = Vec::new();
-        for image in share(at) {
-            found.push(((*image).to_owned(), one(api, image, logins).await));
+        for name in share(at) {
+            found.push(((*name).to_owned(), image(api, name, logins).await));
         }
         found
     };
     join_all(apis.iter().enumerate().map(ask)).await.into_iter().flatten().collect()
 }
 
-async fn one(api: &crate::engine::Api, image: &str, logins: &Logins) -> Result<Resolved, String> {
+/// Asks about one image.
+///
+/// # Errors
+/// Returns why there is no answer.
+pub async fn image(api: &crate::engine::Api, image: &str, logins: &Logins) -> Result<Resolved, String> {
     let name = Image::read(image);
     let login = logins.to(&name.registry);
     let answer = api.image(&name.familiar(), login.as_ref()).await;

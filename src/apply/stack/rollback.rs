@@ -1,5 +1,6 @@
-//! Replaces the tasks of services without their files: by those of the previous version, or of the same one.
+//! Replaces the tasks of services without their files: by those of the previous version, of the same one, or of another.
 
+use secrecy::SecretString;
 use serde_json::Value;
 
 use super::Manager;
@@ -22,6 +23,18 @@ pub async fn restart(manager: &Manager, services: &[&Value], waiting: Waiting<'_
         manager.send(Some(service), spec, None).await
     };
     each(Watch::new(manager, waiting), services, send).await
+}
+
+/// Gives a service another specification, and waits. Returns whether it runs.
+pub async fn replace(
+    manager: &Manager,
+    service: &Value,
+    spec: &Value,
+    login: Option<&SecretString>,
+    waiting: Waiting<'_>,
+) -> bool {
+    let send = async |service: &Value| manager.send(Some(service), spec.clone(), login).await;
+    each(Watch::new(manager, waiting), &[service], send).await
 }
 
 async fn each(

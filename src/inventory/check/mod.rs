@@ -15,6 +15,7 @@ mod nodes;
 mod paths;
 mod placed;
 mod plugins;
+mod serve;
 mod shares;
 mod stacks;
 mod swarm;
@@ -114,6 +115,7 @@ pub(super) fn check(file: &File, path: &Path, surroundings: &Surroundings) -> (I
         boot: Boot::from(&file.boot),
         templates: checker.templates(),
         hooks: checker.hooks(),
+        serve: checker.serve(),
     };
     // A mistake in `defaults` is found again at each node, but should be reported once.
     let mut seen = HashSet::new();

@@ -103,20 +103,20 @@ pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failu
 
 impl Files {
     fn options(&self, detach: bool) -> Options {
-        Options { prune: self.prune, only: self.service.clone(), detach }
+        Options { prune: self.prune, only: self.service.clone(), detach, kept: Vec::new() }
     }
 }
 
 /// How a plan is carried out.
 #[derive(Clone, Copy)]
-pub(super) struct DeployMode {
-    pub(super) sends_logins: bool,
-    pub(super) detach: bool,
-    pub(super) limit: Duration,
+pub(crate) struct DeployMode {
+    pub(crate) sends_logins: bool,
+    pub(crate) detach: bool,
+    pub(crate) limit: Duration,
 }
 
 /// Shows a plan, asks, deploys and waits. Returns whether the stack runs.
-pub(super) async fn carry_out(
+pub(crate) async fn carry_out(
     run: &Run<'_>,
     manager: &Manager,
     prepared: &Prepared<'_>,

@@ -21,6 +21,8 @@ use crate::words::list;
 pub(crate) struct Outdated {
     /// The name of the image, by service.
     pub(crate) images: BTreeMap<String, String>,
+    /// The newest digest of each image that was looked up, by its name.
+    pub(crate) digests: BTreeMap<String, String>,
     /// Why some images could not be checked.
     pub(crate) unknown: Vec<Finding>,
 }
@@ -45,6 +47,7 @@ pub(crate) async fn find(manager: &Manager, observed: &Observed) -> Outdated {
             Ok(newest) => {
                 let old = services.into_iter().filter(|(_, digest)| *digest != newest);
                 outdated.images.extend(old.map(|(service, _)| (service.to_owned(), tag.clone())));
+                outdated.digests.insert(tag, newest);
             }
             Err(why) => unknown.entry(why).or_default().push(tag),
         }
@@ -56,7 +59,7 @@ pub(crate) async fn find(manager: &Manager, observed: &Observed) -> Outdated {
 }
 
 /// The image of a stack's service with its tag, and the digest that runs. None if its file names a digest.
-fn followed_tag(spec: &Value) -> Option<(String, String)> {
+pub(crate) fn followed_tag(spec: &Value) -> Option<(String, String)> {
     spec["Labels"][IMAGE].as_str().filter(|written| !written.contains('@'))?;
     let mut image = Image::read(text(&spec["TaskTemplate"]["ContainerSpec"]["Image"]));
     let digest = image.digest.take().filter(|_| image.tag.is_some())?;

@@ -52,6 +52,7 @@ fn short(steps: &[Step]) -> Vec<String> {
         Action::Swarm(other) => panic!("{other:?}, which only other commands do"),
         Action::Change(_)
         | Action::Volumes(_)
+        | Action::Serve(_)
         | Action::Local(_)
         | Action::FirstLogin(_)
         | Action::Repair(_)

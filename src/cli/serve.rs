@@ -1,0 +1,224 @@
+//! `skep serve`: deploys pushes and new images by itself, and the commands that show and steer it.
+
+mod status;
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use futures_util::future::join_all;
+use hyper::Uri;
+
+use crate::apply::state_dir;
+use crate::event::Command;
+use crate::fleet::HostSession;
+use crate::host::Fault;
+use crate::inventory::model::NodeName;
+use crate::inventory::serve::PORT;
+use crate::run::failure::Failure;
+use crate::run::inputs::{choices, load_without_files};
+use crate::run::options::Common;
+use crate::run::serve_setup::{SecretIs, instructions};
+use crate::run::stack::manager;
+use crate::run::{Run, exit};
+use crate::serve::ledger::Ledger;
+use crate::serve::look::{self, Scope};
+use crate::serve::{control, daemon, forward};
+use crate::words::{list, typed_word};
+
+#[derive(Debug, Args)]
+pub(super) struct Serve {
+    #[command(subcommand)]
+    command: Option<ServeCommand>,
+    /// Only take webhooks, and pass them on to the first of these instances that answers
+    #[arg(long, value_name = "URL", requires = "secret_file", value_parser = inner_url)]
+    forward: Vec<Uri>,
+    /// With --forward: the file with the secret of the webhooks
+    #[arg(long, value_name = "FILE", requires = "forward")]
+    secret_file: Option<PathBuf>,
+    /// With --forward: the port to listen on
+    #[arg(long, default_value_t = PORT, requires = "forward")]
+    port: u16,
+}
+
+#[derive(Debug, Subcommand)]
+enum ServeCommand {
+    /// Show which manager acts, the deployed commit, and what has failed or waits
+    Status,
+    /// List the webhooks that arrived, and what was deployed
+    Log {
+        /// How many entries
+        #[arg(short = 'n', long, value_name = "N", default_value_t = 20)]
+        last: usize,
+    },
+    /// Look now, try again what has failed, and wait for the result
+    Now,
+    /// Leave services as they are, whatever is pushed
+    Pause {
+        /// STACK or STACK/SERVICE; `*` stands for any characters [default: all]
+        services: Vec<String>,
+    },
+    /// End pauses, and deploy what has waited
+    Resume {
+        /// As they were paused [default: all]
+        services: Vec<String>,
+    },
+    /// Print the key for the repository, and the address and the secret for webhooks
+    Webhook {
+        /// Make a new secret; the one before it stays valid until the next time
+        #[arg(long)]
+        rotate: bool,
+    },
+    #[command(hide = true)]
+    Look(Scope),
+}
+
+fn inner_url(text: &str) -> Result<Uri, String> {
+    let url = text.parse::<Uri>().ok().filter(|url| matches!(url.scheme_str(), Some("http" | "https")));
+    let url = url.ok_or("write it as `skep serve webhook` prints it: http://HOST:9327/hook")?;
+    if url.path() == "/" { inner_url(&format!("{}/hook", text.trim_end_matches('/'))) } else { Ok(url) }
+}
+
+type Sessions = [(NodeName, Result<HostSession, Fault>)];
+
+pub(super) async fn run(common: &Common, serve: Serve) -> Result<u8, Failure> {
+    let command = match (serve.command, serve.secret_file) {
+        (None, Some(file)) => {
+            return forward::run(&serve.forward, file, serve.port, &state_dir().join("forward")).await;
+        }
+        (None, None) => return daemon::run().await,
+        (Some(ServeCommand::Look(scope)), _) => return look::run(common, scope).await,
+        (Some(command), _) => command,
+    };
+    let inventory = load_without_files(common)?;
+    let Some(policy) = inventory.serve.as_ref().map(|serve| &serve.policy) else {
+        let help = "add `serve: {on: NODE, repository: {url: URL}}`, and run `skep up`";
+        return Err(Failure::usage("the inventory has no section `serve`").help(help));
+    };
+    let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::Serve)?;
+    let sessions = control::connect(&run, policy).await;
+    let ended = match command {
+        ServeCommand::Status | ServeCommand::Look(_) => status::show(&run, &sessions).await,
+        ServeCommand::Log { last } => log(common, &sessions, last).await,
+        ServeCommand::Now => now(common, &sessions).await,
+        ServeCommand::Pause { services } => pause(&run, services).await,
+        ServeCommand::Resume { services } => resume(&run, &sessions, &services).await,
+        ServeCommand::Webhook { rotate } => webhook(&run, &sessions, rotate).await,
+    };
+    join_all(sessions.iter().filter_map(|(_, session)| session.as_ref().ok()).map(HostSession::finish)).await;
+    ended
+}
+
+/// The nodes that answer. Fails if none does.
+fn reached(sessions: &Sessions) -> Result<Vec<&HostSession>, Failure> {
+    let reached: Vec<_> = sessions.iter().filter_map(|(_, session)| session.as_ref().ok()).collect();
+    match sessions.iter().find_map(|(_, session)| session.as_ref().err()) {
+        Some(fault) if reached.is_empty() => {
+            Err(Failure::new(exit::UNREACHABLE, fault).help("`skep status` shows the nodes"))
+        }
+        _ => Ok(reached),
+    }
+}
+
+async fn log(common: &Common, sessions: &Sessions, last: usize) -> Result<u8, Failure> {
+    let mut lines = Vec::new();
+    for session in reached(sessions)? {
+        lines.extend(control::log(session).await?.into_iter().map(|line| (session.node(), line)));
+    }
+    lines.sort_by_key(|(_, line)| line.at);
+    let printer = common.printer();
+    for (node, line) in &lines[lines.len().saturating_sub(last)..] {
+        let mut json = serde_json::json!(line);
+        json["node"] = node.0.as_str().into();
+        let at = line.at.to_zoned(jiff::tz::TimeZone::system()).strftime("%F %T").to_string();
+        let text = format!("{at}  {node}  {}", status::indented(&line.event.to_string()));
+        printer.result(&if printer.json() { json.to_string() } else { text });
+    }
+    Ok(exit::OK)
+}
+
+async fn now(common: &Common, sessions: &Sessions) -> Result<u8, Failure> {
+    let mut trouble =
+        Failure::failed("no manager that skep can reach is acting").help("`skep serve status` shows more");
+    for session in reached(sessions)? {
+        match control::look_now(session).await {
+            Ok(last) if last.acting.is_some() => {}
+            Ok(last) => {
+                let Some(line) = last.asked else { continue };
+                let printer = common.printer();
+                let text = status::cleaned(&line.event.to_string());
+                printer.result(&if printer.json() { serde_json::json!(line).to_string() } else { text });
+                return Ok(exit::of(line.event.went_well()));
+            }
+            Err(fault) => trouble = fault.into(),
+        }
+    }
+    Err(trouble)
+}
+
+async fn pause(run: &Run<'_>, services: Vec<String>) -> Result<u8, Failure> {
+    let (session, manager, observed) = manager::connect(run).await?;
+    let names_one = |pattern: &str| {
+        let running = observed.services.iter().map(crate::serve::stack_and_key);
+        let wanted = run.inventory.stacks.iter().map(|stack| (stack.name.as_str(), ""));
+        running.chain(wanted).any(|(stack, key)| crate::inventory::serve::names_service(pattern, stack, key))
+    };
+    if let Some(unknown) = services.iter().find(|pattern| !names_one(pattern)) {
+        let help = "write STACK or STACK/SERVICE; `skep stack ls` lists the stacks";
+        return Err(Failure::usage(format!("`{unknown}` names no service")).help(help));
+    }
+    let patterns = if services.is_empty() { vec!["*".to_owned()] } else { services };
+    let add = |ledger: &mut Ledger| {
+        ledger.paused.extend(patterns.iter().cloned());
+        ledger.lease.is_some()
+    };
+    let is_busy = Ledger::change(manager.api(), add).await?;
+    session.finish().await;
+    let busy = if is_busy { "; the deploy that is running goes on" } else { "" };
+    run.common.printer().note(&format!("paused {} until `skep serve resume`{busy}", shown(&patterns)));
+    Ok(exit::OK)
+}
+
+async fn resume(run: &Run<'_>, sessions: &Sessions, services: &[String]) -> Result<u8, Failure> {
+    let (session, manager, _) = manager::connect(run).await?;
+    let remove = |ledger: &mut Ledger| match services.iter().find(|pattern| !ledger.paused.contains(*pattern))
+    {
+        Some(other) => Err((other, Vec::from_iter(ledger.paused.clone()))),
+        None => {
+            ledger.paused.retain(|pattern| !services.is_empty() && !services.contains(pattern));
+            Ok(())
+        }
+    };
+    let removed = Ledger::change(manager.api(), remove).await?;
+    session.finish().await;
+    removed.map_err(|(other, paused)| {
+        let help = if paused.is_empty() {
+            "nothing is paused".to_owned()
+        } else {
+            format!("paused: {}", shown(&paused))
+        };
+        Failure::usage(format!("`{other}` is not the name of a pause")).help(help)
+    })?;
+    now(run.common, sessions).await
+}
+
+fn shown(patterns: &[String]) -> String {
+    let one = |pattern: &String| if pattern == "*" { "all services".to_owned() } else { typed_word(pattern) };
+    list(&patterns.iter().map(one).collect::<Vec<_>>())
+}
+
+async fn webhook(run: &Run<'_>, sessions: &Sessions, rotate: bool) -> Result<u8, Failure> {
+    let reached = reached(sessions)?;
+    let missing = |fault: Fault| {
+        Failure::failed(format!("cannot read the keys of `skep serve`: {fault}"))
+            .help("`skep up` installs it")
+    };
+    if rotate {
+        // A node that kept the old secret could give it to the others again.
+        sessions.iter().try_for_each(|(_, session)| session.as_ref().map(drop).map_err(Clone::clone))?;
+        control::rotate(&reached).await.map_err(missing)?;
+    }
+    run.common
+        .printer()
+        .result(&instructions(run.inventory, reached[0], SecretIs::Shown).await.map_err(missing)?);
+    Ok(exit::OK)
+}

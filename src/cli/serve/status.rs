@@ -1,0 +1,143 @@
+//! `skep serve status`.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use serde_json::json;
+
+use super::{Sessions, shown};
+use crate::apply::stack::Manager;
+use crate::host::Fault;
+use crate::report::{Cell, Surface, Table, Tone};
+use crate::run::failure::Failure;
+use crate::run::{Run, exit};
+use crate::serve::control::{self, Instance};
+use crate::serve::ledger::{ImageState, Ledger};
+use crate::words::rough_time;
+
+/// One line of the status. A bad one makes the command fail.
+struct StatusLine {
+    about: String,
+    tone: Tone,
+    text: String,
+}
+
+fn line(about: impl ToString, tone: Tone, text: impl Into<String>) -> StatusLine {
+    StatusLine { about: about.to_string(), tone, text: text.into() }
+}
+
+pub(super) async fn show(run: &Run<'_>, sessions: &Sessions) -> Result<u8, Failure> {
+    let (mut lines, mut instances, mut ledger) = (Vec::new(), BTreeMap::new(), None);
+    super::reached(sessions)?;
+    for (node, session) in sessions {
+        let instance = match session {
+            Ok(session) => control::instance(session).await,
+            Err(fault) => Err(fault.clone()),
+        };
+        if let Some(session) = session.as_ref().ok().filter(|_| ledger.is_none()) {
+            ledger = Ledger::read(Manager::new(session).api()).await.ok();
+        }
+        lines.push(about_instance(&node.0, &instance, ledger.as_ref()));
+        instances.insert(node, instance.ok());
+    }
+    if let Some(ledger) = &mut ledger {
+        ledger
+            .lease
+            .take_if(|(node, _)| !matches!(instances.get(&*node), Some(Some(Instance { runs: true, .. }))));
+    }
+    match &ledger {
+        Some(ledger) => lines.extend(about_ledger(ledger)),
+        None => {
+            lines.push(line("swarm", Tone::Bad, "does not say what is deployed; `skep status` shows why"))
+        }
+    }
+    let printer = run.common.printer();
+    if printer.json() {
+        let Ledger { commit, images, paused, .. } = ledger.unwrap_or_default();
+        printer.result(
+            &json!({ "nodes": instances, "commit": commit, "images": images, "paused": paused }).to_string(),
+        );
+    } else {
+        printer.result(&text(&lines, printer.stdout()));
+    }
+    Ok(exit::of(lines.iter().all(|line| line.tone != Tone::Bad)))
+}
+
+/// A table, and below it the details of each line that has some.
+fn text(lines: &[StatusLine], surface: &Surface) -> String {
+    let (mut table, mut details) = (Table::new(&["what", "state"]), String::new());
+    for line in lines {
+        let (first, rest) = line.text.split_once('\n').unwrap_or((&line.text, ""));
+        table.row(vec![line.about.as_str().into(), Cell::new(first, line.tone)]);
+        if !rest.is_empty() {
+            details += &format!("\n\n{}:{}", cleaned(&line.about), indented(&format!("\n{rest}")));
+        }
+    }
+    table.render(surface).trim_end().to_owned() + &details
+}
+
+fn about_instance(node: &str, instance: &Result<Instance, Fault>, ledger: Option<&Ledger>) -> StatusLine {
+    let last = match instance {
+        Err(fault) => return line(node, Tone::Bad, format!("cannot be reached: {}", fault.cause)),
+        Ok(Instance { runs: false, .. }) => {
+            return line(node, Tone::Bad, "does not run; `skep up` starts it");
+        }
+        Ok(Instance { last, .. }) => last,
+    };
+    // The line of a commit that has failed says why.
+    let failed =
+        ledger.and_then(|ledger| ledger.commit.as_ref()).filter(|commit| !commit.problems.is_empty());
+    let is_known =
+        |text: String| failed.is_some_and(|commit| text.starts_with(&format!("commit {:.7}", commit.id)));
+    match (&last.any, &last.acting) {
+        (None, _) => line(node, Tone::Dim, "has started, and is looking"),
+        (Some(look), _) if !look.event.went_well() && !is_known(look.event.to_string()) => {
+            line(node, Tone::Bad, format!("its look failed {}\n{}", ago(look.at), look.event))
+        }
+        (Some(_), Some(acting)) => line(node, Tone::Good, format!("stands by for {acting}")),
+        (Some(look), None) => line(node, Tone::Good, format!("acts; it looked {}", ago(look.at))),
+    }
+}
+
+fn about_ledger(ledger: &Ledger) -> Vec<StatusLine> {
+    let mut lines =
+        Vec::from_iter(ledger.lease.iter().map(|(node, _)| line(node, Tone::Accent, "is deploying")));
+    if let Some(commit) = &ledger.commit {
+        let (id, when) = (format!("commit {:.7}", commit.id), ago(commit.at));
+        let again = "`skep serve log` shows more; push a fix, or try again with `skep serve now`";
+        lines.push(match commit.problems.join("\n") {
+            problems if problems.is_empty() => line(id, Tone::Good, format!("deployed {when}")),
+            problems => line(id, Tone::Bad, format!("failed {when}\n{problems}\n{again}")),
+        });
+        lines.extend(commit.waiting.iter().map(|part| line(part, Tone::Warn, "waits for `skep up`")));
+    }
+    lines.extend(ledger.images.iter().filter_map(|(service, record)| {
+        let newer = format!("{} has a newer image", record.image);
+        Some(match &record.state {
+            ImageState::Deployed => return None,
+            ImageState::Available => line(service, Tone::Warn, newer),
+            ImageState::Waiting => {
+                line(service, Tone::Warn, format!("{newer}, which waits for the window or a pause"))
+            }
+            ImageState::Failed(why) => line(service, Tone::Bad, format!("{newer}, but {why}")),
+        })
+    }));
+    if !ledger.paused.is_empty() {
+        lines.push(line("paused", Tone::Warn, shown(&Vec::from_iter(ledger.paused.clone()))));
+    }
+    lines
+}
+
+fn ago(at: Timestamp) -> String {
+    format!("{} ago", rough_time(Timestamp::now().duration_since(at).as_secs().max(0).unsigned_abs()))
+}
+
+/// Text from a node, without anything that could steer the terminal.
+pub(super) fn cleaned(text: &str) -> String {
+    text.replace(|c: char| c.is_control() && c != '\n', "?")
+}
+
+/// The same, as the rest of a line of the log.
+pub(super) fn indented(text: &str) -> String {
+    cleaned(text).replace('\n', "\n    ")
+}

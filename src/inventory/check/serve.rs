@@ -1,0 +1,126 @@
+//! Section `serve`.
+
+use std::path::{Component, Path};
+use std::time::Duration;
+
+use super::{Checker, is_word};
+use crate::inventory::Spot;
+use crate::inventory::model::{NodeName, Role};
+use crate::inventory::serve::{
+    GitAddress, GitRepository, PORT, RepositoryKeys, Serve, ServeKeys, ServePolicy, interval, window,
+};
+use crate::inventory::spot::value;
+use crate::mask::userinfos;
+
+/// The shortest and the longest time between two looks.
+const EVERY: std::ops::RangeInclusive<Duration> = Duration::from_secs(5)..=Duration::from_secs(7 * 86400);
+
+impl Checker<'_> {
+    pub(super) fn serve(&mut self) -> Option<Serve> {
+        let keys = self.file.serve.as_ref()?;
+        if keys.repository.is_none() && keys.images.0.is_empty() {
+            self.error(keys, "`serve` has nothing to follow", "add `repository`, `images` or both");
+        }
+        for (pattern, _) in keys.images.iter() {
+            let fits =
+                pattern.split('/').count() <= 2 && pattern.split('/').all(|part| is_word(part, "*-_."));
+            self.require(pattern, fits, "does not name services", "write STACK/SERVICE, such as `web/*`");
+        }
+        if let Some(port) = keys.port.as_ref().filter(|port| port.value < 1024) {
+            self.error(
+                port,
+                "`skep serve` does not run as root, so it cannot have this port",
+                "use 1024 or more",
+            );
+        }
+        let every = self.every(keys);
+        let policy = ServePolicy {
+            on: self.serving_nodes(keys),
+            repository: keys.repository.as_ref().map(|repository| self.git_repository(repository)),
+            images: keys.images.iter().map(|(pattern, rule)| (value(pattern), *rule)).collect(),
+            window: keys.window.as_ref().map(|text| self.window(text, &every)),
+            every,
+            port: keys.port.as_ref().map_or(PORT, value),
+            hosts: keys.hosts.unwrap_or_default(),
+            commands: keys.commands.unwrap_or_default(),
+        };
+        let files = [&keys.git_credentials, &keys.age_key, &keys.git_crypt_key, &keys.registry_logins];
+        let [git_credentials, age_key, git_crypt_key, registry_logins] =
+            files.map(|path| path.as_ref().map(|path| self.local_path(path)));
+        Some(Serve { policy, git_credentials, age_key, git_crypt_key, registry_logins })
+    }
+
+    fn serving_nodes(&mut self, keys: &Spot<ServeKeys>) -> Vec<NodeName> {
+        let mut nodes = Vec::new();
+        for name in keys.on.iter().flat_map(|on| &on.0) {
+            let name: Spot<String> = name.with(name.display().to_string());
+            let written = self.file.nodes().find(|(known, _)| **known == name);
+            if written.is_some_and(|(_, node)| node.role.or(self.file.defaults.role) == Some(Role::Worker)) {
+                self.refuse(
+                    &name,
+                    "is a worker, but only a manager can deploy",
+                    "name a manager in `serve.on`",
+                );
+            }
+            let node = self.known_node(&name);
+            if !nodes.contains(&node) {
+                nodes.push(node);
+            }
+        }
+        if nodes.is_empty() {
+            self.error(keys, "`serve` names no node", "add `on:` with the name of a manager");
+        }
+        nodes
+    }
+
+    fn every(&mut self, keys: &ServeKeys) -> String {
+        let Some(text) = &keys.every else { return "5m".to_owned() };
+        let fits = interval(text).is_some_and(|time| EVERY.contains(&time));
+        self.require(text, fits, "is not a time from 5 seconds to a week", "write `30s`, `5m` or `24h`")
+    }
+
+    fn window(&mut self, text: &Spot<String>, every: &str) -> String {
+        match window(text).map(|(from, to)| from.duration_until(to).as_secs().rem_euclid(86400)) {
+            None => self.refuse(text, "is not a time of the day", "write `\"02:00-05:00\"`"),
+            Some(seconds)
+                if interval(every).is_some_and(|every| every.as_secs() >= seconds.unsigned_abs()) =>
+            {
+                let trouble = format!("may pass between two looks, which are {every} apart");
+                self.refuse(text, &trouble, "make `every` shorter than the window");
+            }
+            Some(_) => {}
+        }
+        value(text)
+    }
+
+    fn git_repository(&mut self, keys: &Spot<RepositoryKeys>) -> GitRepository {
+        let help = "write `url: git@HOST:PATH` or `url: https://HOST/PATH`";
+        match &keys.url {
+            None => self.error(keys, "the repository has no address", help),
+            Some(url) if userinfos(url).any(|login| url.starts_with("http") || url[login].contains(':')) => {
+                let help = "put the login into a file, and name that in `serve.git_credentials`";
+                self.error(url, "the address of the repository contains a login", help);
+            }
+            Some(url) if GitAddress::read(url).is_none() => {
+                self.refuse(url, "is not the address of a repository", help)
+            }
+            Some(_) => {}
+        }
+        let branch = keys.branch.as_ref().map_or("main".to_owned(), |branch| {
+            let is_odd = branch.starts_with(['-', '/']) || branch.contains("..");
+            let fits =
+                !branch.is_empty() && branch.chars().all(|c| c.is_alphanumeric() || "-_./+@".contains(c));
+            self.require(branch, fits && !is_odd, "is not the name of a branch", "`git branch` lists them")
+        });
+        let inventory = keys.inventory.as_ref().map(|path| {
+            let mut parts = Path::new(path.as_str()).components();
+            let fits = parts.all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
+            self.require(path, fits, "is not a path in the repository", "write it as `git ls-files` does")
+        });
+        let host_key = keys.host_key.as_ref().map(|key| {
+            let fits = key.strip_prefix("SHA256:").is_some_and(|sum| sum.len() == 43 && is_word(sum, "+/"));
+            self.require(key, fits, "is not a fingerprint", "`ssh-keygen -lf` prints it: `SHA256:…`")
+        });
+        GitRepository { url: keys.url.as_ref().map(value).unwrap_or_default(), branch, inventory, host_key }
+    }
+}

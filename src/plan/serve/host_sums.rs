@@ -1,0 +1,45 @@
+//! Sums of what an inventory wants of the hosts. They show whether a commit changes more than stacks.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use crate::inventory::model::{Inventory, Placed, Share};
+use crate::resource::file::sha256;
+
+/// A sum for each section, and for each entry of `files`. They are the same on every computer.
+pub fn host_sums(inventory: &Inventory) -> BTreeMap<String, String> {
+    let Inventory { nodes, engine, shares, files, plugins, swarm, boot, templates, .. } = inventory;
+    let nodes = nodes.iter().map(|node| json!([node.name, node.address, node.role, node.labels]));
+    let templates = templates.own.iter().map(|own| json!([own.name, own.text]));
+    let sections = [
+        ("nodes", nodes.collect()),
+        ("engine", json!(engine)),
+        ("shares", shares.iter().map(share).collect()),
+        ("plugins", plugins.iter().map(|plugin| json!([plugin.name, plugin.kind])).collect()),
+        ("swarm", json!(swarm)),
+        ("boot", json!(boot)),
+        ("templates", templates.collect()),
+        ("serve", json!(inventory.serve.as_ref().map(|serve| &serve.policy))),
+    ];
+    let files = files.iter().filter(|placed| !placed.credentials).map(|one| (files_key(one), placed(one)));
+    let all = sections.map(|(name, value)| (name.to_owned(), value)).into_iter().chain(files);
+    all.map(|(name, value)| (name, sha256(value.to_string().as_bytes())[..16].to_owned())).collect()
+}
+
+/// The name of the sum for an entry of `files`.
+pub fn files_key(placed: &Placed) -> String {
+    format!("files.{}", placed.name)
+}
+
+fn share(share: &Share) -> Value {
+    let Share { name, server, path, clients, options, owner, mode, mount, .. } = share;
+    json!([name, server, path, clients, options, owner, mode, mount])
+}
+
+/// Git keeps neither empty folders nor all bits of a mode, so these do not count.
+fn placed(placed: &Placed) -> Value {
+    let files = placed.files.iter().filter(|file| !file.folder);
+    let files: BTreeMap<_, _> = files.map(|file| (&file.name, &file.sha256)).collect();
+    json!([placed.to, placed.on, placed.owner, placed.mode, placed.template, files])
+}

@@ -1,0 +1,49 @@
+//! What a commit wants of the hosts.
+
+use std::collections::BTreeSet;
+
+use super::Findings;
+use super::read::CommitFiles;
+use crate::plan::serve::host_sums;
+use crate::run::failure::Failure;
+use crate::run::inputs::choices;
+use crate::run::{exit, up};
+use crate::serve::ledger::Ledger;
+use crate::serve::look::Look;
+
+/// Changes the hosts if that is allowed. Returns the parts of the inventory that they still lack.
+pub(super) async fn bring_up(
+    look: &Look,
+    files: &CommitFiles,
+    ledger: &Ledger,
+    findings: &mut Findings,
+) -> BTreeSet<String> {
+    let (settings, wanted) = (&look.installation.settings, host_sums(&files.inventory));
+    // If the settings have all sums, the hosts have only been changed by the user since.
+    let mut given =
+        if settings.host_sums.len() > 1 { settings.host_sums.clone() } else { ledger.host_sums.clone() };
+    if settings.policy.changes_hosts(&files.inventory) {
+        match change(look, files).await {
+            Ok(()) => given.clone_from(&wanted),
+            Err(failure) => findings.fail(look, &failure),
+        }
+    } else if settings.policy.hosts {
+        look.say(
+            "the hosts stay as they are, because the inventory has hooks and `serve.commands` is not set",
+        );
+    }
+    given.extend(settings.host_sums.clone().into_iter().filter(|(part, _)| part == "serve"));
+    let parts = wanted.keys().chain(given.keys());
+    let behind: BTreeSet<_> = parts.filter(|part| wanted.get(*part) != given.get(*part)).cloned().collect();
+    findings.waiting.extend(behind.iter().cloned());
+    behind
+}
+
+async fn change(look: &Look, CommitFiles { common, inventory, .. }: &CommitFiles) -> Result<(), Failure> {
+    match up::bring_up(common, &inventory.without_stacks(), choices(common, &Default::default()), None)
+        .await?
+    {
+        exit::OK => look.note(|ledger| ledger.host_sums = host_sums(inventory)).await,
+        _ => Err(Failure::failed("not all hosts are as the commit wants them")),
+    }
+}

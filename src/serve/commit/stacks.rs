@@ -1,0 +1,133 @@
+//! Deploys the services that a commit changes, as `skep stack deploy` does.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ring::hmac::Key;
+use serde_json::json;
+
+use super::Findings;
+use super::read::{CommitFiles, binds};
+use crate::apply::stack::Resolve;
+use crate::event::Command;
+use crate::plan::serve::files_key;
+use crate::run::failure::Failure;
+use crate::run::stack::deploy::{DeployMode, Prepared, carry_out};
+use crate::run::stack::{START_LIMIT, sum_up};
+use crate::run::{Run, exit};
+use crate::serve::ledger::Ledger;
+use crate::serve::look::Look;
+use crate::serve::sources;
+use crate::stack::compare::COMMIT;
+use crate::stack::convert::{Service, Stack};
+use crate::stack::load::Project;
+use crate::stack::plan::{Observed, Options, of_stack};
+use crate::stack::tasks::name;
+
+pub(super) struct Deployment<'a> {
+    pub(super) look: &'a Look,
+    pub(super) files: &'a CommitFiles,
+    pub(super) ledger: &'a Ledger,
+    pub(super) key: &'a Key,
+    pub(super) commit: &'a str,
+    /// The parts of the inventory that the hosts lack.
+    pub(super) behind: &'a BTreeSet<String>,
+}
+
+impl Deployment<'_> {
+    pub(super) async fn run(&self, findings: &mut Findings) {
+        let mut failed = Vec::new();
+        for (read, named) in self.files.stacks.iter().zip(&self.files.inventory.stacks) {
+            let deployed = match named.needs.iter().find(|needed| failed.contains(needed)) {
+                Some(needed) => {
+                    Err(Failure::usage(format!("{} is not deployed, because {needed} failed", named.name)))
+                }
+                None => self.stack(read, &mut findings.waiting).await,
+            };
+            if let Err(failure) = deployed {
+                findings.fail(self.look, &failure);
+                failed.push(&named.name);
+            }
+        }
+        // A stack that comes back is new.
+        let is_named = |name: &String| self.files.inventory.stacks.iter().any(|stack| stack.name == *name);
+        if let Err(failure) = self.look.note(|ledger| ledger.sources.retain(|name, _| is_named(name))).await {
+            findings.fail(self.look, &failure);
+        }
+    }
+
+    async fn stack(&self, read: &(Project, Stack), waiting: &mut Vec<String>) -> Result<(), Failure> {
+        let stack = &read.1;
+        let (mut deployed, wanted) =
+            (self.ledger.sources.get(&stack.name).cloned().unwrap_or_default(), sources::of(self.key, read));
+        let mut changed = changed(&deployed, &wanted);
+        changed.retain(|key| !self.ledger.is_paused(&stack.name, key));
+        for service in stack.services.iter().filter(|service| self.lacks_files(service)) {
+            waiting.extend(changed.remove(&service.key).then(|| service.name.clone()));
+        }
+        if changed.is_empty() {
+            return Ok(());
+        }
+        self.deploy(read, &changed).await?;
+        deployed.retain(|key, _| !changed.contains(key));
+        deployed.extend(wanted.into_iter().filter(|(key, _)| changed.contains(key)));
+        self.look.note(|ledger| drop(ledger.sources.insert(stack.name.clone(), deployed.clone()))).await
+    }
+
+    /// A restart would give the service its old files, and `skep up` would not restart it again.
+    fn lacks_files(&self, service: &Service) -> bool {
+        let mut behind =
+            self.files.inventory.files.iter().filter(|placed| self.behind.contains(&files_key(placed)));
+        behind.any(|placed| binds(service).any(|path| path.starts_with(&placed.to)))
+    }
+
+    async fn deploy(&self, read: &(Project, Stack), changed: &BTreeSet<String>) -> Result<(), Failure> {
+        let (manager, stack) = (&self.look.manager, &read.1);
+        let observed = self.observe_with_networks(stack).await?;
+        let running = of_stack(&observed.services, &stack.name).map(|service| name(service).to_owned());
+        let mut kept: Vec<_> =
+            running.chain(stack.services.iter().map(|service| service.name.clone())).collect();
+        kept.retain(|name| !changed.iter().any(|key| *name == format!("{}_{key}", stack.name)));
+        let options = Options { prune: true, kept, ..Options::default() };
+        let run = Run::about_services(&self.files.common, &self.files.inventory, Command::StackDeploy, true)?;
+        // Only `serve.images` decides when a tag gets another image.
+        let mut prepared = Prepared::make(&run, manager, &observed, read, Resolve::Changed, &options).await?;
+        prepared.planned.shown.services.retain(|service| !options.kept.contains(&service.name));
+        for work in &mut prepared.planned.work {
+            work.spec["Labels"][COMMIT] = self.commit.into();
+        }
+        let how = DeployMode { sends_logins: true, detach: false, limit: START_LIMIT };
+        let went_well = carry_out(&run, manager, &prepared, how).await?;
+        sum_up(&run, exit::of(went_well), None);
+        let problem = prepared.planned.shown.problems.first().map(|problem| format!(": {}", problem.message));
+        let failure =
+            Failure::usage(format!("the stack {} failed{}", stack.name, problem.unwrap_or_default()));
+        if went_well { Ok(()) } else { Err(failure) }
+    }
+
+    /// Makes the external networks that the swarm lacks.
+    async fn observe_with_networks(&self, stack: &Stack) -> Result<Observed, Failure> {
+        let manager = &self.look.manager;
+        let mut observed = manager.observe().await?;
+        for network in
+            stack.networks.iter().filter(|network| network.spec.is_none() && !network.is_of_the_node())
+        {
+            if !observed.networks.iter().any(|there| there["Name"] == network.name.as_str()) {
+                let spec = json!({ "Name": network.name, "Driver": "overlay", "Attachable": true, "CheckDuplicate": true });
+                manager.api().post("make a network", "/networks/create", &spec, None).await?;
+                self.look.say(&format!("made the external network {}", network.name));
+                observed = manager.observe().await?;
+            }
+        }
+        Ok(observed)
+    }
+}
+
+/// The services that are new, changed or gone.
+fn changed(deployed: &BTreeMap<String, String>, wanted: &BTreeMap<String, String>) -> BTreeSet<String> {
+    deployed
+        .keys()
+        .chain(wanted.keys())
+        .filter(|key| deployed.get(*key) != wanted.get(*key))
+        .cloned()
+        .collect()
+}

@@ -1,0 +1,89 @@
+//! Reaches `skep serve` from the user's computer, over SSH.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use serde::Serialize;
+
+use super::daemon::{LAST_LOOKS, LastLooks};
+use super::journal::{self, JournalLine};
+use super::{RUNTIME, STATE};
+use crate::fleet::HostSession;
+use crate::host::Fault;
+use crate::inventory::model::NodeName;
+use crate::inventory::serve::ServePolicy;
+use crate::plan::serve::SETTINGS_FOLDER;
+use crate::run::Run;
+use crate::run::stack::manager;
+
+/// The most that a node may print, in bytes.
+const MOST_PRINTED: u64 = 4 << 20;
+
+/// Sessions with the nodes of `serve.on`, in that order.
+pub(crate) async fn connect(
+    run: &Run<'_>,
+    policy: &ServePolicy,
+) -> Vec<(NodeName, Result<HostSession, Fault>)> {
+    let nodes = policy.on.iter().filter_map(|name| run.inventory.node(name));
+    join_all(nodes.map(async |node| (node.name.clone(), manager::session(run, node).await))).await
+}
+
+/// The process on one node.
+#[derive(Debug, Serialize)]
+pub(crate) struct Instance {
+    pub(crate) runs: bool,
+    #[serde(flatten)]
+    pub(crate) last: LastLooks,
+}
+
+pub(crate) async fn instance(session: &HostSession) -> Result<Instance, Fault> {
+    let script = format!("systemctl is-active skep-serve; cat {RUNTIME}/{LAST_LOOKS} 2>/dev/null; true");
+    let printed = String::from_utf8_lossy(&session.output_of(&script, MOST_PRINTED).await?).into_owned();
+    let (state, last) = printed.split_once('\n').unwrap_or_default();
+    Ok(Instance { runs: state == "active", last: serde_json::from_str(last).unwrap_or_default() })
+}
+
+pub(crate) async fn log(session: &HostSession) -> Result<Vec<JournalLine>, Fault> {
+    let script = format!("cat {STATE}/{} 2>/dev/null; true", journal::FILE);
+    Ok(journal::lines(&session.output_of(&script, MOST_PRINTED).await?).collect())
+}
+
+/// Asks for a look that also tries again what has failed. Returns when that has ended.
+pub(crate) async fn look_now(session: &HostSession) -> Result<LastLooks, Fault> {
+    let before = instance(session).await?;
+    let stopped =
+        || Fault::new(session.node(), "`skep serve` does not run there").help("`skep up` starts it");
+    let signal = format!(
+        "test -f {RUNTIME}/listens && kill -USR1 \"$(systemctl show -P MainPID skep-serve | grep -vx 0)\""
+    );
+    session.output_of(&signal, MOST_PRINTED).await.map_err(|_| stopped())?;
+    let mut pause = Duration::from_millis(200);
+    loop {
+        tokio::time::sleep(pause).await;
+        pause = pause.mul_f32(1.2).min(Duration::from_secs(2));
+        let now = instance(session).await?;
+        if !now.runs || (now.last.any.is_none() && before.last.any.is_some()) {
+            return Err(stopped());
+        }
+        if now.last.asked.is_some() && now.last.asked != before.last.asked {
+            return Ok(now.last);
+        }
+    }
+}
+
+/// Makes a new secret for webhooks on the first node, and gives it to the others. The one before it stays valid.
+pub(crate) async fn rotate(sessions: &[&HostSession]) -> Result<(), Fault> {
+    let file = format!("{SETTINGS_FOLDER}/secret");
+    let script =
+        format!("set -e; printf whsec_; od -An -N24 -tx1 /dev/urandom | tr -d ' \\n'; echo; head -n1 {file}");
+    let Some(first) = sessions.first() else { return Ok(()) };
+    let secrets = first.output_of(&script, MOST_PRINTED).await?;
+    let replace = format!(
+        "set -e; cd {SETTINGS_FOLDER}; chgrp skep-serve .secret; chmod 640 .secret; sync .secret; mv .secret secret"
+    );
+    for session in sessions {
+        session.send_file(&format!("{SETTINGS_FOLDER}/.secret"), &secrets).await?;
+        session.output_of(&replace, MOST_PRINTED).await?;
+    }
+    Ok(())
+}

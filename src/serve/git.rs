@@ -1,0 +1,158 @@
+//! Fetches the branch with the system's git. The address and the branch come from the settings, never from a request.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Duration;
+
+use tokio::process::Command;
+
+use super::{STATE, installed};
+use crate::inventory::serve::GitRepository;
+use crate::run::failure::Failure;
+
+/// How long a command of git may take.
+const TIME_LIMIT: Duration = Duration::from_secs(300);
+/// The name of the fetched commit in skep's copy.
+const FETCHED: &str = "refs/skep/fetched";
+/// The first bytes of a file that git-crypt encrypted.
+const GIT_CRYPT: &[u8] = b"\0GITCRYPT\0";
+
+const OPTIONS: [&str; 8] = [
+    "protocol.allow=never",
+    "protocol.ssh.allow=always",
+    "protocol.https.allow=always",
+    "protocol.http.allow=always",
+    "core.hooksPath=/dev/null",
+    "gc.autoDetach=false",
+    "gc.pruneExpire=now",
+    "credential.helper=!f() { [ \"$1\" != get ] || cat /etc/skep/serve/git-credentials 2>/dev/null; }; f",
+];
+const SSH: &str = "ssh -F /dev/null -i /etc/skep/serve/key -o IdentitiesOnly=yes -o BatchMode=yes \
+    -o StrictHostKeyChecking=yes -o UserKnownHostsFile=/etc/skep/serve/git_hosts -o UpdateHostKeys=no \
+    -o ConnectTimeout=20 -o ServerAliveInterval=15";
+
+fn copy() -> PathBuf {
+    Path::new(STATE).join("repository.git")
+}
+
+/// The commit at the head of the branch.
+pub(super) async fn head(repository: &GitRepository) -> Result<String, Failure> {
+    let name = format!("refs/heads/{}", repository.branch);
+    let listed = run(git().args(["ls-remote", "--", &repository.url, &name])).await?;
+    let found = listed.lines().filter_map(|line| line.split_once('\t')).find(|(_, listed)| *listed == name);
+    found.map(|(id, _)| id.to_owned()).ok_or_else(|| {
+        Failure::failed(format!(
+            "the repository has no branch {}, so the stacks stay as they are",
+            repository.branch
+        ))
+        .help("push it, or correct `serve.repository.branch` and run `skep up`")
+    })
+}
+
+/// Writes the files at the head of the branch into an empty folder. Returns the commit and its first line.
+pub(super) async fn check_out(repository: &GitRepository, tree: &Path) -> Result<(String, String), Failure> {
+    // A kill or a power cut may have damaged the copy, or left a lock in it.
+    if fetch(repository, tree).await.is_err() {
+        let _ = fs::remove_dir_all(copy());
+        fetch(repository, tree).await?;
+    }
+    let commit = run(in_copy().args(["log", "-1", "--format=%H %s", FETCHED])).await?;
+    let (id, subject) = commit.split_once(' ').unwrap_or((&commit, ""));
+    Ok((id.to_owned(), super::shortened(subject, 100).replace(char::is_control, "?")))
+}
+
+async fn fetch(repository: &GitRepository, tree: &Path) -> Result<(), Failure> {
+    run(git().args(["-c", "init.defaultBranch=main", "init", "--quiet", "--bare"]).arg(copy())).await?;
+    let wanted = format!("+refs/heads/{}:{FETCHED}", repository.branch);
+    run(in_copy().args(["fetch", "--quiet", "--depth=1", "--no-tags", "--", &repository.url, &wanted]))
+        .await?;
+    let index = tree.with_extension("index");
+    let _ = fs::remove_file(&index);
+    let mut read = in_copy();
+    read.env("GIT_INDEX_FILE", &index).env("GIT_WORK_TREE", tree);
+    run(read.args(["read-tree", "--reset", "-u", FETCHED])).await.map(drop)
+}
+
+/// Decrypts the files below a folder that git-crypt encrypted. Follows no links.
+pub(super) async fn decrypt(tree: &Path) -> Result<(), Failure> {
+    let cannot = |path: &Path, error: std::io::Error| Failure::failed(format!("{}: {error}", path.display()));
+    let mut open = vec![tree.to_owned()];
+    while let Some(folder) = open.pop() {
+        for entry in fs::read_dir(&folder).map_err(|error| cannot(&folder, error))?.flatten() {
+            let (path, kind) = (entry.path(), entry.file_type().ok());
+            if kind.is_some_and(|kind| kind.is_dir()) {
+                open.push(path);
+            } else if kind.is_some_and(|kind| kind.is_file()) && is_encrypted(&path) {
+                let plain = smudge(&path, path.strip_prefix(tree).unwrap_or(&path)).await?;
+                fs::write(&path, plain).map_err(|error| cannot(&path, error))?;
+                let _ = fs::set_permissions(&path, std::os::unix::fs::PermissionsExt::from_mode(0o600));
+            }
+        }
+    }
+    Ok(())
+}
+
+fn is_encrypted(path: &Path) -> bool {
+    let mut start = [0; GIT_CRYPT.len()];
+    fs::File::open(path).and_then(|mut file| std::io::Read::read_exact(&mut file, &mut start)).is_ok()
+        && start == GIT_CRYPT
+}
+
+async fn smudge(path: &Path, name: &Path) -> Result<Vec<u8>, Failure> {
+    let mut command = Command::new("git-crypt");
+    command.arg("smudge").arg(format!("--key-file={}", installed("git-crypt-key").display()));
+    let output = match fs::File::open(path) {
+        Ok(file) => command.stdin(file).output().await.ok(),
+        Err(_) => None,
+    };
+    output.filter(|output| output.status.success()).map(|output| output.stdout).ok_or_else(|| {
+        Failure::usage(format!("{} is encrypted with git-crypt, and skep cannot decrypt it", name.display()))
+            .help("name the file of `git-crypt export-key` in `serve.git_crypt_key`, and run `skep up`")
+    })
+}
+
+fn git() -> Command {
+    let mut git = Command::new("git");
+    git.envs([("GIT_TERMINAL_PROMPT", "0"), ("GIT_SSH_COMMAND", SSH), ("LC_ALL", "C")]).current_dir(STATE);
+    git.args(OPTIONS.into_iter().flat_map(|option| ["-c", option])).stdin(Stdio::null()).kill_on_drop(true);
+    git
+}
+
+fn in_copy() -> Command {
+    let mut git = git();
+    git.env("GIT_DIR", copy());
+    git
+}
+
+async fn run(command: &mut Command) -> Result<String, Failure> {
+    let failure = |why: String| Failure::failed(format!("cannot read the repository: {why}"));
+    let output = tokio::time::timeout(TIME_LIMIT, command.output()).await;
+    let output = output.map_err(|_| failure(format!("git took more than {TIME_LIMIT:?}")))?;
+    let output = output.map_err(|error| failure(format!("cannot start git: {error}")))?;
+    if output.status.success() {
+        return Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned());
+    }
+    let (why, help) = explained(&String::from_utf8_lossy(&output.stderr));
+    Err(failure(why).help(help))
+}
+
+/// The cause in what git has printed, and what helps.
+fn explained(errors: &str) -> (String, &'static str) {
+    let has = |words: &str| errors.contains(words);
+    let first = errors.lines().map(str::trim).find(|line| !line.is_empty()).unwrap_or("git has failed");
+    let first = super::shortened(first.trim_start_matches("fatal: "), 300);
+    match () {
+        () if has("Host key verification failed") => (
+            "its server has another host key than before".to_owned(),
+            "if that is right, write the new fingerprint into `serve.repository.host_key`, and run `skep up`",
+        ),
+        () if has("Permission denied") => {
+            (first, "add the key that `skep serve webhook` prints to the repository")
+        }
+        () if has("could not read Username") || has("Authentication failed") => {
+            ("its server refuses the login".to_owned(), "check `serve.git_credentials`, and run `skep up`")
+        }
+        () => (first, "check that the manager reaches `serve.repository.url`"),
+    }
+}

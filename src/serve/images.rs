@@ -1,0 +1,243 @@
+//! Gives services the image that their tag stands for now.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+
+use super::lease;
+use super::ledger::{ImageRecord, ImageState, Ledger};
+use super::look::Look;
+use crate::apply::Stop;
+use crate::apply::stack::{self, Waiting};
+use crate::event::Sink;
+use crate::inventory::serve::{ImageRule, ServePolicy};
+use crate::report;
+use crate::run::exit;
+use crate::run::failure::Failure;
+use crate::run::shared_reporter::SharedReporter;
+use crate::run::stack::START_LIMIT;
+use crate::run::stack::outdated::{self, followed_tag};
+use crate::stack::convert::{IMAGE, NAMESPACE};
+use crate::stack::image::Image;
+use crate::stack::login::Logins;
+use crate::stack::placement::eligible;
+use crate::stack::tasks::{is_down, name, node_name, text};
+use crate::words::list;
+
+pub(super) async fn follow(look: &Look) -> Result<u8, Failure> {
+    let policy = &look.installation.settings.policy;
+    let ledger = look.ledger().await?;
+    if policy.images.is_empty() && ledger.images.is_empty() {
+        return Ok(exit::OK);
+    }
+    let mut observed = look.manager.running().await?;
+    observed.services.retain(|service| rule(policy, service) != ImageRule::Ignore);
+    let found = outdated::find(&look.manager, &observed).await;
+    let printer = look.common.printer();
+    found
+        .unknown
+        .iter()
+        .for_each(|unknown| printer.note(&report::error(&unknown.message, None, printer.stderr())));
+    let is_open = policy.is_open(jiff::Zoned::now().time());
+    let (mut records, mut due) = (BTreeMap::new(), Vec::new());
+    for service in &observed.services {
+        let Some((image, _)) = followed_tag(&service["Spec"]) else { continue };
+        let known = ledger.images.get(name(service)).filter(|known| known.image == image);
+        let Some(digest) = found.digests.get(&image) else {
+            records.extend(known.map(|known| (name(service).to_owned(), known.clone())));
+            continue;
+        };
+        let record = |state| ImageRecord { image: image.clone(), digest: digest.clone(), state };
+        let tried = known.filter(|known| known.digest == *digest).map(|known| &known.state);
+        let case = Case {
+            rule: rule(policy, service),
+            may_change: is_open && !is_paused(&ledger, service),
+            again: look.scope.again,
+        };
+        match case.state(service, digest, tried) {
+            Some(state) => drop(records.insert(name(service).to_owned(), record(state))),
+            None => due.push((service, record(ImageState::Deployed))),
+        }
+    }
+    for (service, record) in
+        records.iter().filter(|(service, record)| ledger.images.get(*service) != Some(record))
+    {
+        if matches!(record.state, ImageState::Available | ImageState::Waiting) {
+            look.say(&format!("{service}: {} has a newer image", record.image));
+        }
+    }
+    look.note(|ledger| ledger.images = records.clone()).await?;
+    let mut code = exit::of(found.unknown.is_empty());
+    if !due.is_empty() {
+        code =
+            code.max(lease::holding(&look.installation.node, update_all(look, due, &observed.nodes)).await?);
+    }
+    Ok(code)
+}
+
+/// The stack of a service, and its name in the files.
+pub(crate) fn stack_and_key(service: &Value) -> (&str, &str) {
+    let stack = text(&service["Spec"]["Labels"][NAMESPACE]);
+    (stack, name(service).strip_prefix(stack).and_then(|rest| rest.strip_prefix('_')).unwrap_or_default())
+}
+
+/// A service that the user has given another image than its file names is left alone.
+fn rule(policy: &ServePolicy, service: &Value) -> ImageRule {
+    let written = Image::read(text(&service["Spec"]["Labels"][IMAGE])).familiar();
+    let (stack, key) = stack_and_key(service);
+    match followed_tag(&service["Spec"]) {
+        Some((running, _)) if running == written => policy.rule(stack, key),
+        _ => ImageRule::Ignore,
+    }
+}
+
+fn is_paused(ledger: &Ledger, service: &Value) -> bool {
+    let (stack, key) = stack_and_key(service);
+    ledger.is_paused(stack, key)
+}
+
+#[derive(Clone, Copy)]
+struct Case {
+    rule: ImageRule,
+    may_change: bool,
+    /// Whether the user wants another try of what has failed.
+    again: bool,
+}
+
+impl Case {
+    /// How a service stands with the newest digest. None if it has to be updated now.
+    fn state(self, service: &Value, digest: &str, tried: Option<&ImageState>) -> Option<ImageState> {
+        let has = |spec: &str| followed_tag(&service[spec]).is_some_and(|(_, own)| own == digest);
+        let update = text(&service["UpdateStatus"]["State"]);
+        let has_failed = if has("Spec") {
+            update == "paused"
+        } else {
+            has("PreviousSpec") && update.starts_with("rollback")
+        };
+        match tried {
+            Some(ImageState::Deployed) if !has_failed => Some(ImageState::Deployed),
+            _ if has("Spec") && !has_failed => Some(ImageState::Deployed),
+            _ if self.rule == ImageRule::Tell => Some(ImageState::Available),
+            Some(failed @ ImageState::Failed(_)) if !self.again => Some(failed.clone()),
+            // A look was killed before it could record this, or the user has rolled the service back.
+            _ if has_failed && !self.again => {
+                Some(ImageState::Failed("its update was rolled back or stopped".to_owned()))
+            }
+            _ => (!self.may_change).then_some(ImageState::Waiting),
+        }
+    }
+}
+
+async fn update_all(look: &Look, due: Vec<(&Value, ImageRecord)>, nodes: &[Value]) -> Result<u8, Failure> {
+    let (logins, mut code, mut resolved) = (Logins::of_environment(), exit::OK, BTreeMap::new());
+    for (service, mut record) in due {
+        let pinned = Image::read(&record.image).pinned(&record.digest);
+        look.say(&format!("{}: updating to {} ({:.19})", name(service), record.image, record.digest));
+        // The engine downloads the manifest, with the login that the nodes will get.
+        if !resolved.contains_key(&pinned) {
+            let answer = stack::image(look.manager.api(), &pinned, &logins).await;
+            resolved.insert(
+                pinned.clone(),
+                answer.map_err(|why| Failure::failed(format!("cannot look up {}: {why}", record.image)))?,
+            );
+        }
+        let now =
+            look.manager.api().get("read a service", &format!("/services/{}", text(&service["ID"]))).await?;
+        if now["Spec"] != service["Spec"] {
+            return Err(Failure::failed(format!("somebody has just changed {}", name(service))));
+        }
+        let updated = match with_image(service, &pinned, &resolved[&pinned].platforms, nodes) {
+            Ok(spec) => update(look, service, &spec, &logins).await,
+            Err(why) => Err(why),
+        };
+        if let Err(why) = updated {
+            look.say(&format!("{}: {why}; skep does not try this image again", name(service)));
+            (record.state, code) = (ImageState::Failed(why), exit::FAILED);
+        }
+        look.note(|ledger| drop(ledger.images.insert(name(service).to_owned(), record.clone()))).await?;
+    }
+    Ok(code)
+}
+
+/// The specification with another image. Fails if that lacks the architecture of a node that may run the service.
+fn with_image(service: &Value, pinned: &str, platforms: &[Value], nodes: &[Value]) -> Result<Value, String> {
+    let mut spec = service["Spec"].clone();
+    spec["TaskTemplate"]["ContainerSpec"]["Image"] = pinned.into();
+    spec["TaskTemplate"]["Placement"]["Platforms"] = json!(platforms);
+    let after = eligible(&spec, nodes);
+    let before = eligible(&service["Spec"], nodes).into_iter().filter(|node| !is_down(node));
+    let lost: Vec<_> = before.filter(|node| !after.contains(node)).map(node_name).collect();
+    if lost.is_empty() {
+        Ok(spec)
+    } else {
+        Err(format!("the new image lacks the architecture of {}", list(&lost)))
+    }
+}
+
+async fn update(look: &Look, service: &Value, spec: &Value, logins: &Logins) -> Result<(), String> {
+    let reporter = SharedReporter::new(report::reporter(&look.common.printer()));
+    let sink: Sink = Arc::new(move |event| reporter.event(event));
+    let waiting = Waiting { limit: START_LIMIT, sink: &sink, stop: &Stop::default() };
+    let login = logins.to(&Image::read(text(&spec["TaskTemplate"]["ContainerSpec"]["Image"])).registry);
+    let runs = stack::replace(&look.manager, service, spec, login.as_ref(), waiting).await;
+    if runs { Ok(()) } else { Err("its update failed".to_owned()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::ImageState::*;
+    use super::*;
+    use crate::inventory::serve::tests::policy;
+
+    fn service(runs: &str, before: &str, update: &str) -> Value {
+        let spec = |image: &str| {
+            let labels = json!({ IMAGE: "app:1", NAMESPACE: "web" });
+            json!({ "Name": "web_app", "Labels": labels, "TaskTemplate": { "ContainerSpec": { "Image": image } } })
+        };
+        json!({ "Spec": spec(runs), "PreviousSpec": spec(before), "UpdateStatus": { "State": update } })
+    }
+
+    #[test]
+    fn a_digest_is_tried_once() {
+        let case = Case { rule: ImageRule::Update, may_change: true, again: false };
+        let (old, new) = (service("app:1@old", "", ""), service("app:1@new", "app:1@old", "completed"));
+        let back = service("app:1@old", "app:1@new", "rollback_completed");
+        let failed = Failed("why".to_owned());
+        assert_eq!(case.state(&old, "new", None), None);
+        assert_eq!(case.state(&new, "new", Some(&failed)), Some(Deployed));
+        assert_eq!(
+            case.state(&old, "new", Some(&Deployed)),
+            Some(Deployed),
+            "the user has pinned the old one"
+        );
+        assert_eq!(case.state(&old, "new", Some(&failed)), Some(failed.clone()));
+        assert!(matches!(case.state(&back, "new", None), Some(Failed(_))));
+        assert!(matches!(case.state(&service("app:1@new", "", "paused"), "new", None), Some(Failed(_))));
+        assert_eq!(Case { again: true, ..case }.state(&back, "new", Some(&failed)), None);
+        assert_eq!(Case { may_change: false, ..case }.state(&old, "new", None), Some(Waiting));
+        assert_eq!(case.state(&old, "new", Some(&Waiting)), None);
+        assert_eq!(Case { rule: ImageRule::Tell, ..case }.state(&old, "new", None), Some(Available));
+    }
+
+    #[test]
+    fn only_the_tag_of_the_file_is_followed() {
+        let rules = ["app:1@old", "app:10@old", "app@old", "app:1"]
+            .map(|runs| rule(&policy(), &service(runs, "", "")));
+        assert_eq!(rules, [ImageRule::Update, ImageRule::Ignore, ImageRule::Ignore, ImageRule::Ignore]);
+    }
+
+    #[test]
+    fn a_new_image_must_have_the_architectures_of_the_old_one() {
+        let node = |name, arch| {
+            let description =
+                json!({ "Hostname": name, "Platform": { "Architecture": arch, "OS": "linux" } });
+            json!({ "Description": description, "Status": { "State": "ready" } })
+        };
+        let (nodes, service) = ([node("n1", "x86_64"), node("n2", "aarch64")], service("app:1@old", "", ""));
+        let both = ["amd64", "arm64"].map(|arch| json!({ "Architecture": arch, "OS": "linux" }));
+        assert!(with_image(&service, "app:1@new", &both, &nodes).is_ok());
+        let refused = with_image(&service, "app:1@new", &both[..1], &nodes);
+        assert_eq!(refused.unwrap_err(), "the new image lacks the architecture of n2");
+    }
+}

@@ -1,0 +1,70 @@
+//! `skep serve`: lets the swarm follow a git repository and the tags of its images.
+//!
+//! A webhook is only a hint. At each hint, at each start and every few minutes, a [`look`] compares the head of the
+//! branch and the digests of the tags with the [`ledger`], which the swarm keeps. So a hint that is lost, doubled or
+//! replayed costs one look.
+
+mod commit;
+pub(crate) mod control;
+pub(crate) mod daemon;
+pub(crate) mod forward;
+mod git;
+mod images;
+pub(crate) mod journal;
+mod lease;
+pub(crate) mod ledger;
+mod listener;
+pub(crate) mod look;
+pub(crate) mod senders;
+pub(crate) mod signature;
+mod sources;
+mod standby;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+pub(crate) use images::stack_and_key;
+
+use crate::inventory::model::NodeName;
+use crate::plan::serve::{SETTINGS_FOLDER, SETTINGS_VERSION, Settings};
+use crate::run::failure::Failure;
+
+/// The folder with the journal and the copy of the repository.
+const STATE: &str = "/var/lib/skep-serve";
+/// The folder in memory. Decrypted files are never written anywhere else.
+const RUNTIME: &str = "/run/skep-serve";
+
+/// What `skep up` has installed on this node.
+struct Installation {
+    node: NodeName,
+    settings: Settings,
+}
+
+impl Installation {
+    fn read() -> Result<Self, Failure> {
+        let read = |name: &str| {
+            fs::read_to_string(installed(name)).map_err(|error| {
+                Failure::usage(format!("cannot read {}: {error}", installed(name).display())).help(
+                    "add `serve:` to the inventory, and `skep up` starts it on a manager; \
+                     `skep serve status` shows what it does",
+                )
+            })
+        };
+        let settings = serde_json::from_str::<Settings>(&read("settings.json")?).ok();
+        let settings = settings.filter(|settings| settings.version == SETTINGS_VERSION).ok_or_else(|| {
+            Failure::usage("the settings of `skep serve` are damaged, or from a newer skep")
+                .help("run `skep up`")
+        })?;
+        Ok(Self { node: NodeName::from(read("node")?.trim()), settings })
+    }
+}
+
+/// The path of a file that `skep up` installs.
+fn installed(name: &str) -> PathBuf {
+    Path::new(SETTINGS_FOLDER).join(name)
+}
+
+/// The first `most` characters of a text.
+fn shortened(text: &str, most: usize) -> String {
+    text.char_indices().nth(most).map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
+}

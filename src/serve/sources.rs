@@ -1,0 +1,50 @@
+//! Finds the services that a commit changes. Only these are deployed, so a service that the user has changed or removed
+//! by hand stays so until its files change.
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use ring::hmac::{self, Key};
+use serde_json::json;
+
+use crate::host::hex;
+use crate::stack::convert::{Content, FileObject, Service, Stack};
+use crate::stack::load::Project;
+use crate::stack::tasks::text;
+
+/// A sum with a key that only the serving nodes have. So it says nothing about the secrets that it covers.
+pub(super) fn keyed_sum(key: &Key, parts: impl IntoIterator<Item = Vec<u8>>) -> String {
+    let mut sum = hmac::Context::with_key(key);
+    for part in parts {
+        sum.update(&part.len().to_le_bytes());
+        sum.update(&part);
+    }
+    hex(&sum.sign().as_ref()[..8])
+}
+
+/// A sum of each service with its configs and secrets, by its name in the files.
+pub(super) fn of(key: &Key, (project, stack): &(Project, Stack)) -> BTreeMap<String, String> {
+    let sum = |service: &Service| {
+        let container = &service.spec["TaskTemplate"]["ContainerSpec"];
+        let used = |list: &str, name: &str, object: &FileObject| {
+            container[list].as_array().into_iter().flatten().any(|one| text(&one[name]) == object.name)
+        };
+        let configs = stack.configs.iter().filter(|config| used("Configs", "ConfigName", config));
+        let secrets = stack.secrets.iter().filter(|secret| used("Secrets", "SecretName", secret));
+        let objects = configs
+            .chain(secrets)
+            .flat_map(|object| [json!(object.driver).to_string().into(), source(project, object)]);
+        keyed_sum(key, objects.chain([service.spec.to_string().into_bytes()]))
+    };
+    stack.services.iter().map(|service| (service.key.clone(), sum(service))).collect()
+}
+
+/// What the files say about the content. It need not be decrypted or run for that.
+fn source(project: &Project, object: &FileObject) -> Vec<u8> {
+    match &object.content {
+        Some(Content::File(path)) => fs::read(path).unwrap_or_default(),
+        Some(Content::Variable(name)) => project.variables.get(name).cloned().unwrap_or_default().into(),
+        Some(Content::Text(text) | Content::Command(text)) => text.clone().into(),
+        Some(Content::Driver) | None => Vec::new(),
+    }
+}

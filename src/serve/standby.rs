@@ -1,0 +1,75 @@
+//! Which of the managers in `serve.on` acts: the first that is ready, else the first that is drained.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use hyper::{Request, StatusCode, Uri};
+use serde_json::Value;
+use tokio::time::timeout;
+
+use super::Installation;
+use super::listener::Reply;
+use crate::apply::stack::Manager;
+use crate::inventory::model::NodeName;
+use crate::registry::http;
+use crate::stack::tasks::{inventory_name, is_down, text};
+
+/// How long the engine may take to list the nodes. Without a leader, it does not answer.
+const TIME_LIMIT: Duration = Duration::from_secs(4);
+const READY: &str = "ready";
+const DRAINED: &str = "drained";
+
+pub(super) enum Duty {
+    Acts,
+    /// This other node acts, and takes hints at this address.
+    StandsBy(NodeName, Uri),
+}
+
+/// The members of the swarm. Fails if this node's engine cannot deploy.
+pub(super) async fn members() -> Result<Vec<Value>, String> {
+    match timeout(TIME_LIMIT, Manager::local().api().list("list the nodes", "/nodes")).await {
+        Ok(listed) => listed.map_err(|error| error.to_string()),
+        Err(_) => Err("the engine does not list the nodes; the swarm may have no leader".to_owned()),
+    }
+}
+
+/// The answer to `/healthz`, which the other instances read too.
+pub(super) fn health(members: &Result<Vec<Value>, String>, node: &NodeName) -> Reply {
+    match members {
+        Ok(members) if member(members, node).is_some_and(is_drained) => (StatusCode::OK, DRAINED.to_owned()),
+        Ok(_) => (StatusCode::OK, READY.to_owned()),
+        Err(_) => (
+            StatusCode::SERVICE_UNAVAILABLE,
+            "waiting: this node is not a manager of a swarm with a leader".to_owned(),
+        ),
+    }
+}
+
+pub(super) async fn duty(Installation { node, settings }: &Installation) -> Result<Duty, String> {
+    let members = members().await?;
+    let mut listed: Vec<_> = settings.policy.on.iter().map(|name| (name, member(&members, name))).collect();
+    listed.sort_by_key(|(_, member)| member.is_some_and(is_drained));
+    for (other, member) in listed.into_iter().take_while(|(name, _)| *name != node) {
+        let address =
+            member.and_then(|member| text(&member["ManagerStatus"]["Addr"]).parse::<SocketAddr>().ok());
+        let url = |path| {
+            format!("http://{}/{path}", SocketAddr::new(address?.ip(), settings.policy.port)).parse().ok()
+        };
+        let Some((health, hook)) = url("healthz").zip(url("hook")) else { continue };
+        if http::send(&health, Request::builder(), Vec::new())
+            .await
+            .is_ok_and(|answer| answer.status().is_success())
+        {
+            return Ok(Duty::StandsBy(other.clone(), hook));
+        }
+    }
+    Ok(Duty::Acts)
+}
+
+fn member<'m>(members: &'m [Value], name: &NodeName) -> Option<&'m Value> {
+    members.iter().find(|member| inventory_name(member) == Some(&name.0) && !is_down(member))
+}
+
+fn is_drained(member: &Value) -> bool {
+    member["Spec"]["Availability"] == "drain"
+}

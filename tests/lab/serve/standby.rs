@@ -1,0 +1,94 @@
+//! Two of three managers serve, from a repository behind HTTP with a login.
+
+use super::{House, PUSH, service};
+use crate::support::Bench;
+
+const NODES: [(&str, &str); 3] = [("n1", "manager"), ("n2", "manager"), ("n3", "manager")];
+const IMAGE: &str = "localhost:1/sh:1";
+
+pub(super) fn standby() {
+    let house = House { bench: Bench::with_registry("standby", 3, None) };
+    let repository = format!("{{url: 'http://{}:8000/home/stacks.git'}}", house.bench.address("n1"));
+    let serve =
+        format!("serve: {{on: [n2, n1], repository: {repository}, every: 1h, git_credentials: login}}");
+    house.bench.inventory(&NODES, &format!("stacks: {{web: {{files: [web.yml]}}}}\n{serve}\n"));
+    house.write("login", "\u{feff}Username=pi\r\npassword=open barley\r\n");
+    house.write("greeting", "hello");
+    house.write(
+        "web.yml",
+        format!(
+            "services:\n{}configs: {{greeting: {{file: greeting}}}}\n",
+            service("app", IMAGE, "configs: [greeting]")
+        ),
+    );
+    house.image("n1", IMAGE, "1");
+    house.skep("up --yes").exits(0).never("barley");
+    house.repository();
+    house.push(&["cluster.yml", "web.yml", "greeting"]);
+    let server = include_str!("git_http.py");
+    house.bench.on(
+        "n1",
+        &format!(
+            "cat >/srv/git_http.py <<'END'\n{server}END\nsystemd-run -q --uid=git python3 /srv/git_http.py"
+        ),
+    );
+    house.bench.settles_to("n1", "ss -Hltn 'sport = :8000' | wc -l", "1");
+    house.skep("serve now").exits(0);
+    let secret = house.webhook("whsec_");
+    let deploys = |text: &str, by: &str| {
+        house.write("greeting", text);
+        let commit = house.push(&["greeting"]);
+        assert_eq!(house.hook("n1", &secret, PUSH), Some(202));
+        house.shows("web_app", "/greeting", text);
+        house.bench.settles_to(
+            by,
+            &format!("grep -c 'commit {commit:.7}' /var/lib/skep-serve/journal.jsonl || true"),
+            "1",
+        );
+    };
+
+    deploys("passed on", "n2");
+    eprintln!("{}", house.skep("serve status").exits(0).prints("stands by for n2").stdout);
+    house.skep("node drain n2 --yes").exits(0);
+    deploys("while drained", "n1");
+    house.skep("node activate n2 --yes").exits(0);
+    never_two_at_once(&house, &secret);
+
+    house.bench.lab().stop_node("n2").unwrap();
+    deploys("while off", "n1");
+    house.bench.on("n3", "systemctl stop docker docker.socket");
+    house.write("greeting", "without a quorum");
+    house.push(&["greeting"]);
+    assert_eq!(house.hook("n1", &secret, PUSH), Some(202));
+    assert!((0..30).any(|_| {
+        std::thread::sleep(std::time::Duration::from_secs(1));
+        house.send("n1", "GET /healthz HTTP/1.1", "") == Some(503)
+    }));
+    house.bench.on("n3", "systemctl start docker");
+    let script = "docker exec $(docker ps -q -f name=web_app | head -1) cat /greeting 2>/dev/null || true";
+    house.bench.settles_within(std::time::Duration::from_secs(180), "n1", script, "without a quorum");
+}
+
+/// n2 is in a long deploy, and n1 cannot reach it. Then n2 dies with the lease.
+fn never_two_at_once(house: &House, secret: &str) {
+    let ledger = "docker config inspect skep-serve -f '{{index .Spec.Labels \"skep.serve\"}}'";
+    let holder = format!("{ledger} | grep -o 'lease\":.\"n.' | tail -c3");
+    house.bench.on("n1", "touch /run/git-waits");
+    house.write("greeting", "once");
+    house.push(&["greeting"]);
+    assert_eq!(house.hook("n2", secret, PUSH), Some(202));
+    house.bench.settles_to("n1", &holder, "n2");
+    house.bench.on("n2", "iptables -I INPUT -p tcp --dport 9327 -j REJECT");
+    assert_eq!(house.hook("n1", secret, PUSH), Some(202));
+    house.bench.settles_to(
+        "n1",
+        "grep -m1 -c 'n2 is deploying' /var/lib/skep-serve/journal.jsonl || true",
+        "1",
+    );
+    house.bench.on("n2", "systemctl kill -s KILL skep-serve; systemctl stop skep-serve");
+    house.bench.on("n1", "rm /run/git-waits");
+    house.shows("web_app", "/greeting", "while drained");
+    house.skep("serve now").exits(0);
+    house.shows("web_app", "/greeting", "once");
+    house.skep("serve status").exits(1).prints("does not run; `skep up` starts it");
+}
