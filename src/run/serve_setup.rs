@@ -21,7 +21,7 @@ pub(crate) async fn plan(flow: &Workflow<'_>) -> Option<Plan> {
     Some(plan_from(flow).await?.0)
 }
 
-/// The plan, and whether it makes new keys.
+/// The plan, and whether `skep serve` runs on no node yet.
 async fn plan_from(Workflow { run, observation, .. }: &Workflow<'_>) -> Option<(Plan, bool)> {
     let (inventory, sessions, programs) =
         (run.inventory, &observation.sessions, run.common.agent_dir.as_ref());

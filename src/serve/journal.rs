@@ -33,7 +33,7 @@ pub(crate) enum ServeEvent {
     Accepted {
         hint: Hint,
     },
-    /// A request was no reason for a look.
+    /// A request did not lead to a look.
     Ignored {
         why: String,
     },

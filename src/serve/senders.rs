@@ -61,7 +61,7 @@ impl Hint {
         Self { subject, source, repository, name }
     }
 
-    /// Why it is no reason for a look. A registry may name only one of several new tags, so every image counts.
+    /// Why it does not lead to a look. A registry may name only one of several new tags, so every image counts.
     pub(crate) fn why_ignored(&self, policy: &ServePolicy) -> Option<String> {
         match (self.subject, &policy.repository) {
             (Subject::Anything, _) => None,
@@ -138,7 +138,7 @@ fn of_git_server(source: &str, event: &str, body: &Value) -> Result<Vec<Hint>, S
     }
 }
 
-/// Registries also report each pull and each layer. These are no hints, and too many for the log.
+/// Registries also report each pull and each layer. These are not hints, and too many for the log.
 fn of_registry(body: &Value) -> Result<Vec<Hint>, String> {
     let image = |source, repository: &Value, tag: &Value| {
         (!text(tag).is_empty()).then(|| Hint::new(Subject::Image, source, text(repository), text(tag)))
