@@ -104,7 +104,12 @@ impl Bench {
         let name = format!("{PREFIX}{}-{test}-{}", std::process::id(), LABS.fetch_add(1, Ordering::Relaxed));
         let spec = Spec { name, ..spec };
         let lab = lab::up(&spec, &mut |_| {}).expect("the lab comes up");
-        Self { lab: Some(lab), folder: TempDir::new().expect("a folder for the test") }
+        let bench = Self { lab: Some(lab), folder: TempDir::new().expect("a folder for the test") };
+        // A lab is up when its nodes answer SSH. On a busy computer, their engines need longer.
+        for number in (1..=spec.nodes).filter(|_| spec.engine) {
+            bench.on(&format!("n{number}"), "systemctl start docker");
+        }
+        bench
     }
 
     /// Adds nodes to the lab.
