@@ -31,4 +31,5 @@ mod serve;
 pub mod ssh;
 pub mod stack;
 mod subnets;
+pub mod watch;
 mod words;

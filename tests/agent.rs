@@ -114,7 +114,7 @@ fn a_file_is_surveyed_written_and_found_as_wanted() {
     let mut agent = Agent::serve(&directory.path().join("lock"));
     let path = directory.path().join("file");
     let key = Key::File(path.clone());
-    let survey = Body::Survey { keys: vec![key.clone()], inspect: None, shares: None };
+    let survey = Body::Survey { keys: vec![key.clone()], inspect: None, shares: None, usage: false };
 
     let Answer::Survey { facts, observed } = agent.ask(1, survey.clone()) else {
         panic!("a survey was asked")
@@ -321,7 +321,7 @@ fn what_it_does_not_own_is_a_fault() {
     assert!(fault.what.ends_with("file/lock"), "{fault}");
     let inside = Key::Directory(directory.path().join("file/inside"));
     let Answer::Survey { observed, .. } =
-        agent.ask(2, Body::Survey { keys: vec![inside], inspect: None, shares: None })
+        agent.ask(2, Body::Survey { keys: vec![inside], inspect: None, shares: None, usage: false })
     else {
         panic!("asked")
     };

@@ -59,6 +59,9 @@ pub enum Body {
         /// What a plan also wants to know about its shares. None if it has no shares.
         #[serde(default)]
         shares: Option<nfs::Wanted>,
+        /// Whether a status also wants to know what the host uses.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        usage: bool,
     },
     /// Take the host's run lock.
     Lock {

@@ -337,6 +337,7 @@ fn facts(name: &str, ip: IpAddr) -> Facts {
         storage: Vec::new(),
         surroundings: Surroundings::default(),
         inspection: None,
+        usage: None,
         swarm_files: SwarmFiles::default(),
         own_mounts: Default::default(),
         placed: Vec::new(),

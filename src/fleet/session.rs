@@ -171,7 +171,15 @@ impl HostSession {
     /// # Errors
     /// See [`SessionError`].
     pub async fn survey(&self, keys: Vec<Key>) -> Result<Survey, SessionError> {
-        self.ask(keys, None, None).await
+        self.ask(Body::Survey { keys, inspect: None, shares: None, usage: false }).await
+    }
+
+    /// Like [`survey`](Self::survey), with what the host uses.
+    ///
+    /// # Errors
+    /// See [`SessionError`].
+    pub async fn survey_usage(&self, keys: Vec<Key>) -> Result<Survey, SessionError> {
+        self.ask(Body::Survey { keys, inspect: None, shares: None, usage: true }).await
     }
 
     /// Like [`survey`](Self::survey), with what plans need to know about a host's shares.
@@ -179,7 +187,7 @@ impl HostSession {
     /// # Errors
     /// See [`SessionError`].
     pub async fn survey_shares(&self, keys: Vec<Key>, shares: nfs::Wanted) -> Result<Survey, SessionError> {
-        self.ask(keys, None, Some(shares)).await
+        self.ask(Body::Survey { keys, inspect: None, shares: Some(shares), usage: false }).await
     }
 
     /// Like [`survey`](Self::survey), with what only an audit needs to know.
@@ -187,17 +195,11 @@ impl HostSession {
     /// # Errors
     /// See [`SessionError`].
     pub async fn inspect(&self, keys: Vec<Key>, wanted: Wanted) -> Result<Survey, SessionError> {
-        self.ask(keys, Some(wanted), None).await
+        self.ask(Body::Survey { keys, inspect: Some(wanted), shares: None, usage: false }).await
     }
 
-    async fn ask(
-        &self,
-        keys: Vec<Key>,
-        inspect: Option<Wanted>,
-        shares: Option<nfs::Wanted>,
-    ) -> Result<Survey, SessionError> {
+    async fn ask(&self, body: Body) -> Result<Survey, SessionError> {
         // The clock is asked first and separately, since a survey takes too long for a comparison of clocks.
-        let body = Body::Survey { keys, inspect, shares };
         let (clock, survey) = tokio::join!(self.compare_clocks(), self.request(body, |_| ()));
         let (clock_offset_ms, clock_uncertainty_ms) = clock?;
         match survey? {

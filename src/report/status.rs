@@ -16,6 +16,7 @@ use crate::cluster::{Finding, NODE_LABEL};
 use crate::host::Fault;
 use crate::inventory::model::{NodeName, Role};
 use crate::stack::health::{Condition, ServiceHealth};
+use crate::watch::usage::NodeUsage;
 use crate::words::count;
 
 /// Version of [`Status`]'s JSON form. Raise it when an old reader would misread a new status.
@@ -36,12 +37,22 @@ pub struct Status {
     /// The services of the swarm.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub services: Vec<ServiceHealth>,
+    /// Where people reach each service: URLs, or `IP:PORT/PROTOCOL`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub addresses: BTreeMap<String, Vec<String>>,
+    /// What each node uses, if it answered.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub usage: BTreeMap<NodeName, NodeUsage>,
+    /// What works, but badly or not for long. These do not change the exit code.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<Finding>,
 }
 
 impl Status {
     /// A status in the current version of the JSON form.
     pub fn new(health: Health, unreachable: BTreeMap<NodeName, Fault>, findings: Vec<Finding>) -> Self {
-        Self { version: STATUS_VERSION, health, unreachable, findings, services: Vec::new() }
+        let (services, addresses, usage, warnings) = Default::default();
+        Self { version: STATUS_VERSION, health, unreachable, findings, services, addresses, usage, warnings }
     }
 }
 
@@ -78,7 +89,7 @@ fn managers(health: &Health, surface: &Surface) -> String {
 }
 
 /// How many managers the swarm can lose, in words.
-fn prospect(health: &Health) -> (Tone, String) {
+pub(super) fn prospect(health: &Health) -> (Tone, String) {
     let (total, reachable) = (health.managers.total, health.managers.reachable);
     if health.cluster.is_none() {
         return (Tone::Bad, "no manager answers".to_owned());
@@ -130,12 +141,12 @@ fn member(node: &NodeHealth, surface: &Surface) -> Item {
     Item { sign, tone, name: display_name(node), note }
 }
 
-fn is_up(node: &NodeHealth) -> bool {
+pub(super) fn is_up(node: &NodeHealth) -> bool {
     node.state == "ready" && (node.role == Role::Worker || node.reachability.as_deref() == Some("reachable"))
 }
 
 /// The state of a node. If a manager is ready but takes no part in the raft store, this is its reachability.
-fn state(node: &NodeHealth) -> String {
+pub(super) fn state(node: &NodeHealth) -> String {
     match node.reachability.as_deref() {
         Some(reachability) if node.state == "ready" && reachability != "reachable" => clean(reachability),
         _ => clean(&node.state),
@@ -207,7 +218,7 @@ fn labels(node: &NodeHealth) -> String {
 }
 
 /// The name of a node in the inventory. If it is not in the inventory, its hostname in brackets.
-fn display_name(node: &NodeHealth) -> String {
+pub(super) fn display_name(node: &NodeHealth) -> String {
     match &node.name {
         Some(name) => clean(&name.0),
         None => format!("({})", clean(&node.hostname)),

@@ -216,6 +216,7 @@ impl<'a> Run<'a> {
             let keys = keys().unwrap_or_default();
             match self.command {
                 Command::Audit => session.inspect(keys, audit::wanted(self.inventory, name)).await,
+                Command::Status => session.survey_usage(keys).await,
                 _ if self.command.follows_inventory() => {
                     session.survey_shares(keys, audit::shares_wanted(self.inventory, name)).await
                 }

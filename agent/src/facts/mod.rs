@@ -14,6 +14,7 @@ pub mod storage;
 pub mod surroundings;
 pub mod system;
 pub mod unmounted;
+pub mod usage;
 
 use std::path::PathBuf;
 
@@ -35,6 +36,7 @@ pub use storage::Storage;
 pub use surroundings::Surroundings;
 pub use system::System;
 pub use unmounted::Unmounted;
+pub use usage::Usage;
 
 /// Everything that is known about one host.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -77,6 +79,9 @@ pub struct Facts {
     /// What only an audit reads.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inspection: Option<Box<Inspection>>,
+    /// What only a status reads.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub usage: Option<Box<Usage>>,
 }
 
 impl Facts {
@@ -111,6 +116,7 @@ impl Facts {
                 storage,
                 surroundings,
                 inspection: None,
+                usage: None,
                 shares: None,
                 clock,
                 engine,
@@ -121,6 +127,13 @@ impl Facts {
                 engine_setup,
             }
         })
+    }
+
+    /// Adds what the host uses. `run` is the command that holds its run lock.
+    #[must_use]
+    pub fn with_usage(self, host: &Host, run: Option<String>) -> Self {
+        let usage = Usage { run, ..Usage::read(host, self.swarm_files.data_directory()) };
+        Self { usage: Some(Box::new(usage)), ..self }
     }
 
     /// Exports and mounts. None if they were not read.

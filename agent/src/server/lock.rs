@@ -7,7 +7,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::Path;
 use std::process;
 use std::thread;
@@ -17,7 +17,7 @@ use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
 
 use super::eviction;
-use crate::wire::{Claim, Holder, LockOwner};
+use crate::wire::{Claim, Holder, LockOwner, SILENCE_S};
 
 /// Path of the lock file. `/run` is in memory and empty after each boot.
 pub const PATH: &str = "/run/skep/lock";
@@ -63,6 +63,16 @@ pub fn take(path: &Path, owner: &LockOwner, claim: Claim) -> io::Result<Taken> {
         Err((file, Errno::EWOULDBLOCK)) => theirs(path, file, owner, claim),
         Err((_, error)) => Err(error.into()),
     }
+}
+
+/// The command that holds the lock at `path`, unless its controller is silent. Trying the lock could keep a run from it.
+pub fn run(path: &Path) -> Option<String> {
+    let mut file = File::open(path).ok()?;
+    let (inode, owner) = (file.metadata().ok()?.ino(), read(&mut file)?);
+    let holder = owner.holder.filter(|holder| uptime().saturating_sub(holder.heard) < SILENCE_S)?;
+    let (process, inode) = (format!(" {} ", holder.pid), format!(":{inode} "));
+    let locks = fs::read_to_string("/proc/locks").ok()?;
+    locks.lines().any(|line| line.contains(&process) && line.contains(&inode)).then_some(owner.reason)
 }
 
 fn theirs(path: &Path, file: File, owner: &LockOwner, claim: Claim) -> io::Result<Taken> {
@@ -171,7 +181,6 @@ fn uptime() -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::SILENCE_S;
 
     fn owner(who: &str) -> LockOwner {
         LockOwner {

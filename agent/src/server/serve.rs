@@ -144,8 +144,9 @@ impl Worker<'_> {
     fn answer(&mut self, id: u64, body: Body) -> Result<Answer, Fault> {
         Ok(match body {
             Body::Time => Answer::Time { unix_ms: host::unix_ms() },
-            Body::Survey { keys, inspect, shares } => {
-                survey(&keys, inspect.as_ref(), shares.as_ref(), self.host)
+            Body::Survey { keys, inspect, shares, usage } => {
+                let usage = usage.then_some(self.lock_path);
+                survey(&keys, inspect.as_ref(), shares.as_ref(), usage, self.host)
             }
             Body::Lock { owner, claim } => self.take_lock(&owner, claim)?,
             Body::Apply { change, title, step: _ } => self.apply(id, &change, title)?,
@@ -228,7 +229,13 @@ impl Worker<'_> {
     }
 }
 
-fn survey(keys: &[Key], inspect: Option<&Wanted>, shares: Option<&nfs::Wanted>, host: &Host) -> Answer {
+fn survey(
+    keys: &[Key],
+    inspect: Option<&Wanted>,
+    shares: Option<&nfs::Wanted>,
+    usage: Option<&Path>,
+    host: &Host,
+) -> Answer {
     let host = &host.look();
     thread::scope(|scope| {
         let facts = scope.spawn(|| Facts::read(host, inspect));
@@ -238,7 +245,10 @@ fn survey(keys: &[Key], inspect: Option<&Wanted>, shares: Option<&nfs::Wanted>, 
         let inspection =
             inspection.map(|read| read.join().expect("the readers of an inspection do not panic"));
         let facts = facts.join().expect("the readers of facts do not panic");
-        let facts = Facts { inspection, shares, ..facts };
+        let mut facts = Facts { inspection, shares, ..facts };
+        if let Some(lock) = usage {
+            facts = facts.with_usage(host, lock::run(lock));
+        }
         Answer::Survey { facts: Box::new(facts), observed: keys.iter().cloned().zip(observed).collect() }
     })
 }
