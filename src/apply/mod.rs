@@ -11,6 +11,7 @@ mod history;
 mod hold_back;
 mod journal;
 
+pub(crate) mod ledger;
 mod local;
 mod past_members;
 mod place;

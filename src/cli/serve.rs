@@ -8,6 +8,7 @@ use clap::{Args, Subcommand};
 use futures_util::future::join_all;
 use hyper::Uri;
 
+use crate::apply::ledger::Ledger;
 use crate::apply::state_dir;
 use crate::event::Command;
 use crate::fleet::HostSession;
@@ -20,7 +21,6 @@ use crate::run::options::Common;
 use crate::run::serve_setup::{SecretIs, instructions};
 use crate::run::stack::manager;
 use crate::run::{Run, exit};
-use crate::serve::ledger::Ledger;
 use crate::serve::look::{self, Scope};
 use crate::serve::{control, daemon, forward};
 use crate::words::{list, typed_word};

@@ -8,7 +8,8 @@ use crate::run::end::End;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::options::Common;
-use crate::run::{Run, exit, watch};
+use crate::run::watch::{Watched, terminal};
+use crate::run::{Run, exit};
 
 #[derive(Debug, Default, Args)]
 pub(super) struct Status {
@@ -22,14 +23,15 @@ pub(super) async fn run(common: &Common, command: &Status) -> Result<u8, Failure
     let choices = choices(common, &Default::default());
     if command.watch {
         let run = Run::quietly(common, &inventory, choices, Command::Status)?;
-        let mut observation = run.observe(false).await?;
-        watch::watch(&run, &mut observation).await?;
-        run.leave(&observation.sessions).await;
+        let mut watched = Watched::connect(&run).await?;
+        terminal::watch(&mut watched).await?;
+        run.leave(&watched.observation.sessions).await;
         return Ok(exit::OK);
     }
     let run = Run::begin(common, &inventory, choices, Command::Status, false)?;
-    let observation = run.observe(false).await?;
-    let status = watch::of(&run, &observation, std::time::Duration::from_secs(30)).await;
+    let mut watched = Watched::connect(&run).await?;
+    let status = watched.judge(std::time::Duration::from_secs(30)).await.status;
+    let observation = watched.observation;
     run.reporter.status(&status);
     let code = match () {
         () if !observation.unreachable.is_empty() => exit::UNREACHABLE,

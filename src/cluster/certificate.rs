@@ -3,6 +3,9 @@
 use x509_cert::Certificate as Parsed;
 use x509_cert::time::Time;
 
+use super::Finding;
+use crate::inventory::model::NodeName;
+
 /// The first certificate of a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Certificate {
@@ -37,6 +40,21 @@ impl Certificate {
             unit: text(subject.organization_unit()),
             from_ms: unix_ms(validity.not_before),
             until_ms: unix_ms(validity.not_after),
+        })
+    }
+
+    /// A warning if less than a fifth of its time is left.
+    pub(crate) fn unrenewed(&self, node: &NodeName, now_ms: i64) -> Option<Finding> {
+        let left = self.until_ms - now_ms;
+        (left < (self.until_ms - self.from_ms) / 5).then(|| {
+            Finding::warning(format!(
+                "the certificate expires in {} days: the engine should have renewed it after 50 to 80 % of its \
+                 lifetime",
+                jiff::SignedDuration::from_millis(left).as_hours() / 24
+            ))
+            .remedy(format!(
+                "check that {node} reaches the managers on 2377/tcp, then run `systemctl restart docker` on it"
+            ))
         })
     }
 

@@ -81,7 +81,20 @@ pub struct Missing {
     pub why: String,
 }
 
+impl NodeHealth {
+    /// Whether it is ready, and as a manager takes part in the raft store.
+    pub fn is_up(&self) -> bool {
+        self.state == "ready"
+            && (self.role == Role::Worker || self.reachability.as_deref() == Some("reachable"))
+    }
+}
+
 impl Health {
+    /// The member with this name in the inventory.
+    pub fn member(&self, name: &NodeName) -> Option<&NodeHealth> {
+        self.nodes.iter().find(|member| member.name.as_ref() == Some(name))
+    }
+
     /// The swarm's health, as seen by the hosts that answered.
     pub fn of(view: &View<'_>) -> Self {
         let (inventory, membership) = (view.inventory, view.membership());
@@ -164,7 +177,7 @@ impl Health {
     /// What differs from the inventory for one node. None if the node is as planned.
     pub(crate) fn node_finding(&self, node: &Node, membership: &Membership) -> Option<Finding> {
         let name = &node.name;
-        let (message, help) = match self.nodes.iter().find(|member| member.name.as_ref() == Some(name)) {
+        let (message, help) = match self.member(name) {
             None => (
                 format!("{name} is {}", missing_node(node, membership).why),
                 remedy(&name.0, membership.standing(name), membership),

@@ -44,6 +44,9 @@ pub const SWARM_LABEL: &str = "skep.swarm";
 /// Label of the swarm itself, with its [`revisions`].
 pub const REVISIONS_LABEL: &str = "skep.inventory";
 
+/// Label of the swarm itself, with the time of its newest backup.
+pub const BACKUP_LABEL: &str = "skep.backup";
+
 /// Node label of a member that skep has drained. Its value is the availability before that.
 pub const AVAILABILITY_LABEL: &str = "skep.availability";
 

@@ -39,7 +39,13 @@ impl Api {
         Dialing: Future<Output = io::Result<S>> + Send + 'static,
     {
         let dial = move || dial().map_ok(|stream| Box::new(stream) as Box<dyn Stream>).boxed();
-        Self { relay: Arc::new(Relay::new(Box::new(dial))), limits: TimeLimits::default() }
+        Self { relay: Arc::new(Relay::new(Arc::new(dial))), limits: TimeLimits::default() }
+    }
+
+    /// The same engine through a relay of its own, for an answer that does not end.
+    #[must_use]
+    pub fn apart(&self) -> Self {
+        Self { relay: Arc::new(self.relay.another()), ..self.clone() }
     }
 
     /// Sends a GET request. `doing` says in errors what was requested.

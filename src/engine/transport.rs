@@ -36,7 +36,7 @@ pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send + 'static {}
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Stream for S {}
 
-type Dial = Box<dyn Fn() -> BoxFuture<'static, io::Result<Box<dyn Stream>>> + Send + Sync>;
+type Dial = Arc<dyn Fn() -> BoxFuture<'static, io::Result<Box<dyn Stream>>> + Send + Sync>;
 
 /// A relay to an engine. It is opened when it is first needed, and again if it breaks.
 pub(super) struct Relay {
@@ -53,6 +53,11 @@ impl std::fmt::Debug for Relay {
 impl Relay {
     pub(super) fn new(dial: Dial) -> Self {
         Self { dial, open: Mutex::default() }
+    }
+
+    /// Another relay to the same engine.
+    pub(super) fn another(&self) -> Self {
+        Self::new(Arc::clone(&self.dial))
     }
 
     /// Sends one request; others wait for their turn.

@@ -16,7 +16,7 @@ use crate::cluster::{Finding, NODE_LABEL};
 use crate::host::Fault;
 use crate::inventory::model::{NodeName, Role};
 use crate::stack::health::{Condition, ServiceHealth};
-use crate::watch::usage::NodeUsage;
+use crate::watch::usage::{NodeUsage, Portion};
 use crate::words::count;
 
 /// Version of [`Status`]'s JSON form. Raise it when an old reader would misread a new status.
@@ -62,9 +62,10 @@ pub fn status(status: &Status, surface: &Surface) -> String {
     let health = &status.health;
     let mut blocks = vec![headline(health, surface)];
     blocks.extend(boxes::draw(&groups(health, surface), surface));
-    blocks.push(table(health).render(surface));
-    blocks.extend((!status.services.is_empty()).then(|| services(&status.services).render(surface)));
+    blocks.push(table(status).render(surface));
+    blocks.extend((!status.services.is_empty()).then(|| services(status).render(surface)));
     blocks.extend(findings(Level::Error, &status.findings, surface));
+    blocks.extend(findings(Level::Warning, &status.warnings, surface));
     blocks.retain(|block| !block.is_empty());
     blocks.join("\n\n")
 }
@@ -142,7 +143,7 @@ fn member(node: &NodeHealth, surface: &Surface) -> Item {
 }
 
 pub(super) fn is_up(node: &NodeHealth) -> bool {
-    node.state == "ready" && (node.role == Role::Worker || node.reachability.as_deref() == Some("reachable"))
+    node.is_up()
 }
 
 /// The state of a node. If a manager is ready but takes no part in the raft store, this is its reachability.
@@ -153,13 +154,15 @@ pub(super) fn state(node: &NodeHealth) -> String {
     }
 }
 
-fn table(health: &Health) -> Table<'static> {
+fn table(Status { health, usage, .. }: &Status) -> Table<'static> {
     let mut table = Table::new(&[
         "node",
         "role",
         "state",
         "availability",
         "address",
+        "memory",
+        "disk",
         "engine",
         "arch",
         "labels",
@@ -171,12 +174,15 @@ fn table(health: &Health) -> Table<'static> {
             "active" => Cell::from("active"),
             other => Cell::new(other, Tone::Warn),
         };
+        let usage = node.name.as_ref().and_then(|name| usage.get(name));
         table.row(vec![
             Cell::new(display_name(node), Tone::Strong),
             Cell::from(role),
             Cell::new(state(node), if is_up(node) { Tone::Good } else { Tone::Bad }),
             availability,
             Cell::from(&node.addr),
+            portion(usage.map(|usage| usage.memory)),
+            portion(usage.and_then(|usage| Some(usage.disks.first()?.bytes))),
             Cell::from(&node.engine_version),
             Cell::from(&node.architecture),
             Cell::new(labels(node), Tone::Dim),
@@ -189,14 +195,30 @@ fn table(health: &Health) -> Table<'static> {
     table
 }
 
-fn services(all: &[ServiceHealth]) -> Table<'static> {
-    let mut table = Table::new(&["service", "state"]);
-    for health in all {
+/// `37% of 1.9G`, as short as `df -h` writes it.
+fn portion(portion: Option<Portion>) -> Cell {
+    let Some(portion) = portion.filter(|portion| portion.total > 0) else { return Cell::from("") };
+    let size = match portion.total >> 20 {
+        mega @ ..1024 => format!("{mega}M"),
+        mega @ 1024..10_240 => format!("{}.{}G", mega / 1024, mega % 1024 * 10 / 1024),
+        mega => format!("{}G", mega / 1024),
+    };
+    Cell::from(format!("{}% of {size}", portion.percent()))
+}
+
+fn services(status: &Status) -> Table<'static> {
+    let mut table = Table::new(&["service", "state", "address"]);
+    for health in &status.services {
+        let addresses = status.addresses.get(&health.service).map(|all| all.join(" ")).unwrap_or_default();
         // The reason of a failure stands below the table.
         let state = health
             .finding()
             .map_or_else(|| health.summary(), |_| format!("{}/{} running", health.running, health.wanted));
-        table.row(vec![Cell::new(&health.service, Tone::Strong), Cell::new(state, health.condition.into())]);
+        table.row(vec![
+            Cell::new(&health.service, Tone::Strong),
+            Cell::new(state, health.condition.into()),
+            addresses.into(),
+        ]);
     }
     table
 }

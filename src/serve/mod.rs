@@ -12,7 +12,6 @@ mod git;
 mod images;
 pub(crate) mod journal;
 mod lease;
-pub(crate) mod ledger;
 mod listener;
 pub(crate) mod look;
 pub(crate) mod senders;
@@ -25,6 +24,7 @@ use std::path::{Path, PathBuf};
 
 pub(crate) use images::stack_and_key;
 
+use crate::apply::ledger;
 use crate::inventory::model::NodeName;
 use crate::plan::serve::{SETTINGS_FOLDER, SETTINGS_VERSION, Settings};
 use crate::run::failure::Failure;

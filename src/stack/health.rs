@@ -80,17 +80,19 @@ impl ServiceHealth {
 
     /// What to report. None unless somebody has to act.
     pub fn finding(&self) -> Option<Finding> {
-        let help = match (self.condition, &self.stack) {
-            (Condition::Finished | Condition::Running | Condition::Starting, _) => return None,
+        (self.condition >= Condition::Stopped)
+            .then(|| advice(format!("{}: {}", self.service, self.summary()), self.help()))
+    }
+
+    /// The next command if it is not well.
+    pub fn help(&self) -> String {
+        match (self.condition, &self.stack) {
             (_, None) => format!("`skep stack logs {}` may show why", self.service),
             (Condition::Stopped, Some(stack)) => {
                 format!("deploy {stack} again, or go back: `skep stack rollback {}`", self.service)
             }
-            (Condition::Failed, Some(stack)) => {
-                format!("see `skep stack ps {stack}` and `skep stack logs {}`", self.service)
-            }
-        };
-        Some(advice(format!("{}: {}", self.service, self.summary()), help))
+            (_, Some(stack)) => format!("see `skep stack ps {stack}` and `skep stack logs {}`", self.service),
+        }
     }
 }
 
@@ -149,7 +151,7 @@ impl Replicas<'_> {
         }
     }
 
-    fn is_updating(&self) -> bool {
+    pub(super) fn is_updating(&self) -> bool {
         ["updating", "rollback_started"].contains(&self.update())
     }
 

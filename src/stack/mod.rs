@@ -26,6 +26,7 @@ pub mod source;
 pub mod spread;
 pub mod tasks;
 pub mod trial;
+pub mod troubles;
 pub mod volumes;
 
 mod check;

@@ -94,3 +94,37 @@ pub struct Look {
     /// What is being changed.
     pub busy: Busy,
 }
+
+impl Problem {
+    pub(super) fn new(kind: ProblemKind, subject: Subject, finding: Finding) -> Self {
+        Self { kind, subject, finding }
+    }
+
+    pub(super) fn is_same(&self, other: &Self) -> bool {
+        (self.kind, &self.subject) == (other.kind, &other.subject)
+            && (self.kind != ProblemKind::Differs || self.finding.message == other.finding.message)
+    }
+}
+
+impl Look {
+    /// The problems for people to read: of those of one service, only the worst.
+    pub fn shown(&self) -> impl Iterator<Item = &Problem> {
+        self.problems.iter().filter(|problem| {
+            let alike = self.problems.iter().filter(|other| other.subject == problem.subject);
+            !matches!(problem.subject, Subject::Service(_))
+                || alike.min_by_key(|other| other.finding.severity) == Some(problem)
+        })
+    }
+
+    /// Whether this look would have found the problem if it still existed.
+    pub fn knows(&self, problem: &Problem) -> bool {
+        use ProblemKind::*;
+        match (problem.kind, &problem.subject) {
+            (NothingAnswers | NoQuorum | Differs, _) => true,
+            (DiskFull | DiskNearlyFull | UnderVoltage | OutOfMemory | Certificate, Subject::Node(node)) => {
+                !self.unread.contains(node)
+            }
+            _ => self.is_complete,
+        }
+    }
+}

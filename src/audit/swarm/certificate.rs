@@ -59,7 +59,6 @@ fn parse(pem: &Pem) -> Result<Certificate, Finding> {
 fn age(subject: &InspectedHost<'_>, certificate: &Certificate, membership: &Membership) -> Option<Finding> {
     let name = &subject.node.name;
     let left = certificate.until_ms - subject.now_ms();
-    let life = certificate.until_ms - certificate.from_ms;
     if subject.facts().clock.unix_ms < certificate.from_ms {
         return Some(
             Finding::error(
@@ -86,16 +85,7 @@ fn age(subject: &InspectedHost<'_>, certificate: &Certificate, membership: &Memb
         };
         return Some(finding.remedy(remedy(&name.0, &expired, membership)));
     }
-    (left < life / 5).then(|| {
-        Finding::warning(format!(
-            "the certificate expires in {} days: the engine should have renewed it after 50 to 80 % of its \
-             lifetime",
-            left / DAY_MS
-        ))
-        .remedy(format!(
-            "check that {name} reaches the managers on 2377/tcp, then run `systemctl restart docker` on it"
-        ))
-    })
+    certificate.unrenewed(name, subject.now_ms())
 }
 
 /// How a certificate differs from what the engine and the managers know of its member.

@@ -6,13 +6,13 @@ use jiff::Timestamp;
 use serde_json::json;
 
 use super::{Sessions, shown};
+use crate::apply::ledger::{ImageState, Ledger};
 use crate::apply::stack::Manager;
 use crate::host::Fault;
 use crate::report::{Cell, Surface, Table, Tone};
 use crate::run::failure::Failure;
 use crate::run::{Run, exit};
 use crate::serve::control::{self, Instance};
-use crate::serve::ledger::{ImageState, Ledger};
 use crate::words::rough_time;
 
 /// One line of the status. A bad one makes the command fail.

@@ -1,6 +1,7 @@
 use super::*;
 use crate::cluster::quorum::Managers;
 use crate::report::samples::{finding, no_route};
+use crate::watch::usage::Disk;
 
 fn node(name: &str, role: Role) -> NodeHealth {
     let number = name.trim_start_matches(|c: char| !c.is_ascii_digit());
@@ -181,4 +182,27 @@ fn the_json_form_is_versioned_and_read_back() {
     let json = serde_json::to_value(troubled()).unwrap();
     assert_eq!((&json["event"], &json["version"]), (&"status".into(), &1.into()));
     assert_eq!(serde_json::from_value::<Status>(json).unwrap(), troubled());
+}
+
+#[test]
+fn use_and_addresses_stand_in_the_tables() {
+    let mut shown = Status::new(health(managers(&["n1"])), BTreeMap::new(), vec![]);
+    let disks = vec![Disk { bytes: Portion { used: 9 << 30, total: 29 << 30 }, ..Disk::default() }];
+    let memory = Portion { used: 700 << 20, total: 1950 << 20 };
+    shown.usage.insert("n1".into(), NodeUsage { memory, disks, ..NodeUsage::default() });
+    let (service, reason) = ("web_app".to_owned(), String::new());
+    shown.addresses.insert(service.clone(), vec!["http://192.168.2.1:8080".to_owned()]);
+    shown.services.push(ServiceHealth {
+        service,
+        stack: None,
+        condition: Condition::Running,
+        running: 1,
+        wanted: 1,
+        reason,
+    });
+    let text = status(&shown, &Surface::PLAIN);
+    assert!(
+        text.contains("36% of 1.9G  32% of 29G") && text.contains("1/1 running  http://192.168.2.1:8080"),
+        "{text}"
+    );
 }

@@ -12,6 +12,7 @@ use secrecy::{ExposeSecret, SecretString};
 
 use crate::apply::{self, ARCHIVE, NODE_KEY};
 use crate::atomic;
+use crate::cluster::BACKUP_LABEL;
 use crate::cluster::backup::{Manifest, VERSION};
 use crate::cluster::membership;
 use crate::engine::Engine;
@@ -51,20 +52,38 @@ pub(crate) async fn save(
         }
         apply::remove_state_copies(&flow.observation.sessions[node]).await;
     }
+    let written = match fetched {
+        Some(Ok(backup)) => write(&flow, backup, readers, &path).await.map(Some),
+        Some(Err(fault)) => Err(fault.into()),
+        None => Ok(None),
+    };
     let code = flow.end().await;
-    let Some(backup) = fetched.transpose()? else { return Ok(code) };
-    let content = backup.encrypt(readers)?;
-    atomic::write(&path, &content, 0o600)
-        .map_err(|error| Failure::failed(format!("{}: {error}", path.display())))?;
-    notes::saved(&inventory.name, &path);
+    let Some((backup, size)) = written? else { return Ok(code) };
     let holds = backup.manifest.holds.to_string();
     let holds = if holds.is_empty() { "no services yet".to_owned() } else { holds };
     common.printer().note(&format!(
         "wrote {} ({} KiB): {holds}. `skep swarm restore` starts the swarm again from it",
         path.display(),
-        content.len().div_ceil(1024)
+        size.div_ceil(1024)
     ));
     Ok(code)
+}
+
+/// Returns the size of the file too.
+async fn write(
+    flow: &Workflow<'_>,
+    backup: Backup,
+    readers: Readers,
+    path: &Path,
+) -> Result<(Backup, usize), Failure> {
+    let content = backup.encrypt(readers)?;
+    atomic::write(path, &content, 0o600)
+        .map_err(|error| Failure::failed(format!("{}: {error}", path.display())))?;
+    let Manifest { name, swarm, made, .. } = &backup.manifest;
+    notes::saved(name, path);
+    // Only the status and the messages read the label, so the backup is good without it.
+    let _ = apply::label_swarm(&flow.observation.sessions, swarm, BACKUP_LABEL, made).await;
+    Ok((backup, content.len()))
 }
 
 fn new_passphrase(ask: impl Fn(&str) -> Result<SecretString, Failure>) -> Result<Readers, Failure> {

@@ -6,6 +6,7 @@ mod folders;
 mod hosts;
 pub(crate) mod logs;
 pub(crate) mod manager;
+pub(crate) mod merged_logs;
 pub(crate) mod options;
 pub(crate) mod outdated;
 pub(super) mod plugins;

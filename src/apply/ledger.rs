@@ -23,16 +23,22 @@ const TRIES: usize = 10;
 pub(crate) struct Ledger {
     /// The last commit that was tried.
     pub(crate) commit: Option<CommitRecord>,
-    /// For each stack, what its files said about each service when that was last deployed; see [`super::sources`].
-    pub(super) sources: BTreeMap<String, BTreeMap<String, String>>,
+    /// For each stack, what its files said about each service when that was last deployed; see `serve/sources.rs`.
+    pub(crate) sources: BTreeMap<String, BTreeMap<String, String>>,
     /// What `skep serve` itself has last given the hosts.
-    pub(super) host_sums: BTreeMap<String, String>,
+    pub(crate) host_sums: BTreeMap<String, String>,
     /// The newest image that was seen, by service.
     pub(crate) images: BTreeMap<String, ImageRecord>,
     /// Patterns of the services that must stay as they are.
     pub(crate) paused: BTreeSet<String>,
     /// The node that is deploying, and a number that it keeps increasing.
     pub(crate) lease: Option<(NodeName, u64)>,
+    /// Why its looks fail, if they have done so several times and no commit or image is the cause.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) failure: Option<String>,
+    /// The node that last decided on a message, and what it has told. A node that stands by goes on from there.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) told: Option<(NodeName, String)>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,11 +46,11 @@ pub(crate) struct CommitRecord {
     pub(crate) id: String,
     pub(crate) at: Timestamp,
     /// A sum of the settings, keys and pauses. If these change, the commit may lead to something else.
-    pub(super) basis: String,
+    pub(crate) basis: String,
     /// What has failed.
     pub(crate) problems: Vec<String>,
     /// How many more tries there will be.
-    pub(super) tries_left: u8,
+    pub(crate) tries_left: u8,
     /// The parts of the inventory that wait for `skep up`, and the services that wait for those.
     pub(crate) waiting: Vec<String>,
 }
@@ -70,7 +76,7 @@ pub(crate) enum ImageState {
 }
 
 impl Ledger {
-    pub(super) fn is_paused(&self, stack: &str, service: &str) -> bool {
+    pub(crate) fn is_paused(&self, stack: &str, service: &str) -> bool {
         self.paused.iter().any(|pattern| names_service(pattern, stack, service))
     }
 

@@ -1,0 +1,143 @@
+//! Merges the logs of services from all nodes into one stream, sorted by time.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::{self, BoxStream, SelectAll};
+use jiff::Timestamp;
+use regex_lite::Regex;
+use serde_json::Value;
+use tokio::time::{Instant, sleep_until};
+
+use crate::apply::stack::{Line, LogRange, Logs, Manager};
+use crate::stack::plan::Observed;
+use crate::stack::tasks::{is_down, node_name, task_name};
+use crate::watch::details::LogLine;
+use crate::words::list;
+
+/// How long new lines wait for earlier ones from other nodes.
+const SORTING: Duration = Duration::from_millis(500);
+
+/// When a log that has not ended is given up. A manager waits for ever for a node that is off.
+const SILENCE: Duration = Duration::from_secs(20);
+
+/// The same if such a node is known.
+const EXPECTED_SILENCE: Duration = Duration::from_secs(3);
+
+/// How many lines are sorted at once.
+const MAX_LINES: usize = 2_000_000;
+
+/// What comes next.
+pub(crate) enum Next {
+    /// [`MergedLogs::take`] has lines.
+    Lines,
+    /// A message of the engine.
+    Note(String),
+    /// The end, or why lines are missing. [`MergedLogs::take`] has the last lines.
+    End(Result<(), String>),
+}
+
+pub(crate) struct MergedLogs {
+    logs: SelectAll<BoxStream<'static, (String, Line)>>,
+    manager: Manager,
+    observed: Arc<Observed>,
+    follows: bool,
+    wanted: Option<Regex>,
+    /// How long to wait for a line, and what to say then.
+    silence: (Duration, String),
+    begun: Timestamp,
+    due: Instant,
+    /// The name and the node of each task, by its ID.
+    origins: BTreeMap<String, (String, String)>,
+    lines: Vec<LogLine>,
+}
+
+impl MergedLogs {
+    /// `logs` has the name of each service. Only lines that match `wanted` are kept.
+    pub(crate) fn new(
+        logs: Vec<(String, Logs)>,
+        range: LogRange,
+        wanted: Option<Regex>,
+        (manager, observed): (Manager, Arc<Observed>),
+    ) -> Self {
+        let silence = match &nodes_down(&logs, &observed)[..] {
+            [] => (SILENCE, "a node has not sent all its lines".to_owned()),
+            nodes => (EXPECTED_SILENCE, format!("the lines of {} are missing", list(nodes))),
+        };
+        let next = |(service, mut log): (String, Logs)| async move {
+            Some(((service.clone(), log.next().await?), (service, log)))
+        };
+        let logs = stream::select_all(logs.into_iter().map(|log| stream::unfold(log, next).boxed()));
+        let (begun, due, (origins, lines)) =
+            (Timestamp::now(), Instant::now() + silence.0, Default::default());
+        Self { logs, manager, observed, follows: range.follow, wanted, silence, begun, due, origins, lines }
+    }
+
+    pub(crate) async fn next(&mut self) -> Next {
+        while self.lines.len() < MAX_LINES {
+            let next = tokio::select! {
+                next = self.logs.next() => Some(next),
+                () = sleep_until(self.due), if !self.follows || !self.lines.is_empty() => None,
+            };
+            match next {
+                Some(Some((_, Line { time: None, text, .. }))) => return Next::Note(text),
+                Some(Some((service, line))) => self.add(&service, line).await,
+                Some(None) if self.follows => {
+                    return Next::End(Err("the manager has ended the logs".to_owned()));
+                }
+                Some(None) => return Next::End(Ok(())),
+                None if self.follows => break,
+                None => return Next::End(Err(self.silence.1.clone())),
+            }
+        }
+        Next::Lines
+    }
+
+    /// The lines so far, sorted.
+    pub(crate) fn take(&mut self) -> Vec<LogLine> {
+        self.lines.sort_by_key(|line| line.at);
+        std::mem::take(&mut self.lines)
+    }
+
+    async fn add(&mut self, service: &str, line: Line) {
+        let at = line.time.unwrap_or_default();
+        // The lines of the past come task by task, so they are sorted as a whole.
+        let is_past = at < self.begun && Timestamp::now() < self.begun + SILENCE;
+        if !self.follows || is_past || self.lines.is_empty() {
+            self.due = Instant::now() + if self.follows { SORTING } else { self.silence.0 };
+        }
+        if self.wanted.as_ref().is_none_or(|pattern| pattern.is_match(&line.text)) {
+            let (task, node) = self.origin(service, &line).await;
+            self.lines.push(LogLine { at, task, node, text: line.text, is_error: line.is_error });
+        }
+    }
+
+    /// The task that printed a line, and its node. Asks the manager about a task that is new.
+    async fn origin(&mut self, service: &str, line: &Line) -> (String, String) {
+        fn find<'v>(all: &'v [Value], id: &str) -> &'v Value {
+            all.iter().find(|one| one["ID"] == id).unwrap_or(&Value::Null)
+        }
+        let [task, node] = ["com.docker.swarm.task.id", "com.docker.swarm.node.id"]
+            .map(|label| line.labels.get(label).map_or("", String::as_str));
+        if !self.origins.contains_key(task) {
+            if find(&self.observed.tasks, task).is_null()
+                && let Ok(now) = self.manager.running().await
+            {
+                self.observed = Arc::new(now);
+            }
+            let node = find(&self.observed.nodes, node)["Description"]["Hostname"].as_str().unwrap_or("?");
+            let name = task_name(service, find(&self.observed.tasks, task));
+            self.origins.insert(task.to_owned(), (name, node.to_owned()));
+        }
+        self.origins[task].clone()
+    }
+}
+
+fn nodes_down<'o>(logs: &[(String, Logs)], observed: &'o Observed) -> Vec<&'o str> {
+    let services = logs.iter().filter_map(|(name, _)| observed.service(name));
+    let tasks: Vec<_> = services.flat_map(|service| observed.tasks_of(service)).collect();
+    let used = observed.nodes.iter().filter(|node| tasks.iter().any(|task| task["NodeID"] == node["ID"]));
+    used.filter(|node| is_down(node)).map(node_name).collect()
+}

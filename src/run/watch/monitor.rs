@@ -1,0 +1,209 @@
+//! Asks a manager about the services, and turns one look after another into a status and an overview.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use jiff::Timestamp;
+use tokio::time::timeout;
+
+use crate::apply::ledger::Ledger;
+use crate::apply::stack::Manager;
+use crate::cluster::health::Health;
+use crate::cluster::{Finding, Severity, View};
+use crate::engine::Error;
+use crate::host::Fault;
+use crate::inventory::model::NodeName;
+use crate::report::{Overview, Status};
+use crate::stack::addresses;
+use crate::stack::health::ServiceHealth;
+use crate::stack::plan::Observed;
+use crate::stack::tasks::name;
+use crate::watch::details::{NodeDetails, Watcher};
+use crate::watch::{self, Look, LookInput, Meter, Problem, Subject, Timeline};
+
+/// What the hosts have answered.
+pub(crate) struct HostAnswers<'a> {
+    pub(crate) view: View<'a>,
+    /// The hosts that could not be read.
+    pub(crate) unreachable: &'a BTreeMap<NodeName, Fault>,
+    /// Those of them that should answer.
+    pub(crate) silent: &'a BTreeMap<NodeName, Fault>,
+    /// None if no manager answers for the swarm.
+    pub(crate) manager: Option<Manager>,
+    /// Whether the swarm has `skep serve`.
+    pub(crate) is_served: bool,
+}
+
+/// The result of one look.
+pub(crate) struct Judgement {
+    pub(crate) look: Look,
+    pub(crate) status: Status,
+    pub(crate) ledger: Option<Ledger>,
+    /// The manager that has listed the services, and its answer.
+    pub(crate) running: Option<(Manager, Arc<Observed>)>,
+    certificates: BTreeMap<NodeName, Timestamp>,
+    backup: Option<Timestamp>,
+}
+
+/// The last look in which a manager answered.
+struct LastKnown {
+    status: Status,
+    observed: Arc<Observed>,
+    backup: Option<Timestamp>,
+}
+
+#[derive(Default)]
+pub(crate) struct Monitor {
+    meter: Meter,
+    pub(super) timeline: Timeline,
+    known: Option<LastKnown>,
+    /// The newest digest of images, by their name with the tag.
+    pub(super) newest: BTreeMap<String, String>,
+}
+
+impl Monitor {
+    /// The manager may take `limit`.
+    pub(crate) async fn judge(&mut self, answers: HostAnswers<'_>, limit: Duration) -> Judgement {
+        let HostAnswers { view, unreachable, silent, manager, is_served } = answers;
+        let (running, ledger) = match &manager {
+            Some(manager) => ask(manager, is_served, limit).await,
+            None => (None, None),
+        };
+        let (at, health, none) = (Timestamp::now(), Health::of(&view), Ledger::default());
+        self.meter.read(view.hosts, at);
+        let look = watch::judge(&LookInput {
+            at,
+            view: &view,
+            health: &health,
+            silent,
+            meter: &self.meter,
+            running: running.as_ref(),
+            ledger: ledger.as_ref().unwrap_or(&none),
+        });
+        let observed = running.and_then(Result::ok).map(Arc::new);
+        let mut status = status(health, unreachable, &look, observed.as_deref());
+        status.usage = view
+            .hosts
+            .keys()
+            .filter_map(|name| Some((name.clone(), self.meter.usage(name)?.clone())))
+            .collect();
+        let until = |host| Timestamp::from_millisecond(watch::certificate(host)?.until_ms).ok();
+        let certificates =
+            view.hosts.iter().filter_map(|(name, host)| Some((name.clone(), until(host)?))).collect();
+        Judgement {
+            look,
+            status,
+            ledger,
+            running: manager.zip(observed),
+            certificates,
+            backup: watch::backup(&view),
+        }
+    }
+
+    /// `earlier` knows when a problem began before this process did.
+    pub(crate) fn overview(
+        &mut self,
+        judged: &Judgement,
+        watcher: Watcher,
+        earlier: impl Fn(&Problem) -> Option<Timestamp>,
+    ) -> Overview {
+        self.timeline.add(&judged.look, earlier);
+        let images = judged.ledger.iter().flat_map(|ledger| ledger.images.values());
+        let mut newest: BTreeMap<_, _> =
+            images.map(|record| (record.image.clone(), record.digest.clone())).collect();
+        newest.extend(self.newest.clone());
+        let mut status = judged.status.clone();
+        match (&judged.running, &self.known) {
+            (Some((_, observed)), _) => {
+                self.known = Some(LastKnown {
+                    status: status.clone(),
+                    observed: Arc::clone(observed),
+                    backup: judged.backup,
+                });
+            }
+            (None, Some(LastKnown { status: then, .. })) => {
+                (status.health.nodes, status.health.missing) =
+                    (then.health.nodes.clone(), then.health.missing.clone());
+                (status.services, status.addresses) = (then.services.clone(), then.addresses.clone());
+            }
+            (None, None) => {}
+        }
+        let (known, nothing) = (self.known.as_ref(), Observed::default());
+        let observed = known.map_or(&nothing, |known| &known.observed);
+        Overview {
+            at: judged.look.at,
+            outdated: known.filter(|_| judged.running.is_none()).map(|known| known.observed.at),
+            problems: self.timeline.problems().to_vec(),
+            nodes: self.nodes(judged, &status.health, observed),
+            services: watch::services(observed, &newest),
+            deployments: watch::deployments(observed),
+            backup: known.and_then(|known| known.backup),
+            status,
+            watcher,
+        }
+    }
+
+    fn nodes(
+        &self,
+        judged: &Judgement,
+        health: &Health,
+        observed: &Observed,
+    ) -> BTreeMap<NodeName, NodeDetails> {
+        let mut tasks = watch::tasks(observed, &self.meter);
+        let members =
+            health.nodes.iter().map(|node| node.name.clone().unwrap_or(node.hostname.as_str().into()));
+        let details = |name: NodeName| {
+            let (history, certificate) = (self.meter.history(&name), judged.certificates.get(&name).copied());
+            let tasks = tasks.remove(&name).unwrap_or_default();
+            (name, NodeDetails { tasks, history, certificate })
+        };
+        members.chain(health.missing.iter().map(|node| node.name.clone())).map(details).collect()
+    }
+}
+
+async fn ask(
+    manager: &Manager,
+    is_served: bool,
+    limit: Duration,
+) -> (Option<Result<Observed, Finding>>, Option<Ledger>) {
+    let asked = async {
+        let observed = manager.running().await?;
+        // A ledger from a newer skep says nothing about the services.
+        Ok((observed, if is_served { Ledger::read(manager.api()).await.ok() } else { None }))
+    };
+    match timeout(limit, asked)
+        .await
+        .unwrap_or(Err(Error::Timeout { doing: "list the services", after: limit }))
+    {
+        Ok((observed, ledger)) => (Some(Ok(observed)), ledger),
+        Err(error) => {
+            (Some(Err(Finding::new(&[], error.to_string(), error.help().unwrap_or_default()))), None)
+        }
+    }
+}
+
+fn status(
+    health: Health,
+    unreachable: &BTreeMap<NodeName, Fault>,
+    look: &Look,
+    observed: Option<&Observed>,
+) -> Status {
+    let (errors, warnings) =
+        look.shown().map(finding).partition(|finding| finding.severity == Severity::Error);
+    let mut status = Status { warnings, ..Status::new(health, unreachable.clone(), errors) };
+    if let Some(observed) = observed {
+        status.services = ServiceHealth::of_all(observed);
+        let all = observed.services.iter().map(|one| (name(one).to_owned(), addresses::of(one, observed)));
+        status.addresses = all.filter(|(_, addresses)| !addresses.is_empty()).collect();
+    }
+    status
+}
+
+/// The finding of a problem in a status. That of a service is about no node, whatever has caused it.
+pub(super) fn finding(problem: &Problem) -> Finding {
+    match problem.subject {
+        Subject::Service(_) => problem.finding.clone().about([]),
+        _ => problem.finding.clone(),
+    }
+}

@@ -1,0 +1,60 @@
+//! What a watcher needs to know about a service beside its health: what has happened to it lately.
+
+use jiff::{SignedDuration, Timestamp};
+use serde_json::Value;
+
+use super::health::ServiceHealth;
+use super::plan::Observed;
+use super::replicas::Replicas;
+use super::tasks::{cause, time};
+
+/// Failures of a replica count for this long.
+const LATELY: SignedDuration = SignedDuration::from_mins(10);
+
+/// A service at one moment, with its recent past.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Troubles {
+    /// How it is.
+    pub health: ServiceHealth,
+    /// How many tasks of an earlier specification run.
+    pub old: usize,
+    /// The nodes that went down with some of its tasks.
+    pub lost_nodes: Vec<String>,
+    /// How often its worst replica has failed in the last ten minutes, and why it did last.
+    pub failures: Option<(usize, String)>,
+    /// When the swarm took its last update back by itself, and why.
+    pub rolled_back: Option<(Timestamp, String)>,
+    /// Whether the swarm is updating it, or taking an update back.
+    pub is_updating: bool,
+    /// When it was last changed, or got a new task.
+    pub changed: Timestamp,
+}
+
+impl Troubles {
+    /// Those of one service.
+    pub fn of(service: &Value, observed: &Observed) -> Self {
+        let replicas = Replicas::of(service, observed);
+        let newest = replicas.tasks.last().map(|task| time(&task["CreatedAt"])).unwrap_or_default();
+        // After a rollback by hand, the update begins again, and the tasks that failed before it do not count.
+        let failed = replicas.failed_in_update().filter(|task| !replicas.is_current(task));
+        Self {
+            health: replicas.health(),
+            old: replicas.old(),
+            lost_nodes: replicas.lost_nodes(|_| true).into_iter().map(str::to_owned).collect(),
+            failures: replicas.slots.values().filter_map(|tasks| failures(&replicas, tasks)).max(),
+            rolled_back: failed
+                .filter(|_| replicas.update() == "rollback_completed")
+                .map(|task| (time(&service["UpdatedAt"]), cause(task))),
+            is_updating: replicas.is_updating(),
+            changed: newest.max(time(&service["UpdatedAt"])),
+        }
+    }
+}
+
+fn failures(replicas: &Replicas<'_>, tasks: &[&Value]) -> Option<(usize, String)> {
+    let is_recent =
+        |task: &Value| replicas.observed.at.duration_since(time(&task["Status"]["Timestamp"])) < LATELY;
+    let counts = |task: &Value| replicas.has_failed(task) && replicas.is_current(task) && is_recent(task);
+    let failed: Vec<_> = tasks.iter().filter(|task| counts(task)).collect();
+    Some((failed.len(), cause(failed.last()?)))
+}

@@ -1,0 +1,112 @@
+//! Finds the problems in what one look has read.
+
+mod nodes;
+mod services;
+
+use std::collections::BTreeMap;
+
+use jiff::{SignedDuration, Timestamp};
+
+pub(crate) use nodes::certificate;
+
+use super::{Busy, Look, Meter, Problem, ProblemKind, Subject};
+use crate::apply::ledger::Ledger;
+use crate::cluster::health::Health;
+use crate::cluster::{BACKUP_LABEL, Finding, View, disk};
+use crate::host::Fault;
+use crate::inventory::model::NodeName;
+use crate::stack::health::Condition;
+use crate::stack::plan::Observed;
+use crate::stack::troubles::Troubles;
+
+/// A weekly backup may be a day late.
+const OLD_BACKUP: SignedDuration = SignedDuration::from_hours(8 * 24);
+
+/// What one look has read.
+pub(crate) struct LookInput<'a> {
+    pub(crate) at: Timestamp,
+    pub(crate) view: &'a View<'a>,
+    pub(crate) health: &'a Health,
+    /// The nodes that should answer, and do not.
+    pub(crate) silent: &'a BTreeMap<NodeName, Fault>,
+    pub(crate) meter: &'a Meter,
+    /// The services, or why a manager did not list them. None if there is no manager to ask.
+    pub(crate) running: Option<&'a Result<Observed, Finding>>,
+    pub(crate) ledger: &'a Ledger,
+}
+
+pub(crate) fn judge(input: &LookInput<'_>) -> Look {
+    let LookInput { view, meter, .. } = input;
+    let observed = input.running.and_then(|running| running.as_ref().ok());
+    let troubles = observed.iter().flat_map(|all| all.services.iter().map(|one| Troubles::of(one, all)));
+    let troubles: Vec<_> = troubles.collect();
+    let mut problems: Vec<_> =
+        input.health.findings(view).into_iter().map(|one| of_swarm(input, one)).collect();
+    let unlisted = input.running.and_then(|running| running.clone().err());
+    problems.extend(unlisted.map(|finding| Problem::new(ProblemKind::NoQuorum, Subject::Swarm, finding)));
+    problems.extend(view.inventory.nodes.iter().flat_map(|node| nodes::problems(input, &node.name)));
+    problems.extend(troubles.iter().flat_map(|troubles| services::problems(troubles, input.at)));
+    problems.extend(services::of_serve(view, input.ledger));
+    problems.extend(old_backup(view, input.at));
+    // The first one stays, and that is the one with the exact cause.
+    problems.sort_by(|one, other| (one.kind, &one.subject).cmp(&(other.kind, &other.subject)));
+    problems.dedup_by(|one, other| one.is_same(other));
+    let names = view.inventory.nodes.iter().map(|node| node.name.clone());
+    Look {
+        at: input.at,
+        problems,
+        is_complete: observed.is_some(),
+        unread: names.filter(|name| meter.usage(name).is_none()).collect(),
+        busy: busy(view, &troubles),
+    }
+}
+
+/// The kind of a difference between the swarm and the inventory.
+fn of_swarm(LookInput { view, health, .. }: &LookInput<'_>, finding: Finding) -> Problem {
+    let is = |other: Option<Finding>| other.as_ref() == Some(&finding);
+    let Some(name) = finding.nodes.first().filter(|_| health.cluster.is_some()) else {
+        let kind = match () {
+            () if view.hosts.is_empty() => ProblemKind::NothingAnswers,
+            () if health.leader.is_none() => ProblemKind::NoQuorum,
+            () if health.tolerance == 0 && is(health.leadership(view.inventory)) => {
+                ProblemKind::NoSpareManager
+            }
+            () => ProblemKind::Differs,
+        };
+        return Problem::new(kind, Subject::Swarm, finding);
+    };
+    let kind = match () {
+        () if is(disk::too_full_for_manager(view, name)) => ProblemKind::DiskFull,
+        () if health.member(name).is_some_and(|member| !member.is_up()) => ProblemKind::NodeDown,
+        () => ProblemKind::Differs,
+    };
+    Problem::new(kind, Subject::Node(name.clone()), finding)
+}
+
+/// A run locks all nodes, because it may drain or restart any of them, and so move any service.
+fn busy(view: &View<'_>, troubles: &[Troubles]) -> Busy {
+    let runs =
+        view.hosts.values().any(|host| host.facts.usage.as_ref().is_some_and(|usage| usage.run.is_some()));
+    // An update whose tasks fail, or that waits for a node, may never end.
+    let changing =
+        troubles.iter().filter(|one| runs || (one.is_updating && one.health.condition < Condition::Stopped));
+    Busy {
+        nodes: view.inventory.nodes.iter().filter(|_| runs).map(|node| node.name.clone()).collect(),
+        services: changing.map(|one| one.health.service.clone()).collect(),
+    }
+}
+
+/// When the newest backup of the swarm was made.
+pub(crate) fn backup(view: &View<'_>) -> Option<Timestamp> {
+    view.membership().ours.as_ref()?.cluster.labels.get(BACKUP_LABEL)?.parse().ok()
+}
+
+fn old_backup(view: &View<'_>, now: Timestamp) -> Option<Problem> {
+    let age = Some(now.duration_since(backup(view)?)).filter(|age| *age > OLD_BACKUP)?;
+    let message = format!("the newest backup of the swarm is {} days old", age.as_hours() / 24);
+    let finding = Finding::warning(message).remedy("run `skep swarm backup`");
+    Some(Problem::new(ProblemKind::OldBackup, Subject::Swarm, finding))
+}
+
+#[cfg(test)]
+mod tests;
