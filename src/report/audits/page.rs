@@ -9,18 +9,14 @@ mod matrix;
 mod network;
 mod parts;
 
-use base64::prelude::{BASE64_STANDARD, Engine};
 use comb::Honeycomb;
 use matrix::Matrix;
-use minijinja::syntax::SyntaxConfig;
 use minijinja::value::Serde;
-use minijinja::{AutoEscape, Environment, UndefinedBehavior};
 use network::PortTables;
-use parts::{LOST, PageFinding, Sign, Span, sign, spans};
+use parts::PageFinding;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use sha2::{Digest, Sha256};
 
 use super::changes::ChangeRow;
 use super::findings::{Grouped, counts, merged};
@@ -29,13 +25,13 @@ use crate::audit::{AuditedNode, Changes, Check, Report};
 use crate::cluster::Severity;
 use crate::host::Fault;
 use crate::mask::masked;
+use crate::report::html::{LOST, Sign, Span, clean, environment, hash, sign, spans};
 use crate::report::surface::Tone;
-use crate::report::text::printable;
 use crate::rules::grouped;
 use crate::words::count;
 
 const TEMPLATE: &str = include_str!("page/page.html");
-const STYLE: &str = include_str!("page/page.css");
+const STYLE: &str = concat!(include_str!("../html/base.css"), include_str!("page/page.css"));
 const SCRIPT: &str = include_str!("page/page.js");
 
 /// Tiles in a row of the drawing on a wide screen, and on a phone.
@@ -132,17 +128,8 @@ pub fn page(report: &Report, since: Option<&Changes>, checks: &[&Check]) -> Stri
         matrix: Matrix::of(&report, &found, checks),
         network: report.reach.as_ref().map(|reach| PortTables::of(&report, reach, &found)),
     };
-    let mut environment = Environment::new();
-    environment.set_undefined_behavior(UndefinedBehavior::Strict);
-    environment.set_auto_escape_callback(|_| AutoEscape::Html);
-    environment.set_syntax(tags_leave_no_lines());
-    let rendered = environment.render_str(TEMPLATE, Serde(page));
+    let rendered = environment().render_str(TEMPLATE, Serde(page));
     rendered.expect("the template is a constant, and a test renders all of it")
-}
-
-fn tags_leave_no_lines() -> SyntaxConfig {
-    let syntax = SyntaxConfig::builder().trim_blocks(true).lstrip_blocks(true).build();
-    syntax.expect("the usual delimiters are valid")
 }
 
 /// The value with masked secrets, and without control characters and marks of writing direction.
@@ -151,18 +138,6 @@ fn cleaned<T: Serialize + DeserializeOwned>(value: &T) -> T {
     let mut value: Value = serde_json::from_str(&masked(&text)).expect("what is masked stays JSON");
     clean(&mut value);
     serde_json::from_value(value).expect("only texts have changed")
-}
-
-fn clean(value: &mut Value) {
-    match value {
-        Value::String(text) => {
-            let lines: Vec<_> = text.lines().map(|line| printable(&line.replace('\t', "    "))).collect();
-            *text = lines.join("\n");
-        }
-        Value::Array(values) => values.iter_mut().for_each(clean),
-        Value::Object(values) => values.values_mut().for_each(clean),
-        Value::Null | Value::Bool(_) | Value::Number(_) => {}
-    }
 }
 
 fn headline(report: &Report) -> String {
@@ -230,11 +205,6 @@ fn page_changes(changes: &Changes) -> PageChanges {
         PageChange { tone: tone(colour), what, nodes, message, check: check.to_owned() }
     });
     PageChanges { since: changes::when(&changes.since), rows: rows.collect() }
-}
-
-/// How a content security policy names a text: its SHA-256, in base64.
-fn hash(text: &str) -> String {
-    format!("sha256-{}", BASE64_STANDARD.encode(Sha256::digest(text)))
 }
 
 #[cfg(test)]

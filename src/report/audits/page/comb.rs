@@ -3,9 +3,10 @@
 
 use serde::Serialize;
 
-use super::parts::{self, Sign};
+use super::parts;
 use crate::audit::{AuditedNode, PLACES, Report};
 use crate::inventory::model::Role;
+use crate::report::html::Sign;
 
 /// Length of a side of a large and of a small tile, in the drawing's units.
 const SIDE: [f64; 2] = [78.0, 38.0];

@@ -4,11 +4,12 @@ use std::collections::HashSet;
 
 use serde::Serialize;
 
-use super::parts::{LOST, Sign, Subject, sign, whom};
+use super::parts::{Subject, whom};
 use crate::audit::{Check, Report};
 use crate::cluster::Severity;
 use crate::inventory::model::NodeName;
 use crate::report::audits::findings::Grouped;
+use crate::report::html::{LOST, Sign, sign};
 use crate::rules::grouped;
 
 /// If there are more columns than this, their headings are vertical.

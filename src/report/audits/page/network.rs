@@ -4,12 +4,12 @@ use std::collections::HashMap;
 
 use serde::Serialize;
 
-use super::parts::sign;
 use crate::audit::{Protocol, Reach, Report, Try, TryResult};
 use crate::cluster::Severity;
 use crate::inventory::model::NodeName;
 use crate::report::audits::findings::Grouped;
 use crate::report::audits::ports::{Grid, PairResults};
+use crate::report::html::sign;
 
 /// If there are more nodes than this, only nodes with a problem are shown.
 const MANY: usize = 40;

@@ -1,4 +1,4 @@
-//! Elements that several parts of the page use: signs, texts with commands, findings.
+//! Elements that several parts of the page use: signs of nodes, and findings.
 
 use serde::Serialize;
 
@@ -6,27 +6,7 @@ use crate::audit::{Check, Report};
 use crate::cluster::{Evidence, Severity};
 use crate::inventory::model::NodeName;
 use crate::report::audits::findings::{Detail, Grouped};
-use crate::report::audits::{Style, style};
-use crate::report::errors::quoted;
-
-/// The sign of a severity. Signs do not differ by colour alone.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub(super) struct Sign {
-    /// The CSS class, which sets the colour.
-    pub(super) class: &'static str,
-    /// A character that browsers do not replace with an emoji.
-    pub(super) glyph: &'static str,
-    /// The word for screen readers.
-    pub(super) word: &'static str,
-}
-
-/// The sign of a node that was not reached.
-pub(super) const LOST: Sign = Sign { class: "lost", glyph: "\u{2205}", word: "not reached" };
-
-pub(super) fn sign(severity: Severity) -> Sign {
-    let Style { word, glyph, .. } = style(severity);
-    Sign { class: word, glyph, word }
-}
+use crate::report::html::{LOST, Sign, Span, sign, spans};
 
 /// The sign of the worst finding about a node.
 pub(super) fn of_node(report: &Report, name: &NodeName) -> Sign {
@@ -35,31 +15,6 @@ pub(super) fn of_node(report: &Report, name: &NodeName) -> Sign {
     }
     let about = report.verdicts.iter().filter(|verdict| verdict.nodes.contains(name));
     sign(about.map(|verdict| verdict.severity).min().unwrap_or(Severity::Ok))
-}
-
-/// A piece of text. `code` is true for commands.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub(super) struct Span {
-    pub(super) code: bool,
-    pub(super) text: String,
-}
-
-/// Splits a text. The parts between backticks become code.
-pub(super) fn spans(text: &str) -> Vec<Span> {
-    let mut spans = Vec::new();
-    let mut add = |code, text: &str| {
-        if !text.is_empty() {
-            spans.push(Span { code, text: text.to_owned() });
-        }
-    };
-    let mut rest = text;
-    while let Some((before, command, after)) = quoted(rest) {
-        add(false, before);
-        add(true, command.trim_matches('`'));
-        rest = after;
-    }
-    add(false, rest);
-    spans
 }
 
 /// A node, or the cluster as a whole, with its key in the page's filter.
