@@ -32,4 +32,5 @@ pub mod ssh;
 pub mod stack;
 mod subnets;
 pub mod watch;
+pub mod web;
 mod words;

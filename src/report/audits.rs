@@ -99,17 +99,17 @@ fn in_a_row(parts: &[String], surface: &Surface) -> String {
 }
 
 /// How findings of one severity are shown.
-struct Style {
+pub(super) struct Style {
     /// The word for one finding.
-    word: &'static str,
+    pub(super) word: &'static str,
     /// The heading above all of them.
     title: &'static str,
     tone: Tone,
     /// The sign on the page: a character that browsers do not replace with an emoji.
-    glyph: &'static str,
+    pub(super) glyph: &'static str,
 }
 
-fn style(severity: Severity) -> Style {
+pub(super) fn style(severity: Severity) -> Style {
     let (word, title, tone, glyph) = match severity {
         Severity::Error => ("error", "errors", Tone::Bad, "\u{2715}"),
         Severity::Warning => ("warning", "warnings", Tone::Warn, "!"),

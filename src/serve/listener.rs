@@ -1,6 +1,5 @@
 //! The HTTP server for webhooks, with limits for everything that a sender can use up.
 
-use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::PathBuf;
@@ -17,20 +16,19 @@ use hyper_util::rt::TokioIo;
 use percent_encoding::percent_decode_str;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use super::journal::{Journal, ServeEvent};
 use super::senders::{self, Hint};
 use super::signature::{Proof, Secrets};
 use crate::host::locked;
 use crate::run::failure::Failure;
+use crate::web::accept;
 
 /// The largest body, in bytes. The next regular look finds what a larger one reports.
 const LARGEST: usize = 1 << 20;
 /// The bytes of all bodies at one time.
 const ALL_BODIES: usize = 8 << 20;
-const CONNECTIONS: usize = 256;
-const CONNECTIONS_OF_ONE: usize = 64;
 /// How long a connection may take. No sender waits longer for its answer.
 const TIME_LIMIT: Duration = Duration::from_secs(10);
 /// How many hints are accepted in a minute, and how many other requests are recorded.
@@ -54,7 +52,6 @@ pub(super) struct Listener {
     /// The file with the secrets. It is read for each request, so a new secret needs no restart.
     secrets: PathBuf,
     bodies: Semaphore,
-    connections: Mutex<BTreeMap<IpAddr, usize>>,
     hints: Rate,
     ignored: Rate,
 }
@@ -70,23 +67,13 @@ pub(super) async fn bind(port: u16) -> Result<TcpListener, Failure> {
 
 impl Listener {
     pub(super) fn new(receiver: Arc<dyn Receiver>, journal: Arc<Journal>, secrets: PathBuf) -> Arc<Self> {
-        let (bodies, connections) = (Semaphore::new(ALL_BODIES), Mutex::default());
+        let bodies = Semaphore::new(ALL_BODIES);
         let (hints, ignored) = (Rate::new(HINTS_A_MINUTE), Rate::new(IGNORED_A_MINUTE));
-        Arc::new(Self { receiver, journal, secrets, bodies, connections, hints, ignored })
+        Arc::new(Self { receiver, journal, secrets, bodies, hints, ignored })
     }
 
     pub(super) async fn listen(self: Arc<Self>, socket: TcpListener) {
-        loop {
-            let Ok((stream, from)) = socket.accept().await else {
-                sleep(Duration::from_millis(100)).await;
-                continue;
-            };
-            let (from, mut open) = (from.ip().to_canonical(), locked(&self.connections));
-            if open.values().sum::<usize>() < CONNECTIONS && open.get(&from) < Some(&CONNECTIONS_OF_ONE) {
-                *open.entry(from).or_default() += 1;
-                tokio::spawn(Arc::clone(&self).converse(stream, from));
-            }
-        }
+        accept(socket, |stream, from| Arc::clone(&self).converse(stream, from)).await;
     }
 
     async fn converse(self: Arc<Self>, stream: TcpStream, from: IpAddr) {
@@ -100,10 +87,6 @@ impl Listener {
         let mut server = hyper::server::conn::http1::Builder::new();
         let server = server.keep_alive(false).half_close(true).max_buf_size(64 << 10);
         let _ = timeout(TIME_LIMIT, server.serve_connection(TokioIo::new(stream), service)).await;
-        locked(&self.connections).retain(|ip, open| {
-            *open -= usize::from(*ip == from);
-            *open > 0
-        });
     }
 
     async fn answer(&self, request: Request<Incoming>, from: IpAddr) -> Reply {

@@ -1,0 +1,167 @@
+//! The swarm, and a card for each node.
+
+use serde_json::{Value, json};
+
+use super::problems::{current, worst};
+use crate::cluster::Severity;
+use crate::cluster::health::{Missing, NodeHealth};
+use crate::inventory::model::{NodeName, Role};
+use crate::report::html::{LOST, Sign, sign};
+use crate::report::status::{display_name, is_up, prospect, state};
+use crate::report::{Overview, Tone};
+use crate::watch::details::TaskDetails;
+use crate::watch::usage::{Disk, NodeUsage, Portion};
+use crate::watch::{ProblemKind, Subject};
+
+/// A member of the swarm, or a node of the inventory that is not one.
+struct Node<'a> {
+    /// Its key in the maps of the overview.
+    key: NodeName,
+    /// The ID of its card.
+    id: String,
+    name: String,
+    member: Option<&'a NodeHealth>,
+    sign: Sign,
+    state: String,
+}
+
+fn all(overview: &Overview) -> Vec<Node<'_>> {
+    let health = &overview.status.health;
+    let missing = health.missing.iter().map(|Missing { name, why }| Node {
+        key: name.clone(),
+        id: format!("missing-{name}"),
+        name: name.0.clone(),
+        member: None,
+        sign: LOST,
+        state: why.clone(),
+    });
+    health.nodes.iter().map(|node| member(overview, node)).chain(missing).collect()
+}
+
+fn member<'a>(overview: &Overview, node: &'a NodeHealth) -> Node<'a> {
+    let key = node.name.clone().unwrap_or_else(|| NodeName(node.hostname.clone()));
+    let subject = Subject::Node(key.clone());
+    let problem = worst(overview, |problem| problem.subject == subject);
+    let (severity, state) = match () {
+        () if overview.outdated.is_some() => (Severity::Unknown, format!("was {}", state(node))),
+        () if !is_up(node) => (Severity::Error, state(node)),
+        () if node.availability != "active" => (Severity::Warning, node.availability.clone()),
+        () => (Severity::Ok, state(node)),
+    };
+    let (id, name) = (format!("node-{}", node.node_id), display_name(node));
+    Node { key, id, name, member: Some(node), sign: sign(severity.min(problem)), state }
+}
+
+impl Node<'_> {
+    fn leads(&self, overview: &Overview) -> bool {
+        overview.outdated.is_none() && self.member.is_some_and(|member| member.leader)
+    }
+}
+
+pub(super) fn swarm(overview: &Overview) -> Value {
+    let (health, nodes) = (&overview.status.health, all(overview));
+    let (severity, prospect) = match prospect(health) {
+        (Tone::Bad, words) => (Severity::Error, words),
+        _ if overview.outdated.is_some() => (Severity::Unknown, "no manager answers".to_owned()),
+        (Tone::Warn, words) => (Severity::Warning, words),
+        (_, words) => (Severity::Ok, words),
+    };
+    let quorum = (health.quorum > 0 && overview.outdated.is_none()).then(|| {
+        format!("{} of {} up, {} needed", health.managers.reachable, health.managers.total, health.quorum)
+    });
+    let tile = |node: &Node<'_>| json!({"id": node.id, "name": node.name, "sign": node.sign, "state": node.state, "leads": node.leads(overview)});
+    let tiles = |role: Option<Role>| {
+        nodes.iter().filter(|node| node.member.map(|member| member.role) == role).map(tile).collect::<Value>()
+    };
+    json!({
+        "sign": sign(severity),
+        "prospect": prospect,
+        "leader": nodes.iter().find(|node| node.leads(overview)).map(|node| &node.name),
+        "groups": [
+            {"title": "managers", "note": quorum, "tiles": tiles(Some(Role::Manager))},
+            {"title": "workers", "note": null, "tiles": tiles(Some(Role::Worker))},
+            {"title": "not in the swarm", "note": null, "tiles": tiles(None)},
+        ],
+    })
+}
+
+pub(super) fn cards(overview: &Overview) -> Value {
+    json!({"nodes": all(overview).iter().map(|node| card(overview, node)).collect::<Value>()})
+}
+
+fn card(overview: &Overview, node: &Node<'_>) -> Value {
+    let usage = overview.status.usage.get(&node.key);
+    let tasks = overview.nodes.get(&node.key).map_or(&[][..], |details| &details.tasks);
+    let facts = node.member.map(|member| {
+        let engine = format!("engine {}", member.engine_version);
+        [member.addr.clone(), member.architecture.clone(), engine]
+    });
+    json!({
+        "id": node.id,
+        "name": node.name,
+        "sign": node.sign,
+        "state": node.state,
+        "leads": node.leads(overview),
+        "role": node.member.map(|member| member.role),
+        "is_stranger": node.member.is_some_and(|member| member.name.is_none()),
+        "facts": facts,
+        "fault": overview.status.unreachable.get(&node.key).map(ToString::to_string),
+        "gauges": usage.map(|usage| gauges(overview, &node.key, usage)),
+        "heat": usage.and_then(|usage| usage.heat),
+        "under_voltage": usage.is_some_and(|usage| usage.under_voltage),
+        "tasks": tasks.iter().map(task).collect::<Value>(),
+        "is_uncounted": tasks.iter().any(|task| task.is_uncounted),
+    })
+}
+
+fn gauges(overview: &Overview, name: &NodeName, usage: &NodeUsage) -> Vec<Value> {
+    let gauge = |name: &str, percent: Option<u8>, note: &str, class: &str| json!({"name": name, "percent": percent, "note": note, "class": class});
+    let whole = |portion: Portion| format!("of {}", size(portion.total));
+    let mut gauges = vec![
+        gauge("memory", Some(usage.memory.percent()), &whole(usage.memory), ""),
+        gauge("processor", usage.processor, "", ""),
+    ];
+    // A bar has a colour only if there is a problem, so the page has no limits of its own.
+    let (subject, kinds) =
+        (Subject::Node(name.clone()), [ProblemKind::DiskFull, ProblemKind::DiskNearlyFull]);
+    let problem =
+        current(overview).find(|problem| problem.subject == subject && kinds.contains(&problem.kind));
+    let percent = |disk: &Disk| disk.bytes.percent().max(disk.inodes.percent());
+    let fullest = usage.disks.iter().map(percent).max();
+    gauges.extend(usage.disks.iter().map(|disk| {
+        let note =
+            if percent(disk) > disk.bytes.percent() { "of inodes".to_owned() } else { whole(disk.bytes) };
+        let problem = problem.filter(|_| Some(percent(disk)) == fullest);
+        let class = problem.map_or("", |problem| sign(problem.finding.severity).class);
+        gauge(&format!("disk {}", disk.path.display()), Some(percent(disk)), &note, class)
+    }));
+    gauges
+}
+
+fn task(task: &TaskDetails) -> Value {
+    json!({"name": task.name, "state": task.state, "memory": task.memory.map(size), "processor": task.processor})
+}
+
+/// `512 MiB`, `3.7 GiB`, `235 GiB`.
+fn size(bytes: u64) -> String {
+    let (unit, name) = match bytes.checked_ilog2() {
+        Some(40..) => (1 << 40, "TiB"),
+        Some(30..) => (1 << 30, "GiB"),
+        _ => return format!("{} MiB", bytes.div_ceil(1 << 20)),
+    };
+    match bytes / unit {
+        whole @ 10.. => format!("{whole} {name}"),
+        whole => format!("{whole}.{} {name}", bytes % unit * 10 / unit),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::size;
+
+    #[test]
+    fn sizes_are_short() {
+        let sizes = [0, 5, 512 << 20, 3800 << 20, 235 << 30, 1900 << 30].map(size);
+        assert_eq!(sizes, ["0 MiB", "1 MiB", "512 MiB", "3.7 GiB", "235 GiB", "1.8 TiB"]);
+    }
+}
