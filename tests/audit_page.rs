@@ -1,6 +1,9 @@
 //! The page of an audit in a real browser: as it is shown, filtered, opened and printed.
 
 #[expect(dead_code, reason = "what other test files need")]
+#[path = "support/browser.rs"]
+mod browser;
+#[expect(dead_code, reason = "what other test files need")]
 mod support;
 
 use std::path::{Path, PathBuf};
@@ -12,8 +15,6 @@ use skep::cluster::Severity;
 use skep::report::audit_page;
 
 const SAMPLE: &str = include_str!("fixtures/audit/v1.json");
-/// The browser's usual names.
-const BROWSERS: [&str; 3] = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
 const PDFTOTEXT: &str = "/usr/bin/pdftotext";
 
 /// A sample with changes since the day before, and a host that is hostile.
@@ -44,27 +45,10 @@ fn sample() -> String {
 
 /// Runs the browser on a file; none where there is no browser.
 fn browse(folder: &Path, arguments: &[&str], url: &str) -> Option<Output> {
-    let Some(browser) = BROWSERS.iter().find(|path| Path::new(path).exists()) else {
-        support::left_out("a browser (Debian package chromium)");
-        return None;
-    };
-    let profile = format!("--user-data-dir={}", folder.join("profile").display());
+    let line =
+        browser::command_line(&folder.join("profile")).map_err(|lack| support::left_out(&lack)).ok()?;
     let mut command = Command::new("timeout");
-    command.args([
-        "120",
-        browser,
-        "--headless",
-        "--no-sandbox",
-        "--disable-gpu",
-        "--disable-dev-shm-usage",
-        &profile,
-    ]);
-    command.args([
-        "--no-first-run",
-        "--disable-extensions",
-        "--enable-logging=stderr",
-        "--virtual-time-budget=20000",
-    ]);
+    command.arg("120").args(line).args(["--enable-logging=stderr", "--virtual-time-budget=20000"]);
     let output = command.args(arguments).arg(url).env("HOME", folder).output().expect("the browser starts");
     let log = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{log}");
