@@ -21,6 +21,7 @@ pub mod fuzzing;
 pub mod inventory;
 pub mod lab;
 mod mask;
+pub mod notify;
 pub mod plan;
 mod registry;
 pub mod report;

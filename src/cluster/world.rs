@@ -53,6 +53,7 @@ impl World {
             templates: model::Templates::default(),
             hooks: Vec::new(),
             serve: None,
+            notify: Default::default(),
             plugins: Vec::new(),
             stacks: Vec::new(),
         };

@@ -65,6 +65,15 @@ pub struct File {
     pub hooks: Vec<Hook>,
     /// Lets a manager deploy each push to a repository, and new images. Default: nothing of skep runs on the nodes.
     pub serve: Option<Spot<super::serve::ServeKeys>>,
+    /// Where messages about problems go: one target or a list. `skep serve` and `skep status --notify` send them.
+    pub notify: Option<super::notify::TargetKeys>,
+    /// A URL that is called every five minutes while the cluster is watched, so that its server notices if that stops.
+    pub heartbeat: Option<Spot<super::notify::AddressKey>>,
+    /// When warnings wait, in the time zone of the machine that sends them: `"22:00-07:00"`. Default: never.
+    pub quiet_hours: Option<Spot<String>>,
+    /// The most messages of one day. Later ones wait for a summary on the next day. Default: 30.
+    #[schemars(range(min = 1))]
+    pub messages_per_day: Option<Spot<u32>>,
 }
 
 impl File {

@@ -3,8 +3,11 @@
 //! An inventory should not contain passwords. But the message that says so shows the line with the password, and so do
 //! other messages about that line.
 
+mod addresses;
+
 use std::ops::Range;
 
+use self::addresses::message_secrets;
 use crate::mask::{assigned_secrets, userinfos};
 
 /// Whether the value of this key may be a secret. Misspelt keys (`passwrod`) count too.
@@ -14,11 +17,12 @@ pub(super) fn is_secret_key(key: &str) -> bool {
         || !similar::get_close_matches(key.as_str(), &["password"], 1, 0.7).is_empty()
 }
 
-/// Blacks out the values of secret keys, users and passwords in URLs, and the range `hidden`. The text keeps its length
-/// in bytes.
+/// Blacks out the values of secret keys, users and passwords in URLs, the addresses of messages, and the range `hidden`.
+/// The text keeps its length in bytes.
 pub(super) fn mask(source: &str, hidden: Option<Range<usize>>) -> String {
     let mut ranges = secret_values(source);
     ranges.extend(userinfos(source).chain(assigned_secrets(source)));
+    ranges.extend(message_secrets(source));
     ranges.extend(hidden);
     let mut bytes = source.as_bytes().to_vec();
     for range in ranges {

@@ -10,6 +10,7 @@ pub mod diagnostic;
 pub mod edit;
 pub mod file;
 pub mod import;
+pub mod notify;
 pub mod scaffold;
 pub mod schema;
 pub mod secret;

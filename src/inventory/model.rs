@@ -53,6 +53,8 @@ pub struct Inventory {
     pub hooks: Vec<Hook>,
     /// What `skep serve` does, if it runs.
     pub serve: Option<super::serve::Serve>,
+    /// Where messages about problems go.
+    pub notify: super::notify::Notify,
 }
 
 /// A stack of compose files.

@@ -178,7 +178,7 @@ fn listed(words: &[&str]) -> String {
 }
 
 /// Words that other tools use for the same thing.
-const SYNONYMS: [(&str, &str); 15] = [
+const SYNONYMS: [(&str, &str); 17] = [
     ("hosts", "nodes"),
     ("machines", "nodes"),
     ("servers", "nodes"),
@@ -194,6 +194,8 @@ const SYNONYMS: [(&str, &str); 15] = [
     ("exports", "shares"),
     ("advertise_addr", "advertise"),
     ("fingerprint", "host_key"),
+    ("alerts", "notify"),
+    ("notifications", "notify"),
 ];
 
 /// Help for an unknown word. None if no word in `known` is close to it.

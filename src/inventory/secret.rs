@@ -224,7 +224,7 @@ impl<'de> Visitor<'de> for SecretVisitor {
 }
 
 /// The name of a variable. A shell also writes it as `$NAME` or `${NAME}`.
-fn variable(written: String) -> String {
+pub(super) fn variable(written: String) -> String {
     match written.strip_prefix('$') {
         Some(name) => {
             name.strip_prefix('{').and_then(|name| name.strip_suffix('}')).unwrap_or(name).to_owned()

@@ -11,6 +11,7 @@ use super::check::{KEEP, check};
 use super::file::{self, File};
 use super::load::Surroundings;
 use super::model::{Engine, Hook, Inventory, Node, Placed, Share};
+use super::notify::{AddressSource, Notify, Target};
 use super::sharing;
 use super::yaml::{Comment, Value, Yaml};
 use crate::mask::masked;
@@ -76,6 +77,7 @@ pub fn show(file: &File, surroundings: &Surroundings) -> Yaml {
         templates,
         hooks,
         serve,
+        notify,
     } = &inventory;
     let nodes =
         nodes.iter().zip(file.nodes()).map(|(one, (_, written))| (&one.name.0, node(one, written, file)));
@@ -104,7 +106,12 @@ pub fn show(file: &File, surroundings: &Surroundings) -> Yaml {
         ("templates", Yaml::of(&templates.folder)),
         ("hooks", Yaml::new(Value::List(hooks.collect()), &(0..0))),
         ("serve", serve.as_ref().map_or_else(|| Yaml::of(serve), self::serve)),
+        ("notify", Yaml::new(Value::List(notify.targets.iter().map(target).collect()), &(0..0))),
+        ("heartbeat", notify.heartbeat.as_ref().map_or_else(|| Yaml::of(&()), address)),
+        ("quiet_hours", Yaml::of(&notify.quiet_hours)),
+        ("messages_per_day", Yaml::of(&(*notify != Notify::default()).then_some(notify.messages_per_day))),
     ]);
+    mark_default(&mut shown, "messages_per_day", &file.messages_per_day);
     mark_default(&mut shown, "name", &file.name);
     shown.without_unset(&[])
 }
@@ -138,6 +145,20 @@ fn serve(serve: &super::serve::Serve) -> Yaml {
     let mut shown = Yaml::of(serve);
     explain(&mut shown, "repository", &[("host_key", "the key at the first `skep up`")]);
     shown.without_unset(&[("window", "always")])
+}
+
+fn target(target: &Target<AddressSource>) -> Yaml {
+    match target {
+        Target::Url(source) => Yaml::mapping([("url", address(source))]),
+        Target::Command(command) => Yaml::mapping([("command", Yaml::of(&command.masked()))]),
+    }
+}
+
+fn address(source: &AddressSource) -> Yaml {
+    match source {
+        AddressSource::Written(address) => Yaml::of(&address.masked()),
+        AddressSource::Secret(source) => Yaml::of(source),
+    }
 }
 
 fn engine(engine: &Engine, written: &file::Engine) -> Yaml {

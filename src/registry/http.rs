@@ -50,16 +50,47 @@ pub(super) async fn request(
 
 /// Sends a request that has its method and its own headers.
 pub(crate) async fn send(url: &Uri, request: Builder, body: Vec<u8>) -> Result<Response<Bytes>, String> {
+    send_within(TIME_LIMIT, url, request, body).await
+}
+
+/// Like [`send`], with another time limit. An error names the host, and no other part of the URL.
+pub(crate) async fn send_within(
+    limit: Duration,
+    url: &Uri,
+    request: Builder,
+    body: Vec<u8>,
+) -> Result<Response<Bytes>, String> {
     let host = url.host().unwrap_or_default();
     let request = request
         .uri(url.path_and_query().map_or("/", |path| path.as_str()))
         .header(header::HOST, url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}")))
         .header(header::USER_AGENT, concat!("skep/", env!("CARGO_PKG_VERSION")));
-    let answer =
-        tokio::time::timeout(TIME_LIMIT, async { connect(url, request.body(body.into())?).await }).await;
+    let answer = tokio::time::timeout(limit, async { connect(url, request.body(body.into())?).await }).await;
     answer
-        .map_err(|_| format!("{host} did not answer within {TIME_LIMIT:?}"))?
-        .map_err(|error| format!("{host}: {error}"))
+        .map_err(|_| format!("{host} did not answer within {limit:?}"))?
+        .map_err(|error| format!("{host}: {}", explain_tls(&*error).unwrap_or_else(|| error.to_string())))
+}
+
+/// The usual reasons why TLS fails, with their fixes. None for any other error.
+fn explain_tls(error: &(dyn Error + 'static)) -> Option<String> {
+    use rustls::CertificateError::{Expired, ExpiredContext, NotValidYet, NotValidYetContext, UnknownIssuer};
+    let dated = |state: &str| {
+        let now = jiff::Timestamp::now().strftime("%F %R UTC");
+        format!("its certificate {state}, or the clock of this computer is wrong: it shows {now}")
+    };
+    match error.downcast_ref::<std::io::Error>()?.get_ref()?.downcast_ref()? {
+        rustls::Error::InvalidCertificate(UnknownIssuer) => Some(
+            "this computer does not trust the issuer of its certificate; install the package ca-certificates, \
+             or add your own authority with `update-ca-certificates`"
+                .to_owned(),
+        ),
+        rustls::Error::InvalidCertificate(Expired | ExpiredContext { .. }) => Some(dated("has expired")),
+        rustls::Error::InvalidCertificate(NotValidYet | NotValidYetContext { .. }) => {
+            Some(dated("is not valid yet"))
+        }
+        rustls::Error::InvalidMessage(_) => Some("it does not speak TLS on this port; try `http://`".to_owned()),
+        _ => None,
+    }
 }
 
 async fn connect(url: &Uri, request: Request<Full<Bytes>>) -> Answer {

@@ -12,6 +12,7 @@ mod first_login;
 mod hooks;
 mod node_error;
 mod nodes;
+mod notify;
 mod paths;
 mod placed;
 mod plugins;
@@ -116,6 +117,7 @@ pub(super) fn check(file: &File, path: &Path, surroundings: &Surroundings) -> (I
         templates: checker.templates(),
         hooks: checker.hooks(),
         serve: checker.serve(),
+        notify: checker.notify(),
     };
     // A mistake in `defaults` is found again at each node, but should be reported once.
     let mut seen = HashSet::new();

@@ -1,0 +1,216 @@
+//! The keys `notify`, `heartbeat`, `quiet_hours` and `messages_per_day`: where messages go, and when.
+//!
+//! Addresses and commands may contain secrets. Their types show only the service and its host.
+
+mod address;
+mod keys;
+
+use std::fmt;
+
+use jiff::civil::Time;
+use secrecy::{ExposeSecret, SecretString};
+use serde::{Deserialize, Serialize};
+
+pub use self::address::{Address, Service};
+pub use self::keys::{AddressKey, TargetKey, TargetKeys};
+use super::SecretSource;
+use crate::host::Fault;
+
+/// The default of `messages_per_day`.
+pub const MESSAGES_PER_DAY: u32 = 30;
+/// The version of [`NotifySettings`] as JSON.
+const VERSION: u32 = 1;
+
+/// Where messages go, as the inventory says. Addresses in files have not been read.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Notify {
+    /// Each of them gets every message.
+    pub targets: Vec<Target<AddressSource>>,
+    /// What is called while the looks succeed.
+    pub heartbeat: Option<AddressSource>,
+    /// When warnings wait: `22:00-07:00`.
+    pub quiet_hours: Option<String>,
+    /// The most messages of one day.
+    pub messages_per_day: u32,
+}
+
+/// An address, or where it comes from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum AddressSource {
+    /// It stands in the inventory.
+    Written(Address),
+    /// It is read like a password.
+    Secret(SecretSource),
+}
+
+/// What gets messages.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Target<A = Address> {
+    /// A server.
+    Url(A),
+    /// A command that reads a message from its standard input.
+    Command(ShellCommand),
+}
+
+/// A command for `sh -c`.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ShellCommand(pub(crate) String);
+
+/// [`Notify`] with its secrets.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(missing_docs, reason = "the fields are those of `Notify`")]
+pub struct NotifySettings {
+    pub targets: Vec<Target>,
+    pub heartbeat: Option<Address>,
+    pub quiet_hours: Option<String>,
+    pub messages_per_day: u32,
+}
+
+impl Default for Notify {
+    fn default() -> Self {
+        Self { targets: Vec::new(), heartbeat: None, quiet_hours: None, messages_per_day: MESSAGES_PER_DAY }
+    }
+}
+
+/// Nothing is sent.
+impl Default for NotifySettings {
+    fn default() -> Self {
+        Self { targets: Vec::new(), heartbeat: None, quiet_hours: None, messages_per_day: MESSAGES_PER_DAY }
+    }
+}
+
+impl Notify {
+    /// Whether there is a target or a heartbeat.
+    pub fn is_set(&self) -> bool {
+        !self.targets.is_empty() || self.heartbeat.is_some()
+    }
+
+    /// Reads the addresses from their files, variables and commands. Blocks while a command runs.
+    ///
+    /// # Errors
+    /// Names the key and the source that has failed, never an address.
+    pub fn resolve(&self) -> Result<NotifySettings, Fault> {
+        let mut targets = Vec::new();
+        for target in &self.targets {
+            let target = match target {
+                Target::Url(source) => Target::Url(source.resolve("`notify`", Address::read)?),
+                Target::Command(command) => Target::Command(command.clone()),
+            };
+            if !targets.contains(&target) {
+                targets.push(target);
+            }
+        }
+        let heartbeat = self.heartbeat.as_ref().map(|url| url.resolve("`heartbeat`", Address::read_plain));
+        Ok(NotifySettings {
+            targets,
+            heartbeat: heartbeat.transpose()?,
+            quiet_hours: self.quiet_hours.clone(),
+            messages_per_day: self.messages_per_day,
+        })
+    }
+}
+
+/// Reads an address, or says what is wrong with it.
+pub(super) type AddressReader = fn(&str) -> Result<Address, &'static str>;
+
+impl AddressSource {
+    fn resolve(&self, key: &str, read: AddressReader) -> Result<Address, Fault> {
+        let source = match self {
+            Self::Written(address) => return Ok(address.clone()),
+            Self::Secret(source) => source,
+        };
+        let text = fetch(source).map_err(|cause| Fault::new(key, cause))?;
+        read(text.expose_secret())
+            .map_err(|help| Fault::new(key, format!("cannot use the address from {source}")).help(help))
+    }
+}
+
+/// The caller may be inside a runtime, where no other one can start. So this has a thread of its own.
+fn fetch(source: &SecretSource) -> Result<SecretString, String> {
+    let fetch = || {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let runtime = runtime.map_err(|error| format!("cannot read {source}: {error}"))?;
+        runtime.block_on(source.resolve()).map_err(|error| error.to_string())
+    };
+    std::thread::scope(|scope| scope.spawn(fetch).join())
+        .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+#[derive(Serialize, Deserialize)]
+struct Versioned<T> {
+    version: u32,
+    #[serde(flatten)]
+    content: T,
+}
+
+impl NotifySettings {
+    /// The content of their file, with all secrets. The same settings give the same bytes.
+    pub fn to_json(&self) -> Vec<u8> {
+        let mut json =
+            serde_json::to_vec_pretty(&Versioned { version: VERSION, content: self }).unwrap_or_default();
+        json.push(b'\n');
+        json
+    }
+
+    /// Reads what [`Self::to_json`] wrote.
+    ///
+    /// # Errors
+    /// Says why, without any of the content.
+    pub fn from_json(json: &[u8]) -> Result<Self, String> {
+        // The parser's own message may quote a value.
+        let damaged = |error: serde_json::Error| {
+            format!("the settings of messages are damaged (line {}); run `skep up`", error.line())
+        };
+        match serde_json::from_slice::<Versioned<()>>(json).map_err(damaged)?.version {
+            VERSION => serde_json::from_slice(json).map_err(damaged),
+            other => Err(format!(
+                "the settings of messages have version {other}, but this skep reads {VERSION}; run `skep up`"
+            )),
+        }
+    }
+
+    /// Whether warnings wait at this time of the day.
+    pub fn is_quiet(&self, now: Time) -> bool {
+        self.quiet_hours.as_deref().and_then(super::serve::window).is_some_and(|(from, to)| match from < to {
+            true => from <= now && now < to,
+            false => from <= now || now < to,
+        })
+    }
+}
+
+/// `ntfy at ntfy.lan`, `the command mail`.
+impl fmt::Display for Target {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Url(address) => address.fmt(f),
+            Self::Command(command) => write!(f, "the command {}", command.program().unwrap_or("in `notify`")),
+        }
+    }
+}
+
+impl ShellCommand {
+    /// Its first word, if that is the name of a program.
+    pub(super) fn program(&self) -> Option<&str> {
+        let is_name = |word: &&str| word.chars().all(|c| c.is_ascii_alphanumeric() || "/._-".contains(c));
+        self.0.split_whitespace().next().filter(is_name)
+    }
+
+    /// The command with `***` for its arguments.
+    pub(super) fn masked(&self) -> String {
+        match self.program() {
+            Some(program) if program == self.0 => program.to_owned(),
+            Some(program) => format!("{program} ***"),
+            None => "***".to_owned(),
+        }
+    }
+}
+
+impl fmt::Debug for ShellCommand {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.masked())
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,105 @@
+//! The table of problems: how long each waits, how loud it is, and which explains which. Times are in seconds.
+
+use serde::{Deserialize, Serialize};
+
+use crate::watch::ProblemKind::{self, *};
+use crate::watch::{Look, Problem, Subject};
+
+pub(super) const MINUTE: i64 = 60;
+pub(super) const HOUR: i64 = 60 * MINUTE;
+pub(super) const DAY: i64 = 24 * HOUR;
+/// Even what is urgent waits this long, so that its cause or its effects come in the same message.
+const COLLECT: i64 = 30;
+
+/// How loud a message is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Level {
+    /// Waits during quiet hours.
+    Warning,
+    /// Passes quiet hours, and is repeated daily.
+    High,
+}
+
+/// How long a problem must last before it is told, and its level. None if it is never told.
+pub(super) fn rule(kind: ProblemKind) -> Option<(i64, Level)> {
+    Some(match kind {
+        NoQuorum => (MINUTE, Level::High),
+        NothingAnswers | NodeDown | NoSpareManager => (5 * MINUTE, Level::High),
+        NoTask => (3 * MINUTE, Level::High),
+        DeployFailed | UpdateFailed => (COLLECT, Level::High),
+        DiskFull => (10 * MINUTE, Level::High),
+        DiskNearlyFull => (10 * MINUTE, Level::Warning),
+        FewTasks => (15 * MINUTE, Level::Warning),
+        UnderVoltage | OutOfMemory => (MINUTE, Level::Warning),
+        Crashes | Certificate | OldBackup => (COLLECT, Level::Warning),
+        Differs => return None,
+    })
+}
+
+/// How long a problem must be gone before it is over.
+pub(super) fn calm(kind: ProblemKind) -> i64 {
+    match kind {
+        // If the watcher's own network was down, the first message still waits. Both then go as one.
+        NothingAnswers => 0,
+        // Nightly backups push a disk over the mark and back.
+        DiskNearlyFull => DAY,
+        _ => 5 * MINUTE,
+    }
+}
+
+/// Whether it happens rather than lasts. That is told at most once a day, and has no end to tell.
+pub(super) fn is_event(kind: ProblemKind) -> bool {
+    matches!(kind, UnderVoltage | OutOfMemory)
+}
+
+/// Whether it is normal that it comes and goes.
+pub(super) fn hovers(kind: ProblemKind) -> bool {
+    is_event(kind) || kind == DiskNearlyFull
+}
+
+/// Whether a look cannot say if this problem is there. `is_listed` is whether the look has it.
+pub(super) fn is_unknown(kind: ProblemKind, subject: &Subject, is_listed: bool, look: &Look) -> bool {
+    match kind {
+        NothingAnswers | Differs => false,
+        NoQuorum | NodeDown | DeployFailed | OldBackup => !is_listed && !look.is_complete,
+        NoSpareManager | UpdateFailed | NoTask | Crashes | FewTasks => !look.is_complete,
+        DiskFull | DiskNearlyFull | UnderVoltage | OutOfMemory | Certificate => {
+            matches!(subject, Subject::Node(node) if look.unread.contains(node))
+                || look.problems.iter().any(|problem| problem.kind == NothingAnswers)
+        }
+    }
+}
+
+/// Whether work on a node or a service may cause this problem.
+pub(super) fn is_caused_by_work(kind: ProblemKind, subject: &Subject, busy: &Subject) -> bool {
+    match kind {
+        // That the work itself has failed must be told.
+        DeployFailed | UpdateFailed => false,
+        // A node that is drained or restarted may have a task of any service.
+        NothingAnswers | NoQuorum | NoSpareManager | NoTask | Crashes | FewTasks => {
+            subject == busy || matches!(busy, Subject::Node(_))
+        }
+        _ => subject == busy,
+    }
+}
+
+/// Whether the first kind is a worse form of the second, for one subject.
+pub(super) fn outranks(worse: ProblemKind, lesser: ProblemKind) -> bool {
+    matches!((worse, lesser), (DiskFull, DiskNearlyFull) | (NoTask, Crashes | FewTasks) | (Crashes, FewTasks))
+}
+
+/// Whether one problem can be the cause of another.
+pub(super) fn explains(kind: ProblemKind, subject: &Subject, effect: &Problem) -> bool {
+    let is_same = *subject == effect.subject;
+    let is_named = matches!(subject, Subject::Node(node) if effect.finding.nodes.contains(node));
+    match (kind, effect.kind) {
+        (NothingAnswers, other) => other != NothingAnswers,
+        (NoQuorum, NodeDown | NoSpareManager | DeployFailed) => true,
+        (NodeDown, NoSpareManager) => is_named || effect.finding.nodes.is_empty(),
+        (NodeDown, DeployFailed | UpdateFailed | NoTask | Crashes | FewTasks) => is_named || is_same,
+        (DeployFailed, UpdateFailed) => is_same || !matches!(subject, Subject::Service(_)),
+        (DeployFailed | UpdateFailed, NoTask | Crashes | FewTasks) => is_same,
+        (worse, lesser) => is_same && outranks(worse, lesser),
+    }
+}

@@ -1,0 +1,161 @@
+//! Turns news into the words of a message: what and why, since when, what it takes along, and what to do.
+
+use jiff::tz::TimeZone;
+
+use super::cases::{Change, News};
+use super::message::{Message, MessageKind, time_of_day};
+use super::rules;
+use crate::mask::masked;
+use crate::watch::{Look, Problem, ProblemKind, Subject};
+use crate::words::{count, list, rough_time};
+
+/// The most characters of a finding. A long one must not push the next command out of the message.
+const LONGEST_LINE: usize = 300;
+/// The most findings in a message.
+const MOST_LINES: usize = 5;
+/// The most names in a title.
+const MOST_NAMES: usize = 3;
+
+pub(super) fn message(news: &News<'_>, look: &Look, zone: &TimeZone) -> Message {
+    let now = look.at.as_second();
+    let what = headlines(news.cases.iter().map(|case| (case.kind, &case.subject)), MOST_NAMES);
+    let since = news.cases.iter().map(|case| case.since).min().unwrap_or(now).min(now);
+    let began = format!("Since {}.", time_of_day(since, now, zone));
+    let unsteady = "No more messages about this until it has been steady for an hour.";
+    let (kind, title, lines) = match news.change {
+        Change::Begun => (MessageKind::Problem, what, details(news, began)),
+        Change::Flaps => {
+            let times = format!("This is the fourth time within an hour. {unsteady}");
+            (MessageKind::Problem, format!("comes and goes: {what}"), details(news, times))
+        }
+        Change::Lasts => {
+            let state =
+                if news.cases.iter().all(|case| case.flaps) { "still comes and goes" } else { "still" };
+            (MessageKind::Reminder, format!("{state}: {what}"), details(news, began))
+        }
+        Change::Over => {
+            let gone = news.cases.iter().filter_map(|case| case.gone).max().unwrap_or(now);
+            let lasted = rough_time(gone.saturating_sub(since).try_into().unwrap_or(0));
+            let ended = format!("It ended at {}, after {lasted}.", time_of_day(gone, now, zone));
+            (MessageKind::Over, over(news), vec![ended, present(look)])
+        }
+    };
+    Message { at: now, kind, level: news.level, title, text: lines.join("\n") }
+}
+
+/// What is wrong in a look, as one line.
+pub(super) fn present(look: &Look) -> String {
+    let mut problems: Vec<_> = look.problems.iter().filter(|one| rules::rule(one.kind).is_some()).collect();
+    problems.sort_by_key(|problem| problem.kind);
+    match problems.as_slice() {
+        [] if look.is_complete => "No problem is left.".to_owned(),
+        [] => "The state of the swarm is not known now.".to_owned(),
+        _ => format!(
+            "Wrong now: {}.",
+            headlines(problems.iter().map(|one| (one.kind, &one.subject)), MOST_LINES)
+        ),
+    }
+}
+
+fn details(news: &News<'_>, times: String) -> Vec<String> {
+    let mut lines: Vec<_> =
+        news.problems.iter().take(MOST_LINES).map(|one| plain(&one.finding.message)).collect();
+    if news.problems.len() > MOST_LINES {
+        lines.push(format!("and {} more", news.problems.len() - MOST_LINES));
+    }
+    lines.push(times);
+    if !news.effects.is_empty() {
+        let effects = news.effects.iter().map(|effect| (effect.kind, &effect.subject));
+        lines.push(format!("With it: {}.", headlines(effects, MOST_LINES)));
+    }
+    lines.extend(remedy(&news.problems));
+    lines
+}
+
+/// The remedies of problems of one kind differ only in their names, so the first stands for all.
+fn remedy(problems: &[&Problem]) -> Option<String> {
+    let first = problems.iter().find(|problem| !problem.finding.remedy.is_empty())?;
+    let remedy = plain(&first.finding.remedy.join("; "));
+    Some(match problems.iter().all(|other| other.finding.remedy == first.finding.remedy) {
+        true => format!("Next: {remedy}"),
+        false => format!("Next, for {}: {remedy}", name(&first.subject)),
+    })
+}
+
+fn over(news: &News<'_>) -> String {
+    let groups = news.cases.chunk_by(|one, other| one.kind == other.kind);
+    let sentence = |group: &[super::cases::Case]| {
+        let subjects: Vec<_> = group.iter().map(|case| &case.subject).collect();
+        fill(phrases(group[0].kind).1, &subjects, MOST_NAMES)
+    };
+    groups.map(sentence).collect::<Vec<_>>().join("; ")
+}
+
+/// `n2 and n3 are down; web_app does not run`. Problems of one kind must follow each other.
+fn headlines<'s>(problems: impl Iterator<Item = (ProblemKind, &'s Subject)>, most: usize) -> String {
+    let problems: Vec<_> = problems.collect();
+    let sentence = |group: &[(ProblemKind, &Subject)]| {
+        let subjects: Vec<_> = group.iter().map(|(_, subject)| *subject).collect();
+        fill(phrases(group[0].0).0, &subjects, most)
+    };
+    problems.chunk_by(|one, other| one.0 == other.0).map(sentence).collect::<Vec<_>>().join("; ")
+}
+
+/// The words for a problem and for its end. `{}` stands for the names, and `is|are` is chosen by their number.
+fn phrases(kind: ProblemKind) -> (&'static str, &'static str) {
+    match kind {
+        ProblemKind::NothingAnswers => ("no node answers", "nodes answer again"),
+        ProblemKind::NoQuorum => ("the swarm has no leader", "the swarm has a leader again"),
+        ProblemKind::NodeDown => ("{} is|are down", "{} is|are back"),
+        ProblemKind::NoSpareManager => ("no more manager may fail", "the swarm has a spare manager again"),
+        ProblemKind::DiskFull => ("a disk of {} is full", "the disk of {} is no longer full"),
+        ProblemKind::DiskNearlyFull => ("a disk of {} is nearly full", "the disk of {} has room again"),
+        ProblemKind::UnderVoltage => ("{} has|have too little power", ""),
+        ProblemKind::OutOfMemory => ("{} ran out of memory", ""),
+        ProblemKind::DeployFailed => ("a deployment has failed", "deployments work again"),
+        ProblemKind::UpdateFailed => ("the update of {} has failed", "the failed update of {} is resolved"),
+        ProblemKind::NoTask => ("{} does|do not run", "{} runs|run again"),
+        ProblemKind::Crashes => ("{} keeps|keep crashing", "{} has|have stopped crashing"),
+        ProblemKind::FewTasks => ("{} has|have too few tasks", "{} has|have all tasks again"),
+        ProblemKind::Certificate => ("the certificate of {} ends soon", "the certificate of {} is renewed"),
+        ProblemKind::OldBackup => ("the backup of the swarm is old", "the swarm has a new backup"),
+        ProblemKind::Differs => ("{} differs|differ from the inventory", ""),
+    }
+}
+
+fn fill(phrase: &str, subjects: &[&Subject], most: usize) -> String {
+    let names = match subjects {
+        [Subject::Node(_), ..] if subjects.len() > most => count(subjects.len(), "node"),
+        _ if subjects.len() > most => count(subjects.len(), "service"),
+        _ => list(&subjects.iter().map(|subject| name(subject)).collect::<Vec<_>>()),
+    };
+    let word = |word| match str::split_once(word, '|') {
+        Some((one, _)) if subjects.len() == 1 => one,
+        Some((_, several)) => several,
+        None if word == "{}" => names.as_str(),
+        None => word,
+    };
+    phrase.split(' ').map(word).collect::<Vec<_>>().join(" ")
+}
+
+fn name(subject: &Subject) -> String {
+    match subject {
+        Subject::Swarm => "the swarm".to_owned(),
+        Subject::Node(node) => plain(&node.0),
+        Subject::Service(service) => plain(service),
+    }
+}
+
+/// Text from the cluster as one short line, without passwords and without marks that change the direction of writing.
+fn plain(text: &str) -> String {
+    let is_gap = |c: char| {
+        c.is_whitespace()
+            || c.is_control()
+            || matches!(c, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+    };
+    let line = masked(text).split(is_gap).filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ");
+    match line.char_indices().nth(LONGEST_LINE) {
+        Some((end, _)) => format!("{}…", &line[..end]),
+        None => line,
+    }
+}
