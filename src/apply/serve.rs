@@ -2,88 +2,105 @@
 
 mod files;
 
-use std::path::Path;
+use std::collections::BTreeMap;
 
-pub use files::{FileSources, Files, own_keys};
+pub use files::FileSources;
 
 use super::Executor;
-use super::script::Script;
+use super::script::{Script, filled};
 use crate::fleet::HostSession;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
-use crate::plan::serve::{GENERATED, Installed, SETTINGS_FOLDER, ServeAction, git_server};
+use crate::plan::serve::{
+    AGENT, Content, GENERATED, HOST_KEYS, Installed, KnownNode, NEW_FOLDER, NODES_FILE, PLACES,
+    SETTINGS_FOLDER, ServeAction, git_server, login_stays,
+};
 
-/// Where files wait until all have arrived. Only root can enter it.
-const NEW: &str = "/var/lib/skep-serve-new";
 /// The most that a script may print, in bytes.
 const MOST_PRINTED: u64 = 1 << 20;
+/// A command that prints a new secret for webhooks.
+pub const NEW_SECRET: &str = r"printf whsec_; od -An -N24 -tx1 /dev/urandom | tr -d ' \n'; echo";
+const AUTHORIZE: &str = include_str!("serve/authorize.sh");
 
 /// Reads what a node has of `skep serve`.
 ///
 /// # Errors
 /// Fails if the connection is lost.
 pub async fn installed(session: &HostSession) -> Result<Installed, Fault> {
-    let printed = session.output_of(include_str!("serve/look.sh"), MOST_PRINTED).await?;
+    let script = with_places(include_str!("serve/look.sh"), &[("@NODES@", NODES_FILE)]);
+    let printed = session.output_of(&script, MOST_PRINTED).await?;
     let mut installed = Installed::default();
     for line in String::from_utf8_lossy(&printed).lines() {
         match line.split_once(' ').unwrap_or((line, "")) {
             ("file", file) => {
                 installed.sums.extend(file.split_once(' ').map(|(name, sum)| (name.into(), sum.into())))
             }
+            ("complete", _) => installed.is_complete = true,
             ("runs", _) => installed.runs = true,
             ("public", key) => installed.public_key = key.to_owned(),
-            ("authorized", key) => installed.authorized.push(key.to_owned()),
+            ("refused", _) => installed.key_is_refused = true,
+            ("nodes", nodes) => installed.nodes = serde_json::from_str(nodes).unwrap_or_default(),
+            ("authorized", line) => installed.authorized.push(line.to_owned()),
+            ("note", _) => installed.has_login_note = true,
+            ("agent", sum) => installed.agent = Some(sum.to_owned()),
+            ("host", key) => installed.host_keys += &format!("* {key}\n"),
             _ => {}
         }
     }
     Ok(installed)
 }
 
+fn with_places(text: &str, values: &[(&str, &str)]) -> String {
+    filled(text, &[&PLACES, values].concat())
+}
+
 impl Executor<'_> {
     pub(super) async fn serve(&self, node: &NodeName, action: &ServeAction) -> Result<(), Fault> {
-        let script = async |name, text, values: &[(&str, &str)]| {
-            let help = "`journalctl -u skep-serve` on the node shows more; then run `skep up` again";
-            self.script(node, &Script { name, text, values, limit: 300, help }).await
-        };
         match action {
-            ServeAction::Install { files, keys_of, machine, programs } => {
-                self.send_files(node, files, machine, programs.as_deref()).await?;
+            ServeAction::Install { removed, keys_of, sent, .. } => {
+                self.send_files(node, sent).await?;
                 if keys_of != node {
                     self.copy_keys(keys_of, node).await?;
                 }
-                let values = self.install_values();
-                let values: Vec<_> = values.iter().map(|(name, value)| (*name, value.as_str())).collect();
-                script("install serve", include_str!("serve/install.sh"), &values).await
+                self.install(node, removed).await
             }
-            ServeAction::Authorize { keys_of } => {
+            ServeAction::Authorize { keys_of, rights } => {
                 let key = self.generated(keys_of, "key.pub").await?;
-                let key = String::from_utf8_lossy(&key);
-                script("authorize serve", include_str!("serve/authorize.sh"), &[("@KEY@", key.trim())]).await
+                let line = rights.line(String::from_utf8_lossy(&key).trim());
+                self.serve_script(node, "authorize serve", AUTHORIZE, &[("@LINE@", &line)]).await
+            }
+            ServeAction::SendAgent { agent } => self.send_agent(node, agent).await,
+            ServeAction::RemoveAgent => {
+                self.serve_script(node, "remove the agent of serve", "rm -f @AGENT@", &[]).await
             }
             ServeAction::Revoke => {
-                script("revoke serve", include_str!("serve/authorize.sh"), &[("@KEY@", "")]).await
+                self.serve_script(node, "revoke serve", AUTHORIZE, &[("@LINE@", "")]).await
             }
+            ServeAction::RevokeAt { host } => self.revoke_at(node, host).await,
             ServeAction::Remove => {
-                script("remove serve", include_str!("serve/remove.sh"), &[("@NEW@", NEW)]).await
+                self.serve_script(node, "remove serve", include_str!("serve/remove.sh"), &[]).await
             }
         }
     }
 
-    async fn send_files(
+    async fn serve_script(
         &self,
         node: &NodeName,
-        names: &[String],
-        machine: &str,
-        programs: Option<&Path>,
+        name: &str,
+        text: &str,
+        values: &[(&str, &str)],
     ) -> Result<(), Fault> {
-        let (session, inventory) = (self.serving_session(node)?, self.inventory);
-        let Some(serve) = &inventory.serve else { return Ok(()) };
-        let files =
-            FileSources { inventory, serve, sessions: self.sessions, programs }.files(node, machine).await?;
+        let help = "`journalctl -u skep-serve` on the node may show more; then run `skep up` again";
+        let values = &[&PLACES, values].concat();
+        self.script(node, &Script { name, text, values, limit: 300, help }).await
+    }
+
+    async fn send_files(&self, node: &NodeName, files: &BTreeMap<String, Content>) -> Result<(), Fault> {
+        let session = self.serving_session(node)?;
         // An interrupted run may have left other files.
-        session.output_of(&format!("rm -rf {NEW}"), MOST_PRINTED).await?;
-        for (name, content) in files.iter().filter(|(name, _)| names.contains(name)) {
-            session.send_file(&format!("{NEW}/{name}"), content.as_deref().unwrap_or_default()).await?;
+        session.output_of(&format!("rm -rf {NEW_FOLDER}"), MOST_PRINTED).await?;
+        for (name, content) in files {
+            session.send_file(&format!("{NEW_FOLDER}/{name}"), content.bytes()).await?;
         }
         Ok(())
     }
@@ -91,7 +108,7 @@ impl Executor<'_> {
     async fn copy_keys(&self, from: &NodeName, to: &NodeName) -> Result<(), Fault> {
         for name in GENERATED {
             let content = self.generated(from, name).await?;
-            self.serving_session(to)?.send_file(&format!("{NEW}/{name}"), &content).await?;
+            self.serving_session(to)?.send_file(&format!("{NEW_FOLDER}/{name}"), &content).await?;
         }
         Ok(())
     }
@@ -106,19 +123,42 @@ impl Executor<'_> {
         })
     }
 
-    fn install_values(&self) -> [(&'static str, String); 5] {
-        let serve = self.inventory.serve.as_ref();
-        let policy = serve.map(|serve| &serve.policy);
+    async fn install(&self, node: &NodeName, removed: &[String]) -> Result<(), Fault> {
+        let policy = self.inventory.serve.as_ref().map(|serve| &serve.policy);
         let (host, port) = policy.and_then(git_server).unwrap_or_default();
-        let unwanted = serve.into_iter().flat_map(own_keys).filter(|(_, path)| path.is_none());
-        let pinned = policy.and_then(|policy| policy.repository.as_ref()?.host_key.clone());
-        [
-            ("@NEW@", NEW.to_owned()),
-            ("@UNWANTED@", unwanted.map(|(name, _)| name).collect::<Vec<_>>().join(" ")),
-            ("@GIT_HOST@", host.to_owned()),
-            ("@GIT_PORT@", port.to_string()),
+        let pinned = policy.and_then(|policy| policy.repository.as_ref()?.host_key.as_deref());
+        let values = [
+            ("@NEW_SECRET@", NEW_SECRET),
+            ("@UNWANTED@", &removed.join(" ")),
+            ("@GIT_HOST@", host),
+            ("@GIT_PORT@", &port.to_string()),
             ("@GIT_HOST_KEY@", pinned.unwrap_or_default()),
-        ]
+        ];
+        self.serve_script(node, "install serve", include_str!("serve/install.sh"), &values).await
+    }
+
+    async fn send_agent(&self, node: &NodeName, agent: &Content) -> Result<(), Fault> {
+        let session = self.serving_session(node)?;
+        // The user `skep-serve` must be able to enter this folder too.
+        session.output_of(&format!("umask 022; mkdir -p $(dirname {AGENT})"), MOST_PRINTED).await?;
+        session.send_file(&format!("{AGENT}.sent"), agent.bytes()).await?;
+        let text = "chmod 700 @AGENT@.sent && sync @AGENT@.sent && mv @AGENT@.sent @AGENT@";
+        self.serve_script(node, "install the agent of serve", text, &[]).await
+    }
+
+    async fn revoke_at(&self, node: &NodeName, host: &KnownNode) -> Result<(), Fault> {
+        let values = [
+            ("@HOST_KEYS@", &*format!("{HOST_KEYS}{}", host.name)),
+            ("@ADDRESS@", &host.address),
+            ("@PORT@", &host.port.to_string()),
+            ("@SCRIPT@", &with_places(AUTHORIZE, &[("@LINE@", "")])),
+        ];
+        let script = with_places(include_str!("serve/revoke_at.sh"), &values);
+        let revoked = self.serving_session(node)?.output_of(&script, MOST_PRINTED).await;
+        revoked.map(drop).map_err(|fault| {
+            let help = format!("{}. The next `skep up` goes on without it", login_stays(host).help());
+            Fault::new(format!("the login to {} at {}", host.name, host.address), fault.cause).help(help)
+        })
     }
 
     fn serving_session(&self, node: &NodeName) -> Result<&HostSession, Fault> {

@@ -3,11 +3,12 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use flate2::Compression;
+use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 
 use crate::resource::file::sha256;
@@ -100,6 +101,18 @@ impl Build {
         Self { hash: hash.to_owned(), size, binary: Vec::new(), gzip: OnceLock::from(Cow::Borrowed(gzip)) }
     }
 
+    /// The binary itself.
+    ///
+    /// # Errors
+    /// Fails if an embedded agent is damaged.
+    pub fn binary(&self) -> io::Result<Vec<u8>> {
+        let mut binary = self.binary.clone();
+        if binary.is_empty() {
+            GzDecoder::new(self.gzip()).read_to_end(&mut binary)?;
+        }
+        Ok(binary)
+    }
+
     /// The binary compressed by gzip. It is compressed once for all hosts, and only if a host needs it.
     pub fn gzip(&self) -> &[u8] {
         self.gzip.get_or_init(|| {
@@ -112,8 +125,6 @@ impl Build {
 
 #[cfg(test)]
 mod tests {
-    use std::io::Read;
-
     use super::*;
 
     #[test]
@@ -148,8 +159,6 @@ mod tests {
         let embedded = Build::embedded(&file.hash, file.gzip().to_vec().leak());
         assert_eq!((embedded.size, &embedded.hash), (8, &file.hash));
         assert_eq!(embedded.hash, "647936ec3e40783d8d86fad9d2d8acfac4613dee5c3eb516ef433fed532f8d86");
-        let mut unpacked = Vec::new();
-        flate2::read::GzDecoder::new(embedded.gzip()).read_to_end(&mut unpacked).expect("gzip");
-        assert_eq!(unpacked, b"an agent");
+        assert_eq!(embedded.binary().expect("gzip"), b"an agent");
     }
 }

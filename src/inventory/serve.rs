@@ -1,5 +1,7 @@
 //! Section `serve`: the manager that follows a repository and new images by itself.
 
+mod page;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -8,11 +10,13 @@ use jiff::civil::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub use page::{PAGE_PORT, PageForm, PageKeys, PagePolicy, PageProxyKeys};
+
 use super::forms::Paths;
 use super::model::NodeName;
-use super::{Entries, Spot};
+use super::{Entries, SecretSource, Spot};
 
-/// Lets a manager deploy each push to a repository, and new images. `skep up` installs `skep serve` there.
+/// Lets a manager deploy each push to a repository and new images, and watch the cluster. `skep up` installs `skep serve` there.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Serve")]
@@ -44,6 +48,8 @@ pub struct ServeKeys {
     pub git_crypt_key: Option<Spot<PathBuf>>,
     /// A `config.json` of Docker with the logins to private registries.
     pub registry_logins: Option<Spot<PathBuf>>,
+    /// A live page of the cluster. With `true`, only the manager itself can open it. Default: none.
+    pub page: Option<Spot<PageForm>>,
 }
 
 /// The git repository with this inventory and its stacks.
@@ -88,6 +94,12 @@ pub struct Serve {
     pub git_crypt_key: Option<PathBuf>,
     /// The logins to registries, on this computer.
     pub registry_logins: Option<PathBuf>,
+    /// Where the password of the page comes from.
+    #[serde(skip)]
+    pub page_password: Option<SecretSource>,
+    /// Where the secret of the page's proxy comes from.
+    #[serde(skip)]
+    pub page_proxy_secret: Option<SecretSource>,
 }
 
 /// What `skep serve` does. The manager gets this from `skep up`, never from the repository. See [`ServeKeys`].
@@ -102,6 +114,8 @@ pub struct ServePolicy {
     pub port: u16,
     pub hosts: bool,
     pub commands: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub page: Option<PagePolicy>,
 }
 
 /// See [`RepositoryKeys`].
@@ -215,6 +229,7 @@ pub(crate) mod tests {
     use jiff::civil::time;
 
     use super::*;
+    use crate::inventory::{Inventory, Loaded, Surroundings, read, show};
 
     pub(crate) fn policy() -> ServePolicy {
         let url = "git@git.lan:home/stacks.git".to_owned();
@@ -227,6 +242,36 @@ pub(crate) mod tests {
             port: PORT,
             hosts: false,
             commands: false,
+            page: None,
+        }
+    }
+
+    fn loaded(serve: &str) -> Loaded {
+        let nodes = (1..=3).map(|n| format!("  n{n}: {{address: 192.168.2.{n}, role: manager}}\n"));
+        let serve = if serve.is_empty() { String::new() } else { format!("serve: {serve}\n") };
+        let text = format!("nodes:\n{}{serve}", nodes.collect::<String>());
+        read("cluster.yml".as_ref(), &text, &Surroundings::any()).unwrap()
+    }
+
+    /// Three managers, and this section unless it is empty.
+    pub(crate) fn inventory(serve: &str) -> Inventory {
+        loaded(serve).inventory
+    }
+
+    #[test]
+    fn a_page_gets_its_defaults_and_is_shown_as_it_is_written() {
+        let page = |page: &str| inventory(&format!("{{on: n1, page: {page}}}")).serve.unwrap().policy.page;
+        let plain = Some(PagePolicy { port: 9328, names: Vec::new(), proxy_from: Vec::new() });
+        assert_eq!(["true", "{}", "false"].map(page), [plain.clone(), plain, None]);
+        let whole = "{port: 8080, names: [Home.lan], password: {file: /absent}, \
+                     proxy: {from: [192.168.2.9, 10.0.0.1/24], secret: {env: PROXY}}}";
+        let proxy_from = ["192.168.2.9/32", "10.0.0.0/24"].map(|net| net.parse().unwrap()).into();
+        assert_eq!(page(whole), Some(PagePolicy { port: 8080, names: vec!["home.lan".into()], proxy_from }));
+        for page in ["true", "false", whole] {
+            let (loaded, here) = (loaded(&format!("{{on: n1, page: {page}}}")), Surroundings::any());
+            let shown = show::show(&loaded.file, &here).yaml();
+            let again = read("cluster.yml".as_ref(), &shown, &here).unwrap();
+            assert_eq!(again.inventory.serve, loaded.inventory.serve, "{shown}");
         }
     }
 

@@ -144,6 +144,16 @@ fn node(node: &Node, written: &file::NodeKeys, file: &File) -> Yaml {
 fn serve(serve: &super::serve::Serve) -> Yaml {
     let mut shown = Yaml::of(serve);
     explain(&mut shown, "repository", &[("host_key", "the key at the first `skep up`")]);
+    if let Some(page) = &serve.policy.page {
+        let proxy = [("from", Yaml::of(&page.proxy_from)), ("secret", Yaml::of(&serve.page_proxy_secret))];
+        let page = Yaml::mapping([
+            ("port", Yaml::of(&page.port)),
+            ("names", Yaml::of(&page.names)),
+            ("password", Yaml::of(&serve.page_password)),
+            ("proxy", Yaml::mapping(proxy).without_unset(&[])),
+        ]);
+        shown.set("page", page.without_unset(&[]));
+    }
     shown.without_unset(&[("window", "always")])
 }
 

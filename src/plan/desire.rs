@@ -89,7 +89,7 @@ pub fn keys(inventory: &Inventory, node: &Node, choices: &Choices) -> Vec<Key> {
     let mut keys = engine::keys(inventory, &texts);
     keys.extend(first_login::key(node));
     keys.extend(clones::keys(choices));
-    keys.push(Key::Unit(super::serve::UNIT.to_owned()));
+    keys.extend(super::serve::keys());
     for (_, resource) in want(inventory, node, &bare, Part::default(), &texts) {
         let key = resource.key();
         if !keys.contains(&key) {

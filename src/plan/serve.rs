@@ -1,101 +1,26 @@
-//! What nodes need for `skep serve`: the program, its settings and its keys.
+//! What nodes need for `skep serve`: the program, its settings, its keys and its logins.
 
+mod action;
 mod host_sums;
+mod places;
+mod settings;
 
-use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
-
+pub use action::{Content, Rights, ServeAction, look_command};
 pub use host_sums::{files_key, host_sums};
+pub use places::{
+    AGENT, GENERATED, HOST_KEYS, LOGIN_NOTE, NEW_FOLDER, NODES_FILE, PAGE_PASSWORD, PAGE_PROXY_SECRET,
+    PLACES, RUNTIME_FOLDER, SETTINGS_FOLDER, STATE_FOLDER, UNIT, unit_text,
+};
+pub use settings::{KnownNode, SETTINGS_VERSION, Settings, watches};
 
 use super::{Action, PhaseName, Plan, Step};
+use crate::cluster::{Finding, Host};
+use crate::host::Fault;
 use crate::inventory::model::{Inventory, NodeName};
 use crate::inventory::serve::{GitAddress, ServePolicy};
-use crate::words::list;
-
-/// Its unit.
-pub const UNIT: &str = "skep-serve.service";
-/// The text of its unit.
-pub const UNIT_TEXT: &str = include_str!("serve/skep-serve.service");
-/// The folder with its settings and keys.
-pub const SETTINGS_FOLDER: &str = "/etc/skep/serve";
-/// The files that a node makes once. All others get copies.
-pub const GENERATED: [&str; 3] = ["key", "key.pub", "secret"];
-/// Version of [`Settings`].
-pub const SETTINGS_VERSION: u32 = 1;
-
-/// What `skep up` has told `skep serve`, in `settings.json`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Settings {
-    /// See [`SETTINGS_VERSION`].
-    pub version: u32,
-    /// The name of the swarm.
-    pub cluster: String,
-    /// The name of the inventory's file.
-    pub file_name: String,
-    /// The section `serve`.
-    pub policy: ServePolicy,
-    /// What the hosts were given; see [`host_sums`]. Only the sum of `serve` if pushes change the rest.
-    pub host_sums: BTreeMap<String, String>,
-}
-
-impl Settings {
-    /// The settings that an inventory wants.
-    pub fn of(inventory: &Inventory, policy: &ServePolicy) -> Self {
-        let mut host_sums = host_sums(inventory);
-        host_sums.retain(|part, _| part == "serve" || !policy.changes_hosts(inventory));
-        Self {
-            version: SETTINGS_VERSION,
-            cluster: inventory.name.clone(),
-            file_name: inventory.path.file_name().unwrap_or_default().to_string_lossy().into_owned(),
-            policy: policy.clone(),
-            host_sums,
-        }
-    }
-}
-
-/// A change of `skep serve` on a node. It names files, but has neither their content nor their sums.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum ServeAction {
-    /// Sends files, and starts it again.
-    Install {
-        /// The names of the files.
-        files: Vec<String>,
-        /// The node whose [`GENERATED`] files count.
-        keys_of: NodeName,
-        /// The node's architecture, as `uname -m` names it.
-        machine: String,
-        /// The folder in which the user keeps programs for other architectures.
-        programs: Option<PathBuf>,
-    },
-    /// Lets it log in as root with the key that this node has.
-    Authorize {
-        /// The node with the key.
-        keys_of: NodeName,
-    },
-    /// Takes that login away.
-    Revoke,
-    /// Removes it with its keys and its log.
-    Remove,
-}
-
-impl ServeAction {
-    /// Describes the action for the user.
-    pub fn title(&self) -> String {
-        match self {
-            Self::Install { files, .. } if files.is_empty() => "start `skep serve`".to_owned(),
-            Self::Install { files, .. } if files.iter().any(|name| name == "node") => {
-                "install and start `skep serve`".to_owned()
-            }
-            Self::Install { files, .. } => format!("restart `skep serve` with its new {}", list(files)),
-            Self::Authorize { .. } => "let `skep serve` log in as root".to_owned(),
-            Self::Revoke => "take the login of `skep serve` away".to_owned(),
-            Self::Remove => "remove `skep serve` with its keys and its log".to_owned(),
-        }
-    }
-}
+use crate::resource::Key;
 
 /// The packages that a node needs for it.
 pub(super) fn packages(inventory: &Inventory, node: &NodeName) -> Vec<&'static str> {
@@ -110,67 +35,195 @@ pub(super) fn packages(inventory: &Inventory, node: &NodeName) -> Vec<&'static s
     needed.into_iter().flatten().collect()
 }
 
+/// What each run reads of a node for [`is_on`].
+pub(super) fn keys() -> [Key; 2] {
+    [Key::Unit(UNIT.to_owned()), Key::File(LOGIN_NOTE.into())]
+}
+
+/// Whether a host has anything of it.
+pub fn is_on(host: &Host) -> bool {
+    host.unit(UNIT).is_some_and(|unit| unit.load != "not-found") || host.text(LOGIN_NOTE).is_some()
+}
+
 /// What a node has of it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Installed {
     /// The SHA-256 of each file, by name.
     pub sums: BTreeMap<String, String>,
+    /// Whether an installation has come to its end.
+    pub is_complete: bool,
     /// Whether it runs with these files, and starts at boot.
     pub runs: bool,
     /// Its public key.
     pub public_key: String,
-    /// The keys of `skep serve` with which root may log in.
+    /// Whether the repository refused that key at the last look.
+    pub key_is_refused: bool,
+    /// The nodes to which it has a login.
+    pub nodes: Vec<KnownNode>,
+    /// Its lines in root's `authorized_keys`.
     pub authorized: Vec<String>,
+    /// Whether the node has the [`LOGIN_NOTE`].
+    pub has_login_note: bool,
+    /// The SHA-256 of the [`AGENT`].
+    pub agent: Option<String>,
+    /// The node's own host keys, as a known_hosts file.
+    pub host_keys: String,
 }
 
-/// What a node that runs it should have.
-#[derive(Debug, Clone, Default)]
-pub struct WantedFiles {
-    /// The SHA-256 of each file that comes from this computer. None if the file is not here, and the node keeps its own.
-    pub sums: BTreeMap<String, Option<String>>,
-    /// The node's architecture.
-    pub machine: String,
+/// What should happen to a file of a node that runs it.
+#[derive(Debug, Clone)]
+pub enum WantedFile {
+    /// The node gets this.
+    Sent(Content),
+    /// The node keeps what it has.
+    Kept,
+    /// This computer lacks it, so the node keeps its own. If it has none, this is the problem.
+    NotHere(Fault),
+    /// The node must not have it.
+    Absent,
 }
 
-/// Plans installations first and removals last, so that the keys move with it to another node.
-pub fn plan(
-    policy: Option<&ServePolicy>,
-    installed: &BTreeMap<NodeName, Installed>,
-    wanted: &BTreeMap<NodeName, WantedFiles>,
-    programs: Option<&PathBuf>,
-) -> Plan {
-    let on = policy.map_or(&[][..], |policy| &policy.on);
-    let mut serving = on.iter().filter(|node| wanted.contains_key(*node));
-    let has_keys = |node: &&NodeName| {
-        installed.get(*node).is_some_and(|has| GENERATED.iter().all(|name| has.sums.contains_key(*name)))
-    };
-    let keys_of = on.iter().chain(installed.keys()).find(has_keys).or(serving.clone().next());
-    let keys = keys_of.and_then(|node| installed.get(node)).cloned().unwrap_or_default();
-    let install = |node: &NodeName| {
-        let (has, wanted) = (installed.get(node)?, &wanted[node]);
-        let files = differing(has, wanted, &keys);
-        let (keys_of, machine, programs) = (keys_of?.clone(), wanted.machine.clone(), programs.cloned());
-        (!files.is_empty() || !has.runs).then_some(ServeAction::Install { files, keys_of, machine, programs })
-    };
-    let login = |has: &Installed| match policy.is_some_and(|policy| policy.hosts) {
-        true if has.authorized == [keys.public_key.clone()] => None,
-        true => Some(ServeAction::Authorize { keys_of: keys_of?.clone() }),
-        false => (!has.authorized.is_empty()).then_some(ServeAction::Revoke),
-    };
-    let unwanted = installed.iter().filter(|(node, has)| !on.contains(node) && !has.sums.is_empty());
-    let steps = (&mut serving).filter_map(|node| Some((node, install(node)?)));
-    let steps = steps
-        .chain(installed.iter().filter_map(|(node, has)| Some((node, login(has)?))))
-        .chain(unwanted.map(|(node, _)| (node, ServeAction::Remove)));
-    let steps = steps.map(|(node, action)| Step { node: node.clone(), action: Action::Serve(action) });
-    Plan::of(PhaseName::Serve, steps.collect())
+/// Files by their names on the node. Host keys that are not among them are removed.
+pub type WantedFiles = BTreeMap<String, WantedFile>;
+
+/// Everything that the plan is made from.
+pub struct ServeInput<'a> {
+    /// What the user wants.
+    pub inventory: &'a Inventory,
+    /// What the hosts have that answer. A host that the inventory lacks is about to leave it.
+    pub installed: &'a BTreeMap<NodeName, Installed>,
+    /// The hosts whose login may be changed, and from which it may be removed.
+    pub chosen: BTreeSet<NodeName>,
+    /// The files of the nodes in `serve.on` that may be changed.
+    pub files: BTreeMap<NodeName, WantedFiles>,
+    /// The agent of each chosen node, if it [`watches`].
+    pub agents: BTreeMap<NodeName, Content>,
 }
 
-fn differing(has: &Installed, wanted: &WantedFiles, keys: &Installed) -> Vec<String> {
-    let sent = wanted.sums.iter().filter_map(|(name, sum)| Some((name.as_str(), sum.as_ref()?)));
-    let copied = GENERATED.into_iter().filter_map(|name| Some((name, keys.sums.get(name)?)));
-    let differing = sent.chain(copied).filter(|(name, sum)| has.sums.get(*name) != Some(sum));
-    differing.map(|(name, _)| name.to_owned()).collect()
+/// Plans removals last, so that the keys move with it to another node.
+pub fn plan(input: &ServeInput<'_>) -> Plan {
+    let on = input.inventory.serve.as_ref().map_or(&[][..], |serve| &serve.policy.on);
+    let mut problems = Vec::new();
+    let mut serving = Vec::new();
+    for node in on {
+        let Some((has, wanted)) = input.installed.get(node).zip(input.files.get(node)) else { continue };
+        match lacking(has, wanted) {
+            Some(fault) => problems.push(problem(node, fault.clone())),
+            None => serving.push((node, has, wanted)),
+        }
+    }
+    let with_keys = on.iter().chain(input.installed.keys()).find_map(|node| {
+        let has = input.installed.get(node)?;
+        GENERATED.iter().all(|name| has.sums.contains_key(*name)).then_some((node, has))
+    });
+    let keys = with_keys.or(serving.first().map(|(node, has, _)| (*node, *has)));
+    let installs =
+        serving.iter().filter_map(|(node, has, wanted)| Some((*node, install(has, wanted, keys?)?)));
+    let chosen = || input.installed.iter().filter(|(node, _)| input.chosen.contains(*node));
+    let logins = chosen()
+        .flat_map(|(node, has)| login(input, node, has, keys).into_iter().map(move |one| (node, one)));
+    let (mut steps, warnings) = former_nodes(input);
+    // It uses its logins as soon as it starts, but the first start makes their key.
+    match with_keys {
+        Some(_) => steps.extend(logins.chain(installs)),
+        None => steps.extend(installs.chain(logins)),
+    }
+    let unwanted = chosen().filter(|(node, has)| !on.contains(node) && !has.sums.is_empty());
+    steps.extend(unwanted.map(|(node, _)| (node, ServeAction::Remove)));
+    let steps =
+        steps.into_iter().map(|(node, action)| Step { node: node.clone(), action: Action::Serve(action) });
+    Plan { problems, warnings, ..Plan::of(PhaseName::Serve, steps.collect()) }
+}
+
+/// A fault as a problem of a plan.
+pub fn problem(node: &NodeName, fault: Fault) -> Finding {
+    Finding::of(node, fault.to_string(), fault.help.unwrap_or_default())
+}
+
+/// The first file that neither this computer nor the node has.
+fn lacking<'w>(has: &Installed, wanted: &'w WantedFiles) -> Option<&'w Fault> {
+    wanted.iter().find_map(|(name, file)| match file {
+        WantedFile::NotHere(fault) if !has.sums.contains_key(name) => Some(fault),
+        _ => None,
+    })
+}
+
+/// The node whose generated files count, and what it has.
+type Keys<'a> = (&'a NodeName, &'a Installed);
+
+fn install(has: &Installed, wanted: &WantedFiles, (keys_of, keys): Keys<'_>) -> Option<ServeAction> {
+    let sent = wanted.iter().filter_map(|(name, file)| match file {
+        WantedFile::Sent(content) if has.sums.get(name) != Some(&content.sum) => {
+            Some((name.clone(), content.clone()))
+        }
+        _ => None,
+    });
+    let sent: BTreeMap<_, _> = sent.collect();
+    let copied = GENERATED.into_iter().filter(|name| has.sums.get(*name) != keys.sums.get(*name));
+    let files: Vec<_> = sent.keys().cloned().chain(copied.map(str::to_owned)).collect();
+    let is_unwanted = |name: &&String| {
+        wanted.get(*name).map_or(name.starts_with(HOST_KEYS), |file| matches!(file, WantedFile::Absent))
+    };
+    let removed: Vec<_> = has.sums.keys().filter(is_unwanted).cloned().collect();
+    let is_due = !files.is_empty() || !removed.is_empty() || !has.runs;
+    is_due.then(|| ServeAction::Install { files, removed, keys_of: keys_of.clone(), sent })
+}
+
+fn login(
+    input: &ServeInput<'_>,
+    node: &NodeName,
+    has: &Installed,
+    keys: Option<Keys<'_>>,
+) -> Vec<ServeAction> {
+    let Some(rights) = Rights::of(input.inventory).filter(|_| input.inventory.node(node).is_some()) else {
+        let has_login = !has.authorized.is_empty() || has.has_login_note || has.agent.is_some();
+        return Vec::from_iter(has_login.then_some(ServeAction::Revoke));
+    };
+    let Some((keys_of, keys)) = keys else { return Vec::new() };
+    let is_authorized = has.has_login_note && has.authorized == [rights.line(&keys.public_key)];
+    let authorize = (!is_authorized).then(|| ServeAction::Authorize { keys_of: keys_of.clone(), rights });
+    let agent = match input.agents.get(node) {
+        Some(agent) if has.agent.as_ref() != Some(&agent.sum) => {
+            Some(ServeAction::SendAgent { agent: agent.clone() })
+        }
+        _ => (has.agent.is_some() && !watches(input.inventory)).then_some(ServeAction::RemoveAgent),
+    };
+    authorize.into_iter().chain(agent).collect()
+}
+
+/// The user's own login to a host has left the inventory with it. If `skep serve` may do everything there, it takes its
+/// login away itself. Else the user gets a warning.
+fn former_nodes<'a>(input: &ServeInput<'a>) -> (Vec<(&'a NodeName, ServeAction)>, Vec<Finding>) {
+    let (mut steps, mut warnings, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
+    let is_changed = |node: &NodeName| input.chosen.contains(node) || input.files.contains_key(node);
+    for (node, has) in input.installed.iter().filter(|(node, _)| is_changed(node)) {
+        for host in has.nodes.iter().filter(|host| has_left(input, has, host) && seen.insert(&host.name)) {
+            match input.chosen.contains(node) && has.authorized == [Rights::All.line(&has.public_key)] {
+                true => steps.push((node, ServeAction::RevokeAt { host: host.clone() })),
+                false => warnings.push(login_stays(host)),
+            }
+        }
+    }
+    (steps, warnings)
+}
+
+/// Whether a host is gone, and has not only got another name or address.
+fn has_left(input: &ServeInput<'_>, has: &Installed, host: &KnownNode) -> bool {
+    let keys = has.sums.get(&format!("{HOST_KEYS}{}", host.name));
+    let answers = |other: &Installed| keys == Some(&Content::new(other.host_keys.as_str()).sum);
+    let is_it =
+        |node: &KnownNode| node.name == host.name || (&node.address, node.port) == (&host.address, host.port);
+    // Without its host keys, no run has reached it, so it has no login.
+    keys.is_some()
+        && !input.installed.values().any(answers)
+        && !KnownNode::all(input.inventory).iter().any(is_it)
+}
+
+/// The warning for a host from which skep cannot take the login away.
+pub fn login_stays(KnownNode { name, address, .. }: &KnownNode) -> Finding {
+    let message =
+        format!("{name} leaves the inventory, but the key of `skep serve` can still log in at {address}");
+    Finding::warning(message).remedy("as root there, run `sed -i '/ skep-serve$/d' ~/.ssh/authorized_keys`")
 }
 
 /// The SSH server of the repository: its host and its port.
@@ -180,67 +233,4 @@ pub fn git_server(policy: &ServePolicy) -> Option<(&str, u16)> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::inventory::serve::tests::policy;
-
-    fn with(keys: &str) -> Installed {
-        let sums = GENERATED.into_iter().map(|name| (name, keys)).chain([("skep", "new")]);
-        let sums = sums.map(|(name, sum)| (name.to_owned(), sum.to_owned())).collect();
-        Installed { sums, runs: true, public_key: keys.to_owned(), authorized: Vec::new() }
-    }
-
-    fn steps(policy: Option<&ServePolicy>, installed: [Installed; 3]) -> Vec<String> {
-        let installed = ["n1", "n2", "n3"].map(NodeName::from).into_iter().zip(installed).collect();
-        let sums = [("skep".to_owned(), Some("new".to_owned())), ("age-key".to_owned(), None)].into();
-        let files = WantedFiles { sums, machine: "aarch64".to_owned() };
-        let wanted = policy.iter().flat_map(|policy| &policy.on).map(|node| (node.clone(), files.clone()));
-        let plan = plan(policy, &installed, &wanted.collect(), None);
-        let line = |step: &Step| match &step.action {
-            Action::Serve(ServeAction::Install { files, keys_of, .. }) => {
-                format!("{} {files:?} {keys_of}", step.node)
-            }
-            action => format!("{} {}", step.node, action.describe().title),
-        };
-        plan.steps().map(|(_, step)| line(step)).collect()
-    }
-
-    #[test]
-    fn the_first_node_makes_the_keys_and_a_second_run_does_nothing() {
-        assert_eq!(steps(Some(&policy()), Default::default()), [r#"n1 ["skep"] n1"#, r#"n2 ["skep"] n1"#]);
-        assert_eq!(steps(Some(&policy()), [with("a"), with("a"), Installed::default()]), [""; 0]);
-        let stopped = Installed { runs: false, ..with("a") };
-        assert_eq!(steps(Some(&policy()), [stopped, with("a"), Installed::default()]), ["n1 [] n1"]);
-    }
-
-    #[test]
-    fn the_keys_move_before_their_old_node_loses_them() {
-        let policy = ServePolicy { on: vec!["n1".into()], ..policy() };
-        assert_eq!(
-            steps(Some(&policy), [Installed::default(), Installed::default(), with("a")]),
-            [
-                r#"n1 ["skep", "key", "key.pub", "secret"] n3"#,
-                "n3 remove `skep serve` with its keys and its log"
-            ]
-        );
-    }
-
-    #[test]
-    fn logins_follow_the_key_hosts() {
-        let open = |key: &str| Installed { authorized: vec![key.to_owned()], ..with("a") };
-        let hosts = ServePolicy { hosts: true, ..policy() };
-        let steps = |policy| steps(Some(policy), [open("a"), open("old"), Installed::default()]);
-        assert_eq!(steps(&hosts), ["n2", "n3"].map(|node| format!("{node} let `skep serve` log in as root")));
-        assert_eq!(
-            steps(&policy()),
-            ["n1", "n2"].map(|node| format!("{node} take the login of `skep serve` away"))
-        );
-    }
-
-    #[test]
-    fn settings_of_version_1_are_read() {
-        let settings: Settings =
-            serde_json::from_str(include_str!("../../tests/fixtures/serve/settings-v1.json")).unwrap();
-        assert_eq!((settings.version, settings.policy), (1, policy()));
-    }
-}
+mod tests;

@@ -1,17 +1,17 @@
 //! `skep node rm`, `drain` and `activate`, and `skep swarm leave`.
 
-use crate::cluster::join;
+use crate::cluster::{View, join};
 use crate::event::Command;
 use crate::inventory::edit::remove_node;
 use crate::inventory::model::NodeName;
 use crate::plan::swarm::removal::{availability, removal};
-use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load;
 use crate::run::inventory_change::InventoryChange;
 use crate::run::options::Common;
 use crate::run::undo::purge;
 use crate::run::workflow::{DO_THIS, Workflow, one_plan};
+use crate::run::{exit, serve_setup};
 use crate::words::count;
 
 /// What stays on a host that leaves the inventory.
@@ -30,7 +30,16 @@ pub(crate) async fn remove(common: &Common, nodes: &[NodeName], remains: Remains
         nodes.iter().try_fold(text.to_owned(), |text, name| remove_node(path, &text, &name.0))
     })?;
     let mut flow = Workflow::begin(common, &inventory, Command::NodeRm, nodes).await?;
-    let is_done = flow.make(DO_THIS, |view| removal(view, nodes)).await;
+    let serve = serve_setup::removal(&flow, &edit.inventory, nodes).await;
+    let whole = |view: &View<'_>| {
+        let mut plan = removal(view, nodes);
+        if plan.refusals.is_empty() {
+            plan.phases.extend(serve.phases);
+            plan.warnings.extend(serve.warnings);
+        }
+        plan
+    };
+    let is_done = flow.make(DO_THIS, whole).await;
     if is_done {
         flow.run.remember(&flow.observation, &edit.inventory, edit.file_state().as_ref()).await;
     }

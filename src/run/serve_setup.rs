@@ -1,140 +1,168 @@
-//! Installs `skep serve` as the inventory says, and shows how to connect it to a repository.
+//! Installs `skep serve` as the inventory says.
 
-use std::collections::BTreeMap;
-use std::fmt::Write as _;
+mod instructions;
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 
+pub(crate) use instructions::{SecretIs, instructions, page_address};
+
 use super::options::Caller;
 use super::workflow::{DO_THIS, Workflow};
-use crate::apply::serve::{FileSources, installed, own_keys};
-use crate::cluster::Finding;
-use crate::fleet::HostSession;
+use crate::apply::serve::{FileSources, installed};
+use crate::cluster::membership;
 use crate::host::Fault;
 use crate::inventory::model::{Inventory, NodeName};
-use crate::plan::Plan;
-use crate::plan::serve::{self, Installed, SETTINGS_FOLDER, UNIT, WantedFiles};
-use crate::resource::file::sha256;
+use crate::plan::serve::{self, Installed, KnownNode, Rights, ServeAction, ServeInput, watches};
+use crate::plan::{Action, Plan};
+
+/// What the hosts have, and the plan that follows from it.
+#[derive(Default)]
+struct Setup {
+    installed: BTreeMap<NodeName, Installed>,
+    plan: Plan,
+}
 
 /// Plans what is missing, or has to go. None if nothing is. `skep serve` never changes itself.
 pub(crate) async fn plan(flow: &Workflow<'_>) -> Option<Plan> {
-    Some(plan_from(flow).await?.0)
-}
-
-/// The plan, and whether `skep serve` runs on no node yet.
-async fn plan_from(Workflow { run, observation, .. }: &Workflow<'_>) -> Option<(Plan, bool)> {
-    let (inventory, sessions, programs) =
-        (run.inventory, &observation.sessions, run.common.agent_dir.as_ref());
-    let mut units = observation.hosts.values().filter_map(|host| host.unit(UNIT));
-    if run.common.caller != Caller::User
-        || (inventory.serve.is_none() && units.all(|unit| unit.load == "not-found"))
-    {
-        return None;
-    }
-    let mut problems = Vec::new();
-    let mut report = |node: &NodeName, fault: Fault| {
-        problems.push(Finding::of(node, fault.to_string(), fault.help.unwrap_or_default()));
-    };
-    let looks = join_all(sessions.iter().map(async |(name, session)| (name, installed(session).await))).await;
-    let mut has = BTreeMap::new();
-    for (name, look) in looks {
-        look.map_or_else(|fault| report(name, fault), |look| drop(has.insert(name.clone(), look)));
-    }
-    let mut wanted = BTreeMap::new();
-    if let Some(serve) = &inventory.serve {
-        let sources = FileSources { inventory, serve, sessions, programs: programs.map(AsRef::as_ref) };
-        for node in serve.policy.on.iter().filter(|node| run.choices.includes(node)) {
-            let Some((host, has)) = observation.hosts.get(node).zip(has.get(node)) else { continue };
-            match wanted_files(sources, node, &host.facts.kernel.machine, has).await {
-                Ok(files) => drop(wanted.insert(node.clone(), files)),
-                Err(fault) => report(node, fault),
-            }
-        }
-    }
-    let policy = inventory.serve.as_ref().map(|serve| &serve.policy);
-    let whole = serve::plan(policy, &has, &wanted, programs);
-    let steps = whole.steps().map(|(_, step)| step).filter(|step| run.choices.includes(&step.node));
-    let plan = Plan { problems, ..Plan::of(crate::plan::PhaseName::Serve, steps.cloned().collect()) };
-    let is_new = !wanted.is_empty() && has.values().all(|has| !has.runs);
-    (!plan.is_empty() || !plan.problems.is_empty()).then_some((plan, is_new))
-}
-
-async fn wanted_files(
-    sources: FileSources<'_>,
-    node: &NodeName,
-    machine: &str,
-    has: &Installed,
-) -> Result<WantedFiles, Fault> {
-    let files = sources.files(node, machine).await?;
-    let mut sums: BTreeMap<_, _> =
-        files.into_iter().map(|(name, content)| (name, content.as_deref().map(sha256))).collect();
-    for (name, path) in own_keys(sources.serve) {
-        match (path, has.sums.contains_key(name)) {
-            (Some(path), false) if sums[name].is_none() => {
-                return Err(Fault::new(path.display(), "there is no such file").help("correct it in `serve`"));
-            }
-            // The installation removes a key that the inventory no longer names.
-            (None, true) => drop(sums.insert(name.to_owned(), Some(String::new()))),
-            _ => {}
-        }
-    }
-    Ok(WantedFiles { sums, machine: machine.to_owned() })
+    Some(Setup::for_up(flow).await.plan).filter(|plan| *plan != Plan::default())
 }
 
 /// Installs what is missing. Returns whether all is as the inventory wants it.
 pub(super) async fn set_up(flow: &mut Workflow<'_>) -> bool {
-    let Some((plan, is_new)) = plan_from(flow).await else { return true };
-    let went_well = flow.agree(DO_THIS, &plan) && flow.execute(&plan).await && plan.problems.is_empty();
-    let first = plan.steps().find_map(|(_, step)| flow.observation.sessions.get(&step.node));
-    if let Some(session) = first.filter(|_| went_well && is_new) {
-        let secret = if flow.run.common.printer().live() { SecretIs::Shown } else { SecretIs::Hidden };
-        if let Ok(text) = instructions(flow.run.inventory, session, secret).await {
-            flow.run.note(&text);
-        }
+    let setup = Setup::for_up(flow).await;
+    let plan = &setup.plan;
+    let went_well = *plan == Plan::default()
+        || (flow.agree(DO_THIS, plan) && flow.execute(plan).await && plan.problems.is_empty());
+    if went_well && !flow.run.stop.is_asked() {
+        setup.advise(flow).await;
     }
     went_well
 }
 
-/// Whether instructions contain the secret of the webhooks. Output that may become a log does not.
-#[derive(Clone, Copy, PartialEq)]
-pub(crate) enum SecretIs {
-    Shown,
-    Hidden,
+/// The steps for hosts that leave the inventory: they lose the login, and `skep serve` stops looking for them.
+/// `after` is the inventory without them. Nothing here keeps a host from leaving, so there are only warnings.
+pub(super) async fn removal(flow: &Workflow<'_>, after: &Inventory, nodes: &[NodeName]) -> Plan {
+    let Setup { installed, mut plan } =
+        Setup::of(flow, after, nodes.iter().cloned().collect(), Others::LearnNodes).await;
+    let problems = std::mem::take(&mut plan.problems);
+    plan.warn(problems);
+    // If a serving node answers, the plan knows of these hosts already.
+    if Rights::of(after).is_some() && installed.values().all(|has| has.nodes.is_empty()) {
+        let known = KnownNode::all(flow.run.inventory);
+        let off =
+            known.iter().filter(|host| nodes.contains(&host.name) && !installed.contains_key(&host.name));
+        plan.warn(off.map(serve::login_stays));
+    }
+    plan
 }
 
-/// What to enter at the senders of webhooks.
-pub(crate) async fn instructions(
-    inventory: &Inventory,
-    session: &HostSession,
-    secret: SecretIs,
-) -> Result<String, Fault> {
-    let Some(policy) = inventory.serve.as_ref().map(|serve| &serve.policy) else { return Ok(String::new()) };
-    let script = format!(
-        "set -e; cd {SETTINGS_FOLDER}; head -qn1 key.pub secret; [ ! -f git_hosts ] || ssh-keygen -lf git_hosts | cut -d' ' -f2"
-    );
-    let printed = String::from_utf8_lossy(&session.output_of(&script, 1 << 16).await?).into_owned();
-    let mut lines = printed.lines();
-    let (key, own) = (lines.next().unwrap_or_default(), lines.next().unwrap_or_default());
-    let secret = if secret == SecretIs::Shown { own } else { "`skep serve webhook` prints it" };
-    let node = inventory.node(session.node()).map_or("", |node| &node.address);
-    let host = if node.contains(':') { format!("[{node}]") } else { node.to_owned() };
-    let url = format!("http://{host}:{}/hook", policy.port);
-    let mut text = String::new();
-    if let Some((server, _)) = serve::git_server(policy) {
-        let _ =
-            writeln!(text, "Add this key to the repository, read-only (Settings → Deploy keys):\n  {key}");
-        let _ = writeln!(
-            text,
-            "skep trusts these keys of {server}:\n  {}",
-            lines.collect::<Vec<_>>().join("\n  ")
-        );
+/// What happens on the serving nodes that a run is not about.
+#[derive(Clone, Copy, PartialEq)]
+enum Others {
+    Stay,
+    /// They get the new list of nodes, and nothing else.
+    LearnNodes,
+}
+
+impl Setup {
+    async fn for_up(flow: &Workflow<'_>) -> Self {
+        let chosen = flow.view().chosen().map(|node| node.name.clone()).collect();
+        // `skep node` limits its run by itself. The user's own `--limit` is strict.
+        let others = if flow.run.edit.is_some() { Others::LearnNodes } else { Others::Stay };
+        Self::of(flow, flow.run.inventory, chosen, others).await
     }
-    let _ = write!(
-        text,
-        "skep looks every {}. To deploy at once, add a webhook for pushes (Settings → Webhooks):\n  \
-         URL     {url}\n  secret  {secret}\n\
-         Registries send the header `Authorization: Bearer SECRET`. Docker Hub needs {url}/SECRET.",
-        policy.every
-    );
-    Ok(text)
+
+    async fn of(
+        flow: &Workflow<'_>,
+        inventory: &Inventory,
+        chosen: BTreeSet<NodeName>,
+        others: Others,
+    ) -> Self {
+        let Workflow { run, observation, .. } = flow;
+        if run.common.caller != Caller::User
+            || (inventory.serve.is_none() && !observation.hosts.values().any(serve::is_on))
+        {
+            return Self::default();
+        }
+        let looks = observation.sessions.iter().map(async |(name, session)| (name, installed(session).await));
+        let (mut installed, mut faults) = (BTreeMap::new(), Vec::new());
+        for (name, look) in join_all(looks).await {
+            match look {
+                Ok(has) => drop(installed.insert(name.clone(), has)),
+                Err(fault) => faults.push((name.clone(), fault)),
+            }
+        }
+        let (files, agents) = Default::default();
+        let mut input = ServeInput { inventory, installed: &installed, chosen, files, agents };
+        if let Some(mut sources) = FileSources::of(inventory, run.common.agent_dir.as_deref()) {
+            for node in installed.keys().filter(|node| inventory.node(node).is_some()) {
+                let added = add_wanted(flow, &mut input, &mut sources, node, others).await;
+                faults.extend(added.err().map(|fault| (node.clone(), fault)));
+            }
+        }
+        let mut plan = serve::plan(&input);
+        plan.problems.extend(faults.into_iter().map(|(node, fault)| serve::problem(&node, fault)));
+        Self { installed, plan }
+    }
+
+    /// Prints what the user has to do next, and where a new page is.
+    async fn advise(&self, Workflow { run, observation, .. }: &Workflow<'_>) {
+        let Some(policy) = run.inventory.serve.as_ref().map(|serve| &serve.policy) else { return };
+        let installs = self.plan.steps().filter_map(|(_, step)| match &step.action {
+            Action::Serve(ServeAction::Install { files, removed, .. }) => {
+                Some((&step.node, [&files[..], removed].concat()))
+            }
+            _ => None,
+        });
+        let installs: Vec<_> = installs.collect();
+        let is_new = self.installed.values().all(|has| !has.is_complete);
+        let follows = policy.repository.is_some() || !policy.images.is_empty();
+        let first = installs.first().and_then(|(node, _)| observation.sessions.get(node));
+        if let Some(session) = first.filter(|_| is_new && follows) {
+            let secret = if run.common.printer().live() { SecretIs::Shown } else { SecretIs::Hidden };
+            if let Ok(text) = instructions(run.inventory, session, secret).await {
+                run.note(&text);
+            }
+        } else if let Some(has) = self.installed.values().find(|has| has.key_is_refused)
+            && serve::git_server(policy).is_some()
+        {
+            run.note(&instructions::refused_key(&has.public_key));
+        }
+        let is_about_page = |name: &String| name == "settings.json" || name.starts_with("page-");
+        let changed = installs.iter().find(|(_, files)| is_new || files.iter().any(is_about_page));
+        if let Some(text) = changed.and_then(|(node, _)| page_address(run.inventory, node)) {
+            run.note(&text);
+        }
+    }
+}
+
+/// Adds what one node should get from this computer.
+async fn add_wanted(
+    flow: &Workflow<'_>,
+    input: &mut ServeInput<'_>,
+    sources: &mut FileSources<'_>,
+    node: &NodeName,
+    others: Others,
+) -> Result<(), Fault> {
+    let Some(host) = flow.observation.hosts.get(node) else { return Ok(()) };
+    let (machine, is_chosen) = (&host.facts.kernel.machine, input.chosen.contains(node));
+    if is_chosen && watches(input.inventory) {
+        let agent = sources.agents()?.get(machine);
+        input.agents.extend(agent.map(|agent| (node.clone(), agent.clone())));
+    }
+    if input.inventory.serve.as_ref().is_none_or(|serve| !serve.policy.on.contains(node)) {
+        return Ok(());
+    }
+    let mut files = sources.about_nodes(input.installed);
+    let knows_nodes = !input.installed[node].nodes.is_empty() && Rights::of(input.inventory).is_some();
+    if is_chosen {
+        files
+            .extend(sources.files(node, machine, &membership::ours(&flow.view()).unwrap_or_default()).await?);
+    }
+    if is_chosen || (others == Others::LearnNodes && knows_nodes) {
+        input.files.insert(node.clone(), files);
+    }
+    Ok(())
 }

@@ -8,6 +8,7 @@ use serde::Serialize;
 use super::daemon::{LAST_LOOKS, LastLooks};
 use super::journal::{self, JournalLine};
 use super::{RUNTIME, STATE};
+use crate::apply::serve::NEW_SECRET;
 use crate::fleet::HostSession;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
@@ -74,8 +75,7 @@ pub(crate) async fn look_now(session: &HostSession) -> Result<LastLooks, Fault> 
 /// Makes a new secret for webhooks on the first node, and gives it to the others. The one before it stays valid.
 pub(crate) async fn rotate(sessions: &[&HostSession]) -> Result<(), Fault> {
     let file = format!("{SETTINGS_FOLDER}/secret");
-    let script =
-        format!("set -e; printf whsec_; od -An -N24 -tx1 /dev/urandom | tr -d ' \\n'; echo; head -n1 {file}");
+    let script = format!("set -e; {NEW_SECRET}; head -n1 {file}");
     let Some(first) = sessions.first() else { return Ok(()) };
     let secrets = first.output_of(&script, MOST_PRINTED).await?;
     let replace = format!(

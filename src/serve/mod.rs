@@ -14,6 +14,7 @@ pub(crate) mod journal;
 mod lease;
 mod listener;
 pub(crate) mod look;
+mod nodes;
 pub(crate) mod senders;
 pub(crate) mod signature;
 mod sources;
@@ -26,13 +27,10 @@ pub(crate) use images::stack_and_key;
 
 use crate::apply::ledger;
 use crate::inventory::model::NodeName;
-use crate::plan::serve::{SETTINGS_FOLDER, SETTINGS_VERSION, Settings};
+use crate::plan::serve::{
+    RUNTIME_FOLDER as RUNTIME, SETTINGS_FOLDER, SETTINGS_VERSION, STATE_FOLDER as STATE, Settings,
+};
 use crate::run::failure::Failure;
-
-/// The folder with the journal and the copy of the repository.
-const STATE: &str = "/var/lib/skep-serve";
-/// The folder in memory. Decrypted files are never written anywhere else.
-const RUNTIME: &str = "/run/skep-serve";
 
 /// What `skep up` has installed on this node.
 struct Installation {

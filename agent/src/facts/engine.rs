@@ -50,13 +50,15 @@ pub enum Engine {
 /// just lost its quorum waits 20 s for a leader.
 const ENGINE_ANSWER_LIMIT: Duration = Duration::from_secs(25);
 
+const SOCKET: &str = "/run/docker.sock";
+
 impl Engine {
     /// Asks the engine. An engine that runs but cannot be asked is [`Engine::Silent`], never absent.
     pub fn read(host: &Host) -> Self {
         let Some(process) = processes::find(host) else {
             return Self::not_running(host);
         };
-        let socket = host.path("/run/docker.sock");
+        let socket = host.path(SOCKET);
         let get = |path: &str| http::get(&socket, path, ENGINE_ANSWER_LIMIT);
         match running(&get, process.started_unix_ms) {
             Ok(running) => Self::Running(Box::new(running)),
@@ -64,6 +66,14 @@ impl Engine {
             Err(_) if processes::has_ended(host, &process) => Self::not_running(host),
             Err(cause) => Self::Silent { cause },
         }
+    }
+
+    /// Asks the socket, for a caller that cannot see the engine's process. This starts an engine that waits for its
+    /// first client.
+    pub fn ask(host: &Host) -> Self {
+        let socket = host.path(SOCKET);
+        let answer = running(&|path| http::get(&socket, path, ENGINE_ANSWER_LIMIT), 0);
+        answer.map_or_else(|cause| Self::Silent { cause }, |running| Self::Running(Box::new(running)))
     }
 
     fn not_running(host: &Host) -> Self {

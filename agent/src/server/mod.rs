@@ -6,6 +6,7 @@ pub mod dial;
 mod eviction;
 mod exercise;
 pub mod lock;
+pub mod look;
 mod outcome;
 mod reach;
 pub mod serve;
@@ -33,10 +34,11 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         ["serve"] => serve_until_gone(Path::new(lock::PATH)),
         // Tests have their own locks, so that they do not wait for each other.
         ["serve", lock] => serve_until_gone(Path::new(lock)),
+        ["look"] => look::look(),
         ["dial", path] => dial::dial(Path::new(path)),
         _ => {
             // The only message for a person: somebody ran the agent by hand.
-            eprintln!("skep-agent is run by skep: skep-agent serve | dial SOCKET | version");
+            eprintln!("skep-agent is run by skep: skep-agent serve | look | dial SOCKET | version");
             return ExitCode::from(2);
         }
     };

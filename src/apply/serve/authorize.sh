@@ -1,14 +1,23 @@
-# Makes this the only key of `skep serve` with which root may log in. Without a key, there is none afterwards.
+# Makes this the only line of `skep serve` in root's authorized keys. Without a line, the login and its agent are gone
+# afterwards. The note comes first and goes last, because the next run finds the rest by it.
 set -eu
-key=@KEY@
+line=@LINE@ note=@LOGIN_NOTE@ agent=@AGENT@
+if [ "$line" ]; then
+    (umask 022 && mkdir -p "${note%/*}" && echo 'skep serve has a login to this node. Written by skep.' >"$note")
+    sync "$note"
+fi
 umask 077
 mkdir -p ~root/.ssh
 file=$(readlink -f ~root/.ssh/authorized_keys)
 touch "$file"
 cp -p "$file" "$file.skep"
 {
-    grep -av '^restrict .* skep-serve$' "$file" || [ $? = 1 ]
-    [ -z "$key" ] || echo "restrict $key"
+    grep -av '^restrict[ ,].* skep-serve$' "$file" || [ $? = 1 ]
+    [ -z "$line" ] || echo "$line"
 } >"$file.skep"
 sync "$file.skep"
 mv "$file.skep" "$file"
+if [ -z "$line" ]; then
+    rm -f "$agent" "$agent".sent* "$note"
+    rmdir "${note%/*}" "${agent%/*}" 2>/dev/null || true
+fi

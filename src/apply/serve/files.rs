@@ -1,121 +1,195 @@
-//! The files that a node gets for `skep serve` from this computer.
+//! The files that nodes get for `skep serve` from this computer.
 
 use std::collections::BTreeMap;
 use std::env::consts::ARCH;
 use std::fs;
-use std::io::{self, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 
-use flate2::read::GzDecoder;
-use futures_util::future::join_all;
+use secrecy::ExposeSecret;
 
-use crate::apply::Sessions;
 use crate::encoding;
 use crate::fleet::Agents;
-use crate::host::Fault;
-use crate::inventory::elsewhere;
+use crate::host::{Fault, hex};
 use crate::inventory::model::{Inventory, NodeName};
 use crate::inventory::serve::Serve;
-use crate::plan::serve::{Settings, UNIT, UNIT_TEXT};
+use crate::inventory::{SecretError, SecretSource, elsewhere};
+use crate::plan::serve::WantedFile::{self, Absent, Kept, NotHere, Sent};
+use crate::plan::serve::{
+    Content, HOST_KEYS, Installed, KnownNode, NODES_FILE, PAGE_PASSWORD, PAGE_PROXY_SECRET, Rights, Settings,
+    UNIT, WantedFiles, unit_text,
+};
+use crate::resource::file::sha256;
 
-/// Files by their names on the node. A key is None if this computer lacks it.
-pub type Files = BTreeMap<String, Option<Vec<u8>>>;
+/// The cost of the hash of the page's password: log N, r and p. Checking a password takes 8 MB on the manager.
+const COST: (u8, u32, u32) = (13, 8, 4);
 
-/// The files with the user's own keys: the name on the node, and the path on this computer.
-pub fn own_keys(serve: &Serve) -> [(&'static str, Option<&PathBuf>); 4] {
-    [
-        ("git-credentials", serve.git_credentials.as_ref()),
-        ("age-key", serve.age_key.as_ref()),
-        ("git-crypt-key", serve.git_crypt_key.as_ref()),
-        ("config.json", serve.registry_logins.as_ref()),
-    ]
-}
-
-/// What the files come from.
-#[derive(Clone, Copy)]
+/// What the files come from. Each file is read once, however many nodes get it.
 pub struct FileSources<'a> {
-    /// The inventory.
-    pub inventory: &'a Inventory,
-    /// Its section `serve`.
-    pub serve: &'a Serve,
-    /// The nodes, for their host keys.
-    pub sessions: &'a Sessions,
+    inventory: &'a Inventory,
+    serve: &'a Serve,
     /// The folder in which the user keeps programs for other architectures.
-    pub programs: Option<&'a Path>,
+    folder: Option<&'a Path>,
+    /// skep itself, by architecture.
+    programs: BTreeMap<String, Content>,
+    agents: Option<BTreeMap<String, Content>>,
+    shared: Option<Result<WantedFiles, Fault>>,
 }
 
-impl FileSources<'_> {
-    /// The files for a node with this architecture.
+impl<'a> FileSources<'a> {
+    /// None if the inventory has no `serve`. `folder` has the user's programs for other architectures.
+    pub fn of(inventory: &'a Inventory, folder: Option<&'a Path>) -> Option<Self> {
+        let (serve, programs) = (inventory.serve.as_ref()?, BTreeMap::new());
+        Some(Self { inventory, serve, folder, programs, agents: None, shared: None })
+    }
+
+    /// What a serving node needs to log in to the others: their list and their host keys.
+    pub fn about_nodes(&self, installed: &BTreeMap<NodeName, Installed>) -> WantedFiles {
+        if Rights::of(self.inventory).is_none() {
+            return [(NODES_FILE.to_owned(), Absent)].into();
+        }
+        let keys = self.inventory.nodes.iter().map(|node| {
+            let keys = installed.get(&node.name).map_or(Kept, |has| sent(has.host_keys.as_str()));
+            (format!("{HOST_KEYS}{}", node.name), keys)
+        });
+        let list = serde_json::json!(KnownNode::all(self.inventory));
+        keys.chain([(NODES_FILE.to_owned(), sent(format!("{list}\n")))]).collect()
+    }
+
+    /// The other files of a serving node with this architecture. `swarm` is the ID of the swarm.
     ///
     /// # Errors
     /// Fails if this computer has no skep for the node, or a file cannot be read.
-    pub async fn files(&self, node: &NodeName, machine: &str) -> Result<Files, Fault> {
-        let settings = serde_json::json!(Settings::of(self.inventory, &self.serve.policy));
-        let mut files = vec![
-            ("skep".to_owned(), self.program(node, machine)?),
-            (UNIT.to_owned(), UNIT_TEXT.into()),
-            ("settings.json".to_owned(), format!("{settings:#}\n").into()),
-            ("node".to_owned(), format!("{node}\n").into()),
-        ];
-        if self.serve.policy.hosts {
-            files.extend(self.agents().map_err(|error| Fault::new("the agents", error))?);
-            files.extend(self.host_keys().await);
-        }
-        let mut files: Files = files.into_iter().map(|(name, content)| (name, Some(content))).collect();
-        for (name, path) in own_keys(self.serve) {
-            if let Some(path) = path {
-                files
-                    .insert(name.to_owned(), key(name, path).map_err(|why| Fault::new(path.display(), why))?);
-            }
-        }
+    pub async fn files(&mut self, node: &NodeName, machine: &str, swarm: &str) -> Result<WantedFiles, Fault> {
+        let shared = match self.shared.take() {
+            Some(shared) => shared,
+            None => self.shared_files(swarm).await,
+        };
+        let mut files = self.shared.insert(shared).clone()?;
+        files.insert("skep".to_owned(), Sent(self.program(node, machine)?));
+        files.insert("node".to_owned(), sent(format!("{node}\n")));
         Ok(files)
     }
 
+    /// The agents, by architecture.
+    ///
+    /// # Errors
+    /// Fails if one cannot be read.
+    pub fn agents(&mut self) -> Result<&BTreeMap<String, Content>, Fault> {
+        let read = || -> io::Result<_> {
+            let agents = Agents::find(self.folder)?;
+            agents
+                .iter()
+                .map(|(machine, build)| Ok((machine.to_owned(), Content::new(build.binary()?))))
+                .collect()
+        };
+        let agents = self.agents.take().map_or_else(read, Ok);
+        Ok(self.agents.insert(agents.map_err(|error| Fault::new("the agents", error))?))
+    }
+
+    /// What all serving nodes get alike.
+    async fn shared_files(&mut self, swarm: &str) -> Result<WantedFiles, Fault> {
+        let (inventory, serve) = (self.inventory, self.serve);
+        let settings = serde_json::json!(Settings::of(inventory, &serve.policy));
+        let files = [
+            (UNIT, sent(unit_text())),
+            ("settings.json", sent(format!("{settings:#}\n"))),
+            ("git-credentials", key(&serve.git_credentials, |bytes| elsewhere::credentials(&text(bytes)?))?),
+            ("age-key", key(&serve.age_key, text)?),
+            ("git-crypt-key", key(&serve.git_crypt_key, Ok)?),
+            ("config.json", key(&serve.registry_logins, text)?),
+            (PAGE_PASSWORD, secret(&serve.page_password, |password| password_hash(password, swarm)).await?),
+            (PAGE_PROXY_SECRET, secret(&serve.page_proxy_secret, str::to_owned).await?),
+        ];
+        let agents = self.agents()?.iter().map(|(machine, agent)| {
+            (format!("skep-agent-{machine}"), if serve.policy.hosts { Sent(agent.clone()) } else { Absent })
+        });
+        Ok(files.into_iter().map(|(name, file)| (name.to_owned(), file)).chain(agents).collect())
+    }
+
     /// `skep-ARCH` from the user's folder or from beside skep, else skep itself.
-    fn program(&self, node: &NodeName, machine: &str) -> Result<Vec<u8>, Fault> {
+    fn program(&mut self, node: &NodeName, machine: &str) -> Result<Content, Fault> {
+        if let Some(program) = self.programs.get(machine) {
+            return Ok(program.clone());
+        }
         let own = std::env::current_exe().map_err(|error| Fault::new("skep", error))?;
-        let folders = self.programs.into_iter().chain(own.parent());
+        let folders = self.folder.into_iter().chain(own.parent());
         let other = folders.map(|folder| folder.join(format!("skep-{machine}"))).find(|path| path.is_file());
         let path = other.or((machine == ARCH).then_some(own)).ok_or_else(|| {
             Fault::new(node, format!("it needs skep for {machine} to run `skep serve`")).help(format!(
                 "put that program as `skep-{machine}` beside skep or into `--agent-dir`; `cargo dist` builds it"
             ))
         })?;
-        fs::read(&path).map_err(|error| Fault::new(path.display(), error))
-    }
-
-    fn agents(&self) -> io::Result<Vec<(String, Vec<u8>)>> {
-        let agents = Agents::find(self.programs)?;
-        let unpacked = agents.iter().map(|(machine, build)| {
-            let mut binary = Vec::new();
-            GzDecoder::new(build.gzip()).read_to_end(&mut binary)?;
-            Ok((format!("skep-agent-{machine}"), binary))
-        });
-        unpacked.collect()
-    }
-
-    /// A known_hosts file for each node that answers. The files of other nodes stay as they are.
-    async fn host_keys(&self) -> Vec<(String, Vec<u8>)> {
-        let each = self.sessions.iter().map(async |(name, session)| {
-            let keys =
-                session.output_of("cut -d' ' -f1,2 /etc/ssh/ssh_host_*_key.pub | sed 's/^/* /'", 1 << 16);
-            Some((format!("known_hosts.{name}"), keys.await.ok()?))
-        });
-        join_all(each).await.into_iter().flatten().collect()
+        let program = Content::new(fs::read(&path).map_err(|error| Fault::new(path.display(), error))?);
+        Ok(self.programs.entry(machine.to_owned()).or_insert(program).clone())
     }
 }
 
-/// The content of a key, as the program that reads it expects it. None if the file does not exist.
-fn key(name: &str, path: &Path) -> Result<Option<Vec<u8>>, String> {
-    let bytes = match fs::read(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        read => read.map_err(|error| format!("cannot read it: {error}"))?,
-    };
-    if name == "git-crypt-key" {
-        return Ok(Some(bytes));
+fn sent(bytes: impl Into<Vec<u8>>) -> WantedFile {
+    Sent(Content::new(bytes))
+}
+
+/// A key of the user. `convert` gives it the form that the program on the node expects.
+fn key<T: Into<Vec<u8>>>(
+    path: &Option<PathBuf>,
+    convert: impl Fn(Vec<u8>) -> Result<T, String>,
+) -> Result<WantedFile, Fault> {
+    let Some(path) = path else { return Ok(Absent) };
+    let fault = |cause: String| Fault::new(path.display(), cause);
+    match fs::read(path) {
+        Ok(bytes) => convert(bytes).map(sent).map_err(fault),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            Ok(NotHere(fault("there is no such file".to_owned()).help("correct it in `serve`")))
+        }
+        Err(error) => Err(fault(format!("cannot read it: {error}"))),
     }
+}
+
+fn text(bytes: Vec<u8>) -> Result<String, String> {
     let text = encoding::decode(bytes).map_err(|at| format!("it is not UTF-8 text (from byte {at} on)"))?;
-    let text =
-        if name == "git-credentials" { elsewhere::credentials(&text)? } else { text.replace('\r', "") };
-    Ok(Some(text.into_bytes()))
+    Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
+}
+
+/// A secret of the page, as `convert` makes it.
+async fn secret(
+    source: &Option<SecretSource>,
+    convert: impl Fn(&str) -> String,
+) -> Result<WantedFile, Fault> {
+    let Some(source) = source else { return Ok(Absent) };
+    let error = match source.resolve().await {
+        // Nobody can type the byte-order mark of an editor.
+        Ok(secret) => return Ok(sent(convert(secret.expose_secret().trim_start_matches('\u{feff}')))),
+        Err(error) => error,
+    };
+    let fault = Fault::new("`serve.page`", &error);
+    match error {
+        SecretError::NoVariable(_) => Ok(NotHere(fault)),
+        SecretError::NoFile { cause, .. } if cause.kind() == io::ErrorKind::NotFound => Ok(NotHere(fault)),
+        _ => Err(fault),
+    }
+}
+
+/// The salt comes from the swarm's random ID. So each swarm has its own, and a second run changes nothing.
+fn password_hash(password: &str, swarm: &str) -> String {
+    let (salt, (log_n, r, p)) = (sha256(format!("skep page {swarm}").as_bytes()), COST);
+    let (salt, mut hash) = (&salt.as_bytes()[..16], [0; 32]);
+    let made = scrypt::Params::new(log_n, r, p)
+        .map(|cost| scrypt::scrypt(password.as_bytes(), salt, &cost, &mut hash));
+    assert!(matches!(made, Ok(Ok(()))), "these parameters are valid");
+    format!("scrypt${log_n}${r}${p}${}${}", hex(salt), hex(&hash))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_password_has_one_hash_in_a_swarm_and_another_in_the_next() {
+        // From Python's `hashlib.scrypt`.
+        let known = "scrypt$13$8$4$\
+            33636232373830663330646433376530$\
+            785112bdcc59f76f887fde2ac80c816a6f6148f4dedaf597985feffa7daa68e2";
+        assert_eq!(password_hash("open barley", "c1"), known);
+        assert_ne!(password_hash("open barley", "c2").rsplit('$').next(), known.rsplit('$').next());
+    }
 }

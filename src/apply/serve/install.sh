@@ -1,9 +1,9 @@
 # Puts the files that skep has sent in their places, and starts `skep serve`. Without `complete`, the next run repeats it.
 set -eu
 new=@NEW@ unwanted=@UNWANTED@ host=@GIT_HOST@ port=@GIT_PORT@ pinned=@GIT_HOST_KEY@
-settings=/etc/skep/serve programs=/usr/local/lib/skep/serve
+settings=@SETTINGS@ programs=@PROGRAMS@ unit=@UNIT@
 id skep-serve >/dev/null 2>&1 ||
-    useradd --system --user-group --no-create-home --home-dir /var/lib/skep-serve --shell /usr/sbin/nologin skep-serve
+    useradd --system --user-group --no-create-home --home-dir @STATE@ --shell /usr/sbin/nologin skep-serve
 umask 022
 mkdir -p "$settings" "$programs" "$new"
 rm -f "$settings/complete"
@@ -15,7 +15,7 @@ if [ ! -f key ] && [ ! -f "$settings/key.pub" ]; then
     ssh-keygen -q -t ed25519 -N '' -C skep-serve -f key
 fi
 if [ ! -f secret ] && [ ! -f "$settings/secret" ]; then
-    (umask 077 && { printf whsec_; od -An -N24 -tx1 /dev/urandom | tr -d ' \n'; echo; } >secret)
+    (umask 077 && sh -c @NEW_SECRET@ >secret)
 fi
 
 fingerprints() { ssh-keygen -lf - 2>/dev/null | cut -d' ' -f2; }
@@ -34,7 +34,7 @@ for file in *; do
     case $file in
     '*' | *.new) continue ;;
     skep | skep-agent-*) to=$programs mode=755 ;;
-    *.service) to=/etc/systemd/system mode=644 ;;
+    *.service) to=${unit%/*} mode=644 ;;
     *) to=$settings mode=640 ;;
     esac
     [ "$mode" = 640 ] && group=skep-serve || group=root
@@ -50,7 +50,7 @@ systemctl daemon-reload
 systemctl enable --quiet skep-serve
 systemctl restart skep-serve
 for try in $(seq 300); do
-    [ ! -f /run/skep-serve/listens ] || { touch "$settings/complete"; exit; }
+    [ ! -f @RUNTIME@/listens ] || { touch "$settings/complete"; exit; }
     [ "$(systemctl show -P NRestarts skep-serve)" = 0 ] || break
     sleep 0.1
 done

@@ -1,11 +1,19 @@
 # Prints what this node has of `skep serve`.
-settings=/etc/skep/serve
-for file in "$settings"/* /usr/local/lib/skep/serve/* /etc/systemd/system/skep-serve.service; do
-    [ ! -f "$file" ] || echo "file ${file##*/} $(sha256sum <"$file" | cut -c-64)"
+settings=@SETTINGS@
+sum() { sha256sum <"$1" | cut -c-64; }
+for file in "$settings"/* @PROGRAMS@/* @UNIT@; do
+    [ ! -f "$file" ] || echo "file ${file##*/} $(sum "$file")"
 done
-if [ -f "$settings/complete" ] && systemctl is-enabled --quiet skep-serve && systemctl is-active --quiet skep-serve; then
-    echo runs
+if [ -f "$settings/complete" ]; then
+    echo complete
+    systemctl is-enabled --quiet skep-serve && systemctl is-active --quiet skep-serve && echo runs
 fi
-sed 's/^/public /' "$settings/key.pub" 2>/dev/null
-sed -n 's/^restrict \(.* skep-serve\)$/authorized \1/p' ~root/.ssh/authorized_keys 2>/dev/null
-true
+[ ! -f @AGENT@ ] || echo "agent $(sum @AGENT@)"
+[ ! -f @LOGIN_NOTE@ ] || echo note
+exec 2>/dev/null
+# The file begins with the last look. The last one that the user asked for follows.
+sed 's/"asked":.*//' @RUNTIME@/last.json | grep -q 'add the key that' && echo refused
+sed 's/^/public /' "$settings/key.pub"
+sed 's/^/nodes /' "$settings"/@NODES@
+sed -n 's/^restrict[ ,].* skep-serve$/authorized &/p' ~root/.ssh/authorized_keys
+cut -d' ' -f1,2 /etc/ssh/ssh_host_*_key.pub | sed 's/^/host /'

@@ -3,11 +3,16 @@
 use std::path::{Component, Path};
 use std::time::Duration;
 
+use ipnet::IpNet;
+
+use super::clients::{is_everyone, network};
 use super::{Checker, is_word};
 use crate::inventory::Spot;
+use crate::inventory::address::address_trouble;
 use crate::inventory::model::{NodeName, Role};
 use crate::inventory::serve::{
-    GitAddress, GitRepository, PORT, RepositoryKeys, Serve, ServeKeys, ServePolicy, interval, window,
+    GitAddress, GitRepository, PAGE_PORT, PORT, PageKeys, PagePolicy, PageProxyKeys, RepositoryKeys, Serve,
+    ServeKeys, ServePolicy, interval, window,
 };
 use crate::inventory::spot::value;
 use crate::mask::userinfos;
@@ -18,21 +23,13 @@ const EVERY: std::ops::RangeInclusive<Duration> = Duration::from_secs(5)..=Durat
 impl Checker<'_> {
     pub(super) fn serve(&mut self) -> Option<Serve> {
         let keys = self.file.serve.as_ref()?;
-        if keys.repository.is_none() && keys.images.0.is_empty() {
-            self.error(keys, "`serve` has nothing to follow", "add `repository`, `images` or both");
-        }
         for (pattern, _) in keys.images.iter() {
             let fits =
                 pattern.split('/').count() <= 2 && pattern.split('/').all(|part| is_word(part, "*-_."));
             self.require(pattern, fits, "does not name services", "write STACK/SERVICE, such as `web/*`");
         }
-        if let Some(port) = keys.port.as_ref().filter(|port| port.value < 1024) {
-            self.error(
-                port,
-                "`skep serve` does not run as root, so it cannot have this port",
-                "use 1024 or more",
-            );
-        }
+        let port = self.serving_port(keys.port.as_ref(), PORT);
+        let page = keys.page.as_ref().and_then(|page| Some(page.with::<PageKeys>(page.0.clone()?)));
         let every = self.every(keys);
         let policy = ServePolicy {
             on: self.serving_nodes(keys),
@@ -40,14 +37,79 @@ impl Checker<'_> {
             images: keys.images.iter().map(|(pattern, rule)| (value(pattern), *rule)).collect(),
             window: keys.window.as_ref().map(|text| self.window(text, &every)),
             every,
-            port: keys.port.as_ref().map_or(PORT, value),
+            port,
             hosts: keys.hosts.unwrap_or_default(),
             commands: keys.commands.unwrap_or_default(),
+            page: page.as_ref().map(|page| self.page(page, port)),
         };
         let files = [&keys.git_credentials, &keys.age_key, &keys.git_crypt_key, &keys.registry_logins];
         let [git_credentials, age_key, git_crypt_key, registry_logins] =
             files.map(|path| path.as_ref().map(|path| self.local_path(path)));
-        Some(Serve { policy, git_credentials, age_key, git_crypt_key, registry_logins })
+        let page_password = self.secret(page.as_ref().and_then(|page| page.password.as_ref()));
+        let page_proxy_secret =
+            self.secret(page.as_ref().and_then(|page| page.proxy.as_ref()?.secret.as_ref()));
+        Some(Serve {
+            policy,
+            git_credentials,
+            age_key,
+            git_crypt_key,
+            registry_logins,
+            page_password,
+            page_proxy_secret,
+        })
+    }
+
+    fn serving_port(&mut self, port: Option<&Spot<u16>>, default: u16) -> u16 {
+        if let Some(port) = port.filter(|port| port.value < 1024) {
+            self.error(
+                port,
+                "`skep serve` does not run as root, so it cannot have this port",
+                "use 1024 or more",
+            );
+        }
+        port.map_or(default, value)
+    }
+
+    fn page(&mut self, keys: &Spot<PageKeys>, hook_port: u16) -> PagePolicy {
+        let port = self.serving_port(keys.port.as_ref(), PAGE_PORT);
+        if port == hook_port {
+            let message = format!("the page and the webhooks cannot both have the port {port}");
+            let at = keys.port.clone().unwrap_or_else(|| keys.with(port));
+            self.error(&at, message, "change `serve.page.port` or `serve.port`");
+        }
+        let names = keys.names.iter().map(|name| {
+            let help = "write only the name, without `http://`, port and path: `home.lan`";
+            self.require(name, address_trouble(name).is_none(), "is not a host name", help).to_lowercase()
+        });
+        let names = names.collect();
+        PagePolicy {
+            port,
+            names,
+            proxy_from: keys.proxy.as_ref().map(|keys| self.page_proxy(keys)).unwrap_or_default(),
+        }
+    }
+
+    /// The networks from which the proxy connects.
+    fn page_proxy(&mut self, keys: &Spot<PageProxyKeys>) -> Vec<IpNet> {
+        if keys.secret.is_none() {
+            let message = "the proxy has no secret, so every container at its address could open the page";
+            self.error(keys, message, "add `secret: {file: PATH}`, and let the proxy send it");
+        }
+        let help = "write the proxy's address or network: `from: [192.168.2.0/24]`";
+        let from = keys.from.as_deref().unwrap_or_default();
+        if from.is_empty() {
+            self.error(keys, "the proxy has no address", help);
+        }
+        for text in from {
+            match network(text) {
+                None => self.refuse(text, "is not an IP address or a network", help),
+                Some(_) if is_everyone(text) => {
+                    self.warn(text, "only the secret tells the proxy from others", help)
+                }
+                Some(_) => {}
+            }
+        }
+        from.iter().filter_map(|text| Some(network(text)?.trunc())).collect()
     }
 
     fn serving_nodes(&mut self, keys: &Spot<ServeKeys>) -> Vec<NodeName> {

@@ -1,0 +1,32 @@
+//! `skep-agent look`: reports the host's state and does nothing else. It is the only command of the read-only login
+//! of `skep serve`, so it takes no request: each line of its input asks for one report, whatever the line says.
+
+use std::io::{self, BufReader, Read};
+use std::path::Path;
+
+use super::{Streams, lock};
+use crate::facts::{Facts, OwnMounts};
+use crate::host::Host;
+use crate::wire::{Answer, Reply, frame};
+
+/// Says hello, and answers each line with an [`Answer::Survey`] until the input ends.
+pub(super) fn look() -> io::Result<()> {
+    let mut streams = Streams::take()?;
+    streams.hello()?;
+    for byte in BufReader::new(streams.input).bytes() {
+        if byte? == b'\n' {
+            let body = Answer::Survey { facts: Box::new(facts()), observed: Vec::new() };
+            frame::write(&mut streams.output, &Reply { id: 0, body })?;
+        }
+    }
+    Ok(())
+}
+
+/// The facts of this host that a status needs. They contain no secret.
+pub fn facts() -> Facts {
+    let host = Host::real().look();
+    let mut facts = Facts::read(&host, None).with_usage(&host, lock::run(Path::new(lock::PATH)));
+    // The user may have written a password into the options of a mount.
+    facts.own_mounts = OwnMounts::default();
+    facts
+}

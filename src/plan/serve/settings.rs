@@ -1,0 +1,77 @@
+//! What `skep up` tells `skep serve`.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::host_sums;
+use crate::inventory::model::{Inventory, NodeName, Role};
+use crate::inventory::serve::ServePolicy;
+
+/// Version of [`Settings`].
+pub const SETTINGS_VERSION: u32 = 1;
+
+/// Whether `skep serve` watches the cluster. It then has a login to all nodes.
+pub fn watches(inventory: &Inventory) -> bool {
+    inventory.serve.as_ref().is_some_and(|serve| serve.policy.page.is_some())
+}
+
+/// The content of `settings.json`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Settings {
+    /// See [`SETTINGS_VERSION`].
+    pub version: u32,
+    /// The name of the swarm.
+    pub cluster: String,
+    /// The name of the inventory's file.
+    pub file_name: String,
+    /// The section `serve`.
+    pub policy: ServePolicy,
+    /// What the hosts were given; see [`host_sums`]. Only the sum of `serve` if pushes change the rest.
+    pub host_sums: BTreeMap<String, String>,
+    /// See [`watches`].
+    #[serde(default)]
+    pub watches: bool,
+}
+
+impl Settings {
+    /// The settings that an inventory wants.
+    pub fn of(inventory: &Inventory, policy: &ServePolicy) -> Self {
+        let mut host_sums = host_sums(inventory);
+        host_sums.retain(|part, _| part == "serve" || !policy.changes_hosts(inventory));
+        Self {
+            version: SETTINGS_VERSION,
+            cluster: inventory.name.clone(),
+            file_name: inventory.path.file_name().unwrap_or_default().to_string_lossy().into_owned(),
+            policy: policy.clone(),
+            host_sums,
+            watches: watches(inventory),
+        }
+    }
+}
+
+/// A node to which `skep serve` has a login. The list is a file of its own, because `skep node` changes only that.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KnownNode {
+    /// Its name in the inventory.
+    pub name: NodeName,
+    /// Its role in the inventory.
+    pub role: Role,
+    /// Its address in the inventory.
+    pub address: String,
+    /// The port of its SSH server.
+    pub port: u16,
+}
+
+impl KnownNode {
+    /// The nodes of an inventory, in its order.
+    pub fn all(inventory: &Inventory) -> Vec<Self> {
+        let known = inventory.nodes.iter().map(|node| Self {
+            name: node.name.clone(),
+            role: node.role,
+            address: node.address.clone(),
+            port: node.login.port.unwrap_or(22),
+        });
+        known.collect()
+    }
+}

@@ -1,0 +1,302 @@
+//! Reads the state of all nodes, over the login that `skep up` has given to `skep serve`.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use jiff::Timestamp;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt};
+use tokio::task::{JoinHandle, spawn_blocking};
+use tokio::time::{Instant, timeout_at};
+
+use super::{Installation, installed};
+use crate::cluster::revisions::Revisions;
+use crate::cluster::{self, SWARM_LABEL};
+use crate::facts::{Engine, Facts};
+use crate::fleet::frames;
+use crate::host::{Fault, Host, unix_ms};
+use crate::inventory::model::{self, EngineSource, Inventory, Login, Node, NodeName};
+use crate::plan::serve::{HOST_KEYS, KnownNode, NODES_FILE, Settings, look_command};
+use crate::run::failure::Failure;
+use crate::ssh::{self, ConnectError, ConnectFailure, Exec, Identities, Target, Unreachable};
+use crate::wire::{self, Answer, Reply};
+
+/// The pauses after a refused login, in seconds. The last one repeats. Frequent tries would fill the node's log, and
+/// could get this manager banned there.
+const PAUSES: [u64; 4] = [5, 30, 120, 300];
+/// How many bytes the start-up files of root's shell may print.
+const NOISE: u64 = 64 << 10;
+
+/// The nodes, and the connections to them.
+pub(super) struct Nodes {
+    inventory: Inventory,
+    /// When `skep up` installed their list.
+    listed: Timestamp,
+    readers: BTreeMap<NodeName, NodeReader>,
+}
+
+impl Nodes {
+    pub(super) fn open(installation: &Installation) -> Result<Self, Failure> {
+        let path = installed(NODES_FILE);
+        let read = || -> Result<(Vec<KnownNode>, Timestamp), Box<dyn std::error::Error>> {
+            Ok((serde_json::from_slice(&fs::read(&path)?)?, fs::metadata(&path)?.modified()?.try_into()?))
+        };
+        let (known, listed) = read().map_err(|error| {
+            Failure::usage(format!("cannot read {}: {error}", path.display())).help("run `skep up`")
+        })?;
+        let options = ssh::Options::new(Arc::new(Identities::new(None, None)));
+        let reader =
+            |node: &KnownNode| NodeReader::new(node, node.name == installation.node, options.clone());
+        let readers = known.iter().map(|node| (node.name.clone(), reader(node))).collect();
+        Ok(Self { inventory: inventory(&installation.settings, known), listed, readers })
+    }
+
+    /// The swarm's name and the nodes with their roles, as of the last `skep up`: enough for `cluster::View` and
+    /// `Health::findings`. A look may change it.
+    pub(super) fn inventory(&self) -> &Inventory {
+        &self.inventory
+    }
+
+    /// All nodes at once, each within `limit`. Connections stay open between looks; lost ones are made again.
+    pub(super) async fn look(
+        &mut self,
+        limit: Duration,
+    ) -> (BTreeMap<NodeName, cluster::Host>, BTreeMap<NodeName, Fault>) {
+        let mut looks = Vec::new();
+        for (name, reader) in &mut self.readers {
+            looks.push(async move { (name.clone(), reader.read(limit).await) });
+        }
+        let (asked_ms, mut hosts, mut faults) = (unix_ms(), BTreeMap::new(), BTreeMap::new());
+        for (name, read) in join_all(looks).await {
+            match read {
+                Ok(facts) => {
+                    let clock_offset_ms = facts.clock.unix_ms - asked_ms;
+                    hosts.insert(name, cluster::Host { facts, observed: BTreeMap::new(), clock_offset_ms });
+                }
+                Err(fault) => drop(faults.insert(name, fault)),
+            }
+        }
+        follow_revisions(&mut self.inventory, self.listed, &hosts);
+        hosts.retain(|name, _| self.inventory.node(name).is_some());
+        faults.retain(|name, _| self.inventory.node(name).is_some());
+        self.readers.retain(|name, _| self.inventory.node(name).is_some());
+        (hosts, faults)
+    }
+
+    /// Whether this node's fault in the last look is one of the login. Such a fault says nothing about the node's
+    /// health. After any other fault, the node does not answer.
+    pub(super) fn lacks_login(&self, node: &NodeName) -> bool {
+        self.readers.get(node).is_some_and(|reader| reader.refusal.is_some())
+    }
+}
+
+/// Takes over the roles and removals of a later `skep up`, such as that of a commit. The swarm has them on record, so a
+/// manager that stands by learns of them too.
+fn follow_revisions(inventory: &mut Inventory, listed: Timestamp, hosts: &BTreeMap<NodeName, cluster::Host>) {
+    let mut clusters = hosts.values().filter_map(|host| host.engine()?.swarm.cluster.as_ref());
+    let ours = clusters.find(|cluster| cluster.labels.get(SWARM_LABEL) == Some(&inventory.name));
+    let Revisions { nodes: roles, list, .. } = ours.map(Revisions::of).unwrap_or_default();
+    if list.first().is_some_and(|newest| newest.when > listed) {
+        inventory.nodes.retain_mut(|node| roles.get(&node.name).map(|role| node.role = *role).is_some());
+    }
+}
+
+fn inventory(settings: &Settings, known: Vec<KnownNode>) -> Inventory {
+    let node = |KnownNode { name, role, address, port }| Node {
+        name,
+        place: Default::default(),
+        address,
+        host_name: None,
+        role,
+        mac: None,
+        advertise: None,
+        login: Login { port: Some(port), ..Login::default() },
+        first_login: None,
+        labels: BTreeMap::new(),
+    };
+    let engine = model::Engine {
+        source: EngineSource::Keep,
+        source_is_named: false,
+        version: None,
+        hold: None,
+        repository: None,
+        proxy: Default::default(),
+        group: Vec::new(),
+        options: Default::default(),
+    };
+    Inventory {
+        path: settings.file_name.clone().into(),
+        name: settings.cluster.clone(),
+        nodes: known.into_iter().map(node).collect(),
+        engine,
+        shares: Vec::new(),
+        files: Vec::new(),
+        stacks: Vec::new(),
+        plugins: Vec::new(),
+        swarm: Default::default(),
+        boot: Default::default(),
+        templates: Default::default(),
+        hooks: Vec::new(),
+        serve: None,
+    }
+}
+
+/// Why a node was not read.
+enum Missed {
+    NoAnswer(Fault),
+    NoLogin(Fault),
+}
+
+/// The last of several refused logins in a row.
+struct Refusal {
+    fault: Fault,
+    count: usize,
+    next_try: Instant,
+}
+
+/// Reads one node.
+struct NodeReader {
+    target: Target,
+    options: ssh::Options,
+    /// Whether this process runs on the node.
+    is_own: bool,
+    agent: Option<RunningAgent>,
+    refusal: Option<Refusal>,
+    /// The thread that reads the own node without a login, until it has ended.
+    thread: Option<JoinHandle<Facts>>,
+}
+
+impl NodeReader {
+    fn new(KnownNode { name, address, port, .. }: &KnownNode, is_own: bool, options: ssh::Options) -> Self {
+        let target = Target::new(&name.0, "root", address, *port, installed(&format!("{HOST_KEYS}{name}")));
+        let target =
+            Target { keys: vec![installed("key")], identities_only: true, keys_only: true, ..target };
+        Self { target, options, is_own, agent: None, refusal: None, thread: None }
+    }
+
+    async fn read(&mut self, limit: Duration) -> Result<Facts, Fault> {
+        let deadline = Instant::now() + limit;
+        // That leaves time to read the own node without a login.
+        self.target.connect_timeout = Some(if self.is_own { limit / 2 } else { limit });
+        let read = async {
+            match self.over_login().await {
+                Err(fault) if self.is_own => self.without_login().await.ok_or(fault),
+                read => read,
+            }
+        };
+        timeout_at(deadline, read).await.unwrap_or_else(|_| {
+            self.refusal = None;
+            Err(Fault::new(&self.target.node, format!("it does not answer within {} s", limit.as_secs_f32())))
+        })
+    }
+
+    async fn over_login(&mut self) -> Result<Facts, Fault> {
+        if let Some(refusal) = self.refusal.as_ref().filter(|refusal| Instant::now() < refusal.next_try) {
+            return Err(refusal.fault.clone());
+        }
+        let count = self.refusal.take().map_or(0, |refusal| refusal.count);
+        self.ask_agent().await.map_err(|missed| match missed {
+            Missed::NoAnswer(fault) => fault,
+            Missed::NoLogin(fault) => {
+                let next_try = Instant::now() + Duration::from_secs(PAUSES[count.min(PAUSES.len() - 1)]);
+                self.refusal.insert(Refusal { fault, count: count + 1, next_try }).fault.clone()
+            }
+        })
+    }
+
+    /// If this is cancelled, the connection ends. So no look gets the late answer to another.
+    async fn ask_agent(&mut self) -> Result<Facts, Missed> {
+        if let Some(mut agent) = self.agent.take()
+            && let Some(facts) = agent.facts().await
+        {
+            self.agent = Some(agent);
+            return Ok(facts);
+        }
+        let mut agent = RunningAgent::start(&self.target, &self.options).await?;
+        let facts = agent.facts().await.ok_or_else(|| lost(&self.target))?;
+        self.agent = Some(agent);
+        Ok(facts)
+    }
+
+    /// The unit hides the engine's process and files from this user, but its socket answers.
+    async fn without_login(&mut self) -> Option<Facts> {
+        let read = || Facts { engine: Engine::ask(&Host::real()), ..skep_agent::server::look::facts() };
+        let facts = self.thread.get_or_insert_with(|| spawn_blocking(read)).await;
+        self.thread = None;
+        facts.ok()
+    }
+}
+
+/// `skep-agent look` on a node.
+struct RunningAgent {
+    exec: Exec,
+    _session: ssh::Session,
+}
+
+impl RunningAgent {
+    async fn start(target: &Target, options: &ssh::Options) -> Result<Self, Missed> {
+        let session = ssh::connect(target, options).await.map_err(|error| missed(&error))?;
+        let mut exec = session.exec(&look_command()).await.map_err(|_| lost(target))?;
+        let mut lines = (&mut exec.stdout).take(NOISE).split(b'\n');
+        let mut last = String::new();
+        while let Some(line) = lines.next_segment().await.map_err(|_| lost(target))? {
+            last = String::from_utf8_lossy(&line).into_owned();
+            if wire::parse_hello(&last).is_some() {
+                break;
+            }
+        }
+        let cause = match wire::parse_hello(&last) {
+            Some((wire::PROTOCOL, _)) => return Ok(Self { exec, _session: session }),
+            Some((_, version)) => format!("its agent is from another version of skep, {version}"),
+            None => {
+                drop(exec.stdin);
+                let _ = exec.exit.wait().await;
+                let errors = exec.exit.stderr();
+                let said = errors.lines().last().unwrap_or(&last).replace(char::is_control, " ");
+                format!(
+                    "the login of `skep serve` does not start the agent: {}",
+                    super::shortened(&said, 200)
+                )
+            }
+        };
+        Err(Missed::NoLogin(Fault::new(&target.node, cause).help("run `skep up`")))
+    }
+
+    /// None if the connection is lost.
+    async fn facts(&mut self) -> Option<Facts> {
+        self.exec.stdin.write_all(b"\n").await.ok()?;
+        self.exec.stdin.flush().await.ok()?;
+        match frames::receive::<Reply>(&mut self.exec.stdout).await.ok()??.body {
+            Answer::Survey { facts, .. } => Some(*facts),
+            _ => None,
+        }
+    }
+}
+
+fn lost(target: &Target) -> Missed {
+    Missed::NoAnswer(Fault::new(&target.node, "the connection was lost"))
+}
+
+fn missed(error: &ConnectError) -> Missed {
+    let Target { node, host, port, .. } = &*error.target;
+    let at = format!("root must be able to log in with a key at the node's `address`, {host} port {port}");
+    let (cause, help) = match &*error.cause {
+        // Only the ssh configuration of the user may know this name.
+        ConnectFailure::Unreachable(Unreachable::Name(_)) => (error.cause.to_string(), at),
+        _ if error.is_transient() => return Missed::NoAnswer(error.fault()),
+        ConnectFailure::HostKeyUnknown(_) | ConnectFailure::HostKeyChanged { .. } => {
+            ("`skep serve` does not know its host key".to_owned(), "run `skep up` while it is on".to_owned())
+        }
+        _ if error.is_refused_login() => (
+            "it refuses the login of `skep serve`".to_owned(),
+            format!("{at}: run `skep up`, and check `PermitRootLogin` and `AllowUsers` in its sshd_config"),
+        ),
+        _ => (error.what(), at),
+    };
+    Missed::NoLogin(Fault::new(node, cause).help(help))
+}
+
+#[cfg(test)]
+mod tests;
