@@ -36,9 +36,9 @@ pub(crate) struct Ledger {
     /// Why its looks fail, if they have done so several times and no commit or image is the cause.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) failure: Option<String>,
-    /// The node that last decided on a message, and what it has told. A node that stands by goes on from there.
+    /// Which problems the user has got messages about. A node that stands by goes on from there.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) told: Option<(NodeName, String)>,
+    pub(crate) told: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -52,6 +52,12 @@ impl Manager {
         Self { api: api(), more: (0..RELAYS).map(|_| api()).collect() }
     }
 
+    /// The same engine, through connections of its own.
+    #[must_use]
+    pub fn apart(&self) -> Self {
+        Self::through(|| self.api.apart())
+    }
+
     /// The engine itself.
     pub fn api(&self) -> &Api {
         &self.api

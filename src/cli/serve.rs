@@ -20,6 +20,7 @@ use crate::run::inputs::{choices, load_without_files};
 use crate::run::options::Common;
 use crate::run::serve_setup::{SecretIs, instructions};
 use crate::run::stack::manager;
+use crate::run::watch::messages;
 use crate::run::{Run, exit};
 use crate::serve::look::{self, Scope};
 use crate::serve::{control, daemon, forward};
@@ -29,6 +30,9 @@ use crate::words::{list, typed_word};
 pub(super) struct Serve {
     #[command(subcommand)]
     command: Option<ServeCommand>,
+    /// Send a test message to each target of `notify`, and a heartbeat
+    #[arg(long, conflicts_with = "forward")]
+    test_notify: bool,
     /// Only take webhooks, and pass them on to the first of these instances that answers
     #[arg(long, value_name = "URL", requires = "secret_file", value_parser = inner_url)]
     forward: Vec<Uri>,
@@ -81,6 +85,9 @@ fn inner_url(text: &str) -> Result<Uri, String> {
 type Sessions = [(NodeName, Result<HostSession, Fault>)];
 
 pub(super) async fn run(common: &Common, serve: Serve) -> Result<u8, Failure> {
+    if serve.test_notify {
+        return test_notify(common).await;
+    }
     let command = match (serve.command, serve.secret_file) {
         (None, Some(file)) => {
             return forward::run(&serve.forward, file, serve.port, &state_dir().join("forward")).await;
@@ -106,6 +113,25 @@ pub(super) async fn run(common: &Common, serve: Serve) -> Result<u8, Failure> {
     };
     join_all(sessions.iter().filter_map(|(_, session)| session.as_ref().ok()).map(HostSession::finish)).await;
     ended
+}
+
+/// The messages go out where the real ones do: on each serving node, or else on this computer.
+async fn test_notify(common: &Common) -> Result<u8, Failure> {
+    let (inventory, printer) = (load_without_files(common)?, common.printer());
+    messages::require(&inventory)?;
+    let Some(serve) = &inventory.serve else {
+        return Ok(exit::of(messages::print(&messages::notifier(&inventory)?.test().await, &printer)));
+    };
+    let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::Serve)?;
+    let (sessions, mut have_arrived) = (control::connect(&run, &serve.policy).await, true);
+    for (node, session) in sessions {
+        let session = session?;
+        let mut deliveries = control::test_messages(&session).await?;
+        deliveries.iter_mut().for_each(|delivery| delivery.target += &format!(" from {node}"));
+        have_arrived &= messages::print(&deliveries, &printer);
+        session.finish().await;
+    }
+    Ok(exit::of(have_arrived))
 }
 
 /// The nodes that answer. Fails if none does.

@@ -1,5 +1,7 @@
 //! `skep status`: shows the state of the cluster.
 
+use std::time::Duration;
+
 use clap::Args;
 
 use crate::apply::Accounts;
@@ -8,37 +10,56 @@ use crate::run::end::End;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::options::Common;
-use crate::run::watch::{Watched, terminal};
+use crate::run::watch::{Watched, browser, messages, terminal};
 use crate::run::{Run, exit};
+
+/// How long a manager may take to list the services in a single look.
+const LIMIT: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Default, Args)]
 pub(super) struct Status {
     /// Update the status whenever it changes, until Ctrl-C
-    #[arg(short, long)]
+    #[arg(short, long, group = "mode")]
     watch: bool,
+    /// Show a live page in the browser, until Ctrl-C; nothing is installed on the nodes
+    #[arg(long, group = "mode")]
+    web: bool,
+    /// With --web: the port on this computer [default: any free one]
+    #[arg(long, requires = "web", conflicts_with_all = ["watch", "notify"])]
+    port: Option<u16>,
+    /// Also send the messages of `notify` that are due; for cron
+    #[arg(long, group = "mode")]
+    notify: bool,
 }
 
 pub(super) async fn run(common: &Common, command: &Status) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
     let choices = choices(common, &Default::default());
-    if command.watch {
+    if command.watch || command.web {
         let run = Run::quietly(common, &inventory, choices, Command::Status)?;
         let mut watched = Watched::connect(&run).await?;
-        terminal::watch(&mut watched).await?;
+        match command.web {
+            true => browser::show(&mut watched, command.port.unwrap_or(0)).await?,
+            false => terminal::watch(&mut watched).await?,
+        }
         run.leave(&watched.observation.sessions).await;
         return Ok(exit::OK);
     }
+    let notifier = command.notify.then(|| messages::notifier(&inventory)).transpose()?;
     let run = Run::begin(common, &inventory, choices, Command::Status, false)?;
     let mut watched = Watched::connect(&run).await?;
-    let status = watched.judge(std::time::Duration::from_secs(30)).await.status;
-    let observation = watched.observation;
-    run.reporter.status(&status);
-    let code = match () {
-        () if !observation.unreachable.is_empty() => exit::UNREACHABLE,
-        () if !status.findings.is_empty() => exit::FAILED,
-        () => exit::OK,
+    let judged = watched.judge(LIMIT).await;
+    run.reporter.status(&judged.status);
+    let deliveries = match notifier {
+        Some(mut notifier) => notifier.step(&judged.look).await,
+        None => Vec::new(),
     };
-    let (unreachable, accounts) = (&observation.unreachable, &Accounts::new());
-    let end = End { unreachable, accounts, findings: &[], code: Some(code) };
-    Ok(run.finish(&end))
+    let have_arrived = deliveries.is_empty()
+        || run.reporter.pause(|| messages::print(&deliveries, &common.printer())) == Some(true);
+    let (unreachable, accounts) = (&watched.observation.unreachable, &Accounts::new());
+    let code = match unreachable.is_empty() {
+        true => exit::of(judged.status.findings.is_empty() && have_arrived),
+        false => exit::UNREACHABLE,
+    };
+    Ok(run.finish(&End { unreachable, accounts, findings: &[], code: Some(code) }))
 }

@@ -51,7 +51,7 @@ pub struct Notifier {
 }
 
 /// One try to reach a target.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Delivery {
     /// The target without its secrets: `ntfy at ntfy.lan`.
     pub target: String,
@@ -59,6 +59,15 @@ pub struct Delivery {
     pub title: String,
     /// Why it has failed, and what to do.
     pub result: Result<(), String>,
+}
+
+impl std::fmt::Display for Delivery {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match &self.result {
+            Ok(()) => write!(f, "sent to {}: {}", self.target, self.title),
+            Err(why) => write!(f, "cannot send \"{}\" to {}: {why}", self.title, self.target),
+        }
+    }
 }
 
 struct Attempt {

@@ -27,7 +27,7 @@ pub(super) fn rule(kind: ProblemKind) -> Option<(i64, Level)> {
         NoQuorum => (MINUTE, Level::High),
         NothingAnswers | NodeDown | NoSpareManager => (5 * MINUTE, Level::High),
         NoTask => (3 * MINUTE, Level::High),
-        DeployFailed | UpdateFailed => (COLLECT, Level::High),
+        DeployFailed | UpdateFailed | RolledBack => (COLLECT, Level::High),
         DiskFull => (10 * MINUTE, Level::High),
         DiskNearlyFull => (10 * MINUTE, Level::Warning),
         FewTasks => (15 * MINUTE, Level::Warning),
@@ -50,7 +50,7 @@ pub(super) fn calm(kind: ProblemKind) -> i64 {
 
 /// Whether it happens rather than lasts. That is told at most once a day, and has no end to tell.
 pub(super) fn is_event(kind: ProblemKind) -> bool {
-    matches!(kind, UnderVoltage | OutOfMemory)
+    matches!(kind, UnderVoltage | OutOfMemory | RolledBack)
 }
 
 /// Whether it is normal that it comes and goes.
@@ -63,7 +63,7 @@ pub(super) fn is_unknown(kind: ProblemKind, subject: &Subject, is_listed: bool, 
     match kind {
         NothingAnswers | Differs => false,
         NoQuorum | NodeDown | DeployFailed | OldBackup => !is_listed && !look.is_complete,
-        NoSpareManager | UpdateFailed | NoTask | Crashes | FewTasks => !look.is_complete,
+        NoSpareManager | UpdateFailed | RolledBack | NoTask | Crashes | FewTasks => !look.is_complete,
         DiskFull | DiskNearlyFull | UnderVoltage | OutOfMemory | Certificate => {
             matches!(subject, Subject::Node(node) if look.unread.contains(node))
                 || look.problems.iter().any(|problem| problem.kind == NothingAnswers)
@@ -75,7 +75,7 @@ pub(super) fn is_unknown(kind: ProblemKind, subject: &Subject, is_listed: bool, 
 pub(super) fn is_caused_by_work(kind: ProblemKind, subject: &Subject, busy: &Subject) -> bool {
     match kind {
         // That the work itself has failed must be told.
-        DeployFailed | UpdateFailed => false,
+        DeployFailed | UpdateFailed | RolledBack => false,
         // A node that is drained or restarted may have a task of any service.
         NothingAnswers | NoQuorum | NoSpareManager | NoTask | Crashes | FewTasks => {
             subject == busy || matches!(busy, Subject::Node(_))
@@ -98,7 +98,7 @@ pub(super) fn explains(kind: ProblemKind, subject: &Subject, effect: &Problem) -
         (NoQuorum, NodeDown | NoSpareManager | DeployFailed) => true,
         (NodeDown, NoSpareManager) => is_named || effect.finding.nodes.is_empty(),
         (NodeDown, DeployFailed | UpdateFailed | NoTask | Crashes | FewTasks) => is_named || is_same,
-        (DeployFailed, UpdateFailed) => is_same || !matches!(subject, Subject::Service(_)),
+        (DeployFailed, UpdateFailed | RolledBack) => is_same || !matches!(subject, Subject::Service(_)),
         (DeployFailed | UpdateFailed, NoTask | Crashes | FewTasks) => is_same,
         (worse, lesser) => is_same && outranks(worse, lesser),
     }

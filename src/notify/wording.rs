@@ -114,6 +114,7 @@ fn phrases(kind: ProblemKind) -> (&'static str, &'static str) {
         ProblemKind::OutOfMemory => ("{} ran out of memory", ""),
         ProblemKind::DeployFailed => ("a deployment has failed", "deployments work again"),
         ProblemKind::UpdateFailed => ("the update of {} has failed", "the failed update of {} is resolved"),
+        ProblemKind::RolledBack => ("the update of {} was rolled back", ""),
         ProblemKind::NoTask => ("{} does|do not run", "{} runs|run again"),
         ProblemKind::Crashes => ("{} keeps|keep crashing", "{} has|have stopped crashing"),
         ProblemKind::FewTasks => ("{} has|have too few tasks", "{} has|have all tasks again"),

@@ -1,5 +1,8 @@
 //! `skep status`: looks at the cluster once, or again and again until the user stops it.
 
+pub(crate) mod browser;
+pub(crate) mod live_page;
+pub(crate) mod messages;
 pub(crate) mod monitor;
 pub(crate) mod terminal;
 
@@ -54,6 +57,8 @@ impl<'a> Watched<'a> {
         let read = async {
             pause.await;
             run.look_again_within(&mut self.observation, ANSWER).await;
+            let Observation { hosts, unreachable, .. } = &mut self.observation;
+            unreachable.retain(|name, _| !hosts.contains_key(name));
             if !self.observation.unreachable.is_empty() && self.tried.elapsed() > AGAIN {
                 run.look_for_missing(&mut self.observation, Some(ANSWER), false).await?;
                 self.tried = Instant::now();

@@ -7,12 +7,15 @@ use serde::Serialize;
 
 use super::daemon::{LAST_LOOKS, LastLooks};
 use super::journal::{self, JournalLine};
+use super::watcher::TESTED;
 use super::{RUNTIME, STATE};
 use crate::apply::serve::NEW_SECRET;
 use crate::fleet::HostSession;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::inventory::serve::ServePolicy;
+use crate::notify::Delivery;
+use crate::plan::serve::NOTIFY_FILE;
 use crate::plan::serve::SETTINGS_FOLDER;
 use crate::run::Run;
 use crate::run::stack::manager;
@@ -52,12 +55,8 @@ pub(crate) async fn log(session: &HostSession) -> Result<Vec<JournalLine>, Fault
 /// Asks for a look that also tries again what has failed. Returns when that has ended.
 pub(crate) async fn look_now(session: &HostSession) -> Result<LastLooks, Fault> {
     let before = instance(session).await?;
-    let stopped =
-        || Fault::new(session.node(), "`skep serve` does not run there").help("`skep up` starts it");
-    let signal = format!(
-        "test -f {RUNTIME}/listens && kill -USR1 \"$(systemctl show -P MainPID skep-serve | grep -vx 0)\""
-    );
-    session.output_of(&signal, MOST_PRINTED).await.map_err(|_| stopped())?;
+    let stopped = || stopped(session);
+    session.output_of(&signal("USR1"), MOST_PRINTED).await.map_err(|_| stopped())?;
     let mut pause = Duration::from_millis(200);
     loop {
         tokio::time::sleep(pause).await;
@@ -70,6 +69,30 @@ pub(crate) async fn look_now(session: &HostSession) -> Result<LastLooks, Fault> 
             return Ok(now.last);
         }
     }
+}
+
+/// Lets the process itself send test messages, so that they take the way of real ones.
+pub(crate) async fn test_messages(session: &HostSession) -> Result<Vec<Delivery>, Fault> {
+    let script = format!(
+        "[ -f {SETTINGS_FOLDER}/{NOTIFY_FILE} ] || exit 0; set -e; rm -f {RUNTIME}/{TESTED}; {} || exit 1
+         for try in $(seq 400); do cat {RUNTIME}/{TESTED} 2>/dev/null && exit; sleep 0.3; done; exit 1",
+        signal("USR2")
+    );
+    let printed = session.output_of(&script, MOST_PRINTED).await.map_err(|_| stopped(session))?;
+    serde_json::from_slice(&printed).map_err(|_| {
+        Fault::new(session.node(), "`skep serve` does not have the targets yet").help("run `skep up`")
+    })
+}
+
+/// The script that sends a signal to the process, once that can take it.
+fn signal(name: &str) -> String {
+    format!(
+        "test -f {RUNTIME}/listens && kill -{name} \"$(systemctl show -P MainPID skep-serve | grep -vx 0)\""
+    )
+}
+
+fn stopped(session: &HostSession) -> Fault {
+    Fault::new(session.node(), "`skep serve` does not run there").help("`skep up` starts it")
 }
 
 /// Makes a new secret for webhooks on the first node, and gives it to the others. The one before it stays valid.

@@ -21,7 +21,10 @@ use super::listener::{self, Listener, Receiver, Reply};
 use super::look::Scope;
 use super::senders::{Hint, Subject};
 use super::standby::{self, Duty};
+use super::watcher::Watcher;
 use super::{Installation, RUNTIME, STATE, forward, installed, shortened};
+use crate::apply::ledger::Ledger;
+use crate::apply::stack::Manager;
 use crate::atomic;
 use crate::host::locked;
 use crate::inventory::model::NodeName;
@@ -59,6 +62,8 @@ struct Daemon {
     due: Mutex<Due>,
     arrived: Notify,
     health: tokio::sync::Mutex<Option<(Instant, Reply)>>,
+    /// A copy for the watcher.
+    last: Mutex<LastLooks>,
 }
 
 impl Receiver for Daemon {
@@ -92,15 +97,29 @@ impl Receiver for Daemon {
 /// Runs until it is killed. It begins with a look at everything, so it needs no hints from before.
 pub(crate) async fn run() -> Result<u8, Failure> {
     let installation = Installation::read()?;
-    let (port, interval) = (installation.settings.policy.port, installation.settings.policy.interval());
+    let port = installation.settings.policy.port;
     let cannot = |error: io::Error| Failure::failed(format!("cannot start: {error}"));
-    let mut asked = signal(SignalKind::user_defined1()).map_err(cannot)?;
+    let asked = signal(SignalKind::user_defined1()).map_err(cannot)?;
+    let test = signal(SignalKind::user_defined2()).map_err(cannot)?;
     let journal = Journal::open(STATE.as_ref()).map_err(cannot)?;
-    let (due, arrived, health) = Default::default();
-    let daemon = Arc::new(Daemon { installation, due, arrived, health });
+    let (due, arrived, health, last) = Default::default();
+    let daemon = Arc::new(Daemon { installation, due, arrived, health, last });
     let listener = Listener::new(daemon.clone(), Arc::clone(&journal), installed("secret"));
     tokio::spawn(listener.listen(listener::bind(port).await?));
+    let watcher = Watcher::start(&daemon.installation).await?;
     atomic::write(&Path::new(RUNTIME).join("listens"), "", 0o600).map_err(cannot)?;
+    let watch = async {
+        if let Some(watcher) = watcher {
+            watcher.run(test, || locked(&daemon.last).clone()).await;
+        }
+    };
+    tokio::join!(watch, update(&daemon, &journal, asked));
+    Ok(exit::OK)
+}
+
+/// Starts a look whenever one is due. Never returns.
+async fn update(daemon: &Daemon, journal: &Arc<Journal>, mut asked: tokio::signal::unix::Signal) {
+    let interval = daemon.installation.settings.policy.interval();
     let (mut regular, mut retry, mut failures, mut last) = (Instant::now(), None, 0, LastLooks::default());
     loop {
         tokio::select! {
@@ -117,8 +136,12 @@ pub(crate) async fn run() -> Result<u8, Failure> {
             continue;
         }
         let outcome = daemon.work(&due, &mut last).await;
-        remember(&journal, &due, &outcome, &mut last).await;
+        remember(journal, &due, &outcome, &mut last).await;
+        locked(&daemon.last).clone_from(&last);
         failures = if outcome.may_pass && outcome.has_looked { failures + 1 } else { 0 };
+        if outcome.has_looked && (failures > PAUSES.len() || (failures == 0 && due.scope.commit)) {
+            note_failure(outcome.may_pass.then_some(&outcome.text)).await;
+        }
         // Tries without a look do not count, so hints wait for as long as the swarm cannot deploy.
         let pause = PAUSES.get(failures.max(1) - 1).filter(|_| outcome.may_pass);
         retry = pause.map(|pause| Instant::now() + *pause);
@@ -215,6 +238,17 @@ async fn remember(journal: &Arc<Journal>, due: &Due, outcome: &Outcome, last: &m
         last.asked = Some(line);
     }
     let _ = atomic::write(&Path::new(RUNTIME).join(LAST_LOOKS), serde_json::json!(last).to_string(), 0o600);
+}
+
+/// Lets the status and the messages know why looks keep failing. The first cause stays until a look succeeds.
+async fn note_failure(printed: Option<&String>) {
+    let cause = printed.map(|printed| {
+        let error = printed.lines().find_map(|line| line.strip_prefix("error: "));
+        shortened(error.or(printed.lines().last()).unwrap_or_default(), 300)
+    });
+    let note =
+        |ledger: &mut Ledger| ledger.failure = cause.as_ref().and(ledger.failure.take().or(cause.clone()));
+    let _ = timeout(PAUSES[0], Ledger::change(Manager::local().api(), note)).await;
 }
 
 /// Up to a tenth less, so that many swarms do not ask a registry at the same moment.

@@ -19,6 +19,7 @@ pub(crate) mod senders;
 pub(crate) mod signature;
 mod sources;
 mod standby;
+mod watcher;
 
 use std::fs;
 use std::path::{Path, PathBuf};

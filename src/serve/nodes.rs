@@ -140,6 +140,7 @@ fn inventory(settings: &Settings, known: Vec<KnownNode>) -> Inventory {
         templates: Default::default(),
         hooks: Vec::new(),
         serve: None,
+        notify: Default::default(),
     }
 }
 

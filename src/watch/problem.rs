@@ -30,8 +30,10 @@ pub enum ProblemKind {
     OutOfMemory,
     /// `skep serve` could not deploy a commit or an image, or it does not run.
     DeployFailed,
-    /// An update of a service was paused or rolled back.
+    /// An update of a service was paused, or hangs.
     UpdateFailed,
+    /// The swarm has taken an update of a service back by itself, in the last hour.
+    RolledBack,
     /// A service has no running task.
     NoTask,
     /// One task of a service has failed three times in ten minutes.

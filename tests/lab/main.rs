@@ -40,6 +40,7 @@ mod swarm;
 mod systems;
 mod truthful;
 mod undo;
+mod watch;
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -66,6 +67,7 @@ fn main() -> ExitCode {
     let rooms = [
         random::trials(),
         systems::trials(),
+        watch::trials(),
         serve::trials(),
         members::trials(),
         bare::trials(),

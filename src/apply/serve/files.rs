@@ -16,8 +16,8 @@ use crate::inventory::serve::Serve;
 use crate::inventory::{SecretError, SecretSource, elsewhere};
 use crate::plan::serve::WantedFile::{self, Absent, Kept, NotHere, Sent};
 use crate::plan::serve::{
-    Content, HOST_KEYS, Installed, KnownNode, NODES_FILE, PAGE_PASSWORD, PAGE_PROXY_SECRET, Rights, Settings,
-    UNIT, WantedFiles, unit_text,
+    Content, HOST_KEYS, Installed, KnownNode, NODES_FILE, NOTIFY_FILE, PAGE_PASSWORD, PAGE_PROXY_SECRET,
+    Rights, Settings, UNIT, WantedFiles, unit_text,
 };
 use crate::resource::file::sha256;
 
@@ -98,6 +98,7 @@ impl<'a> FileSources<'a> {
             ("age-key", key(&serve.age_key, text)?),
             ("git-crypt-key", key(&serve.git_crypt_key, Ok)?),
             ("config.json", key(&serve.registry_logins, text)?),
+            (NOTIFY_FILE, targets(inventory)),
             (PAGE_PASSWORD, secret(&serve.page_password, |password| password_hash(password, swarm)).await?),
             (PAGE_PROXY_SECRET, secret(&serve.page_proxy_secret, str::to_owned).await?),
         ];
@@ -148,6 +149,14 @@ fn key<T: Into<Vec<u8>>>(
 fn text(bytes: Vec<u8>) -> Result<String, String> {
     let text = encoding::decode(bytes).map_err(|at| format!("it is not UTF-8 text (from byte {at} on)"))?;
     Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
+}
+
+fn targets(Inventory { notify, .. }: &Inventory) -> WantedFile {
+    if notify.is_set() {
+        notify.resolve().map_or_else(NotHere, |settings| sent(settings.to_json()))
+    } else {
+        Absent
+    }
 }
 
 /// A secret of the page, as `convert` makes it.

@@ -13,7 +13,7 @@ pub const SETTINGS_VERSION: u32 = 1;
 
 /// Whether `skep serve` watches the cluster. It then has a login to all nodes.
 pub fn watches(inventory: &Inventory) -> bool {
-    inventory.serve.as_ref().is_some_and(|serve| serve.policy.page.is_some())
+    inventory.serve.as_ref().is_some_and(|serve| serve.policy.page.is_some() || inventory.notify.is_set())
 }
 
 /// The content of `settings.json`.

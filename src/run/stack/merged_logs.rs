@@ -123,7 +123,7 @@ impl MergedLogs {
             .map(|label| line.labels.get(label).map_or("", String::as_str));
         if !self.origins.contains_key(task) {
             if find(&self.observed.tasks, task).is_null()
-                && let Ok(now) = self.manager.running().await
+                && let Ok(now) = self.manager.apart().running().await
             {
                 self.observed = Arc::new(now);
             }

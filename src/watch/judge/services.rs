@@ -28,9 +28,8 @@ pub(super) fn problems(troubles: &Troubles, now: Timestamp) -> Vec<Problem> {
     let failures = troubles.failures.as_ref().filter(|(number, _)| *number >= FAILURES);
     let found = [
         state.map(|finding| (kind(health, troubles.old), finding)),
-        rolled_back.map(|(_, why)| {
-            (ProblemKind::UpdateFailed, warning(format!("its update was rolled back: {why}")))
-        }),
+        rolled_back
+            .map(|(_, why)| (ProblemKind::RolledBack, warning(format!("its update was rolled back: {why}")))),
         failures.map(|(number, why)| {
             (ProblemKind::Crashes, warning(format!("a task has failed {number} times in ten minutes: {why}")))
         }),

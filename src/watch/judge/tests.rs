@@ -162,7 +162,7 @@ fn a_service_that_crashes_is_shown_once() {
 fn only_a_recent_rollback_after_a_failure_is_a_problem() {
     let after =
         |state, age| kinds(&service(1, "rollback_completed", &[(1, state, age), (1, "running", age - 9)]));
-    assert_eq!(after("other failed", 60), [UpdateFailed]);
+    assert_eq!(after("other failed", 60), [RolledBack]);
     assert_eq!([after("other failed", 4000), after("other shutdown", 60)], [[]; 2]);
 }
 

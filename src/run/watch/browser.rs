@@ -1,0 +1,67 @@
+//! `skep status --web`: shows the live page in a browser on this computer.
+
+use std::io::{self, Write};
+use std::net::Ipv4Addr;
+use std::process::Stdio;
+use std::time::Duration;
+
+use tempfile::NamedTempFile;
+use tokio::net::TcpListener;
+use tokio::time::Instant;
+
+use super::live_page::LivePage;
+use super::{ANSWER, Watched};
+use crate::report::Printer;
+use crate::run::failure::Failure;
+use crate::run::stack::outdated;
+use crate::watch::details::Watcher;
+use crate::web::{Access, Token};
+
+/// How often registries are asked for newer images.
+const IMAGES: Duration = Duration::from_secs(6 * 3600);
+
+/// Serves the page until the user stops the command. Port 0 is any free one.
+pub(crate) async fn show(watched: &mut Watched<'_>, port: u16) -> Result<(), Failure> {
+    let cannot = |error: io::Error| {
+        Failure::failed(format!("cannot listen on port {port}: {error}"))
+            .help("choose another one with `--port`")
+    };
+    let socket = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await.map_err(cannot)?;
+    let (address, token, printer) =
+        (socket.local_addr().map_err(cannot)?, Token::new(), watched.run.common.printer());
+    let url = token.url(address);
+    printer.result(&if printer.json() { serde_json::json!({ "url": url }).to_string() } else { url });
+    printer.note("the page is at this address until you press Ctrl-C");
+    let _redirect = open_browser(&printer, &token.redirect_page(address));
+    let (mut page, mut images_due) = (LivePage::open(socket, Access::Token(token)), Instant::now());
+    loop {
+        let judged = watched.judge(ANSWER).await;
+        page.show(watched.monitor.overview(&judged, Watcher::default(), |_| None), &judged);
+        let mut newest = None;
+        let ask_registries = async {
+            if let Some((manager, observed)) =
+                judged.running.as_ref().filter(|_| images_due <= Instant::now())
+            {
+                newest = Some(outdated::find(manager, observed).await.digests);
+                images_due = Instant::now() + IMAGES;
+            }
+        };
+        if !watched.read_after(async { tokio::join!(page.pause(), ask_registries).0 }).await? {
+            return Ok(());
+        }
+        watched.monitor.newest.extend(newest.into_iter().flatten());
+    }
+}
+
+/// Other users can read the arguments of a browser, so it gets a private file that leads to the page. Does nothing
+/// without a desktop, or in a script.
+fn open_browser(printer: &Printer, redirect: &str) -> Option<NamedTempFile> {
+    let has_desktop = ["DISPLAY", "WAYLAND_DISPLAY"].iter().any(|name| std::env::var_os(name).is_some());
+    (has_desktop && printer.live()).then_some(())?;
+    let mut file = tempfile::Builder::new().prefix("skep-").suffix(".html").tempfile().ok()?;
+    file.write_all(redirect.as_bytes()).ok()?;
+    let mut opener = tokio::process::Command::new("xdg-open");
+    // In a group of its own, the browser outlives Ctrl-C.
+    opener.arg(file.path()).process_group(0).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    opener.spawn().ok().map(|_| file)
+}

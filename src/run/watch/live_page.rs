@@ -1,0 +1,105 @@
+//! Feeds the live page with overviews and logs. `skep status --web` and `skep serve` both use it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::net::TcpListener;
+use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::time::{Instant, sleep_until, timeout_at};
+
+use super::monitor::Judgement;
+use crate::apply::stack::{LogRange, Manager, logs};
+use crate::report::Overview;
+use crate::run::stack::merged_logs::{MergedLogs, Next};
+use crate::stack::plan::Observed;
+use crate::stack::tasks::text;
+use crate::web::{self, Access, Feed, LogRequest};
+
+/// The time between two looks while somebody has the page open.
+const WATCHED: Duration = Duration::from_secs(10);
+/// The same while nobody has.
+pub(crate) const UNWATCHED: Duration = Duration::from_secs(60);
+/// The least time between two looks. The use of processors is measured over it.
+const SHORTEST: Duration = Duration::from_secs(2);
+/// How many logs may be open. Each needs a channel, and sshd allows ten on one connection.
+const LOGS: usize = 6;
+/// How many old lines of each task a log begins with.
+const TAIL: usize = 100;
+
+type Running = Option<(Manager, Arc<Observed>)>;
+
+pub(crate) struct LivePage {
+    overviews: watch::Sender<Option<Arc<Overview>>>,
+    viewers: watch::Receiver<usize>,
+    running: watch::Sender<Running>,
+    pause: Duration,
+}
+
+impl LivePage {
+    /// Serves the page until the process ends.
+    pub(crate) fn open(socket: TcpListener, access: Access) -> Self {
+        let (overviews, running) = (watch::Sender::new(None), watch::Sender::new(None));
+        let ((counted, viewers), (logs, requests)) = (watch::channel(0), mpsc::channel(LOGS));
+        tokio::spawn(web::serve(
+            socket,
+            access,
+            Feed { overviews: overviews.subscribe(), viewers: counted, logs },
+        ));
+        tokio::spawn(answer_requests(requests, running.subscribe()));
+        Self { overviews, viewers, running, pause: SHORTEST }
+    }
+
+    pub(crate) fn show(&self, overview: Overview, judged: &Judgement) {
+        let running =
+            judged.running.as_ref().map(|(manager, observed)| (manager.apart(), Arc::clone(observed)));
+        self.running.send_replace(running);
+        self.overviews.send_replace(Some(Arc::new(overview)));
+    }
+
+    /// Returns when the next look is due. The second one comes soon, because the first has no use of processors.
+    pub(crate) async fn pause(&mut self) {
+        let (begun, longest) = (Instant::now(), std::mem::replace(&mut self.pause, UNWATCHED));
+        let shortest = if *self.viewers.borrow() > 0 { WATCHED } else { SHORTEST };
+        sleep_until(begun + shortest.min(longest)).await;
+        let _ = timeout_at(begun + longest, self.viewers.wait_for(|viewers| *viewers > 0)).await;
+    }
+}
+
+async fn answer_requests(mut requests: mpsc::Receiver<LogRequest>, running: watch::Receiver<Running>) {
+    let open = Arc::new(Semaphore::new(LOGS));
+    while let Some(request) = requests.recv().await {
+        let (place, running) = (Arc::clone(&open).try_acquire_owned(), running.borrow().clone());
+        tokio::spawn(async move {
+            let ended = match &place {
+                Ok(_) => tokio::select! {
+                    ended = follow(&request, running) => ended,
+                    () = request.lines.closed() => Ok(()),
+                },
+                Err(_) => Err(format!("{LOGS} logs are open already; close one in another tab")),
+            };
+            if let Err(why) = ended {
+                let _ = request.lines.send(Err(why)).await;
+            }
+        });
+    }
+}
+
+async fn follow(LogRequest { service, lines }: &LogRequest, running: Running) -> Result<(), String> {
+    let (manager, observed) = running.ok_or("no manager answers, so there are no logs")?;
+    let id = &observed.service(service).ok_or("the swarm no longer has this service")?["ID"];
+    let range = LogRange { tail: Some(TAIL), since: None, follow: true };
+    let own = manager.apart();
+    let log = logs(own.api(), text(id), range).await.map_err(|error| error.to_string())?;
+    let mut merged = MergedLogs::new(vec![(service.clone(), log)], range, None, (manager, observed));
+    loop {
+        let next = merged.next().await;
+        if !matches!(next, Next::Note(_)) {
+            for line in merged.take() {
+                let _ = lines.send(Ok(line)).await;
+            }
+        }
+        if let Next::End(ended) = next {
+            return ended;
+        }
+    }
+}

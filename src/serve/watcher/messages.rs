@@ -1,0 +1,133 @@
+//! Lets one of the managers in `serve.on` send the messages, also while the swarm has no leader.
+
+use std::io::{self, Write};
+use std::path::Path;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use hyper::Request;
+use jiff::Timestamp;
+use tokio::time::timeout;
+
+use super::page::authority;
+use crate::apply::ledger::Ledger;
+use crate::atomic;
+use crate::inventory::model::{Inventory, NodeName};
+use crate::inventory::notify::NotifySettings;
+use crate::notify::{Delivery, Notifier};
+use crate::plan::serve::NOTIFY_FILE;
+use crate::registry::http;
+use crate::run::failure::Failure;
+use crate::run::watch::monitor::Judgement;
+use crate::serve::{Installation, RUNTIME, STATE, installed};
+use crate::watch::Problem;
+use crate::watch::details::WatcherNote;
+
+/// The file in [`RUNTIME`] with the deliveries of the last test.
+pub(in crate::serve) const TESTED: &str = "tested.json";
+/// How long the swarm may take to store what was told. The next look tries again.
+const STORING: Duration = Duration::from_secs(4);
+
+pub(super) struct Messages<'a> {
+    installation: &'a Installation,
+    notifier: Notifier,
+    /// The other node that sends them.
+    sender: Option<NodeName>,
+}
+
+/// What the page says if the inventory has no messages.
+pub(super) fn none() -> Vec<WatcherNote> {
+    let text = "none are sent; set `notify` and `heartbeat` in the inventory".to_owned();
+    vec![WatcherNote { name: "messages", at: None, text, is_well: true }]
+}
+
+impl<'a> Messages<'a> {
+    /// None if the inventory has none. `page` is the link in each.
+    pub(super) fn open(
+        installation: &'a Installation,
+        page: Option<String>,
+    ) -> Result<Option<Self>, Failure> {
+        let cannot =
+            |why: String| Failure::failed(format!("cannot send messages: {why}")).help("run `skep up`");
+        let settings = match std::fs::read(installed(NOTIFY_FILE)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            read => NotifySettings::from_json(&read.map_err(|error| cannot(error.to_string()))?)
+                .map_err(cannot)?,
+        };
+        let state = Path::new(STATE).join("messages.json");
+        let notifier = Notifier::open(settings, &installation.settings.cluster, page, &state);
+        Ok(Some(Self {
+            installation,
+            notifier: notifier.map_err(|error| cannot(error.to_string()))?,
+            sender: None,
+        }))
+    }
+
+    pub(super) fn since(&self, problem: &Problem) -> Option<Timestamp> {
+        self.notifier.since(problem).filter(|_| self.sender.is_none())
+    }
+
+    pub(super) fn notes(&self) -> Vec<WatcherNote> {
+        let Some(sender) = &self.sender else { return self.notifier.notes() };
+        vec![WatcherNote { name: "messages", at: None, text: format!("{sender} sends them"), is_well: true }]
+    }
+
+    pub(super) async fn step(&mut self, judged: &Judgement, inventory: &Inventory) {
+        let (own, on) = (&self.installation.node, &self.installation.settings.policy.on);
+        let stored = judged.ledger.as_ref().and_then(|ledger| ledger.told.as_deref()).unwrap_or_default();
+        self.notifier.take_over(stored);
+        let ask = async |node: &NodeName| match node == own {
+            true => Some(judged.look.is_complete),
+            false => self.has_leader(node, inventory).await,
+        };
+        let answers = join_all(on.iter().map(ask)).await;
+        self.sender = sender(&answers).map(|place| on[place].clone()).filter(|sender| sender != own);
+        if self.sender.is_some() {
+            return;
+        }
+        log(&self.notifier.step(&judged.look).await);
+        let told = self.notifier.told();
+        if let Some((manager, _)) = judged.running.as_ref().filter(|_| on.len() > 1 && told != stored) {
+            let _ =
+                timeout(STORING, Ledger::change(manager.api(), |ledger| ledger.told = Some(told.clone())))
+                    .await;
+        }
+    }
+
+    /// Whether the instance on another node sees a swarm with a leader. None if it does not answer.
+    async fn has_leader(&self, node: &NodeName, inventory: &Inventory) -> Option<bool> {
+        let place = authority(&inventory.node(node)?.address, self.installation.settings.policy.port);
+        let answer =
+            http::send(&format!("http://{place}/healthz").parse().ok()?, Request::builder(), Vec::new())
+                .await;
+        Some(answer.ok()?.status().is_success())
+    }
+
+    pub(super) async fn test(&mut self) {
+        let deliveries = self.notifier.test().await;
+        log(&deliveries);
+        let _ =
+            atomic::write(&Path::new(RUNTIME).join(TESTED), serde_json::json!(deliveries).to_string(), 0o600);
+    }
+}
+
+/// The first that sees a leader, or else the first that answers at all.
+fn sender(has_leader: &[Option<bool>]) -> Option<usize> {
+    has_leader.iter().position(|it| *it == Some(true)).or_else(|| has_leader.iter().position(Option::is_some))
+}
+
+fn log(deliveries: &[Delivery]) {
+    for delivery in deliveries {
+        let _ = writeln!(io::stdout(), "{delivery}");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn one_instance_sends_also_without_a_leader() {
+        let answers =
+            [[Some(true), Some(true)], [Some(false), Some(true)], [None, Some(false)], [Some(false); 2]];
+        assert_eq!(answers.map(|answers| super::sender(&answers)), [0, 1, 1, 0].map(Some));
+    }
+}
