@@ -29,10 +29,11 @@ const SCRIPT: &str = concat!(
     include_str!("live_page/logs.js"),
     include_str!("live_page/stream.js")
 );
+const PAGE: &str = include_str!("live_page/page.html");
 const FRAMES: [(&str, &str); 4] = [
     ("parts", include_str!("live_page/parts.html")),
     ("frame", include_str!("live_page/frame.html")),
-    ("page", include_str!("live_page/page.html")),
+    ("page", PAGE),
     ("login", include_str!("live_page/login.html")),
 ];
 
@@ -67,7 +68,7 @@ static TEMPLATES: LazyLock<Environment<'static>> = LazyLock::new(|| {
 });
 
 /// Differs if another build of skep has another page. An open page then loads itself again.
-static VERSION: LazyLock<String> = LazyLock::new(|| hash(&[STYLE, SCRIPT, FRAMES[2].1].concat()));
+static VERSION: LazyLock<String> = LazyLock::new(|| hash(&[STYLE, SCRIPT, PAGE].concat()));
 
 /// The content of one element of the page.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

@@ -1,6 +1,6 @@
 //! Decides who may see the page, from the head of a request and the client's address.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr};
 
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
@@ -149,7 +149,7 @@ fn name_and_port(host: &str) -> (String, Option<u16>) {
     let split = split.and_then(|(name, port)| Some((name, Some(port.parse().ok()?))));
     let (name, port) = split.unwrap_or((host, None));
     let bare = name.strip_prefix('[').and_then(|name| name.strip_suffix(']')).unwrap_or(name);
-    (bare.parse().map_or_else(|_| name.to_ascii_lowercase(), |ip: IpAddr| ip.to_string()), port)
+    (bare.parse().map_or_else(|_| name.to_ascii_lowercase(), |ip: Ipv6Addr| ip.to_string()), port)
 }
 
 impl TrustedProxy {

@@ -20,9 +20,10 @@ function element(name, className, text) {
 
 function row(line) {
   const at = Date.parse(line.at), task = `${line.task} on ${line.node}`;
+  const time = (isToday(at) ? inSeconds : withDay)(at);
   const row = element("div", line.is_error ? "stderr" : "", "");
-  row.append(element("time", "", inSeconds(at)), element("span", "task", task), element("span", "text", line.text));
-  row.firstChild.title = withDay(at);
+  row.append(element("time", "", time), element("span", "task", task), element("span", "text", line.text));
+  row.firstChild.title = line.at;
   row.children[1].title = line.is_error ? `${task}, standard error` : task;
   return Object.assign(row, { key: `${line.at} ${line.task} ${line.text}`, words: `${task} ${line.text}`.toLowerCase() });
 }
@@ -85,6 +86,7 @@ function chooseLog(service) {
 
 byId("service").addEventListener("change", (event) => chooseLog(event.target.value));
 byId("logs").addEventListener("toggle", showNewest);
+new ResizeObserver(() => isPaused() || showNewest()).observe(lines);
 lines.addEventListener("scroll", () => (isPaused() || !log.waiting.length ? showLogState() : showNewest()));
 search.addEventListener("input", () => {
   filter(lines.children);
