@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use serde_json::json;
 use skep::report::Overview;
 use skep::watch::details::LogLine;
@@ -10,11 +10,13 @@ use skep::web::{Access, LogRequest, Token};
 
 use crate::browser::Browser;
 use crate::overviews::{MARKUP, ago, marked_up, name, troubled, well};
-use crate::page_server::Server;
+use crate::page_server::{Proxy, Server};
 use crate::{HASH, house, support};
 
 /// The viewer's clock is years wrong, and moves only if a test raises `passed`. So a slow computer changes nothing.
-const CLOCK: &str = "window.passed = 0; Date.now = () => 1e12 + passed; performance.now = () => passed;";
+/// `timers` has the page's regular work by its interval.
+const CLOCK: &str = "window.passed = 0; Date.now = () => 1e12 + passed; performance.now = () => passed;
+    const every = setInterval; window.timers = {}; setInterval = (work, time) => every(timers[time] = work, time);";
 const FITS: &str = "document.documentElement.scrollWidth <= innerWidth";
 const UNFOLD: &str = "all('details').forEach((details) => details.open = true)";
 
@@ -40,10 +42,11 @@ fn the_page_works_in_a_browser() {
     let (mut server, request) = the_stream_breaks_and_returns(browser, server, &token, request);
     markup_stays_text(browser, &server, &request);
     a_long_log_is_bounded_and_can_end(browser, &request);
-    a_hidden_tab_has_no_stream(browser, &mut server);
+    a_hidden_tab_has_no_stream_but_a_true_title(browser, &mut server);
     a_phone_folds_the_long_parts(browser, &server, &url);
     is_readable_without_its_script(browser, &url);
     asks_for_the_password_until_it_is_right_and_after_it_has_changed(browser);
+    works_below_the_path_of_a_proxy_and_follows_it_to_its_login(browser);
     assert_eq!(browser.complaints(), [""; 0]);
 }
 
@@ -82,7 +85,7 @@ fn opens_from_a_file_before_the_first_look(browser: &mut Browser, server: &mut S
     server.wait_for_viewers(1);
     server.show(well());
     browser.wait_until("document.title === 'All well · home' && one('#nodes').checkVisibility()");
-    assert_eq!(browser.evaluate("text('#deployments .age')"), "42 min ago");
+    assert_eq!(browser.evaluate("all('#deployments .age')[1].textContent"), "25 h ago");
     assert_eq!(browser.call("Network.getCookies", json!({}))["cookies"], json!([]));
     browser.screenshot("well");
 }
@@ -126,14 +129,13 @@ fn turns_grey_without_news(browser: &mut Browser, server: &Server) {
         "Last seen 2 Jan 2026, 14:03. skep has not finished another look."
     );
     browser.screenshot("stale");
-    server.show_old(Overview { at: Timestamp::now() - SignedDuration::from_secs(31), ..well() });
-    browser.wait_until(&format!("{is_grey} && !text('#stale').includes('2 Jan 2026')"));
     // A look from the future stays fresh however slow this computer is.
     server.show_old(Overview { at: ago(-60), ..well() });
     browser.wait_until(&format!("!({is_grey}) && text('#stale') === ''"));
 }
 
 fn logs_work_by_keyboard(browser: &mut Browser, server: &mut Server) -> LogRequest {
+    browser.evaluate("one('#swarm summary').focus()");
     browser.tab_to("#services [data-logs=web_app]");
     browser.press("Enter");
     let request = server.log_request();
@@ -147,6 +149,12 @@ fn logs_work_by_keyboard(browser: &mut Browser, server: &mut Server) -> LogReque
     wait_for_log(browser, "100 lines · paused, 10 new");
     assert_eq!(browser.evaluate("one('#lines').scrollTop"), 0);
     browser.press("End");
+    wait_for_log(browser, "110 lines · following");
+    browser.press("Home");
+    wait_for_log(browser, "110 lines · paused, 0 new");
+    browser.evaluate("one('#search').focus()");
+    browser.tab_to("#follow");
+    browser.press("Enter");
     wait_for_log(browser, "110 lines · following");
     browser.evaluate("one('#service').focus()");
     browser.tab_to("#search");
@@ -165,6 +173,8 @@ fn looks_right_wide_narrow_light_and_dark(browser: &mut Browser, server: &Server
         server.show(troubled());
         browser.set_size(width, 900);
         browser.set_dark(scheme == "dark");
+        browser
+            .wait_until("const log = one('#lines'); log.scrollHeight - log.scrollTop - log.clientHeight < 2");
         browser.screenshot(&format!("troubled-{width}-{scheme}"));
         assert_eq!(browser.evaluate(FITS), true, "{width}");
         // axe-core is slow, and these two have both layouts and both sets of colours.
@@ -172,7 +182,6 @@ fn looks_right_wide_narrow_light_and_dark(browser: &mut Browser, server: &Server
             assert_accessible(browser);
         }
     }
-    browser.evaluate("one('#follow').click()");
 }
 
 fn the_stream_breaks_and_returns(
@@ -181,12 +190,12 @@ fn the_stream_breaks_and_returns(
     token: &Token,
     old: LogRequest,
 ) -> (Server, LogRequest) {
-    server.show_old(Overview { at: ago(-60), ..well() });
-    browser.wait_until("window.isSameLoad = true; document.title === 'All well · home'");
+    server.show(well());
+    browser.wait_until("window.isSameLoad = true; text('h1') === 'All well'");
     let socket = server.stop();
     assert!(old.lines.is_closed());
     browser.wait_until("text('#look').endsWith('connecting again…')");
-    browser.evaluate("passed += 3631000");
+    browser.evaluate("passed += 31000");
     browser.wait_until("text('#stale').endsWith('skep does not answer.')");
     let mut server = Server::on(socket, Access::Token(token.clone()));
     server.show_old(Overview { at: ago(-60), ..troubled() });
@@ -216,7 +225,6 @@ fn markup_stays_text(browser: &mut Browser, server: &Server, request: &LogReques
         browser.screenshot(&format!("markup-{width}"));
         assert_eq!(browser.evaluate(FITS), true, "{width}");
     }
-    browser.evaluate("one('#follow').click()");
 }
 
 fn a_long_log_is_bounded_and_can_end(browser: &mut Browser, request: &LogRequest) {
@@ -227,14 +235,19 @@ fn a_long_log_is_bounded_and_can_end(browser: &mut Browser, request: &LogRequest
     browser.evaluate("one('#service').value = ''; one('#service').dispatchEvent(new Event('change'))");
 }
 
-fn a_hidden_tab_has_no_stream(browser: &mut Browser, server: &mut Server) {
-    for (is_hidden, viewers) in [(true, 0), (false, 1)] {
+fn a_hidden_tab_has_no_stream_but_a_true_title(browser: &mut Browser, server: &mut Server) {
+    let set_hidden = |browser: &mut Browser, is_hidden: bool| {
         browser.evaluate(&format!(
             "Object.defineProperty(document, 'hidden', {{value: {is_hidden}, configurable: true}});
             document.dispatchEvent(new Event('visibilitychange'))"
         ));
-        server.wait_for_viewers(viewers);
-    }
+    };
+    set_hidden(browser, true);
+    server.wait_for_viewers(0);
+    server.show(well());
+    browser.wait_until("timers[60000]().then(() => document.title === 'All well · home')");
+    set_hidden(browser, false);
+    server.wait_for_viewers(1);
 }
 
 fn a_phone_folds_the_long_parts(browser: &mut Browser, server: &Server, url: &str) {
@@ -261,12 +274,13 @@ fn is_readable_without_its_script(browser: &mut Browser, url: &str) {
     browser.call("Emulation.setScriptExecutionDisabled", json!({"value": false}));
 }
 
+fn log_in(browser: &mut Browser, password: &str) {
+    browser.wait_until("document.activeElement.id === 'password'");
+    browser.type_text(password);
+    browser.press("Enter");
+}
+
 fn asks_for_the_password_until_it_is_right_and_after_it_has_changed(browser: &mut Browser) {
-    let log_in = |browser: &mut Browser, password| {
-        browser.wait_until("document.activeElement.id === 'password'");
-        browser.type_text(password);
-        browser.press("Enter");
-    };
     let server = Server::start(house(Some(HASH), 1));
     browser.open(&format!("http://{}/", server.address));
     log_in(browser, "wrong");
@@ -280,4 +294,17 @@ fn asks_for_the_password_until_it_is_right_and_after_it_has_changed(browser: &mu
     browser.wait_until("text('h1') === 'All well'");
     let _server = Server::on(server.stop(), house(Some(HASH), 2));
     browser.wait_until("text('h1') === 'Log in'");
+}
+
+fn works_below_the_path_of_a_proxy_and_follows_it_to_its_login(browser: &mut Browser) {
+    let server = Server::start(house(Some(HASH), 3));
+    let proxy = Proxy::start(server.address);
+    browser.open(&format!("http://{}/status", proxy.address));
+    log_in(browser, "password");
+    browser.wait_until("text('h1') === 'Looking at the cluster…' && location.pathname === '/status'");
+    server.show(well());
+    browser.wait_until("text('h1') === 'All well'");
+    proxy.end_login();
+    let _socket = server.stop();
+    browser.wait_until("location.pathname === '/sign-in'");
 }

@@ -1,8 +1,10 @@
 //! The server of the live page on loopback, with a test in the place of the loop that looks at the cluster.
 
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -105,4 +107,49 @@ impl Answer {
         let mut lines = (&mut self.0).lines().map(Result::unwrap);
         lines.find_map(|line| line.strip_prefix(start).map(str::to_owned)).expect(start)
     }
+}
+
+/// A proxy that serves the page at `/status`, and has a login of its own at `/sign-in`.
+pub(crate) struct Proxy {
+    pub(crate) address: SocketAddr,
+    has_login_ended: Arc<AtomicBool>,
+}
+
+impl Proxy {
+    pub(crate) fn start(server: SocketAddr) -> Self {
+        let socket = TcpListener::bind("127.0.0.1:0").unwrap();
+        let proxy = Self { address: socket.local_addr().unwrap(), has_login_ended: Arc::default() };
+        let has_ended = Arc::clone(&proxy.has_login_ended);
+        thread::spawn(move || {
+            for client in socket.incoming().flatten() {
+                let has_ended = Arc::clone(&has_ended);
+                thread::spawn(move || pass_on(client, server, &has_ended));
+            }
+        });
+        proxy
+    }
+
+    pub(crate) fn end_login(&self) {
+        self.has_login_ended.store(true, Ordering::SeqCst);
+    }
+}
+
+fn pass_on(mut client: TcpStream, server: SocketAddr, has_login_ended: &AtomicBool) -> io::Result<()> {
+    let (mut request, mut line) = (BufReader::new(client.try_clone()?), String::new());
+    request.read_line(&mut line)?;
+    let is_for_page = line.contains(" /status");
+    if is_for_page && !has_login_ended.load(Ordering::SeqCst) {
+        let mut server = TcpStream::connect(server)?;
+        write!(server, "{}X-Forwarded-Proto: http\r\n", line.replacen(" /status", " /", 1))?;
+        let mut copy = server.try_clone()?;
+        thread::spawn(move || io::copy(&mut request, &mut copy));
+        let _ = io::copy(&mut server, &mut client);
+        return client.shutdown(Shutdown::Write);
+    }
+    let status = if is_for_page { "302 Found\r\nLocation: /sign-in" } else { "200 OK" };
+    write!(
+        client,
+        "HTTP/1.1 {status}\r\nContent-Type: text/html\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
+    )?;
+    io::copy(&mut request, &mut io::sink()).map(drop)
 }
