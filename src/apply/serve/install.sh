@@ -42,7 +42,7 @@ for file in *; do
     sync "$to/.new"
     mv "$to/.new" "$to/$file"
 done
-for file in $unwanted; do rm -f "$settings/$file"; done
+for file in $unwanted; do rm -f "$settings/$file" "$programs/$file"; done
 cd /
 rm -r "$new"
 
