@@ -36,6 +36,7 @@ pub async fn installed(session: &HostSession) -> Result<Installed, Fault> {
                 installed.sums.extend(file.split_once(' ').map(|(name, sum)| (name.into(), sum.into())))
             }
             ("complete", _) => installed.is_complete = true,
+            ("interrupted", _) => installed.is_interrupted = true,
             ("runs", _) => installed.runs = true,
             ("public", key) => installed.public_key = key.to_owned(),
             ("refused", _) => installed.key_is_refused = true,

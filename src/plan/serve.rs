@@ -20,7 +20,7 @@ use crate::cluster::{Finding, Host};
 use crate::host::Fault;
 use crate::inventory::model::{Inventory, NodeName};
 use crate::inventory::serve::{GitAddress, ServePolicy};
-use crate::resource::Key;
+use crate::resource::{Key, Observed, directory};
 
 /// The packages that a node needs for it.
 pub(super) fn packages(inventory: &Inventory, node: &NodeName) -> Vec<&'static str> {
@@ -36,13 +36,16 @@ pub(super) fn packages(inventory: &Inventory, node: &NodeName) -> Vec<&'static s
 }
 
 /// What each run reads of a node for [`is_on`].
-pub(super) fn keys() -> [Key; 2] {
-    [Key::Unit(UNIT.to_owned()), Key::File(LOGIN_NOTE.into())]
+pub(super) fn keys() -> [Key; 3] {
+    [Key::Unit(UNIT.to_owned()), Key::File(LOGIN_NOTE.into()), Key::Directory(NEW_FOLDER.into())]
 }
 
 /// Whether a host has anything of it.
 pub fn is_on(host: &Host) -> bool {
-    host.unit(UNIT).is_some_and(|unit| unit.load != "not-found") || host.text(LOGIN_NOTE).is_some()
+    let new_files = host.observed.get(&Key::Directory(NEW_FOLDER.into()));
+    host.unit(UNIT).is_some_and(|unit| unit.load != "not-found")
+        || host.text(LOGIN_NOTE).is_some()
+        || matches!(new_files, Some(Ok(Observed::Directory(directory::Observed::Directory { .. }))))
 }
 
 /// What a node has of it.
@@ -52,6 +55,8 @@ pub struct Installed {
     pub sums: BTreeMap<String, String>,
     /// Whether an installation has come to its end.
     pub is_complete: bool,
+    /// Whether an interrupted run has left files in the [`NEW_FOLDER`]. They may be keys.
+    pub is_interrupted: bool,
     /// Whether it runs with these files, and starts at boot.
     pub runs: bool,
     /// Its public key.
@@ -128,7 +133,8 @@ pub fn plan(input: &ServeInput<'_>) -> Plan {
         Some(_) => steps.extend(logins.chain(installs)),
         None => steps.extend(installs.chain(logins)),
     }
-    let unwanted = chosen().filter(|(node, has)| !on.contains(node) && !has.sums.is_empty());
+    let unwanted =
+        chosen().filter(|(node, has)| !on.contains(node) && (!has.sums.is_empty() || has.is_interrupted));
     steps.extend(unwanted.map(|(node, _)| (node, ServeAction::Remove)));
     let steps =
         steps.into_iter().map(|(node, action)| Step { node: node.clone(), action: Action::Serve(action) });
@@ -165,7 +171,7 @@ fn install(has: &Installed, wanted: &WantedFiles, (keys_of, keys): Keys<'_>) -> 
         wanted.get(*name).map_or(name.starts_with(HOST_KEYS), |file| matches!(file, WantedFile::Absent))
     };
     let removed: Vec<_> = has.sums.keys().filter(is_unwanted).cloned().collect();
-    let is_due = !files.is_empty() || !removed.is_empty() || !has.runs;
+    let is_due = !files.is_empty() || !removed.is_empty() || !has.runs || has.is_interrupted;
     is_due.then(|| ServeAction::Install { files, removed, keys_of: keys_of.clone(), sent })
 }
 

@@ -10,12 +10,14 @@ pub(crate) use instructions::{SecretIs, instructions, page_address};
 
 use super::options::Caller;
 use super::workflow::{DO_THIS, Workflow};
+use crate::apply::Accounts;
 use crate::apply::serve::{FileSources, installed};
 use crate::cluster::membership;
+use crate::event::Command;
 use crate::host::Fault;
 use crate::inventory::model::{Inventory, NodeName};
 use crate::plan::serve::{self, Installed, KnownNode, Rights, ServeAction, ServeInput, watches};
-use crate::plan::{Action, Plan};
+use crate::plan::{Action, Plan, Step};
 
 /// What the hosts have, and the plan that follows from it.
 #[derive(Default)]
@@ -32,13 +34,28 @@ pub(crate) async fn plan(flow: &Workflow<'_>) -> Option<Plan> {
 /// Installs what is missing. Returns whether all is as the inventory wants it.
 pub(super) async fn set_up(flow: &mut Workflow<'_>) -> bool {
     let setup = Setup::for_up(flow).await;
-    let plan = &setup.plan;
+    let (plan, before) = (&setup.plan, flow.accounts.clone());
     let went_well = *plan == Plan::default()
         || (flow.agree(DO_THIS, plan) && flow.execute(plan).await && plan.problems.is_empty());
-    if went_well && !flow.run.stop.is_asked() {
-        setup.advise(flow).await;
-    }
+    // Also after a failure or Ctrl-C, because the next run no longer takes an installation for new.
+    setup.advise(flow, &installs_done(plan, &before, &flow.accounts)).await;
     went_well
+}
+
+/// The nodes on which the installation was done, each with the files that have changed. A node does its steps in order.
+fn installs_done<'p>(
+    plan: &'p Plan,
+    before: &Accounts,
+    after: &Accounts,
+) -> Vec<(&'p NodeName, Vec<String>)> {
+    let mut planned = before.clone();
+    let done = plan.steps().filter_map(|(_, Step { node, action })| {
+        let count = &mut planned.entry(node.clone()).or_default().changed;
+        *count += 1;
+        let Action::Serve(ServeAction::Install { files, removed, .. }) = action else { return None };
+        (after.get(node)?.changed >= *count).then(|| (node, [&files[..], removed].concat()))
+    });
+    done.collect()
 }
 
 /// The steps for hosts that leave the inventory: they lose the login, and `skep serve` stops looking for them.
@@ -70,7 +87,11 @@ impl Setup {
     async fn for_up(flow: &Workflow<'_>) -> Self {
         let chosen = flow.view().chosen().map(|node| node.name.clone()).collect();
         // `skep node` limits its run by itself. The user's own `--limit` is strict.
-        let others = if flow.run.edit.is_some() { Others::LearnNodes } else { Others::Stay };
+        let others = if matches!(flow.run.command, Command::Up | Command::Plan) {
+            Others::Stay
+        } else {
+            Others::LearnNodes
+        };
         Self::of(flow, flow.run.inventory, chosen, others).await
     }
 
@@ -108,19 +129,17 @@ impl Setup {
     }
 
     /// Prints what the user has to do next, and where a new page is.
-    async fn advise(&self, Workflow { run, observation, .. }: &Workflow<'_>) {
+    async fn advise(&self, flow: &Workflow<'_>, installs: &[(&NodeName, Vec<String>)]) {
+        let Workflow { run, observation, .. } = flow;
         let Some(policy) = run.inventory.serve.as_ref().map(|serve| &serve.policy) else { return };
-        let installs = self.plan.steps().filter_map(|(_, step)| match &step.action {
-            Action::Serve(ServeAction::Install { files, removed, .. }) => {
-                Some((&step.node, [&files[..], removed].concat()))
-            }
-            _ => None,
-        });
-        let installs: Vec<_> = installs.collect();
         let is_new = self.installed.values().all(|has| !has.is_complete);
-        let follows = policy.repository.is_some() || !policy.images.is_empty();
-        let first = installs.first().and_then(|(node, _)| observation.sessions.get(node));
-        if let Some(session) = first.filter(|_| is_new && follows) {
+        let knows_server = self.installed.values().any(|has| has.sums.contains_key("git_hosts"));
+        let follows_now = match serve::git_server(policy) {
+            Some(_) => is_new || !knows_server,
+            None => is_new && (policy.repository.is_some() || !policy.images.is_empty()),
+        };
+        let first = installs.first().and_then(|(node, _)| observation.sessions.get(*node));
+        if let Some(session) = first.filter(|_| follows_now) {
             let secret = if run.common.printer().live() { SecretIs::Shown } else { SecretIs::Hidden };
             if let Ok(text) = instructions(run.inventory, session, secret).await {
                 run.note(&text);

@@ -9,6 +9,7 @@ if [ -f "$settings/complete" ]; then
     systemctl is-enabled --quiet skep-serve && systemctl is-active --quiet skep-serve && echo runs
 fi
 [ ! -f @AGENT@ ] || echo "agent $(sum @AGENT@)"
+[ ! -d @NEW@ ] || echo interrupted
 [ ! -f @LOGIN_NOTE@ ] || echo note
 exec 2>/dev/null
 # The file begins with the last look. The last one that the user asked for follows.

@@ -62,6 +62,16 @@ fn the_first_node_makes_the_keys_and_a_second_run_does_nothing() {
 }
 
 #[test]
+fn what_an_interrupted_run_has_left_is_found() {
+    let interrupted = |has| [Installed { is_interrupted: true, ..has }];
+    assert_eq!(steps("{on: n1}", &interrupted(serving("a"))), ["n1 [] n1"]);
+    assert_eq!(
+        steps("", &interrupted(Installed::default())),
+        ["n1 remove `skep serve` with its keys and its log"]
+    );
+}
+
+#[test]
 fn the_keys_move_before_their_old_node_loses_them() {
     assert_eq!(
         steps("{on: n1}", &[Installed::default(), serving("a")]),
