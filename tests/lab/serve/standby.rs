@@ -1,4 +1,8 @@
-//! Two of three managers serve, from a repository behind HTTP with a login.
+//! Two of three managers serve, from a repository behind HTTP with a login. They watch all three for a page.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use skep::wire::{self, Answer, Reply, frame};
 
 use super::{House, PUSH, service};
 use crate::support::Bench;
@@ -9,9 +13,10 @@ const IMAGE: &str = "localhost:1/sh:1";
 pub(super) fn standby() {
     let house = House { bench: Bench::with_registry("standby", 3, None) };
     let repository = format!("{{url: 'http://{}:8000/home/stacks.git'}}", house.bench.address("n1"));
-    let serve =
-        format!("serve: {{on: [n2, n1], repository: {repository}, every: 1h, git_credentials: login}}");
+    let keys = "every: 1h, git_credentials: login, page: {password: {file: password}}";
+    let serve = format!("serve: {{on: [n2, n1], repository: {repository}, {keys}}}");
     house.bench.inventory(&NODES, &format!("stacks: {{web: {{files: [web.yml]}}}}\n{serve}\n"));
+    house.write("password", "pearl barley\n");
     house.write("login", "\u{feff}Username=pi\r\npassword=open barley\r\n");
     house.write("greeting", "hello");
     house.write(
@@ -22,7 +27,10 @@ pub(super) fn standby() {
         ),
     );
     house.image("n1", IMAGE, "1");
-    house.skep("up --yes").exits(0).never("barley");
+    let page = format!("The page is at http://{}:9328/", house.bench.address("n2"));
+    house.skep("up --yes").exits(0).prints("only to read this node's state").says(&page).never("barley");
+    house.skep("up --yes").exits(0).never("skep serve");
+    the_login_only_reads(&house);
     house.repository();
     house.push(&["cluster.yml", "web.yml", "greeting"]);
     let server = include_str!("git_http.py");
@@ -67,6 +75,46 @@ pub(super) fn standby() {
     house.bench.on("n3", "systemctl start docker");
     let script = "docker exec $(docker ps -q -f name=web_app | head -1) cat /greeting 2>/dev/null || true";
     house.bench.settles_within(std::time::Duration::from_secs(180), "n1", script, "without a quorum");
+    nothing_is_left(&house);
+}
+
+/// Asks n3 with the key that n1 has.
+fn the_login_only_reads(house: &House) {
+    let ssh = format!(
+        "setpriv --reuid skep-serve --regid skep-serve --clear-groups ssh -F /dev/null -o BatchMode=yes \
+         -i /etc/skep/serve/key -o UserKnownHostsFile=/etc/skep/serve/known_hosts.n3 root@{}",
+        house.bench.address("n3")
+    );
+    let ask = format!("printf 'touch /run/ran\\n\\n' | {ssh} 'touch /run/ran' | base64 -w0");
+    let printed = STANDARD.decode(house.bench.on("n1", &ask)).unwrap();
+    let mut frames = printed.strip_prefix(format!("{}\n", wire::hello()).as_bytes()).unwrap();
+    for _ in 0..2 {
+        let reply: Reply = frame::read(&mut frames).unwrap().unwrap();
+        let Answer::Survey { facts, .. } = reply.body else { panic!("{reply:?}") };
+        assert!(facts.system.hostname == "n3" && facts.usage.is_some() && facts.engine.may_be_in_a_swarm());
+    }
+    let text = String::from_utf8_lossy(&printed);
+    assert!(frames.is_empty() && !text.contains("SWMTKN") && !text.contains("PRIVATE KEY"));
+    house.bench.on("n3", "test ! -e /run/ran");
+    let forward = house.bench.on("n1", &format!("{ssh} -W 127.0.0.1:22 </dev/null 2>&1; true"));
+    assert!(forward.contains("administratively prohibited"), "{forward}");
+    house.bench.on("n1", r"grep -Eqx 'scrypt.13.8.4.[0-9a-f]+.[0-9a-f]{64}' /etc/skep/serve/page-password");
+}
+
+/// n3 misses the run that removes `skep serve` from the others.
+fn nothing_is_left(house: &House) {
+    house.bench.lab().start_node("n2").unwrap();
+    house.bench.on("n2", "systemctl start docker");
+    let is_back = |member: &String| member.ends_with("Ready Reachable") || member.ends_with("Ready Leader");
+    house.bench.settles("n1", |members| members.iter().all(is_back));
+    house.bench.inventory(&NODES, "");
+    house.skep("up --yes --limit n1,n2").exits(0).prints("remove `skep serve`");
+    house.skep("up --yes").exits(0).prints("take the login of `skep serve` away");
+    for (node, _) in NODES {
+        let left = "ls -d /etc/skep /var/lib/skep-serve* /usr/local/lib/skep 2>/dev/null
+            grep -s skep-serve /etc/passwd /root/.ssh/authorized_keys; true";
+        assert_eq!(house.bench.on(node, left), "", "{node}");
+    }
 }
 
 /// n2 is in a long deploy, and n1 cannot reach it. Then n2 dies with the lease.
