@@ -16,10 +16,11 @@ use crate::stack::tasks::text;
 pub(super) const PASSED_ON: &str = "x-skep-event";
 /// How many hints of one request count.
 const MOST: usize = 16;
-/// The headers that name an event. Forgejo also sends those of Gitea and GitHub.
-const EVENTS: [(&str, &str); 5] = [
+/// The headers that name an event. Forgejo also sends those of Gitea, Gogs and GitHub.
+const EVENTS: [(&str, &str); 6] = [
     ("x-forgejo-event", "Forgejo"),
     ("x-gitea-event", "Gitea"),
+    ("x-gogs-event", "Gogs"),
     ("x-gitlab-event", "GitLab"),
     ("x-event-key", "Bitbucket"),
     ("x-github-event", "GitHub"),
@@ -108,41 +109,65 @@ fn passed_on(body: Value) -> Vec<Hint> {
 }
 
 fn of_git_server(source: &str, event: &str, body: &Value) -> Result<Vec<Hint>, String> {
-    let repository =
-        body["project"]["path_with_namespace"].as_str().unwrap_or(text(&body["repository"]["full_name"]));
-    let push = |name: &str| Hint::new(Subject::Push, source, repository, name);
-    let deletes = || Err(format!("{source} reports that a branch or tag was deleted"));
-    match event {
-        "push" | "Push Hook" | "Tag Push Hook" => match text(&body["after"]).trim_matches('0') {
-            "" => deletes(),
-            _ => Ok(vec![push(text(&body["ref"]))]),
-        },
+    // GitLab's hooks for a whole server name their event only in the body.
+    let event = if event == "System Hook" { body["event_name"].as_str().unwrap_or(event) } else { event };
+    let names = match event {
+        "push" | "Push Hook" | "tag_push" | "Tag Push Hook" => {
+            Vec::from_iter(is_commit(&body["after"]).then(|| text(&body["ref"]).to_owned()))
+        }
         "repo:push" => {
-            let changes = body["push"]["changes"].as_array().into_iter().flatten();
-            let hints = changes.filter_map(|change| {
+            let name = |change: &Value| {
                 let kind = if change["new"]["type"].as_str()? == "branch" { "heads" } else { "tags" };
-                Some(push(&format!("refs/{kind}/{}", text(&change["new"]["name"]))))
-            });
-            Some(hints.collect::<Vec<_>>()).filter(|hints| !hints.is_empty()).map_or_else(deletes, Ok)
+                Some(format!("refs/{kind}/{}", text(&change["new"]["name"])))
+            };
+            items(&body["push"]["changes"]).filter_map(name).collect()
         }
-        "package" | "registry_package" => {
-            let package = &body[event];
-            let tag = package["package_version"]["container_metadata"]["tag"]["name"].as_str();
-            let tag = tag.unwrap_or(text(&package["version"]));
-            match tag.is_empty() || tag.starts_with("sha256:") || body["action"] == "deleted" {
-                true => Ok(Vec::new()),
-                false => Ok(vec![Hint::new(Subject::Image, source, text(&package["name"]), tag)]),
-            }
+        "repo:refs_changed" => {
+            let changes = items(&body["changes"]).filter(|change| is_commit(&change["toHash"]));
+            changes.map(|change| text(&change["ref"]["id"]).to_owned()).collect()
         }
-        _ => Err(format!("{source} reports the event `{}`", shown(event))),
+        "package" | "registry_package" if body["action"] == "deleted" => return Ok(Vec::new()),
+        "package" | "registry_package" => return Ok(Vec::from_iter(of_package(source, &body[event]))),
+        _ => return Err(format!("{source} reports the event `{}`", shown(event))),
+    };
+    if names.is_empty() {
+        return Err(format!("{source} reports that a branch or tag was deleted"));
     }
+    Ok(names.iter().map(|name| Hint::new(Subject::Push, source, &repository(body), name)).collect())
+}
+
+fn repository(body: &Value) -> String {
+    let repository = &body["repository"];
+    let whole = body["project"]["path_with_namespace"].as_str().or(repository["full_name"].as_str());
+    // Bitbucket Data Center sends only the parts.
+    let parts = || format!("{}/{}", text(&repository["project"]["key"]), text(&repository["slug"]));
+    whole.map_or_else(parts, str::to_owned)
+}
+
+/// A deleted branch has an ID of zeros.
+fn is_commit(id: &Value) -> bool {
+    !text(id).trim_matches('0').is_empty()
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+/// The tag has one place at GHCR, another at GitHub's older registry, and a third at Gitea.
+fn of_package(source: &str, package: &Value) -> Option<Hint> {
+    let version = &package["package_version"];
+    let places = [&version["container_metadata"]["tag"]["name"], &version["version"], &package["version"]];
+    let tag = places.into_iter().find(|tag| tag.is_string())?;
+    image(source, &package["name"], tag).filter(|hint| !hint.name.starts_with("sha256:"))
+}
+
+/// None for a manifest without a tag.
+fn image(source: &str, repository: &Value, tag: &Value) -> Option<Hint> {
+    (!text(tag).is_empty()).then(|| Hint::new(Subject::Image, source, text(repository), text(tag)))
 }
 
 /// Registries also report each pull and each layer. These are not hints, and too many for the log.
 fn of_registry(body: &Value) -> Result<Vec<Hint>, String> {
-    let image = |source, repository: &Value, tag: &Value| {
-        (!text(tag).is_empty()).then(|| Hint::new(Subject::Image, source, text(repository), text(tag)))
-    };
     if let Some(events) = body["events"].as_array() {
         let pushes = events.iter().filter(|event| event["action"] == "push").map(|event| &event["target"]);
         return Ok(pushes
@@ -157,13 +182,12 @@ fn of_registry(body: &Value) -> Result<Vec<Hint>, String> {
         )));
     }
     let data = match text(&body["type"]) {
-        "PUSH_ARTIFACT" => &body["event_data"],
+        "PUSH_ARTIFACT" | "pushImage" => &body["event_data"],
         "harbor.artifact.pushed" => &body["data"],
         "" => return Err("skep does not know its sender".to_owned()),
         _ => return Ok(Vec::new()),
     };
-    let resources = data["resources"].as_array().into_iter().flatten();
-    Ok(resources
+    Ok(items(&data["resources"])
         .filter_map(|one| image("Harbor", &data["repository"]["repo_full_name"], &one["tag"]))
         .collect())
 }
@@ -190,13 +214,23 @@ mod tests {
         let gitlab = json!({"ref": "refs/heads/main", "after": "1a", "project": {"path_with_namespace": "home/stacks"}});
         let changes = json!([{"new": null}, {"new": {"type": "branch", "name": "main"}}]);
         let bitbucket = json!({"push": {"changes": changes}, "repository": {"full_name": "home/stacks"}});
+        let mut system = gitlab.clone();
+        system["event_name"] = "push".into();
+        let change = |name, id| json!({"ref": {"id": name}, "toHash": id});
+        let data_center = json!({
+            "changes": [change("refs/heads/old", "000"), change("refs/heads/main", "1a")],
+            "repository": {"slug": "stacks", "project": {"key": "home"}},
+        });
         let forgejo = [("x-github-event", "push"), ("x-gitea-event", "push"), ("x-forgejo-event", "push")];
         for (source, pairs, body) in [
             ("GitHub", &forgejo[..1], &push),
             ("Gitea", &forgejo[..2], &push),
             ("Forgejo", &forgejo[..], &push),
             ("GitLab", &[("x-gitlab-event", "Push Hook")], &gitlab),
+            ("GitLab", &[("x-gitlab-event", "System Hook")], &system),
+            ("Gogs", &[("x-gogs-event", "push")], &push),
             ("Bitbucket", &[("x-event-key", "repo:push")], &bitbucket),
+            ("Bitbucket", &[("x-event-key", "repo:refs_changed")], &data_center),
         ] {
             assert_eq!(
                 said(pairs, body),
@@ -219,10 +253,15 @@ mod tests {
         let data = json!({"resources": [{"tag": "1"}], "repository": {"repo_full_name": "me/app"}});
         for harbor in [
             json!({"type": "PUSH_ARTIFACT", "event_data": data}),
+            json!({"type": "pushImage", "event_data": data}),
             json!({"type": "harbor.artifact.pushed", "data": data}),
         ] {
             assert_eq!(said(&[], &harbor), "Harbor reports the image me/app:1");
         }
+        let older = json!({"registry_package": {"name": "app", "package_version": {"version": "1"}}});
+        assert_eq!(said(&[("x-github-event", "registry_package")], &older), "GitHub reports the image app:1");
+        let gitea = json!({"package": {"name": "app", "version": "1"}});
+        assert_eq!(said(&[("x-gitea-event", "package")], &gitea), "Gitea reports the image app:1");
         let package = |tag| json!({"package": {"name": "app", "package_version": {"container_metadata": {"tag": {"name": tag}}}}});
         let said = |tag| said(&[("x-github-event", "package")], &package(tag));
         assert_eq!(["", "", "1"].map(said), ["", "", "GitHub reports the image app:1"]);

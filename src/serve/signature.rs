@@ -11,8 +11,13 @@ const TOLERANCE: u64 = 300;
 /// A shorter secret could be guessed.
 const SHORTEST: usize = 16;
 /// Headers with the HMAC-SHA256 of the body, in hexadecimal. Bitbucket uses the name of GitHub's old SHA-1 for it.
-const SIGNATURES: [&str; 4] =
-    ["x-hub-signature-256", "x-hub-signature", "x-gitea-signature", "x-forgejo-signature"];
+const SIGNATURES: [&str; 5] = [
+    "x-hub-signature-256",
+    "x-hub-signature",
+    "x-gitea-signature",
+    "x-forgejo-signature",
+    "x-gogs-signature",
+];
 
 /// The secrets that count, the newest first. There are two while the senders change to a new one.
 pub(crate) struct Secrets(Vec<SecretString>);
@@ -149,6 +154,7 @@ pub(super) mod tests {
             ("x-hub-signature-256", format!("sha256={GITHUB}"), "Hello, World!"),
             ("x-hub-signature", format!("sha256={BITBUCKET}"), "Hello World!"),
             ("x-gitea-signature", GITHUB.to_owned(), "Hello, World!"),
+            ("x-gogs-signature", GITHUB.to_owned(), "Hello, World!"),
             ("x-forgejo-signature", upper, "Hello, World!"),
         ] {
             assert_eq!(check(&[(name, &value)], body, 0), Ok(()), "{name}");
