@@ -1,5 +1,6 @@
 //! Reads the content of configs and secrets from the sources that the compose file names.
 
+use std::ffi::OsStr;
 use std::path::Path;
 use std::process::Stdio;
 
@@ -17,6 +18,9 @@ const LARGEST_SECRET: usize = 511_999;
 
 /// The first bytes of files that age encrypted, in binary and in text form.
 const AGE: [&[u8]; 2] = [b"age-encryption.org/v1", b"-----BEGIN AGE ENCRYPTED FILE-----"];
+
+/// The ends of names by which SOPS knows a format.
+const SOPS_ENDINGS: [&str; 5] = [".yaml", ".yml", ".json", ".env", ".ini"];
 
 /// Reads the content of a config or secret. Runs age or SOPS, with the user's own keys, for files that they encrypted.
 ///
@@ -73,23 +77,31 @@ async fn decrypted(
         let arguments = ["--decrypt".as_ref(), "--identity".as_ref(), Path::new(&keys), path];
         return output("age", &arguments.map(Path::as_os_str), "age").await;
     }
-    if is_sops(&bytes) {
-        return output("sops", &["--decrypt".as_ref(), path.as_os_str()], "sops").await;
-    }
-    Ok(bytes)
+    let Some(format) = sops_format(&bytes) else { return Ok(bytes) };
+    // SOPS knows a format only by the end of the name, and would take `db.env.enc` for a binary file.
+    let is_named = SOPS_ENDINGS.iter().any(|ending| path.to_string_lossy().ends_with(ending));
+    let types = ["--input-type", format, "--output-type", format].into_iter().filter(|_| !is_named);
+    let arguments = types.chain(["--decrypt"]).map(OsStr::new).chain([path.as_os_str()]);
+    output("sops", &arguments.collect::<Vec<_>>(), "sops").await
 }
 
-/// Whether SOPS encrypted the file. It adds a section `sops` with a checksum (`mac`) of all values.
-fn is_sops(bytes: &[u8]) -> bool {
-    let Ok(text) = std::str::from_utf8(bytes) else { return false };
-    let has = |part: &str| text.contains(part);
-    (has("\nsops:") && has("mac: ENC["))
-        || (has("\"sops\":") && has("\"mac\": \"ENC["))
-        || has("\nsops_mac=ENC[")
+/// The format of a file that SOPS encrypted, as SOPS names it. SOPS adds a section with a checksum (`mac`) of all values.
+fn sops_format(bytes: &[u8]) -> Option<&'static str> {
+    if let Ok(serde_json::Value::Object(keys)) = serde_json::from_slice(bytes) {
+        keys.get("sops")?["mac"].as_str().filter(|mac| mac.starts_with("ENC["))?;
+        return Some(if keys.len() == 2 && keys.contains_key("data") { "binary" } else { "json" });
+    }
+    let text = std::str::from_utf8(bytes).ok()?;
+    let has = |start: &str| text.lines().any(|line| line.replace(' ', "").starts_with(start));
+    match () {
+        () if text.contains("\nsops:") && has("mac:ENC[") => Some("yaml"),
+        () if text.contains("\n[sops]") && has("mac=ENC[") => Some("ini"),
+        () => text.contains("\nsops_mac=ENC[").then_some("dotenv"),
+    }
 }
 
 /// Runs a program and returns its output. The program may ask for a passphrase on the terminal.
-async fn output(program: &str, arguments: &[&std::ffi::OsStr], name: &str) -> Result<Vec<u8>, String> {
+async fn output(program: &str, arguments: &[&OsStr], name: &str) -> Result<Vec<u8>, String> {
     let child = tokio::process::Command::new(program)
         .args(arguments)
         .stdin(Stdio::inherit())
@@ -162,13 +174,16 @@ mod tests {
 
     #[test]
     fn files_of_sops_are_known() {
-        for text in [
-            "a: ENC[x]\nsops:\n    mac: ENC[AES]\n",
-            "{\"sops\": {\"mac\": \"ENC[x]\"}}",
-            "A=ENC[x]\nsops_mac=ENC[x]",
+        for (text, format) in [
+            ("a: ENC[x]\nsops:\n    mac: ENC[AES]\n", Some("yaml")),
+            (r#"{"a": "ENC[x]", "sops": {"mac": "ENC[x]"}}"#, Some("json")),
+            (r#"{"data":"ENC[x]","sops":{"mac":"ENC[x]"}}"#, Some("binary")),
+            ("A=ENC[x]\nsops_mac=ENC[x]", Some("dotenv")),
+            ("[a]\nb = ENC[x]\n\n[sops]\nmac      = ENC[x]\n", Some("ini")),
+            ("a: 1\nsops: x", None),
+            (r#"{"sops": 1}"#, None),
         ] {
-            assert!(is_sops(text.as_bytes()), "{text}");
+            assert_eq!(sops_format(text.as_bytes()), format, "{text}");
         }
-        assert!(!is_sops(b"a: 1\nsops: x"));
     }
 }
