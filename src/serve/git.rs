@@ -26,7 +26,8 @@ const OPTIONS: [&str; 8] = [
     "core.hooksPath=/dev/null",
     "gc.autoDetach=false",
     "gc.pruneExpire=now",
-    "credential.helper=!f() { [ \"$1\" != get ] || cat /etc/skep/serve/git-credentials 2>/dev/null; }; f",
+    // git would print the file's comment, which has a sum of the password.
+    "credential.helper=!f() { [ \"$1\" != get ] || grep -v '^#' /etc/skep/serve/git-credentials 2>/dev/null; }; f",
 ];
 const SSH: &str = "ssh -F /dev/null -i /etc/skep/serve/key -o IdentitiesOnly=yes -o BatchMode=yes \
     -o StrictHostKeyChecking=yes -o UserKnownHostsFile=/etc/skep/serve/git_hosts -o UpdateHostKeys=no \
@@ -140,7 +141,8 @@ async fn run(command: &mut Command) -> Result<String, Failure> {
 /// The cause in what git has printed, and what helps.
 fn explained(errors: &str) -> (String, &'static str) {
     let has = |words: &str| errors.contains(words);
-    let first = errors.lines().map(str::trim).find(|line| !line.is_empty()).unwrap_or("git has failed");
+    let is_cause = |line: &&str| !line.is_empty() && !line.to_lowercase().starts_with("warning:");
+    let first = errors.lines().map(str::trim).find(is_cause).unwrap_or("git has failed");
     let first = super::shortened(first.trim_start_matches("fatal: "), 300);
     match () {
         () if has("Host key verification failed") => (
@@ -153,6 +155,28 @@ fn explained(errors: &str) -> (String, &'static str) {
         () if has("could not read Username") || has("Authentication failed") => {
             ("its server refuses the login".to_owned(), "check `serve.git_credentials`, and run `skep up`")
         }
+        () if has("certificate verification failed") || has("SSL certificate") => (
+            first,
+            "if the server has your own CA, put that on the manager as /usr/local/share/ca-certificates/NAME.crt, \
+             and run `update-ca-certificates` there",
+        ),
         () => (first, "check that the manager reaches `serve.repository.url`"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unknown_certificate_leads_to_the_store_of_the_manager() {
+        for cause in
+            ["server certificate verification failed. CAfile: none", "SSL certificate problem: unknown"]
+        {
+            let (why, help) = explained(&format!(
+                "warning: redirecting\nfatal: unable to access 'https://git.lan/a.git/': {cause}\n"
+            ));
+            assert!(why.ends_with(cause) && help.contains("update-ca-certificates"), "{why}: {help}");
+        }
     }
 }
