@@ -33,6 +33,7 @@ pub(super) async fn follow(look: &Look) -> Result<u8, Failure> {
     }
     let mut observed = look.manager.running().await?;
     observed.services.retain(|service| rule(policy, service) != ImageRule::Ignore);
+    observed.services.sort_by(|one, other| name(one).cmp(name(other)));
     let found = outdated::find(&look.manager, &observed).await;
     let printer = look.common.printer();
     found
@@ -129,35 +130,42 @@ impl Case {
     }
 }
 
+/// A service that cannot be updated does not hold up the others.
 async fn update_all(look: &Look, due: Vec<(&Value, ImageRecord)>, nodes: &[Value]) -> Result<u8, Failure> {
     let (logins, mut code, mut resolved) = (Logins::of_environment(), exit::OK, BTreeMap::new());
     for (service, mut record) in due {
         let pinned = Image::read(&record.image).pinned(&record.digest);
-        look.say(&format!("{}: updating to {} ({:.19})", name(service), record.image, record.digest));
         // The engine downloads the manifest, with the login that the nodes will get.
         if !resolved.contains_key(&pinned) {
-            let answer = stack::image(look.manager.api(), &pinned, &logins).await;
-            resolved.insert(
-                pinned.clone(),
-                answer.map_err(|why| Failure::failed(format!("cannot look up {}: {why}", record.image)))?,
-            );
+            resolved.insert(pinned.clone(), stack::image(look.manager.api(), &pinned, &logins).await);
         }
-        let now =
-            look.manager.api().get("read a service", &format!("/services/{}", text(&service["ID"]))).await?;
-        if now["Spec"] != service["Spec"] {
-            return Err(Failure::failed(format!("somebody has just changed {}", name(service))));
-        }
-        let updated = match with_image(service, &pinned, &resolved[&pinned].platforms, nodes) {
+        let ready = match &resolved[&pinned] {
+            Ok(found) => unchanged(look, service).await.map(|()| found),
+            Err(why) => Err(format!("cannot look up {}: {why}", record.image)),
+        };
+        let Ok(found) = ready.inspect_err(|why| look.say(&format!("{}: {why}", name(service)))) else {
+            code = exit::UNREACHABLE;
+            continue;
+        };
+        look.say(&format!("{}: updating to {} ({:.19})", name(service), record.image, record.digest));
+        let updated = match with_image(service, &pinned, &found.platforms, nodes) {
             Ok(spec) => update(look, service, &spec, &logins).await,
             Err(why) => Err(why),
         };
         if let Err(why) = updated {
             look.say(&format!("{}: {why}; skep does not try this image again", name(service)));
-            (record.state, code) = (ImageState::Failed(why), exit::FAILED);
+            (record.state, code) = (ImageState::Failed(why), code.max(exit::FAILED));
         }
         look.note(|ledger| drop(ledger.images.insert(name(service).to_owned(), record.clone()))).await?;
     }
     Ok(code)
+}
+
+/// Fails if the service has changed since the look began.
+async fn unchanged(look: &Look, service: &Value) -> Result<(), String> {
+    let now = look.manager.api().get("read a service", &format!("/services/{}", text(&service["ID"]))).await;
+    let is_same = now.map_err(|error| error.to_string())?["Spec"] == service["Spec"];
+    if is_same { Ok(()) } else { Err("somebody has just changed it".to_owned()) }
 }
 
 /// The specification with another image. Fails if that lacks the architecture of a node that may run the service.
