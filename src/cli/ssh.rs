@@ -1,5 +1,7 @@
 //! `skep ssh`: opens a shell or runs a command on a node.
 
+use std::os::unix::process::CommandExt;
+
 use clap::Args;
 use clap_complete::engine::ArgValueCandidates;
 
@@ -30,6 +32,10 @@ pub(super) async fn run(common: &Common, arguments: &Ssh) -> Result<u8, Failure>
         Failure::new(exit::USAGE, format!("the inventory has no node {}", arguments.node))
             .help(format!("it has {}", list(&names)))
     })?;
+    if node.login.is_this_computer {
+        let error = fleet::Local::of_process().shell(&arguments.command.join(" ")).exec();
+        return Err(Failure::failed(format!("cannot start your shell: {error}")));
+    }
     let run = Run::quietly(common, &inventory, Default::default(), Command::Ssh)?;
     tokio::select! {
             code = attach(&run, node, arguments.command.join(" ")) => code,

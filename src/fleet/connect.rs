@@ -1,5 +1,7 @@
 //! Connects to all hosts of an inventory, a limited number at a time.
 
+mod here;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -10,6 +12,7 @@ use secrecy::SecretString;
 
 use super::agents::Agents;
 use super::elevation::Elevation;
+use super::failure::Bootstrap;
 use super::first_login::password::ARMBIAN;
 use super::first_login::{
     FirstLoginRun, KnownPasswords, is_interrupted, is_left_halfway, outlast, replace, settle,
@@ -112,13 +115,16 @@ pub async fn connect_each<'n, T, W: Future<Output = T>>(
         let (agents, keyring, sink) = (Arc::clone(&agents), Arc::clone(&keyring), &sink);
         async move {
             let session = async {
+                let connector = Connector { node, options, secrets, ssh, sink };
+                if node.login.is_this_computer {
+                    return Ok(connector.open_here(keyring, agents).await?);
+                }
                 let target = target(node, options, config, secrets).await?;
                 let passwords = Passwords {
                     sudo: secrets.of(node, &node.login.sudo_password)?,
                     login: target.password.clone(),
                     ..Passwords::of(&node.name.0, &target.user, keyring)
                 };
-                let connector = Connector { node, options, secrets, ssh, sink };
                 connector.open(target, passwords, agents).await
             };
             (place, work(node, session.await).await)
@@ -137,7 +143,7 @@ pub async fn connect_each<'n, T, W: Future<Output = T>>(
 pub async fn log_in(node: &Node, options: &Options, sink: &Sink) -> Result<ssh::Session, Fault> {
     let secrets = Secrets::resolve(std::slice::from_ref(node), &options.first_logins).await;
     let target = target(node, options, &SshConfig::of_user(), &secrets).await?;
-    ssh::connect(&target, &ssh_options(options, sink)).await.map_err(|error| error.fault())
+    ssh::connect(&target, &ssh_options(options, sink)).await.map_err(|error| no_session(node, &error).into())
 }
 
 fn ssh_options(options: &Options, sink: &Sink) -> ssh::Options {
@@ -227,7 +233,9 @@ impl Connector<'_> {
                 self.first_login(first, target, new).await?
             }
             (_, Some(_)) => self.connect_unless_fresh(target).await?,
-            (_, None) => (ssh::connect(&target, ssh).await.map_err(|error| no_session(&error))?, target),
+            (_, None) => {
+                (ssh::connect(&target, ssh).await.map_err(|error| no_session(node, &error))?, target)
+            }
         };
         let session = match first_login {
             // A key opened the host, or the host was rebooted.
@@ -236,15 +244,7 @@ impl Connector<'_> {
         };
         // sudo usually wants the password that was typed for the login.
         passwords.login = passwords.login.or_else(|| ssh.identities.typed_password(&target));
-        let mut on_push = |done, total| sink(Event::Pushing { node: node.name.clone(), done, total });
-        let privilege = Privilege {
-            elevation: Elevation::of(node.login.sudo, &target.user),
-            passwords,
-            places: PLACES.map(str::to_owned).to_vec(),
-        };
-        let opened =
-            HostSession::open(node.name.clone(), Box::new(session), agents, privilege, &mut on_push).await;
-        let opened = match opened {
+        let opened = match self.start_agent(Box::new(session), &target.user, passwords, agents).await {
             Ok(opened) => opened,
             Err(error) => {
                 let fresh = is_left_halfway(&error, node, &target, ssh).await;
@@ -260,10 +260,28 @@ impl Connector<'_> {
                 done => done?,
             }
         }
-        let ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
-        sink(Event::Connected { node: node.name.clone(), ms });
+        self.report_connected(begun);
         let _ = opened.shared.target.set(target.clone());
         Ok(opened.reopened_by(log_in_again(target, ssh)))
+    }
+
+    async fn start_agent(
+        &self,
+        remote: Box<dyn Remote>,
+        user: &str,
+        passwords: Passwords,
+        agents: Arc<Agents>,
+    ) -> Result<HostSession, Bootstrap> {
+        let Self { node, sink, .. } = self;
+        let mut on_push = |done, total| sink(Event::Pushing { node: node.name.clone(), done, total });
+        let (elevation, places) = (Elevation::of(node.login.sudo, user), PLACES.map(str::to_owned).to_vec());
+        let privilege = Privilege { elevation, passwords, places };
+        HostSession::open(node.name.clone(), remote, agents, privilege, &mut on_push).await
+    }
+
+    fn report_connected(&self, begun: Instant) {
+        let ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
+        (self.sink)(Event::Connected { node: self.node.name.clone(), ms });
     }
 
     /// Logs in to a host that may be freshly flashed. Its key is only recorded once the host has the one that it keeps.
@@ -281,7 +299,7 @@ impl Connector<'_> {
                     self.ssh.on_retry.iter().for_each(|tell| tell(&error));
                     tokio::time::sleep(Duration::from_secs(1)).await;
                 }
-                Err(error) => return Err(no_session(&error)),
+                Err(error) => return Err(no_session(self.node, &error)),
             }
         };
         let session = match session.unpinned() {
@@ -344,9 +362,9 @@ pub(super) fn given(node: &Node) -> Given {
     Given { node: node.name.0.clone(), address, login, ..Given::default() }
 }
 
-fn no_session(error: &ConnectError) -> NoSession {
+fn no_session(node: &Node, error: &ConnectError) -> NoSession {
     let none = if error.is_transient() { NoSession::Away } else { NoSession::Failed };
-    none(error.fault())
+    none(here::explained(node, error.fault()))
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ mod failure;
 pub(crate) mod first_login;
 pub(crate) mod frames;
 mod link;
+mod local;
 mod password;
 mod place;
 mod reconnect;
@@ -23,6 +24,7 @@ mod secrets;
 mod session;
 #[cfg(test)]
 mod tests;
+pub mod this_computer;
 mod transfer;
 
 pub use agents::{Agents, Build};
@@ -30,6 +32,7 @@ pub use connect::{NoSession, Options, connect_each, log_in};
 pub use denied::{DenialReason, Denied};
 pub use elevation::Elevation;
 pub use failure::{Bootstrap, SessionError};
+pub use local::Local;
 pub use password::{Keyring, Passwords};
 pub use place::{PLACES, UnfitFolder};
 pub use reconnect::{Keep, LogIn, Mark, Refusal};

@@ -68,13 +68,12 @@ impl HostSession {
     }
 
     /// Records the keys `new` for the host on this computer and removes the keys `old`. Each is in the format of a
-    /// `.pub` file.
+    /// `.pub` file. A local connection has no record.
     ///
     /// # Errors
     /// Fails if the keys cannot be recorded.
     pub async fn replace_host_keys(&self, new: Vec<String>, old: Vec<String>) -> Result<(), Fault> {
-        let nowhere = || Fault::new(self.node(), "no file records its host keys");
-        let target = self.shared.target.get().ok_or_else(nowhere)?;
+        let Some(target) = self.shared.target.get() else { return Ok(()) };
         ssh::replace_host_keys(target, new, old).await.map_err(|error| error.fault())
     }
 

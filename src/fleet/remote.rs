@@ -1,4 +1,4 @@
-//! Runs commands on a host: through an SSH session, and in tests through this computer's own shell.
+//! Runs commands on a host: through an SSH session, or [on this computer](super::local).
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;

@@ -3,7 +3,7 @@
 //! The doc comments of these types are the descriptions in the JSON Schema, which editors show to the user.
 
 use std::borrow::Cow;
-use std::ops::Deref;
+use std::ops::{Deref, Range};
 use std::path::PathBuf;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator};
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::boot;
 use super::forms::{self, Paths};
-use super::model::{EngineSource, HookPhase, Role, Sudo, When};
+use super::model::{Connection, EngineSource, HookPhase, Role, Sudo, When};
 use super::secret::Secret;
 use super::spot::{Entries, Spot};
 
@@ -167,14 +167,15 @@ impl Deref for Defaults {
 }
 
 /// The keys that only one machine can have.
-const KEYS_OF_ONE_MACHINE: [&str; 4] = ["address", "mac", "advertise", "host_key"];
+const KEYS_OF_ONE_MACHINE: [&str; 5] = ["address", "mac", "advertise", "host_key", "connection"];
 
 impl Defaults {
-    /// The keys that only one machine can have, if they are written here.
-    pub(super) fn keys_of_one_machine(&self) -> impl Iterator<Item = (&'static str, &Spot<String>)> {
-        let NodeKeys { address, mac, advertise, host_key, .. } = &self.0;
-        let values = [address, mac, advertise, host_key];
-        KEYS_OF_ONE_MACHINE.into_iter().zip(values).filter_map(|(key, value)| Some((key, value.as_ref()?)))
+    /// The keys that only one machine can have and their places, if they are written here.
+    pub(super) fn keys_of_one_machine(&self) -> impl Iterator<Item = (&'static str, &Range<usize>)> {
+        let NodeKeys { address, mac, advertise, host_key, connection, .. } = &self.0;
+        let texts = [address, mac, advertise, host_key].map(|text| text.as_ref().map(|text| &text.span));
+        let spans = texts.into_iter().chain([connection.as_ref().map(|connection| &connection.span)]);
+        KEYS_OF_ONE_MACHINE.into_iter().zip(spans).filter_map(|(key, span)| Some((key, span?)))
     }
 }
 
@@ -209,6 +210,8 @@ pub struct NodeKeys {
     pub role: Option<Role>,
     /// The IP address at which the other nodes reach this node. Default: found on the node.
     pub advertise: Option<Spot<String>>,
+    /// With `local`, skep needs no SSH if it runs on this node. For one node at most. Default: `ssh`.
+    pub connection: Option<Spot<Connection>>,
     /// User to log in as. Default: from your ssh configuration, else your own user name.
     pub user: Option<Spot<String>>,
     /// TCP port of the SSH server. Default: from your ssh configuration, else 22.

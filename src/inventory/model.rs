@@ -17,7 +17,7 @@ use ipnet::{IpNet, Ipv4Net};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-pub use self::login::{FirstLogin, Jump, Login, Sudo};
+pub use self::login::{Connection, FirstLogin, Jump, Login, Sudo};
 pub use super::attached::{OwnTemplate, Templates};
 pub use super::boot::{Boot, RebootPolicy};
 use super::elsewhere::OtherServer;

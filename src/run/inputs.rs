@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::cluster::Choices;
-use crate::fleet::aliases;
+use crate::fleet::{aliases, this_computer};
 use crate::inventory::model::{Inventory, NodeName};
 use crate::inventory::{self, Diagnostics, Loaded, import};
 use crate::plan::{placed, templates};
@@ -57,6 +57,7 @@ fn complete(common: &Common, mut inventory: Inventory) -> Result<Inventory, Fail
     }
     inventory::attach(&mut inventory).map_err(|wrong| failure(common, &wrong))?;
     check_templates(&inventory, &common.printer())?;
+    this_computer::recognise(&mut inventory);
     known_nodes(&inventory, &common.limit, |name| {
         format!("--limit names {name}, which is not in the inventory")
     })?;

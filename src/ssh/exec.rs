@@ -193,7 +193,7 @@ impl Exit {
 
 /// The last bytes of a stream, shared between the code that adds to them and the code that reads them.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Tail(watch::Sender<Kept>);
+pub(crate) struct Tail(watch::Sender<Kept>);
 
 #[derive(Debug, Default)]
 struct Kept {
@@ -203,7 +203,7 @@ struct Kept {
 }
 
 impl Tail {
-    pub(super) fn push(&self, data: &[u8]) {
+    pub(crate) fn push(&self, data: &[u8]) {
         self.0.send_modify(|kept| {
             kept.written += data.len() as u64;
             kept.last.extend(data);
@@ -211,11 +211,11 @@ impl Tail {
         });
     }
 
-    pub(super) fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         String::from_utf8_lossy(&self.0.borrow().last).into_owned()
     }
 
-    async fn beyond(&self, beyond: u64) -> (u64, String) {
+    pub(crate) async fn beyond(&self, beyond: u64) -> (u64, String) {
         let mut changes = self.0.subscribe();
         let kept = changes.wait_for(|kept| kept.written > beyond).await.expect("`self` is the sender");
         (kept.written, String::from_utf8_lossy(&kept.last).into_owned())

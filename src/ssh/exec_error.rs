@@ -36,6 +36,9 @@ pub enum ExecError {
     /// The command's output is incomplete, because its reader fell too far behind.
     #[error("skep fell {} MiB behind in reading the output of a command", BACKLOG_LIMIT >> 20)]
     Flooded,
+    /// This computer is the host, and could not start the command. The text is the cause.
+    #[error("cannot run a command on this computer: {0}; `connection: local` needs `setsid` and `/bin/sh`")]
+    Local(String),
 }
 
 /// The reason in parentheses, if it is known.

@@ -31,6 +31,7 @@ pub use auth::{Attempt, PasswordStanding};
 pub use config::{Given, SshConfig};
 pub use connect::{connect, replace_host_keys};
 pub use error::{ConnectError, ConnectFailure, Unreachable};
+pub(crate) use exec::Tail;
 pub use exec::{Exec, Exit, ExitStatus, Stdin, Stdout};
 pub use exec_error::ExecError;
 pub(crate) use exec_error::because;

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use super::{Checker, is_lower_name, is_word};
 use crate::inventory::address::{address_trouble, is_user_name, machine};
 use crate::inventory::host_arg::HostArgError;
-use crate::inventory::model::{Jump, Login, Node, NodeName, Role};
+use crate::inventory::model::{Connection, Jump, Login, Node, NodeName, Role};
 use crate::inventory::secret::{Secret, SecretSource};
 use crate::inventory::spot::{Entries, Spot, value};
 use crate::inventory::{Diagnostic, file, schema};
@@ -27,6 +27,7 @@ impl Checker<'_> {
         self.defaults();
         let nodes: Vec<_> = entries.iter().map(|(name, node)| self.node(name, node)).collect();
         self.each_once(entries, &nodes);
+        self.local_nodes(entries);
         if entries.iter().all(|(_, node)| self.role_of(node) == Some(Role::Worker)) {
             let at = &entries.0[0].0;
             self.error(at, "no node is a manager", "give one node, or three, `role: manager`");
@@ -127,6 +128,8 @@ impl Checker<'_> {
         let keys = if node.key.is_some() || node.keys.is_some() { node } else { defaults };
         let (jump, proxy_command) = self.proxy(node);
         Login {
+            connection: node.connection.as_ref().map(value),
+            is_this_computer: false,
             user: either(&node.user, &defaults.user).map(|user| self.user(user)),
             port: port.map(value),
             keys: self.local_paths(keys.key.iter().chain(&keys.keys).flat_map(|paths| &paths.0)),
@@ -231,6 +234,26 @@ impl Checker<'_> {
         }
     }
 
+    /// skep recognises its own node by the address, so no other computer may have that address.
+    fn local_nodes(&mut self, entries: &Entries<file::NodeKeys>) {
+        let mut first = None;
+        for (name, node) in entries.iter() {
+            let Some(at) = node.connection.as_ref().filter(|at| at.value == Connection::Local) else {
+                continue;
+            };
+            if let Some(address) = node.address.as_ref().filter(|address| is_loopback(address)) {
+                let help =
+                    "write the address at which other computers reach this node; skep recognises it by that";
+                self.refuse(address, "is an address of every computer", help);
+            }
+            if let Some(first) = first {
+                let message = format!("`{}` and `{first}` both have `connection: local`", name.value);
+                self.error(at, message, "keep it at the node on which you run skep");
+            }
+            first.get_or_insert(&name.value);
+        }
+    }
+
     /// Refuses what two nodes cannot have in common.
     fn each_once(&mut self, entries: &Entries<file::NodeKeys>, nodes: &[Node]) {
         let (mut names, mut machines, mut advertised, mut cards) = Default::default();
@@ -264,6 +287,12 @@ impl Checker<'_> {
             }
         }
     }
+}
+
+fn is_loopback(address: &str) -> bool {
+    let name = address.to_lowercase();
+    let is_name = name.split('.').any(|part| part == "localhost");
+    is_name || address.parse::<IpAddr>().is_ok_and(|ip| ip.to_canonical().is_loopback())
 }
 
 /// A node's own value, or else that of `defaults`.

@@ -10,6 +10,11 @@ use crate::inventory::{HostArg, SecretSource};
 /// How to log in to a node. Missing values come from the user's ssh configuration, then from the defaults named here.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Login {
+    /// How skep reaches the node. None: over SSH.
+    pub connection: Option<Connection>,
+    /// Whether the connection is local, and skep has found that it runs on this node.
+    #[serde(skip)]
+    pub is_this_computer: bool,
     /// Remote user. Default: the local user's name.
     pub user: Option<String>,
     /// TCP port of sshd. Default: 22.
@@ -32,6 +37,16 @@ pub struct Login {
     pub sudo: Sudo,
     /// Where the password for sudo comes from. None: the user is asked.
     pub sudo_password: Option<SecretSource>,
+}
+
+/// How skep reaches a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Connection {
+    /// Over SSH.
+    Ssh,
+    /// Without SSH if skep runs on this node, and over SSH from other computers.
+    Local,
 }
 
 /// How to set up a freshly flashed machine.

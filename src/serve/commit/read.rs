@@ -72,7 +72,8 @@ fn inventory_path(repository: &GitRepository, file_name: &str) -> Result<PathBuf
     })
 }
 
-/// The logins in the inventory are the user's. Their passwords and proxies may be commands.
+/// The logins in the inventory are the user's. Their passwords and proxies may be commands, and a local
+/// connection would need sudo.
 fn use_own_logins(inventory: &mut Inventory) {
     for node in &mut inventory.nodes {
         node.first_login = None;

@@ -1,0 +1,49 @@
+//! Connects to the node on which skep runs.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use futures_util::FutureExt;
+use futures_util::future::ready;
+
+use super::Connector;
+use crate::event::Event;
+use crate::fleet::{Agents, HostSession, Keyring, Local, Passwords, Remote};
+use crate::host::Fault;
+use crate::inventory::model::{Connection, Node};
+
+impl Connector<'_> {
+    pub(super) async fn open_here(
+        self,
+        keyring: Arc<Keyring>,
+        agents: Arc<Agents>,
+    ) -> Result<HostSession, Fault> {
+        let (Self { node, secrets, .. }, local, begun) = (&self, Local::of_process(), Instant::now());
+        (self.sink)(Event::Connecting { node: node.name.clone() });
+        let is_own_login = node.login.user.as_ref().is_none_or(|user| *user == local.user);
+        let passwords = Passwords {
+            sudo: secrets.of(node, &node.login.sudo_password)?,
+            login: if is_own_login { secrets.of(node, &node.login.password)? } else { None },
+            ..Passwords::of(&node.name.0, &local.user, keyring)
+        };
+        let opened = self.start_agent(Box::new(local.clone()), &local.user, passwords, agents).await;
+        let opened = opened.map_err(|error| error.fault(&node.name))?;
+        self.report_connected(begun);
+        Ok(opened
+            .reopened_by(Arc::new(move || ready(Ok(Box::new(local.clone()) as Box<dyn Remote>)).boxed())))
+    }
+}
+
+/// Adds to a failure of SSH why a node with `connection: local` needs SSH.
+pub(super) fn explained(node: &Node, fault: Fault) -> Fault {
+    if node.login.connection != Some(Connection::Local) {
+        return fault;
+    }
+    let why = format!(
+        "skep uses SSH, because it does not recognise this computer as {}: compare `ip address` with its `address` \
+         and `mac`; behind a jump host, it needs a `mac`",
+        node.name
+    );
+    let help = fault.help.iter().chain([&why]).map(String::as_str).collect::<Vec<_>>().join(". Here, ");
+    fault.help(help)
+}
