@@ -145,6 +145,10 @@ fn write(line: &str, option: &str) -> String {
 
 fn login(subject: &InspectedHost<'_>) -> Finding {
     let user = &subject.inspection.access.account.user;
+    if subject.node.login.is_this_computer {
+        return Finding::ok("skep runs on this node, and needs no sshd")
+            .seen("the inventory", "connection: local");
+    }
     let options = match &subject.inspection.access.sshd {
         Sshd::Options(options) => SshdOptions(options),
         Sshd::Absent => {

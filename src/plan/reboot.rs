@@ -39,8 +39,25 @@ pub(super) fn possible(facts: &Facts) -> Vec<&'static str> {
     SWITCHED.into_iter().filter(|name| built_without(&facts.kernel.options, name).is_none()).collect()
 }
 
-/// The nodes that need a reboot, now or after a change of their boot files, each with the reason.
+/// The nodes that need a reboot and that skep can reboot, each with the reason.
 pub fn due(view: &View<'_>) -> BTreeMap<NodeName, Due> {
+    needed(view).into_iter().filter(|(name, _)| !is_this_computer(view, name)).collect()
+}
+
+pub(super) fn is_this_computer(view: &View<'_>, name: &NodeName) -> bool {
+    view.inventory.node(name).is_some_and(|node| node.login.is_this_computer)
+}
+
+/// The warning for the node on which skep runs. Its reboot would end the run.
+pub(super) fn left_to_user(name: &NodeName, what_for: &str) -> Finding {
+    let message = format!("{name} needs a reboot {what_for}, but skep runs on it and does not reboot it");
+    let help =
+        format!("after this run: `skep node drain {name}`, `sudo reboot`, `skep node activate {name}`");
+    Finding::warning_of(name, message, help)
+}
+
+/// The nodes that need a reboot, now or after a change of their boot files.
+fn needed(view: &View<'_>) -> BTreeMap<NodeName, Due> {
     let due = |host: &Host| Due {
         controllers: lacking(host).unwrap_or_default(),
         machine_id: clones::awaits_reboot(host),
@@ -87,6 +104,8 @@ fn outlook_of(host: &Host) -> Option<BootAction> {
 /// afterwards.
 pub(super) fn arrange(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
     plan.warn(hopeless(view));
+    let own = needed(view).into_iter().filter(|(name, _)| is_this_computer(view, name));
+    plan.warn(own.map(|(name, due)| left_to_user(&name, &due.what_for())));
     let due = due(view);
     if !allowed(view) {
         return plan.warn(put_off(view, &due));

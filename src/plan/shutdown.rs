@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::cluster::{AVAILABILITY_LABEL, Finding, View, is_labelled, join};
 use crate::facts::SwarmNode;
-use crate::inventory::model::{Node, NodeName, Role};
+use crate::inventory::model::{Inventory, Node, NodeName, Role};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::secrets::through_manager;
 use crate::plan::{Action, Phase, PhaseName, Plan, Step};
@@ -20,8 +20,9 @@ pub fn shutdown(view: &View<'_>) -> Plan {
     };
     let (on, off): (Vec<&Node>, Vec<&Node>) =
         view.inventory.nodes.iter().partition(|node| view.hosts.contains_key(&node.name));
+    let staying = staying_on(view.inventory);
     let phase = |wanted: u8| {
-        let nodes = on.iter().filter(|node| rank(node) == wanted);
+        let nodes = on.iter().filter(|node| rank(node) == wanted && !staying.contains(&node.name));
         let steps = nodes.map(|node| Step { node: node.name.clone(), action: Action::PowerOff });
         Phase { name: PhaseName::Engine, steps: steps.collect() }
     };
@@ -35,7 +36,33 @@ pub fn shutdown(view: &View<'_>) -> Plan {
         let message = format!("{} did not answer, so skep cannot switch it off", join(&missed));
         plan.warn([Finding::new(&missed, message, "switch it off by hand if it is still on")]);
     }
+    plan.warn(left_to_user(&staying));
     plan
+}
+
+/// The node on which skep runs, and then the servers of its shares: it would hang without them.
+fn staying_on(inventory: &Inventory) -> Vec<NodeName> {
+    let Some(own) = inventory.nodes.iter().find(|node| node.login.is_this_computer) else {
+        return Vec::new();
+    };
+    let mounted =
+        inventory.shares.iter().filter(|share| share.mount.iter().any(|at| at.on.contains(&own.name)));
+    let servers: BTreeSet<_> =
+        mounted.filter_map(|share| Some(&inventory.node(&share.server)?.name)).collect();
+    [&own.name].into_iter().chain(servers).cloned().collect()
+}
+
+fn left_to_user(staying: &[NodeName]) -> Option<Finding> {
+    let (own, servers) = staying.split_first()?;
+    let message = format!("{own} stays on, because skep runs on it");
+    if servers.is_empty() {
+        return Some(Finding::new(staying, message, "after this run: `sudo poweroff`"));
+    }
+    let message = format!("{message}; it mounts shares of {}, which must stay on too", join(servers));
+    let others: Vec<_> = servers.iter().map(|server| format!("`skep ssh {server} sudo poweroff`")).collect();
+    let help =
+        format!("after this run: `sudo umount -a -t nfs,nfs4`, {}, `sudo poweroff`", others.join(", "));
+    Some(Finding::new(staying, message, help))
 }
 
 /// Lets the nodes run tasks again that [`shutdown`] has drained. Those that are still off stay drained.
@@ -76,6 +103,20 @@ mod tests {
             .collect();
         assert_eq!(order, [vec!["n3"], vec!["n2"], vec!["n1"]]);
         assert_eq!(plan.warnings[0].nodes, ["n4".into()]);
+    }
+
+    #[test]
+    fn the_node_on_which_skep_runs_stays_on_with_the_servers_of_its_shares() {
+        for (own, off, help) in
+            [("n3", ["n2", "n1"].as_slice(), "run: `sudo poweroff`"), ("n2", &["n3"], "ssh n1")]
+        {
+            let mut world = World::new("home").manager("n1").worker("n2").worker("n3");
+            crate::plan::tests::share(&mut world.inventory);
+            world.node_mut(own).login.is_this_computer = true;
+            let plan = shutdown(&world.view());
+            assert_eq!(plan.steps().map(|(_, step)| step.node.0.as_str()).collect::<Vec<_>>(), off);
+            assert!(plan.warnings[0].help().contains(help), "{:?}", plan.warnings);
+        }
     }
 
     #[test]

@@ -284,3 +284,19 @@ fn a_kernel_that_lacks_what_it_was_booted_with_is_told_of_and_left_alone() {
         told(&plan.warnings)[0].0.starts_with("n4: the kernel 6.6 was booted with `cgroup_enable=memory`")
     );
 }
+
+#[test]
+fn the_node_on_which_skep_runs_is_not_rebooted() {
+    let mut world = swarm(&["n1", "n4"]);
+    world.inventory.boot.reboot = RebootPolicy::Auto;
+    world.node_mut("n1").login.is_this_computer = true;
+    let plan = plan(&world);
+    let steps = turns(&plan);
+    let has = |end: &str| steps.iter().any(|step| step.ends_with(end));
+    assert_eq!(
+        ["n1 enable the memory", "n1 drain", "n1 reboot", "n4 reboot"].map(has),
+        [true, false, false, true]
+    );
+    let [(message, help)] = told(&plan.warnings)[..] else { panic!("{:?}", plan.warnings) };
+    assert!(message.starts_with("n1 needs a reboot") && help.contains("`sudo reboot`"), "{message}: {help}");
+}

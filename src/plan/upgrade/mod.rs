@@ -10,6 +10,7 @@ use offers::{Offers, Update};
 
 use super::draft::{Draft, keep_to_limit};
 use super::in_turn;
+use super::reboot::{is_this_computer, left_to_user};
 use crate::cluster::{Finding, Host, Severity, View, join};
 use crate::facts::Engine;
 use crate::inventory::model::{EngineSource, NodeName, RebootPolicy};
@@ -46,6 +47,8 @@ const REBOOTING: &[&str] = &[
     "systemd",
 ];
 
+const REBOOT_FOR: &str = "so that it runs the new kernel and libraries";
+
 /// What skep found out for an upgrade, in addition to the state of the hosts.
 #[derive(Debug, Default)]
 pub struct UpgradeFacts {
@@ -78,7 +81,9 @@ pub fn upgrade(view: &View<'_>, found: &UpgradeFacts, scope: Scope) -> Plan {
         let reboots = touched().any(|package| REBOOTING.iter().any(|start| package.starts_with(start)));
         let is_running = matches!(host.facts.engine, Engine::Running(_) | Engine::Silent { .. });
         let mut steps = vec![change(&updates, unfinished.is_some(), stops && is_running)];
-        if reboots && view.inventory.boot.reboot == RebootPolicy::Never {
+        if reboots && is_this_computer(view, name) {
+            plan.warn([left_to_user(name, REBOOT_FOR)]);
+        } else if reboots && view.inventory.boot.reboot == RebootPolicy::Never {
             waiting.push(name.clone());
         } else if reboots {
             steps.push(reboot(host, is_running));
@@ -142,7 +147,7 @@ fn change(updates: &BTreeMap<String, Update>, repair: bool, interrupts: bool) ->
 fn reboot(host: &Host, engine: bool) -> Action {
     Action::Change(Change::Reboot(reboot::Desired {
         boot_id: host.facts.system.boot_id.clone(),
-        what_for: "so that it runs the new kernel and libraries".to_owned(),
+        what_for: REBOOT_FOR.to_owned(),
         engine,
     }))
 }
