@@ -28,7 +28,7 @@ fn follow() {
     let at = &phone.address;
     let rest = format!(
         "serve: {{on: n1, page: {{password: {{file: password}}}}}}\n\
-         notify: ntfy+http://{at}/secret-topic\nheartbeat: http://{at}/beat\nstacks: {{web: {{file: stack.yml}}}}\n"
+         notify: ntfy+http://{at}/secret-topic\nheartbeat: http://{at}/beat\nstacks: {{web: {{files: [stack.yml]}}}}\n"
     );
     bench.inventory(&[("n1", "manager"), ("n2", "worker")], &rest);
     fs::write(bench.file("password"), PASSWORD).unwrap();
@@ -126,7 +126,7 @@ fn log_in(bench: &Bench, browser: &mut Browser) {
 /// A failed update is sent once, also if `skep serve` restarts, and the page comes back by itself.
 fn messages(bench: &Bench, browser: &mut Browser, phone: &Phone) {
     bench.on("n1", &format!("docker service update --detach --entrypoint '\"/{MARKUP}\"' web_app"));
-    phone.gets("POST /beat");
+    phone.gets("GET /beat");
     bench.skep(&["serve", "--test-notify"]).exits(0).says("from n1").never("secret-topic");
     phone.gets("test message");
     browser.wait_until(&format!(
@@ -146,9 +146,9 @@ fn messages(bench: &Bench, browser: &mut Browser, phone: &Phone) {
     assert_eq!((browser.evaluate(since), browser.evaluate("window.stays")), (before, true.into()));
 
     // Cron on another computer has a memory of its own, and its first look only begins the wait.
-    let beats = phone.count("POST /beat");
+    let beats = phone.count("GET /beat");
     bench.skep(&["status", "--notify"]).exits(0).prints("rolled back");
-    assert!(phone.count("POST /beat") > beats);
+    assert!(phone.count("GET /beat") > beats);
     assert_eq!(phone.count("the update of web_app was rolled back"), 1);
 }
 
