@@ -24,7 +24,8 @@ use crate::wire::{Reply, Request, frame, parse_hello};
 pub type Target = fn(&[u8]);
 
 /// The targets by name.
-pub const TARGETS: [(&str, Target); 8] = [
+pub const TARGETS: [(&str, Target); 9] = [
+    ("address", address),
     ("compose", compose),
     ("exports", exports),
     ("frame", frame),
@@ -72,6 +73,16 @@ pub fn webhook(bytes: &[u8]) {
         assert!(!hint.to_string().contains(char::is_control));
     }
     crate::inventory::serve::GitAddress::read(head);
+}
+
+/// The address of a target of messages. What is shown of it has nothing of its path, and is an address again.
+pub fn address(bytes: &[u8]) {
+    use crate::inventory::notify::Address;
+    let Ok(address) = Address::read(&String::from_utf8_lossy(bytes)) else { return };
+    let Ok(shown) = Address::read(&address.masked()) else { panic!("{address:?} cannot be read") };
+    assert_eq!((shown.service, &shown.origin), (address.service, &address.origin));
+    assert!(format!("{}{}", shown.login, shown.path).chars().all(|c| "/*!".contains(c)));
+    assert_eq!(Address::read(&String::from(address.clone())), Ok(address));
 }
 
 /// A first line with a host and its port, then a known_hosts file.

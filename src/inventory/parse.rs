@@ -108,14 +108,19 @@ fn explain(error: &Error, span: Range<usize>) -> Diagnostic {
         Error::AliasError { error, .. } => explain(error, span),
         Error::SerdeUnknownField { field, expected, .. } => {
             let known = || format!("known keys: {}", listed(expected));
-            at(&format!("unknown key `{field}`"), &did_you_mean(field, expected).unwrap_or_else(known))
+            at(
+                &format!("unknown key `{}`", shown_key(field)),
+                &did_you_mean(field, expected).unwrap_or_else(known),
+            )
         }
         Error::SerdeUnknownVariant { variant, expected, .. } => {
             let help = did_you_mean(&variant.to_lowercase(), expected).unwrap_or_default();
             at(&format!("`{variant}` is not one of {}", listed(expected)), &help)
         }
         Error::SerdeMissingField { field, .. } => at(&format!("`{field}` is missing here"), ""),
-        Error::DuplicateMappingKey { key, .. } => yaml::repeated_key(&span, key.as_deref().unwrap_or("?")),
+        Error::DuplicateMappingKey { key, .. } => {
+            yaml::repeated_key(&span, key.as_deref().map_or("?", shown_key))
+        }
         Error::NullIntoString { .. } => at("a value is missing here", "write the value, or remove the key"),
         Error::InvalidBooleanStrict { .. } => {
             at("this is not `true` or `false`", "write one of the two, without quotes")
@@ -140,6 +145,11 @@ fn explain(error: &Error, span: Range<usize>) -> Diagnostic {
         ),
         other => at(&format!("this is not YAML that skep can read: {}", without_place(other)), yaml::SYNTAX),
     }
+}
+
+/// A slip can turn the address of a target into a key.
+fn shown_key(key: &str) -> &str {
+    if key.contains("://") { "***" } else { key }
 }
 
 /// The parser's message without the place, which the diagnostic already has.

@@ -18,6 +18,10 @@ const LATE_EFFECT: i64 = 5 * MINUTE;
 const GAP: i64 = 20 * MINUTE;
 /// Looks from cron are a few seconds early or late. Without this, a message could wait for one more.
 const JITTER: i64 = 5;
+/// How much sooner a problem joins a message about its like. Nodes behind one switch are noticed in different looks.
+const ALONG: i64 = 5 * MINUTE;
+/// The calm for a problem that has returned twice. Without it, its end would be told just before its third return.
+const DOUBTFUL_CALM: i64 = 15 * MINUTE;
 /// The first time and three returns within an hour mean that a problem comes and goes.
 const FLAPS: usize = 4;
 
@@ -95,6 +99,16 @@ impl Case {
         }
     }
 
+    /// A case that another watcher has told. It counts as having appeared at the next look, so that the effects in that
+    /// look are not news.
+    pub(super) fn taken_over(self) -> Self {
+        Self { appeared: i64::MAX, ..self }
+    }
+
+    pub(super) fn forget_told(&mut self) {
+        (self.told, self.flaps, self.waits_from) = (None, false, None);
+    }
+
     fn is(&self, problem: &Problem) -> bool {
         self.kind == problem.kind && self.subject == problem.subject
     }
@@ -161,8 +175,8 @@ struct Due {
     index: usize,
     change: Change,
     at: i64,
-    /// How much sooner it may join a message about its like.
-    early: i64,
+    /// From when it may join a message about its like.
+    earliest: i64,
 }
 
 impl Cases {
@@ -184,7 +198,7 @@ impl Cases {
             let case = &self.cases[due.index];
             (due.change, std::cmp::Reverse(case.rule().1), (due.change != Change::Over).then_some(case.kind))
         };
-        due.retain(|due| due.at - due.early - JITTER <= now);
+        due.retain(|due| due.earliest - JITTER <= now);
         due.sort_by_key(group);
         let groups = due.chunk_by(|one, other| group(one) == group(other));
         let groups: Vec<_> = groups.filter(|group| group.iter().any(|due| due.at - JITTER <= now)).collect();
@@ -257,7 +271,7 @@ impl Cases {
         };
         let silence = if change == Change::Over { 0 } else { self.silent_until(case) };
         let at = silence.max(from + wait);
-        Some(Due { index, change, at, early: (wait / 2).min(2 * MINUTE) })
+        Some(Due { index, change, at, earliest: silence.max(from + (wait - ALONG).max(0)) })
     }
 
     /// How long a case must be gone before it is over. None if no end is to be told now.
@@ -265,18 +279,24 @@ impl Cases {
         let goes_on = self.beside(case).any(|other| {
             let is_worse =
                 rules::outranks(other.kind, case.kind) && (other.gone.is_none() || other.told.is_some());
-            is_worse || (other.kind == ProblemKind::Crashes && other.gone.is_none())
+            is_worse || (rules::contradicts_end(other.kind) && other.gone.is_none())
         });
         let has_end = case.told.is_some() && !rules::is_event(case.kind) && !goes_on;
-        has_end.then(|| if case.flaps { HOUR } else { rules::calm(case.kind) })
+        has_end.then(|| match case.appearances.len() + 1 {
+            _ if case.flaps => HOUR,
+            FLAPS.. => rules::calm(case.kind).max(DOUBTFUL_CALM),
+            _ => rules::calm(case.kind),
+        })
     }
 
     /// The next thing to tell about a problem that is there, when its wait begins, and how long that is.
     fn next_while_there(&self, case: &Case) -> Option<(Change, i64, i64)> {
         let (from, (wait, level)) = (case.waits_from?, case.rule());
         // That a service keeps crashing already says that its tasks come and go.
-        let is_known =
-            self.beside(case).any(|other| other.kind == ProblemKind::Crashes && other.told.is_some());
+        let is_known = self
+            .beside(case)
+            .filter(|other| other.kind == ProblemKind::Crashes)
+            .any(|crashes| crashes.told.is_some() || (crashes.gone.is_none() && case.told.is_some()));
         let flaps = case.appearances.len() >= FLAPS && !case.flaps && !is_known;
         match case.told {
             _ if flaps && !rules::hovers(case.kind) => Some((Change::Flaps, from, 0)),

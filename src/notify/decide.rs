@@ -89,10 +89,16 @@ impl Decider {
 
     fn release(&mut self, look: &Look, zone: &TimeZone) -> Option<Message> {
         let mut message = std::mem::take(&mut self.held).merged("that had to wait", zone)?;
-        if message.kind != MessageKind::Over {
+        if message.kind != MessageKind::Over || message.text.is_empty() {
             message.text = format!("{}\n\n{}", message.text, wording::present(look)).trim_start().to_owned();
         }
-        Some(message)
+        Some(Message { at: look.at.as_second(), ..message })
+    }
+
+    /// Tells again what is still there.
+    pub(super) fn forget_told(&mut self) {
+        self.held = Queue::default();
+        self.cases.cases.iter_mut().filter(|case| case.told.is_some()).for_each(Case::forget_told);
     }
 
     fn snapshot(&self, now: i64) -> Told {
@@ -127,7 +133,7 @@ impl Decider {
         for problem in &told.problems {
             let mut case = Case::new(problem.kind, problem.subject.clone(), problem.told);
             (case.since, case.told, case.flaps) = (problem.since, Some(problem.told), problem.flaps);
-            self.cases.cases.push(case);
+            self.cases.cases.push(case.taken_over());
         }
         (self.held, self.today) = (told.held.clone(), told.today);
         self.told = told;

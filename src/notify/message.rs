@@ -32,6 +32,8 @@ pub(super) struct Message {
     pub(super) level: Level,
     pub(super) title: String,
     pub(super) text: String,
+    /// Whether it says that no problem is left.
+    pub(super) is_all_well: bool,
 }
 
 impl Message {
@@ -68,6 +70,7 @@ impl Queue {
         if self.len() == 1 {
             return Some(last.clone());
         }
+        let is_urgent = !last.is_all_well && self.messages.iter().any(Message::is_urgent);
         let is_full = self.len() <= IN_FULL;
         let entry = |message: &Message| {
             let line = format!("{}: {}", time_of_day(message.at, last.at, zone), message.title);
@@ -79,8 +82,9 @@ impl Queue {
         Some(Message {
             at: last.at,
             kind: MessageKind::Summary,
-            level: if self.messages.iter().any(Message::is_urgent) { Level::High } else { Level::Warning },
-            title: format!("{} {why}", count(self.len(), "message")),
+            level: if is_urgent { Level::High } else { Level::Warning },
+            title: format!("{} ({} {why})", last.title, count(self.len(), "message")),
+            is_all_well: last.is_all_well,
             text: entries.join(if is_full { "\n\n" } else { "\n" }),
         })
     }

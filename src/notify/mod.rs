@@ -102,7 +102,7 @@ impl Notifier {
     ) -> io::Result<Self> {
         let file = StateFile::open(state)?;
         let mut state = file.stored.clone();
-        state.outboxes.retain(|name, _| settings.targets.iter().any(|target| outbox_name(target) == *name));
+        state.use_targets(&settings.targets);
         Ok(Self {
             settings,
             cluster: cluster.to_owned(),
@@ -153,6 +153,7 @@ impl Notifier {
             level: Level::Warning,
             title: "test message".to_owned(),
             text: "Messages about this cluster arrive here.".to_owned(),
+            is_all_well: false,
         };
         let sends = join_all(self.settings.targets.iter().map(|target| self.send(target, &message, now)));
         let (results, heartbeat) = join(sends, self.beat(now)).await;

@@ -74,6 +74,7 @@ pub(super) fn is_unknown(kind: ProblemKind, subject: &Subject, is_listed: bool, 
 /// Whether work on a node or a service may cause this problem.
 pub(super) fn is_caused_by_work(kind: ProblemKind, subject: &Subject, busy: &Subject) -> bool {
     match kind {
+        DeployFailed if matches!(subject, Subject::Node(_)) => subject == busy,
         // That the work itself has failed must be told.
         DeployFailed | UpdateFailed | RolledBack => false,
         // A node that is drained or restarted may have a task of any service.
@@ -87,6 +88,11 @@ pub(super) fn is_caused_by_work(kind: ProblemKind, subject: &Subject, busy: &Sub
 /// Whether the first kind is a worse form of the second, for one subject.
 pub(super) fn outranks(worse: ProblemKind, lesser: ProblemKind) -> bool {
     matches!((worse, lesser), (DiskFull, DiskNearlyFull) | (NoTask, Crashes | FewTasks) | (Crashes, FewTasks))
+}
+
+/// Whether no other problem of a service is over while it has this one.
+pub(super) fn contradicts_end(kind: ProblemKind) -> bool {
+    matches!(kind, UpdateFailed | NoTask | Crashes)
 }
 
 /// Whether one problem can be the cause of another.

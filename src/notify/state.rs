@@ -19,6 +19,8 @@ const VERSION: u32 = 1;
 pub(super) struct State {
     version: u32,
     pub(super) decider: Decider,
+    /// The targets of the last run, by [`outbox_name`].
+    targets: Vec<String>,
     /// By [`outbox_name`]. Only targets for which something waits have one.
     pub(super) outboxes: BTreeMap<String, Outbox>,
     /// The time and the title of the last message that has arrived.
@@ -35,7 +37,25 @@ pub(super) struct Outbox {
 
 impl Default for State {
     fn default() -> Self {
-        Self { version: VERSION, decider: Decider::default(), outboxes: BTreeMap::new(), last_message: None }
+        Self {
+            version: VERSION,
+            decider: Decider::default(),
+            targets: Vec::new(),
+            outboxes: BTreeMap::new(),
+            last_message: None,
+        }
+    }
+}
+
+impl State {
+    /// If all targets are new, as after the correction of an address, nobody knows of the problems that were told.
+    pub(super) fn use_targets(&mut self, targets: &[Target]) {
+        let names: Vec<_> = targets.iter().map(outbox_name).collect();
+        if !names.is_empty() && !names.iter().any(|name| self.targets.contains(name)) {
+            self.decider.forget_told();
+        }
+        self.outboxes.retain(|name, _| names.contains(name));
+        self.targets = names;
     }
 }
 

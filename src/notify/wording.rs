@@ -2,7 +2,7 @@
 
 use jiff::tz::TimeZone;
 
-use super::cases::{Change, News};
+use super::cases::{Case, Change, News};
 use super::message::{Message, MessageKind, time_of_day};
 use super::rules;
 use crate::mask::masked;
@@ -26,12 +26,17 @@ pub(super) fn message(news: &News<'_>, look: &Look, zone: &TimeZone) -> Message 
         Change::Begun => (MessageKind::Problem, what, details(news, began)),
         Change::Flaps => {
             let times = format!("This is the fourth time within an hour. {unsteady}");
-            (MessageKind::Problem, format!("comes and goes: {what}"), details(news, times))
+            let is_known = news.cases.iter().all(|case| case.told.is_some());
+            let kind = if is_known { MessageKind::Reminder } else { MessageKind::Problem };
+            (kind, format!("{what} (comes and goes)"), details(news, times))
         }
         Change::Lasts => {
-            let state =
-                if news.cases.iter().all(|case| case.flaps) { "still comes and goes" } else { "still" };
-            (MessageKind::Reminder, format!("{state}: {what}"), details(news, began))
+            let state = if news.cases.iter().all(|case| case.flaps) {
+                "still comes and goes"
+            } else {
+                "daily reminder"
+            };
+            (MessageKind::Reminder, format!("{what} ({state})"), details(news, began))
         }
         Change::Over => {
             let gone = news.cases.iter().filter_map(|case| case.gone).max().unwrap_or(now);
@@ -40,7 +45,9 @@ pub(super) fn message(news: &News<'_>, look: &Look, zone: &TimeZone) -> Message 
             (MessageKind::Over, over(news), vec![ended, present(look)])
         }
     };
-    Message { at: now, kind, level: news.level, title, text: lines.join("\n") }
+    let is_all_well =
+        look.is_complete && look.problems.iter().all(|problem| rules::rule(problem.kind).is_none());
+    Message { at: now, kind, level: news.level, title, text: lines.join("\n"), is_all_well }
 }
 
 /// What is wrong in a look, as one line.
@@ -84,9 +91,9 @@ fn remedy(problems: &[&Problem]) -> Option<String> {
 
 fn over(news: &News<'_>) -> String {
     let groups = news.cases.chunk_by(|one, other| one.kind == other.kind);
-    let sentence = |group: &[super::cases::Case]| {
+    let sentence = |group: &[Case]| {
         let subjects: Vec<_> = group.iter().map(|case| &case.subject).collect();
-        fill(phrases(group[0].kind).1, &subjects, MOST_NAMES)
+        fill(phrases(group[0].kind, subjects[0]).1, &subjects, MOST_NAMES)
     };
     groups.map(sentence).collect::<Vec<_>>().join("; ")
 }
@@ -96,13 +103,13 @@ fn headlines<'s>(problems: impl Iterator<Item = (ProblemKind, &'s Subject)>, mos
     let problems: Vec<_> = problems.collect();
     let sentence = |group: &[(ProblemKind, &Subject)]| {
         let subjects: Vec<_> = group.iter().map(|(_, subject)| *subject).collect();
-        fill(phrases(group[0].0).0, &subjects, most)
+        fill(phrases(group[0].0, subjects[0]).0, &subjects, most)
     };
     problems.chunk_by(|one, other| one.0 == other.0).map(sentence).collect::<Vec<_>>().join("; ")
 }
 
 /// The words for a problem and for its end. `{}` stands for the names, and `is|are` is chosen by their number.
-fn phrases(kind: ProblemKind) -> (&'static str, &'static str) {
+fn phrases(kind: ProblemKind, first: &Subject) -> (&'static str, &'static str) {
     match kind {
         ProblemKind::NothingAnswers => ("no node answers", "nodes answer again"),
         ProblemKind::NoQuorum => ("the swarm has no leader", "the swarm has a leader again"),
@@ -112,8 +119,13 @@ fn phrases(kind: ProblemKind) -> (&'static str, &'static str) {
         ProblemKind::DiskNearlyFull => ("a disk of {} is nearly full", "the disk of {} has room again"),
         ProblemKind::UnderVoltage => ("{} has|have too little power", ""),
         ProblemKind::OutOfMemory => ("{} ran out of memory", ""),
+        ProblemKind::DeployFailed if matches!(first, Subject::Node(_)) => {
+            ("automatic updates have stopped", "automatic updates run again")
+        }
         ProblemKind::DeployFailed => ("a deployment has failed", "deployments work again"),
-        ProblemKind::UpdateFailed => ("the update of {} has failed", "the failed update of {} is resolved"),
+        ProblemKind::UpdateFailed => {
+            ("the update of {} has failed", "{} is|are steady after the failed update")
+        }
         ProblemKind::RolledBack => ("the update of {} was rolled back", ""),
         ProblemKind::NoTask => ("{} does|do not run", "{} runs|run again"),
         ProblemKind::Crashes => ("{} keeps|keep crashing", "{} has|have stopped crashing"),

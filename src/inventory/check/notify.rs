@@ -75,18 +75,17 @@ impl Checker<'_> {
         read: AddressReader,
         forms: &str,
     ) -> Option<AddressSource> {
-        let (message, help) = match &key.value {
+        match &key.value {
             AddressKey::Source(SecretSource::File(path)) => {
                 return Some(AddressSource::Secret(SecretSource::File(self.local_path(&key.with(path)))));
             }
             AddressKey::Source(source) => return Some(AddressSource::Secret(source.clone())),
             AddressKey::Text(text) => match read(text) {
                 Ok(address) => return Some(AddressSource::Written(address)),
-                Err(help) => ("skep cannot use this address", help),
+                Err(help) => self.report_hidden(Diagnostic::error(key, "skep cannot use this address", help)),
             },
-            AddressKey::Unusable => ("this is neither an address nor its source", forms),
-        };
-        self.report_hidden(Diagnostic::error(key, message, help));
+            AddressKey::Unusable => self.error(key, "this is neither an address nor its source", forms),
+        }
         None
     }
 

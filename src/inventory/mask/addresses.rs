@@ -8,7 +8,7 @@ use crate::inventory::notify::Address;
 ///
 /// Under these keys at the top level, all values count. Under an indented key only URLs count, because a node or a service
 /// may have the same name. Addresses of known services count everywhere.
-pub(in crate::inventory) fn message_secrets(source: &str) -> Vec<Range<usize>> {
+pub(super) fn message_secrets(source: &str) -> Vec<Range<usize>> {
     let mut ranges = Vec::new();
     let mut offset = 0;
     // The indentation of the key that this line belongs to.
@@ -20,7 +20,8 @@ pub(in crate::inventory) fn message_secrets(source: &str) -> Vec<Range<usize>> {
         let has_colon = text[key.end..].trim_start_matches(['"', '\'']).starts_with(": ")
             || text.trim_end().strip_suffix(':').is_some_and(|before| !before.contains('/'));
         section = section.filter(|outer| indent > *outer || key.is_empty() || !has_colon);
-        let begins = is_message_key(&text[key.clone()]);
+        // A file of variables has no sections.
+        let begins = is_message_key(&text[key.clone()]) && !text[key.end..].starts_with('=');
         let start = line.len() - text.len() + if begins { key.end } else { 0 };
         section = section.or(begins.then_some(indent));
         let mut before = "";
@@ -43,7 +44,8 @@ pub(in crate::inventory) fn message_secrets(source: &str) -> Vec<Range<usize>> {
 
 /// The place of the name at the beginning of a line.
 fn leading_key(text: &str) -> Range<usize> {
-    let name = text.trim_start_matches(['"', '\'']);
+    let name =
+        text.trim_start_matches(|c: char| !(c.is_alphanumeric() || c.is_whitespace() || "#-".contains(c)));
     let rest = name.trim_start_matches(|c: char| c.is_alphanumeric() || c == '_');
     text.len() - name.len()..text.len() - rest.len()
 }
