@@ -47,9 +47,28 @@ pub(crate) fn rough_time(seconds: u64) -> String {
     }
 }
 
+/// The size of memory or a disk, rounded down: `512 MiB`, `3.7 GiB`, `235 GiB`.
+pub(crate) fn size(bytes: u64) -> String {
+    let (unit, name) = match bytes.checked_ilog2() {
+        Some(40..) => (1 << 40, "TiB"),
+        Some(30..) => (1 << 30, "GiB"),
+        _ => return format!("{} MiB", bytes >> 20),
+    };
+    match bytes / unit {
+        whole @ 10.. => format!("{whole} {name}"),
+        whole => format!("{whole}.{} {name}", bytes % unit * 10 / unit),
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use super::{count, list, shell_word, typed_word};
+    use super::{count, list, shell_word, size, typed_word};
+
+    #[test]
+    fn sizes_are_short() {
+        let sizes = [5, 512 << 20, 3800 << 20, 235 << 30, 1900 << 30].map(size);
+        assert_eq!(sizes, ["0 MiB", "512 MiB", "3.7 GiB", "235 GiB", "1.8 TiB"]);
+    }
 
     #[test]
     fn a_quote_does_not_end_a_word() {

@@ -190,7 +190,7 @@ fn changes_in(check: &str, then: Option<&Vec<&Finding>>, now: Option<&Vec<&Findi
 
 /// Units of quantities that change from day to day. A number without a unit is a port, a version or a size that
 /// somebody chose. If such a number differs, it is another finding.
-const UNITS: &[&str] = &["GiB", "MiB", "bytes", "inodes", "days", "s", "ms", "%"];
+const UNITS: &[&str] = &["TiB", "GiB", "MiB", "bytes", "inodes", "days", "s", "ms", "%"];
 
 /// Replaces the quantities of a message by `…`.
 fn without_quantities(message: &str) -> String {

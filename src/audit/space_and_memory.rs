@@ -7,6 +7,7 @@ use crate::facts::Storage;
 use crate::facts::inspection::space_and_memory::{Disk, RAM_LOG};
 use crate::plan::storage::{self, LEAST_FILES};
 use crate::rules::or_ok;
+use crate::words::size;
 
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
@@ -171,14 +172,6 @@ fn left(disk: &Disk) -> String {
     format!("{free} of {all} free{files}{read_only} on {} ({})", disk.source, disk.kind)
 }
 
-/// `1.5 GiB`, `20 MiB`.
-fn size(bytes: u64) -> String {
-    match bytes {
-        GIB.. => format!("{}.{} GiB", bytes / GIB, bytes % GIB * 10 / GIB),
-        _ => format!("{} MiB", bytes / MIB),
-    }
-}
-
 fn memory(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let room = &subject.inspection.room;
     let place = "/proc/meminfo";
@@ -293,7 +286,7 @@ mod tests {
             (
                 with(|room| room.ram_log = 19 * GIB),
                 Some(
-                    "warning n1: the log /var/log.hdd/armbian-ramlog.log has 19.0 GiB and never stops growing",
+                    "warning n1: the log /var/log.hdd/armbian-ramlog.log has 19 GiB and never stops growing",
                 ),
             ),
             (also("/tmp", 0), Some("warning n1: only 0 MiB are free in /tmp, which needs 16 MiB")),

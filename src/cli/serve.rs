@@ -120,7 +120,7 @@ async fn test_notify(common: &Common) -> Result<u8, Failure> {
     let (inventory, printer) = (load_without_files(common)?, common.printer());
     messages::require(&inventory)?;
     let Some(serve) = &inventory.serve else {
-        return Ok(exit::of(messages::print(&messages::notifier(&inventory)?.test().await, &printer)));
+        return Ok(exit::of(messages::print(&messages::notifier(&inventory).await?.test().await, &printer)));
     };
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::Serve)?;
     let (sessions, mut have_arrived) = (control::connect(&run, &serve.policy).await, true);

@@ -45,7 +45,7 @@ pub(super) async fn run(common: &Common, command: &Status) -> Result<u8, Failure
         run.leave(&watched.observation.sessions).await;
         return Ok(exit::OK);
     }
-    let notifier = command.notify.then(|| messages::notifier(&inventory)).transpose()?;
+    let notifier = if command.notify { Some(messages::notifier(&inventory).await?) } else { None };
     let run = Run::begin(common, &inventory, choices, Command::Status, false)?;
     let mut watched = Watched::connect(&run).await?;
     let judged = watched.judge(LIMIT).await;

@@ -8,12 +8,12 @@ mod keys;
 use std::fmt;
 
 use jiff::civil::Time;
-use secrecy::{ExposeSecret, SecretString};
+use secrecy::ExposeSecret;
 use serde::{Deserialize, Serialize};
 
 pub use self::address::{Address, Service};
 pub use self::keys::{AddressKey, TargetKey, TargetKeys};
-use super::SecretSource;
+use super::{SecretError, SecretSource};
 use crate::host::Fault;
 
 /// The default of `messages_per_day`.
@@ -86,25 +86,28 @@ impl Notify {
         !self.targets.is_empty() || self.heartbeat.is_some()
     }
 
-    /// Reads the addresses from their files, variables and commands. Blocks while a command runs.
+    /// Reads the addresses from their files, variables and commands.
     ///
     /// # Errors
     /// Names the key and the source that has failed, never an address.
-    pub fn resolve(&self) -> Result<NotifySettings, Fault> {
+    pub async fn resolve(&self) -> Result<NotifySettings, Unresolved> {
         let mut targets = Vec::new();
         for target in &self.targets {
             let target = match target {
-                Target::Url(source) => Target::Url(source.resolve("`notify`", Address::read)?),
+                Target::Url(source) => Target::Url(source.resolve("`notify`", Address::read).await?),
                 Target::Command(command) => Target::Command(command.clone()),
             };
             if !targets.contains(&target) {
                 targets.push(target);
             }
         }
-        let heartbeat = self.heartbeat.as_ref().map(|url| url.resolve("`heartbeat`", Address::read_plain));
+        let heartbeat = match &self.heartbeat {
+            Some(url) => Some(url.resolve("`heartbeat`", Address::read_plain).await?),
+            None => None,
+        };
         Ok(NotifySettings {
             targets,
-            heartbeat: heartbeat.transpose()?,
+            heartbeat,
             quiet_hours: self.quiet_hours.clone(),
             messages_per_day: self.messages_per_day,
         })
@@ -115,26 +118,27 @@ impl Notify {
 pub(super) type AddressReader = fn(&str) -> Result<Address, &'static str>;
 
 impl AddressSource {
-    fn resolve(&self, key: &str, read: AddressReader) -> Result<Address, Fault> {
+    async fn resolve(&self, key: &str, read: AddressReader) -> Result<Address, Unresolved> {
         let source = match self {
             Self::Written(address) => return Ok(address.clone()),
             Self::Secret(source) => source,
         };
-        let text = fetch(source).map_err(|cause| Fault::new(key, cause))?;
-        read(text.expose_secret())
-            .map_err(|help| Fault::new(key, format!("cannot use the address from {source}")).help(help))
+        let unread =
+            |error: SecretError| Unresolved { is_missing: error.is_missing(), fault: Fault::new(key, error) };
+        read(source.resolve().await.map_err(unread)?.expose_secret()).map_err(|help| {
+            let fault = Fault::new(key, format!("cannot use the address from {source}")).help(help);
+            Unresolved { fault, is_missing: false }
+        })
     }
 }
 
-/// The caller may be inside a runtime, where no other one can start. So this has a thread of its own.
-fn fetch(source: &SecretSource) -> Result<SecretString, String> {
-    let fetch = || {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(|error| format!("cannot read {source}: {error}"))?;
-        runtime.block_on(source.resolve()).map_err(|error| error.to_string())
-    };
-    std::thread::scope(|scope| scope.spawn(fetch).join())
-        .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+/// Why the addresses are not known.
+#[derive(Debug)]
+pub struct Unresolved {
+    /// The cause.
+    pub fault: Fault,
+    /// Whether this computer only lacks a file or a variable.
+    pub is_missing: bool,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -59,6 +59,16 @@ pub enum SecretError {
     Empty(SecretSource),
 }
 
+impl SecretError {
+    /// Whether this computer only lacks the file or the variable.
+    pub fn is_missing(&self) -> bool {
+        match self {
+            Self::NoFile { cause, .. } => cause.kind() == std::io::ErrorKind::NotFound,
+            other => matches!(other, Self::NoVariable(_)),
+        }
+    }
+}
+
 impl fmt::Display for SecretSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

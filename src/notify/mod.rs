@@ -9,6 +9,7 @@ mod message;
 mod request;
 mod rules;
 mod send;
+pub(crate) mod standard_webhooks;
 mod state;
 mod wording;
 

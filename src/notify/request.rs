@@ -5,10 +5,10 @@ use base64::engine::general_purpose::STANDARD;
 use hyper::Method;
 use jiff::Timestamp;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
-use ring::hmac::{self, HMAC_SHA256, Key};
 use serde_json::{Value, json};
 
 use super::message::{Message, MessageKind};
+use super::standard_webhooks;
 use crate::inventory::notify::{Address, Service};
 
 /// A message with what all messages of a cluster have in common.
@@ -190,12 +190,5 @@ fn webhook(envelope: &Envelope<'_>) -> Value {
 
 /// The headers of Standard Webhooks. Without a secret, the signature is left out.
 fn signed(secret: &str, id: &str, now: i64, body: &[u8]) -> Vec<(&'static str, String)> {
-    let mut headers = vec![("webhook-id", id.to_owned()), ("webhook-timestamp", now.to_string())];
-    if !secret.is_empty() {
-        let decoded = secret.strip_prefix("whsec_").and_then(|rest| STANDARD.decode(rest).ok());
-        let key = Key::new(HMAC_SHA256, decoded.as_deref().unwrap_or(secret.as_bytes()));
-        let tag = hmac::sign(&key, &[format!("{id}.{now}.").as_bytes(), body].concat());
-        headers.push(("webhook-signature", format!("v1,{}", STANDARD.encode(tag))));
-    }
-    headers
+    standard_webhooks::headers(Some(secret).filter(|secret| !secret.is_empty()).as_slice(), id, now, body)
 }

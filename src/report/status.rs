@@ -17,7 +17,7 @@ use crate::host::Fault;
 use crate::inventory::model::{NodeName, Role};
 use crate::stack::health::{Condition, ServiceHealth};
 use crate::watch::usage::{NodeUsage, Portion};
-use crate::words::count;
+use crate::words::{count, size};
 
 /// Version of [`Status`]'s JSON form. Raise it when an old reader would misread a new status.
 pub const STATUS_VERSION: u32 = 1;
@@ -195,15 +195,12 @@ fn table(Status { health, usage, .. }: &Status) -> Table<'static> {
     table
 }
 
-/// `37% of 1.9G`, as short as `df -h` writes it.
 fn portion(portion: Option<Portion>) -> Cell {
-    let Some(portion) = portion.filter(|portion| portion.total > 0) else { return Cell::from("") };
-    let size = match portion.total >> 20 {
-        mega @ ..1024 => format!("{mega}M"),
-        mega @ 1024..10_240 => format!("{}.{}G", mega / 1024, mega % 1024 * 10 / 1024),
-        mega => format!("{}G", mega / 1024),
-    };
-    Cell::from(format!("{}% of {size}", portion.percent()))
+    let known = portion.filter(|portion| portion.total > 0);
+    known
+        .map(|portion| format!("{} % of {}", portion.percent(), size(portion.total)))
+        .unwrap_or_default()
+        .into()
 }
 
 fn services(status: &Status) -> Table<'static> {

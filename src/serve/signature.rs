@@ -6,6 +6,8 @@ use hyper::HeaderMap;
 use ring::hmac::{self, HMAC_SHA256, Key};
 use secrecy::{ExposeSecret, SecretString};
 
+use crate::notify::standard_webhooks::{self, signed_text};
+
 /// How far a signed time may be from this computer's, in seconds.
 const TOLERANCE: u64 = 300;
 /// A shorter secret could be guessed.
@@ -67,17 +69,13 @@ impl Secrets {
     }
 
     /// The headers that sign a body as Standard Webhooks do.
-    pub(crate) fn sign(&self, id: &str, now: i64, body: &[u8]) -> [(&'static str, String); 3] {
-        let text = signed_text(id, &now.to_string(), body);
-        let one = |secret: &SecretString| {
-            format!("v1,{}", STANDARD.encode(hmac::sign(&standard_key(secret.expose_secret()), &text)))
-        };
-        let signatures = self.0.iter().map(one).collect::<Vec<_>>().join(" ");
-        [
-            ("webhook-id", id.to_owned()),
-            ("webhook-timestamp", now.to_string()),
-            ("webhook-signature", signatures),
-        ]
+    pub(crate) fn sign(&self, id: &str, now: i64, body: &[u8]) -> Vec<(&'static str, String)> {
+        standard_webhooks::headers(
+            &self.0.iter().map(ExposeSecret::expose_secret).collect::<Vec<_>>(),
+            id,
+            now,
+            body,
+        )
     }
 }
 
@@ -109,16 +107,9 @@ fn is_signed_with_time(secret: &str, proof: &Proof<'_>) -> bool {
     let [id, time, sent] =
         ["webhook-id", "webhook-timestamp", "webhook-signature"].map(|name| header(proof.headers, name));
     let mut tags = sent.split(' ').take(8).filter_map(|one| STANDARD.decode(one.strip_prefix("v1,")?).ok());
-    tags.any(|tag| hmac::verify(&standard_key(secret), &signed_text(id, time, proof.body), &tag).is_ok())
-}
-
-fn standard_key(secret: &str) -> Key {
-    let decoded = secret.strip_prefix("whsec_").and_then(|rest| STANDARD.decode(rest).ok());
-    Key::new(HMAC_SHA256, decoded.as_deref().unwrap_or(secret.as_bytes()))
-}
-
-fn signed_text(id: &str, time: &str, body: &[u8]) -> Vec<u8> {
-    [format!("{id}.{time}.").as_bytes(), body].concat()
+    tags.any(|tag| {
+        hmac::verify(&standard_webhooks::key(secret), &signed_text(id, time, proof.body), &tag).is_ok()
+    })
 }
 
 fn from_hex(text: &str) -> Option<Vec<u8>> {

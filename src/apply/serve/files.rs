@@ -12,8 +12,9 @@ use crate::encoding;
 use crate::fleet::Agents;
 use crate::host::{Fault, hex};
 use crate::inventory::model::{Inventory, NodeName};
+use crate::inventory::notify::Unresolved;
 use crate::inventory::serve::Serve;
-use crate::inventory::{SecretError, SecretSource, elsewhere};
+use crate::inventory::{SecretSource, elsewhere};
 use crate::plan::serve::WantedFile::{self, Absent, Kept, NotHere, Sent};
 use crate::plan::serve::{
     Content, HOST_KEYS, Installed, KnownNode, NODES_FILE, NOTIFY_FILE, PAGE_PASSWORD, PAGE_PROXY_SECRET,
@@ -98,7 +99,7 @@ impl<'a> FileSources<'a> {
             ("age-key", key(&serve.age_key, text)?),
             ("git-crypt-key", key(&serve.git_crypt_key, Ok)?),
             ("config.json", key(&serve.registry_logins, text)?),
-            (NOTIFY_FILE, targets(inventory)),
+            (NOTIFY_FILE, targets(inventory).await?),
             (PAGE_PASSWORD, secret(&serve.page_password, |password| password_hash(password, swarm)).await?),
             (PAGE_PROXY_SECRET, secret(&serve.page_proxy_secret, str::to_owned).await?),
         ];
@@ -151,11 +152,14 @@ fn text(bytes: Vec<u8>) -> Result<String, String> {
     Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
 }
 
-fn targets(Inventory { notify, .. }: &Inventory) -> WantedFile {
-    if notify.is_set() {
-        notify.resolve().map_or_else(NotHere, |settings| sent(settings.to_json()))
-    } else {
-        Absent
+async fn targets(Inventory { notify, .. }: &Inventory) -> Result<WantedFile, Fault> {
+    if !notify.is_set() {
+        return Ok(Absent);
+    }
+    match notify.resolve().await {
+        Ok(settings) => Ok(sent(settings.to_json())),
+        Err(Unresolved { fault, is_missing: true }) => Ok(NotHere(fault)),
+        Err(Unresolved { fault, .. }) => Err(fault),
     }
 }
 
@@ -171,11 +175,7 @@ async fn secret(
         Err(error) => error,
     };
     let fault = Fault::new("`serve.page`", &error);
-    match error {
-        SecretError::NoVariable(_) => Ok(NotHere(fault)),
-        SecretError::NoFile { cause, .. } if cause.kind() == io::ErrorKind::NotFound => Ok(NotHere(fault)),
-        _ => Err(fault),
-    }
+    if error.is_missing() { Ok(NotHere(fault)) } else { Err(fault) }
 }
 
 /// The salt comes from the swarm's random ID. So each swarm has its own, and a second run changes nothing.

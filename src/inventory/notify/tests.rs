@@ -45,10 +45,10 @@ fn printed(keys: &str) -> String {
     }
 }
 
-#[test]
-fn targets_are_named_and_shown_without_their_secrets() {
+#[tokio::test]
+async fn targets_are_named_and_shown_without_their_secrets() {
     let loaded = load(ALL_FORMS).unwrap();
-    let settings = loaded.inventory.notify.resolve().unwrap();
+    let settings = loaded.inventory.notify.resolve().await.unwrap();
     let names = [
         "ntfy at ntfy.lan:8443",
         "Gotify at push.lan",
@@ -130,15 +130,15 @@ async fn sources_are_read_only_when_they_are_resolved() {
     let folder = tempfile::tempdir().unwrap();
     let keys = "notify: [{file: url}, {url: {command: echo ntfy+http://b/t}}]\nheartbeat: {command: echo http://c/p}";
     let notify = load_in(folder.path(), keys).unwrap().inventory.notify;
-    let fault = notify.resolve().unwrap_err().to_string();
+    let fault = notify.resolve().await.unwrap_err().fault.to_string();
     assert!(fault.starts_with("`notify`: cannot read the secret in /"), "{fault}");
 
     std::fs::write(folder.path().join("url"), "hunter2\n").unwrap();
-    let fault = format!("{:?}", notify.resolve().unwrap_err());
+    let fault = format!("{:?}", notify.resolve().await.unwrap_err());
     assert!(fault.contains("cannot use the address from the file") && !fault.contains("hunter2"), "{fault}");
 
     std::fs::write(folder.path().join("url"), "gotify+http://a/t \r\n").unwrap();
-    let settings = notify.resolve().unwrap();
+    let settings = notify.resolve().await.unwrap();
     assert_eq!(
         settings.targets.iter().map(Target::to_string).collect::<Vec<_>>(),
         ["Gotify at a", "ntfy at b"]
@@ -146,12 +146,12 @@ async fn sources_are_read_only_when_they_are_resolved() {
     assert_eq!(settings.heartbeat.unwrap().url(), "http://c/p");
 }
 
-#[test]
-fn settings_of_version_1_are_read_and_written() {
+#[tokio::test]
+async fn settings_of_version_1_are_read_and_written() {
     let sample = include_str!("../../../tests/fixtures/notify/settings-v1.json");
     let keys = "notify: [ntfy+https://ntfy.lan/home, command: wall]\nheartbeat: https://kuma.lan/api/push/abc\n\
                 quiet_hours: 22:00-07:00";
-    let settings = load(keys).unwrap().inventory.notify.resolve().unwrap();
+    let settings = load(keys).unwrap().inventory.notify.resolve().await.unwrap();
     assert_eq!(String::from_utf8(settings.to_json()).unwrap(), sample);
     assert_eq!(NotifySettings::from_json(sample.as_bytes()), Ok(settings));
 

@@ -12,6 +12,7 @@ use crate::report::{Overview, Tone};
 use crate::watch::details::TaskDetails;
 use crate::watch::usage::{Disk, NodeUsage, Portion};
 use crate::watch::{ProblemKind, Subject};
+use crate::words::size;
 
 /// A member of the swarm, or a node of the inventory that is not one.
 struct Node<'a> {
@@ -140,28 +141,4 @@ fn gauges(overview: &Overview, name: &NodeName, usage: &NodeUsage) -> Vec<Value>
 
 fn task(task: &TaskDetails) -> Value {
     json!({"name": task.name, "state": task.state, "memory": task.memory.map(size), "processor": task.processor})
-}
-
-/// `512 MiB`, `3.7 GiB`, `235 GiB`.
-fn size(bytes: u64) -> String {
-    let (unit, name) = match bytes.checked_ilog2() {
-        Some(40..) => (1 << 40, "TiB"),
-        Some(30..) => (1 << 30, "GiB"),
-        _ => return format!("{} MiB", bytes.div_ceil(1 << 20)),
-    };
-    match bytes / unit {
-        whole @ 10.. => format!("{whole} {name}"),
-        whole => format!("{whole}.{} {name}", bytes % unit * 10 / unit),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::size;
-
-    #[test]
-    fn sizes_are_short() {
-        let sizes = [0, 5, 512 << 20, 3800 << 20, 235 << 30, 1900 << 30].map(size);
-        assert_eq!(sizes, ["0 MiB", "1 MiB", "512 MiB", "3.7 GiB", "235 GiB", "1.8 TiB"]);
-    }
 }

@@ -202,7 +202,8 @@ fn use_and_addresses_stand_in_the_tables() {
     });
     let text = status(&shown, &Surface::PLAIN);
     assert!(
-        text.contains("36% of 1.9G  32% of 29G") && text.contains("1/1 running  http://192.168.2.1:8080"),
+        text.contains("36 % of 1.9 GiB  32 % of 29 GiB")
+            && text.contains("1/1 running  http://192.168.2.1:8080"),
         "{text}"
     );
 }

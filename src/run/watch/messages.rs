@@ -7,10 +7,11 @@ use crate::report::{Printer, error, printable};
 use crate::run::failure::Failure;
 
 /// The notifier of this computer for a cluster.
-pub(crate) fn notifier(inventory: &Inventory) -> Result<Notifier, Failure> {
+pub(crate) async fn notifier(inventory: &Inventory) -> Result<Notifier, Failure> {
     require(inventory)?;
     let state = state_dir().join("messages").join(format!("{}.json", inventory.name.replace('/', "_")));
-    Notifier::open(inventory.notify.resolve()?, &inventory.name, None, &state).map_err(Failure::failed)
+    let settings = inventory.notify.resolve().await.map_err(|why| why.fault)?;
+    Notifier::open(settings, &inventory.name, None, &state).map_err(Failure::failed)
 }
 
 /// Fails if the inventory has no target.
