@@ -1,12 +1,15 @@
 //! `skep serve` with real git servers and a real registry.
 
 mod images;
+mod local;
 mod pushes;
 mod standby;
 
 use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::path::Path;
+use std::process::Stdio;
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -25,11 +28,14 @@ pub(crate) fn trials() -> Vec<Test> {
 }
 
 /// A program that runs until it is asked to stop.
-const IDLE: &str = "trap exit TERM; sleep 9999 & wait";
+const IDLE: &str = "echo started; trap exit TERM; sleep 9999 & wait";
 /// Makes the image `$1`, with a shell and this text in `/version`.
 const IMAGE: &str = "cd /; echo $2 >version; p='bin/sh bin/sleep bin/cat'
     tar -ch version $p $(ldd $p | grep -o '/lib[^ ]*' | sort -u) 2>/dev/null |
     docker import -c 'ENV PATH=/bin' -c 'ENTRYPOINT [\"sh\", \"-c\"]' - $1 >/dev/null";
+/// Most of what the start of a task costs goes into its network. So services that need none use that of their node.
+const ON_HOST: &str = "networks: [host]";
+const HOST_NETWORK: &str = "networks: {host: {external: true}}\n";
 const PUSH: &str = r#"{"ref":"refs/heads/main","after":"1a","repository":{"full_name":"home/stacks"}}"#;
 
 /// A lab, and the user's folder with the inventory.
@@ -54,8 +60,27 @@ impl House {
         fs::write(path, content).unwrap();
     }
 
+    /// The user's folder may also have logins to registries, and the program for the manager.
     fn skep(&self, words: &str) -> Run {
-        self.bench.skep(&words.split(' ').collect::<Vec<_>>())
+        let (mut skep, folder) = (self.bench.command(&[]), self.bench.file(""));
+        skep.env("DOCKER_CONFIG", &folder).arg("--agent-dir").arg(&folder).args(words.split(' '));
+        Run::of(&skep.stdin(Stdio::null()).output().unwrap())
+    }
+
+    /// Copies a file with its mode to a node, without the cost of SSH.
+    fn put(&self, from: &Path, node: &str, to: &str) {
+        let init = self.bench.lab().nodes().iter().find(|own| own.name == node).unwrap().pid.unwrap();
+        fs::copy(from, format!("/proc/{init}/root{to}")).unwrap();
+    }
+
+    /// Gives a node skep as `/usr/bin/skep`.
+    fn put_skep(&self, node: &str) {
+        let skep = std::env::var_os("SKEP_TEST_CONTROLLER").unwrap_or(env!("CARGO_BIN_EXE_skep").into());
+        self.put(skep.as_ref(), node, "/usr/bin/skep");
+        let agent = Path::new(&skep).with_file_name("skep-agent");
+        if agent.is_file() {
+            self.put(&agent, node, "/usr/bin/skep-agent");
+        }
     }
 
     fn image(&self, node: &str, name: &str, version: &str) {
@@ -92,7 +117,11 @@ impl House {
 
     /// Sends a request, and returns the status of the answer. None if there is no answer.
     fn send(&self, node: &str, head: &str, body: &str) -> Option<u16> {
-        let mut stream = TcpStream::connect((self.bench.address(node), 9327)).ok()?;
+        self.send_to(node, 9327, head, body)
+    }
+
+    fn send_to(&self, node: &str, port: u16, head: &str, body: &str) -> Option<u16> {
+        let mut stream = TcpStream::connect((self.bench.address(node), port)).ok()?;
         stream.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
         stream.write_all(format!("{head}\r\nhost: skep\r\n\r\n{body}").as_bytes()).ok()?;
         let mut answer = [0; 12];
@@ -107,12 +136,12 @@ impl House {
         self.send(node, &format!("POST /hook HTTP/1.1\r\n{headers}\r\ncontent-length: {}", body.len()), body)
     }
 
-    /// Waits until a task of a service on n1 has this text in its files.
+    /// Waits until a task of a service on n1 has this text in its files. `docker exec` would cost far more than /proc.
     fn shows(&self, service: &str, files: &str, text: &str) {
-        let script = format!(
-            "docker exec $(docker ps -q -f name={service} | head -1) cat {files} 2>/dev/null || true"
-        );
-        self.bench.settles_to("n1", &script, text);
+        let task = format!("$(grep -las ': {service}[;]' /proc/[0-9]*/cmdline | head -1)");
+        let script =
+            format!("t={task}; for file in {files}; do cat ${{t%/*}}/root$file; done 2>/dev/null; true");
+        self.bench.settles_within(Duration::from_secs(180), "n1", &script, text);
     }
 
     fn inspect(&self, service: &str, format: &str) -> String {
@@ -123,10 +152,10 @@ impl House {
     }
 }
 
-/// A service that runs on n1.
+/// A service of the stack `web` that runs on n1. Its command begins with its name.
 fn service(name: &str, image: &str, rest: &str) -> String {
     let deploy = "placement: {constraints: [node.hostname == n1]}, restart_policy: {delay: 1s}, \
                   update_config: {failure_action: rollback, monitor: 3s}, rollback_config: {monitor: 1s}";
-    let command = format!("[ $$(cat /version) != broken ] || exit 1; {IDLE}");
+    let command = format!(": web_{name}; [ $$(cat /version) != broken ] || exit 1; {IDLE}");
     format!("  {name}: {{image: '{image}', command: ['{command}'], deploy: {{{deploy}}}, {rest}}}\n")
 }

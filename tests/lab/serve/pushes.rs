@@ -1,5 +1,6 @@
 //! A repository on an SSH server.
 
+use std::env::consts::ARCH;
 use std::net::TcpStream;
 use std::thread;
 use std::time::Duration;
@@ -8,7 +9,7 @@ use age::secrecy::ExposeSecret;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use super::{House, PUSH, service};
+use super::{HOST_NETWORK, House, ON_HOST, PUSH, local, service};
 use crate::support::Bench;
 
 const NODES: [(&str, &str); 2] = [("n1", "manager"), ("n2", "worker")];
@@ -27,11 +28,15 @@ const REST: &str =
     "files: {site: {from: site, to: /srv/site, restart: true}}\nstacks: {web: {files: [web.yml]}}\n";
 
 fn stack(house: &House, services: &str, rest: &str) {
-    let app = service("app", IMAGE, "configs: [greeting]");
-    let page = service("page", IMAGE, "volumes: ['./site:/site:ro']");
+    let app = service("app", IMAGE, &format!("configs: [greeting], {ON_HOST}"));
+    let page = service("page", IMAGE, &format!("volumes: ['./site:/site:ro'], {ON_HOST}"));
+    let networks = "networks: {host: {external: true}, edge: {external: true}}\n";
+    let networks = if services.contains("edge") { networks } else { HOST_NETWORK };
     house.write(
         "web.yml",
-        format!("services:\n{app}{page}{services}configs: {{greeting: {{file: greeting}}}}\n{rest}"),
+        format!(
+            "services:\n{app}{page}{services}configs: {{greeting: {{file: greeting}}}}\n{networks}{rest}"
+        ),
     );
 }
 
@@ -46,6 +51,7 @@ pub(super) fn pushes() {
     secrets_are_decrypted(&house, &key);
     the_user_keeps_the_last_word(&house);
     kills_lose_nothing(&house, &secret);
+    its_own_node_may_restart(&house, &secret);
     hosts_change_only_if_allowed(&house);
     a_changed_server_is_refused(&house);
 
@@ -57,6 +63,7 @@ pub(super) fn pushes() {
         assert_eq!(house.bench.on(node, left), "", "{node}");
     }
     house.skep("plan --exit-code").exits(0);
+    local::the_users_computer_is_a_node(&house);
 }
 
 /// Returns the secret of the webhooks.
@@ -70,6 +77,10 @@ fn install(house: &House, key: &age::x25519::Identity) -> String {
     stack(house, "", "");
     inventory(house, "");
     house.image("n1", IMAGE, "1");
+    // Each plan takes the sum of the manager's program on both sides, which costs seconds for a debug build. The other
+    // tests install the real one.
+    house.put_skep("n1");
+    house.write(&format!("skep-{ARCH}"), "#!/bin/sh\nexec /usr/bin/skep \"$@\"\n");
     let up = house
         .skep("up --yes")
         .exits(0)
@@ -176,7 +187,7 @@ fn secrets_are_decrypted(house: &House, key: &age::x25519::Identity) {
         SECRETS[1]
     );
     house.write("two", STANDARD.decode(house.bench.on("n1", &clean)).unwrap());
-    let rest = "secrets: {one: {file: one.age}, two: {file: two}}\nnetworks: {edge: {external: true}}\n";
+    let rest = "secrets: {one: {file: one.age}, two: {file: two}}\n";
     stack(
         house,
         &service("db", IMAGE, "secrets: [one, two], networks: [edge]")
@@ -262,6 +273,29 @@ fn kills_lose_nothing(house: &House, secret: &str) {
     assert_eq!(new_tasks.lines().filter(|task| !old_tasks.contains(task)).count(), 1, "it was deployed once");
 }
 
+/// A hint outlasts a restart of the engine. After a reboot, no hint is needed.
+fn its_own_node_may_restart(house: &House, secret: &str) {
+    let (journal, process) = ("/var/lib/skep-serve/journal.jsonl", "systemctl show -P MainPID skep-serve");
+    let before = house.bench.on("n1", &format!("systemctl stop docker docker.socket; {process}"));
+    house.write("greeting", "without an engine");
+    house.push(&["greeting"]);
+    assert_eq!(house.hook("n1", secret, PUSH), Some(202));
+    house.bench.settles_to("n1", &format!("tail -1 {journal} | grep -c 'went_well.:false'; true"), "1");
+    assert_eq!(house.send("n1", "GET /healthz HTTP/1.1", ""), Some(503));
+    assert_eq!(house.bench.on("n1", &format!("systemctl start docker; {process}")), before);
+    house.shows("web_app", "/greeting", "without an engine");
+    house.skep("serve now").exits(0);
+
+    house.write("greeting", "after the reboot");
+    house.push(&["greeting"]);
+    house.bench.lab().stop_node("n1").unwrap();
+    house.bench.lab().start_node("n1").unwrap();
+    house.bench.awake(&["n1"]);
+    house.shows("web_app", "/greeting", "after the reboot");
+    house.skep("serve now").exits(0);
+    house.bench.settles("n1", |members| members.iter().all(|member| member.contains("Ready")));
+}
+
 fn hosts_change_only_if_allowed(house: &House) {
     house.skep("up --yes").exits(0);
     house.write("site/index", "second");
@@ -276,12 +310,16 @@ fn hosts_change_only_if_allowed(house: &House) {
     house.skep("serve now").exits(0);
     let task = house.bench.on("n1", "docker ps -q -f name=web_page");
     house.write("site/index", "third");
-    house.push(&["site/index"]);
+    // `skep serve` has no sudo, so it must still log in to its own node.
+    let text = std::fs::read_to_string(house.bench.inventory_path()).unwrap();
+    house.write("cluster.yml", local::with_local_n1(&text));
+    house.push(&["cluster.yml", "site/index"]);
+    house.write("cluster.yml", text);
     eprintln!("{}", house.skep("serve now").exits(0).never("waiting").stdout);
     house.shows("web_page", "/site/index", "third");
     assert_ne!(house.bench.on("n1", "docker ps -q -f name=web_page"), task);
     assert_eq!(house.bench.on("n2", "cat /srv/site/index"), "third");
-    house.skep("plan --exit-code").exits(0);
+    house.skep("plan --exit-code --trust-inventory").exits(0);
 }
 
 fn a_changed_server_is_refused(house: &House) {

@@ -1,0 +1,87 @@
+"""Stands on port 5000 before the registry on port 5001, and fails as files in /run say. Also publishes images.
+
+/run/limit-METHOD   requests with this method for a manifest of the tag `1` get 429
+/run/expired        the login no longer counts for layers, which only a pull needs
+"""
+import base64, gzip, hashlib, http.client, http.server, io, json, os, subprocess, tarfile
+
+LOGIN = {"Authorization": "Basic " + base64.b64encode(b"pi:open barley").decode()}
+KIND = "application/vnd.docker."
+FILES = "p='bin/sh bin/sleep bin/cat'; tar -ch $p $(ldd $p | grep -o '/lib[^ ]*' | sort -u)"
+SHELL = subprocess.run(FILES, shell=True, cwd="/", capture_output=True).stdout
+layers, limited, uploaded = set(), {"1"}, {}
+
+
+def ask(method, path, body, headers):
+    registry = http.client.HTTPConnection("localhost", 5001)
+    registry.request(method, path, body, headers)
+    return registry.getresponse()
+
+
+def digest(content):
+    return "sha256:" + hashlib.sha256(content).hexdigest()
+
+
+def upload(name, kind, content):
+    if (name, content) not in uploaded:
+        sent = gzip.compress(content, 0) if "gzip" in kind else content
+        place = ask("POST", f"/v2/{name}/blobs/uploads/", b"", LOGIN).headers["Location"]
+        assert ask("PUT", f"{place}&digest={digest(sent)}", sent, LOGIN).status == 201
+        uploaded[name, content] = dict(mediaType=KIND + kind, size=len(sent), digest=digest(sent))
+    return uploaded[name, content]
+
+
+def publish(name, tag, architecture, version):
+    """An image with a shell, and this text in /version. `docker import` and `docker push` cost far more."""
+    top, entry = io.BytesIO(), tarfile.TarInfo("version")
+    entry.size = len(version)
+    with tarfile.open(fileobj=top, mode="w") as archive:
+        archive.addfile(entry, io.BytesIO(version.encode()))
+    contents = [SHELL, top.getvalue()]
+    config = dict(
+        architecture=architecture, os="linux", config=dict(Env=["PATH=/bin"], Entrypoint=["sh", "-c"]),
+        rootfs=dict(type="layers", diff_ids=list(map(digest, contents))),
+    )
+    manifest = dict(
+        schemaVersion=2, mediaType=KIND + "distribution.manifest.v2+json",
+        config=upload(name, "container.image.v1+json", json.dumps(config).encode()),
+        layers=[upload(name, "image.rootfs.diff.tar.gzip", content) for content in contents],
+    )
+    layers.update(layer["digest"] for layer in manifest["layers"])
+    if tag in limited:
+        limited.add(digest(json.dumps(manifest).encode()))
+    headers = {"Content-Type": manifest["mediaType"], **LOGIN}
+    return ask("PUT", f"/v2/{name}/manifests/{tag}", json.dumps(manifest), headers).status
+
+
+class Front(http.server.BaseHTTPRequestHandler):
+    def do_PUT(self):
+        self.send_response(publish(*self.path.split("/")[1:]))
+        self.end_headers()
+
+    def do_GET(self):
+        wanted = self.path.split("/")[-1]
+        if wanted in limited and os.path.exists("/run/limit-" + self.command):
+            return self.send_error(429)
+        headers = {name.title(): ", ".join(self.headers.get_all(name)) for name in self.headers}
+        if wanted in layers and os.path.exists("/run/expired"):
+            headers.pop("Authorization", None)
+        answer = ask(self.command, self.path, None, headers)
+        self.send_response_only(answer.status)
+        for header in answer.getheaders():
+            self.send_header(*header)
+        self.end_headers()
+        self.wfile.write(answer.read())
+
+    do_HEAD = do_GET
+
+    def handle(self):
+        # Clients try TLS first. Its first message may have no line end to wait for.
+        if self.rfile.peek(1)[:1] != b"\x16":
+            super().handle()
+
+    def log_message(self, *_):
+        pass
+
+
+http.server.ThreadingHTTPServer(("", 5000), Front).serve_forever()
