@@ -92,9 +92,26 @@ fn assigned_secret(text: &str, sign: usize) -> Option<Range<usize>> {
         false => looks_secret(&name) && !name.ends_with("auth"),
     };
     let value = is_secret.then(|| &text[sign + 1..])?;
-    let ends = |c: char| c.is_whitespace() || "\"'`\\".contains(c) || (in_url && c == '&');
-    let length = value.find(ends).unwrap_or(value.len());
-    (length > 0).then_some(sign + 1..sign + 1 + length)
+    let quoted = in_quotes(value);
+    let value = quoted.unwrap_or(value);
+    let line = value.split(['"', '\'', '`', '\\', '\n', '\r']).next()?.trim_end();
+    let word = line.split(|c: char| c.is_whitespace() || (in_url && c == '&')).next()?;
+    // Blanks belong to the value if it has quotes, or if nothing else is set in its line.
+    let is_whole = quoted.is_some() || (begins_line(before) && !line[word.len()..].contains('='));
+    let (start, length) = (text.len() - value.len(), if is_whole { line.len() } else { word.len() });
+    (length > 0).then_some(start..start + length)
+}
+
+/// The text after an opening quote. None if there is no quote, or if it may close a string of JSON.
+fn in_quotes(value: &str) -> Option<&str> {
+    let inner = value.trim_start_matches('\\').strip_prefix(['"', '\''])?;
+    inner.starts_with(|c: char| !c.is_whitespace() && !",:]}\"'\\".contains(c)).then_some(inner)
+}
+
+/// Whether a name after this text is the first word of a line or of a string. The `n` of `\n` counts to the name.
+fn begins_line(before: &str) -> bool {
+    let before = before.trim_end_matches([' ', '\t', '+', '-']);
+    before.is_empty() || ["\n", "\\", "\\n", "\"", "export"].iter().any(|end| before.ends_with(end))
 }
 
 /// Whether a variable or label with this name likely holds a secret.
@@ -164,6 +181,12 @@ mod tests {
             (r#""password": 7, "secret": "#, r#""password": 7, "secret": "#),
             ("\"password\": \"open\nnext", "\"password\": \"***\nnext"),
             (r#""secret":"token":"x""#, r#""secret":"***":"x""#),
+            ("user=bob\n+password=open barley \ndomain=x", "user=bob\n+password=*** \ndomain=x"),
+            (r#"["A_TOKEN=open barley","a\npassword=b c\n"]"#, r#"["A_TOKEN=***","a\npassword=***\n"]"#),
+            (r#"run PASSWORD="a b" TOKEN='c d' x"#, r#"run PASSWORD="***" TOKEN='***' x"#),
+            (r#"["password=","b"]"#, r#"["password=","b"]"#),
+            ("password=a user=bob", "password=*** user=bob"),
+            ("mount -o password=a failed", "mount -o password=*** failed"),
         ];
         for (text, wanted) in cases {
             assert_eq!(masked(text), wanted, "{text}");
@@ -189,7 +212,7 @@ mod tests {
     fn any_text() -> impl Strategy<Value = String> {
         let words = [
             "\"", "\\", "\\\"", "token", "Auth", ":", "://", "/", "@", " ", "\n", "\r", "a", "é", "***", "u",
-            "n",
+            "n", "=", "'",
         ];
         proptest::collection::vec(proptest::sample::select(words.to_vec()), 0..30)
             .prop_map(|words| words.concat())

@@ -11,7 +11,7 @@ pub use action::{Content, Rights, ServeAction, look_command};
 pub use host_sums::{files_key, host_sums};
 pub use places::{
     AGENT, GENERATED, HOST_KEYS, LOGIN_NOTE, NEW_FOLDER, NODES_FILE, NOTIFY_FILE, PAGE_PASSWORD,
-    PAGE_PROXY_SECRET, PLACES, RUNTIME_FOLDER, SETTINGS_FOLDER, STATE_FOLDER, UNIT, unit_text,
+    PAGE_PROXY_SECRET, PLACES, RUNTIME_FOLDER, SETTINGS_FOLDER, STATE_FOLDER, UNIT, unit_text, with_places,
 };
 pub use settings::{KnownNode, SETTINGS_VERSION, Settings, watches};
 

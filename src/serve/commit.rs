@@ -40,7 +40,11 @@ impl Findings {
 }
 
 pub(super) async fn follow(look: &Look) -> Result<u8, Failure> {
-    let Some(repository) = &look.installation.settings.policy.repository else { return Ok(exit::OK) };
+    let Some(repository) = &look.installation.settings.policy.repository else {
+        // A commit from a repository that the inventory once had is no longer news.
+        look.note(|ledger| ledger.commit = None).await?;
+        return Ok(exit::OK);
+    };
     let (ledger, head) = (look.ledger().await?, git::head(repository).await?);
     let key = fs::read(installed("key"))
         .map_err(|error| Failure::failed(format!("cannot read its key: {error}")))?;

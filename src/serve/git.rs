@@ -9,6 +9,7 @@ use tokio::process::Command;
 
 use super::{STATE, installed};
 use crate::inventory::serve::GitRepository;
+use crate::plan::serve::with_places;
 use crate::run::failure::Failure;
 
 /// How long a command of git may take.
@@ -27,10 +28,10 @@ const OPTIONS: [&str; 8] = [
     "gc.autoDetach=false",
     "gc.pruneExpire=now",
     // git would print the file's comment, which has a sum of the password.
-    "credential.helper=!f() { [ \"$1\" != get ] || grep -v '^#' /etc/skep/serve/git-credentials 2>/dev/null; }; f",
+    "credential.helper=!f() { [ \"$1\" != get ] || grep -v '^#' @SETTINGS@/git-credentials 2>/dev/null; }; f",
 ];
-const SSH: &str = "ssh -F /dev/null -i /etc/skep/serve/key -o IdentitiesOnly=yes -o BatchMode=yes \
-    -o StrictHostKeyChecking=yes -o UserKnownHostsFile=/etc/skep/serve/git_hosts -o UpdateHostKeys=no \
+const SSH: &str = "ssh -F /dev/null -i @SETTINGS@/key -o IdentitiesOnly=yes -o BatchMode=yes \
+    -o StrictHostKeyChecking=yes -o UserKnownHostsFile=@SETTINGS@/git_hosts -o UpdateHostKeys=no \
     -o ConnectTimeout=20 -o ServerAliveInterval=15";
 
 fn copy() -> PathBuf {
@@ -115,8 +116,12 @@ async fn smudge(path: &Path, name: &Path) -> Result<Vec<u8>, Failure> {
 
 fn git() -> Command {
     let mut git = Command::new("git");
-    git.envs([("GIT_TERMINAL_PROMPT", "0"), ("GIT_SSH_COMMAND", SSH), ("LC_ALL", "C")]).current_dir(STATE);
-    git.args(OPTIONS.into_iter().flat_map(|option| ["-c", option])).stdin(Stdio::null()).kill_on_drop(true);
+    git.envs([("GIT_TERMINAL_PROMPT", "0"), ("LC_ALL", "C")])
+        .env("GIT_SSH_COMMAND", with_places(SSH))
+        .current_dir(STATE);
+    git.args(OPTIONS.into_iter().flat_map(|option| ["-c".to_owned(), with_places(option)]))
+        .stdin(Stdio::null())
+        .kill_on_drop(true);
     git
 }
 

@@ -173,7 +173,9 @@ fn faults(bench: &Bench, browser: &mut Browser) {
         browser.screenshot(name);
     }
     bench.on("n1", "systemctl stop --no-block docker.socket docker");
-    browser.wait_until("text('h1') === 'State unknown' && text('#services').includes('web_app')");
+    browser.wait_until(
+        "text('#verdict').includes('No manager has answered') && text('#services').includes('web_app')",
+    );
 }
 
 /// A server for messages and heartbeats, which the nodes can reach.

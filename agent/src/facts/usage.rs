@@ -73,7 +73,8 @@ fn disks(host: &Host, engine: &Path) -> Vec<(PathBuf, [u64; 4])> {
     // Armbian keeps its logs on a small disk in memory, and empties it when it is nearly full.
     let others = table.iter().filter(|row| is_local(row) && !row.info.source.starts_with("/dev/zram"));
     let (mut seen, mut disks) = (Vec::new(), Vec::new());
-    for row in needed.chain(others) {
+    // On ZFS, each container has a file system of its own.
+    for row in needed.chain(others.filter(|row| !row.at.starts_with(engine))) {
         if !seen.contains(&&row.device)
             && !row.info.options.iter().any(|option| option == "ro")
             && let Ok(stat) = statvfs(&host.path(&row.at))

@@ -43,6 +43,10 @@ pub const HOST_KEYS: &str = "known_hosts.";
 
 /// The text of its unit.
 pub fn unit_text() -> String {
-    let text = include_str!("skep-serve.service").to_owned();
-    PLACES.iter().fold(text, |text, (word, path)| text.replace(word, path))
+    with_places(include_str!("skep-serve.service"))
+}
+
+/// Replaces the words of [`PLACES`].
+pub fn with_places(text: &str) -> String {
+    PLACES.iter().fold(text.to_owned(), |text, (word, path)| text.replace(word, path))
 }

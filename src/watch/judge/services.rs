@@ -26,18 +26,17 @@ pub(super) fn problems(troubles: &Troubles, now: Timestamp) -> Vec<Problem> {
     let state = health.finding().or_else(|| is_late.then(|| warning(health.summary())));
     let rolled_back = troubles.rolled_back.as_ref().filter(|(at, _)| now.duration_since(*at) < ROLLBACK);
     let failures = troubles.failures.as_ref().filter(|(number, _)| *number >= FAILURES);
+    let lost = troubles.lost_nodes.iter().map(|name| NodeName::from(name.as_str()));
     let found = [
-        state.map(|finding| (kind(health, troubles.old), finding)),
+        state.map(|finding| (kind(health, troubles.old), finding.about(lost))),
         rolled_back
             .map(|(_, why)| (ProblemKind::RolledBack, warning(format!("its update was rolled back: {why}")))),
         failures.map(|(number, why)| {
             (ProblemKind::Crashes, warning(format!("a task has failed {number} times in ten minutes: {why}")))
         }),
     ];
-    let nodes = || troubles.lost_nodes.iter().map(|name| NodeName::from(name.as_str()));
-    let problem = |(kind, finding): (_, Finding)| {
-        Problem::new(kind, Subject::Service(health.service.clone()), finding.about(nodes()))
-    };
+    let problem =
+        |(kind, finding): (_, Finding)| Problem::new(kind, Subject::Service(health.service.clone()), finding);
     found.into_iter().flatten().map(problem).collect()
 }
 
