@@ -85,7 +85,7 @@ pub(super) enum Command {
     Stack(stack::Stack),
     /// Deploy pushes and new images without you; `skep up` starts it on a manager
     #[command(
-        after_help = "Examples:\n  skep serve status\n  skep serve now\n  skep serve pause web/db   leave one service as it is\n  skep serve webhook        what to enter at GitHub, Gitea or a registry\n  skep serve --test-notify  send a test message\n  skep serve --forward http://192.168.2.1:9327/hook --secret-file secret   on a public host"
+        after_help = "Examples:\n  skep serve status\n  skep serve now\n  skep serve pause web/db   leave one service as it is\n  skep serve webhook        what to enter at GitHub, Gitea or a registry\n  skep serve --test-notify   send a test message\n  skep serve --forward http://192.168.2.1:9327/hook --secret-file secret   on a public host"
     )]
     Serve(serve::Serve),
     /// List the services whose tag stands for a newer image

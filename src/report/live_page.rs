@@ -186,7 +186,7 @@ mod tests {
             ("<b>a</b>\tb\r\n", "<b>a</b>    b"),
             ("10 %\r20 %", "10 % 20 %"),
             ("user\u{202e}gnp.exe\u{7}", "usergnp.exe"),
-            ("\u{1b}[36mpassword\u{1b}[0m=hunter2 next", "password=*** next"),
+            ("\u{1b}[36mpassword\u{1b}[0m=hunter2 user=bob", "password=*** user=bob"),
             ("to postgres://app:hunter2@db/app", "to postgres://***@db/app"),
         ];
         for (text, wanted) in cases {

@@ -224,6 +224,28 @@ mod tests {
     }
 
     #[test]
+    fn a_run_is_seen_while_it_holds_the_lock_and_is_heard_of() {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let path = directory.path().join("lock");
+        // The child of another test may have the file open for a moment, and other locks change the kernel's list.
+        let becomes = |wanted: Option<&str>| {
+            (0..500).any(|_| {
+                thread::sleep(Duration::from_millis(20));
+                run(&path).as_deref() == wanted
+            })
+        };
+        let mut lock = ours(&path, "first", Claim::Free);
+        assert!(becomes(Some("skep up")));
+        lock.holder.heard = lock.holder.heard.saturating_sub(SILENCE_S);
+        lock.step(None).expect("the file can be written");
+        assert!(becomes(None));
+        lock.heard().expect("the file can be written");
+        assert!(becomes(Some("skep up")));
+        drop(lock);
+        assert!(becomes(None));
+    }
+
+    #[test]
     fn the_holders_agent_its_step_and_its_silence_are_told() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path().join("lock");
