@@ -47,6 +47,11 @@ pub(crate) fn rough_time(seconds: u64) -> String {
     }
 }
 
+/// The address of the page at the top of a server: `http://[fd00::1]:9328/`.
+pub(crate) fn http_url(host: &str, port: u16) -> String {
+    if host.contains(':') { format!("http://[{host}]:{port}/") } else { format!("http://{host}:{port}/") }
+}
+
 /// The size of memory or a disk, rounded down: `512 MiB`, `3.7 GiB`, `235 GiB`.
 pub(crate) fn size(bytes: u64) -> String {
     let (unit, name) = match bytes.checked_ilog2() {

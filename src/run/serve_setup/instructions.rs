@@ -6,6 +6,7 @@ use crate::fleet::HostSession;
 use crate::host::Fault;
 use crate::inventory::model::{Inventory, NodeName};
 use crate::plan::serve::{self, SETTINGS_FOLDER};
+use crate::words::http_url;
 
 const ADD_KEY: &str = "Add this key to the repository, read-only (Settings → Deploy keys):";
 
@@ -30,8 +31,10 @@ pub(crate) async fn instructions(
     let mut lines = printed.lines();
     let (key, own) = (lines.next().unwrap_or_default(), lines.next().unwrap_or_default());
     let secret = if secret == SecretIs::Shown { own } else { "`skep serve webhook` prints it" };
-    let url =
-        format!("{}hook", url(inventory.node(session.node()).map_or("", |node| &node.address), policy.port));
+    let url = format!(
+        "{}hook",
+        http_url(inventory.node(session.node()).map_or("", |node| &node.address), policy.port)
+    );
     let mut text = String::new();
     if let Some((server, _)) = serve::git_server(policy) {
         let fingerprints = lines.collect::<Vec<_>>().join("\n  ");
@@ -58,7 +61,7 @@ pub(super) fn refused_key(key: &str) -> String {
 pub(crate) fn page_address(inventory: &Inventory, node: &NodeName) -> Option<String> {
     let (serve, node) = inventory.serve.as_ref().zip(inventory.node(node))?;
     let port = serve.policy.page.as_ref()?.port;
-    let url = url(&node.address, port);
+    let url = http_url(&node.address, port);
     if serve.page_password.is_some() {
         return Some(format!("The page is at {url}"));
     }
@@ -73,12 +76,4 @@ pub(crate) fn page_address(inventory: &Inventory, node: &NodeName) -> Option<Str
          ssh -N -L {port}:127.0.0.1:{port} {ssh_port}{user}{}",
         node.name, node.address
     ))
-}
-
-fn url(address: &str, port: u16) -> String {
-    if address.contains(':') {
-        format!("http://[{address}]:{port}/")
-    } else {
-        format!("http://{address}:{port}/")
-    }
 }

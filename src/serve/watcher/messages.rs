@@ -9,7 +9,6 @@ use hyper::Request;
 use jiff::Timestamp;
 use tokio::time::timeout;
 
-use super::page::authority;
 use crate::apply::ledger::Ledger;
 use crate::atomic;
 use crate::inventory::model::{Inventory, NodeName};
@@ -22,6 +21,7 @@ use crate::run::watch::monitor::Judgement;
 use crate::serve::{Installation, RUNTIME, STATE, installed};
 use crate::watch::Problem;
 use crate::watch::details::WatcherNote;
+use crate::words::http_url;
 
 /// The file in [`RUNTIME`] with the deliveries of the last test.
 pub(in crate::serve) const TESTED: &str = "tested.json";
@@ -96,10 +96,8 @@ impl<'a> Messages<'a> {
 
     /// Whether the instance on another node sees a swarm with a leader. None if it does not answer.
     async fn has_leader(&self, node: &NodeName, inventory: &Inventory) -> Option<bool> {
-        let place = authority(&inventory.node(node)?.address, self.installation.settings.policy.port);
-        let answer =
-            http::send(&format!("http://{place}/healthz").parse().ok()?, Request::builder(), Vec::new())
-                .await;
+        let url = http_url(&inventory.node(node)?.address, self.installation.settings.policy.port);
+        let answer = http::send(&format!("{url}healthz").parse().ok()?, Request::builder(), Vec::new()).await;
         Some(answer.ok()?.status().is_success())
     }
 

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::ErrorKind;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::Ipv4Addr;
 
 use sha2::{Digest, Sha256};
 use tokio::net::TcpListener;
@@ -14,6 +14,7 @@ use crate::run::failure::Failure;
 use crate::run::watch::live_page::LivePage;
 use crate::serve::{Installation, installed, listener};
 use crate::web::{Access, TrustedProxy};
+use crate::words::http_url;
 
 pub(super) async fn open(page: &PagePolicy, inventory: &Inventory) -> Result<LivePage, Failure> {
     let (password, port) = (read(PAGE_PASSWORD)?, page.port);
@@ -49,11 +50,5 @@ pub(super) fn public_url(
     inventory: &Inventory,
 ) -> Option<String> {
     let port = settings.policy.page.as_ref().filter(|_| installed(PAGE_PASSWORD).exists())?.port;
-    Some(format!("http://{}/", authority(&inventory.node(node)?.address, port)))
-}
-
-/// `HOST:PORT`, as in a URL.
-pub(super) fn authority(host: &str, port: u16) -> String {
-    host.parse::<IpAddr>()
-        .map_or_else(|_| format!("{host}:{port}"), |ip| SocketAddr::new(ip, port).to_string())
+    Some(http_url(&inventory.node(node)?.address, port))
 }
