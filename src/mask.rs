@@ -94,11 +94,14 @@ fn assigned_secret(text: &str, sign: usize) -> Option<Range<usize>> {
     let value = is_secret.then(|| &text[sign + 1..])?;
     let quoted = in_quotes(value);
     let value = quoted.unwrap_or(value);
-    let line = value.split(['"', '\'', '`', '\\', '\n', '\r']).next()?.trim_end();
-    let word = line.split(|c: char| c.is_whitespace() || (in_url && c == '&')).next()?;
+    let is_end = |c: char| "\"'`\\\n\r".contains(c);
+    let word = value.split(|c: char| is_end(c) || c.is_whitespace() || (in_url && c == '&')).next()?;
     // Blanks belong to the value if it has quotes, or if nothing else is set in its line.
-    let is_whole = quoted.is_some() || (begins_line(before) && !line[word.len()..].contains('='));
-    let (start, length) = (text.len() - value.len(), if is_whole { line.len() } else { word.len() });
+    let rest = &value[word.len()..];
+    let more = rest.split(|c| is_end(c) || (quoted.is_none() && c == '=')).next()?;
+    let is_whole = quoted.is_some() || (begins_line(before) && !rest[more.len()..].starts_with('='));
+    let (start, length) =
+        (text.len() - value.len(), word.len() + if is_whole { more.trim_end().len() } else { 0 });
     (length > 0).then_some(start..start + length)
 }
 

@@ -47,6 +47,11 @@ pub(crate) fn rough_time(seconds: u64) -> String {
     }
 }
 
+/// The first `most` characters of a text, and `…` if it has more.
+pub(crate) fn shortened(text: &str, most: usize) -> String {
+    text.char_indices().nth(most).map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
+}
+
 /// The address of the page at the top of a server: `http://[fd00::1]:9328/`.
 pub(crate) fn http_url(host: &str, port: u16) -> String {
     if host.contains(':') { format!("http://[{host}]:{port}/") } else { format!("http://{host}:{port}/") }

@@ -27,7 +27,7 @@ const AUTHORIZE: &str = include_str!("serve/authorize.sh");
 /// # Errors
 /// Fails if the connection is lost.
 pub async fn installed(session: &HostSession) -> Result<Installed, Fault> {
-    let script = with_places(include_str!("serve/look.sh"), &[("@NODES@", NODES_FILE)]);
+    let script = script_text(include_str!("serve/look.sh"), &[("@NODES@", NODES_FILE)]);
     let printed = session.output_of(&script, MOST_PRINTED).await?;
     let mut installed = Installed::default();
     for line in String::from_utf8_lossy(&printed).lines() {
@@ -51,7 +51,8 @@ pub async fn installed(session: &HostSession) -> Result<Installed, Fault> {
     Ok(installed)
 }
 
-fn with_places(text: &str, values: &[(&str, &str)]) -> String {
+/// A script with the places of `skep serve` and these values, quoted for a shell.
+fn script_text(text: &str, values: &[(&str, &str)]) -> String {
     filled(text, &[&PLACES, values].concat())
 }
 
@@ -152,9 +153,9 @@ impl Executor<'_> {
             ("@HOST_KEYS@", &*format!("{HOST_KEYS}{}", host.name)),
             ("@ADDRESS@", &host.address),
             ("@PORT@", &host.port.to_string()),
-            ("@SCRIPT@", &with_places(AUTHORIZE, &[("@LINE@", "")])),
+            ("@SCRIPT@", &script_text(AUTHORIZE, &[("@LINE@", "")])),
         ];
-        let script = with_places(include_str!("serve/revoke_at.sh"), &values);
+        let script = script_text(include_str!("serve/revoke_at.sh"), &values);
         let revoked = self.serving_session(node)?.output_of(&script, MOST_PRINTED).await;
         revoked.map(drop).map_err(|fault| {
             let help = format!("{}. The next `skep up` goes on without it", login_stays(host).help());

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::address::{Address, Service};
 pub use self::keys::{AddressKey, TargetKey, TargetKeys};
+use super::serve::{is_within, window};
 use super::{SecretError, SecretSource};
 use crate::host::Fault;
 
@@ -176,10 +177,7 @@ impl NotifySettings {
 
     /// Whether warnings wait at this time of the day.
     pub fn is_quiet(&self, now: Time) -> bool {
-        self.quiet_hours.as_deref().and_then(super::serve::window).is_some_and(|(from, to)| match from < to {
-            true => from <= now && now < to,
-            false => from <= now || now < to,
-        })
+        self.quiet_hours.as_deref().and_then(window).is_some_and(|window| is_within(window, now))
     }
 }
 

@@ -151,10 +151,7 @@ impl ServePolicy {
 
     /// Whether images may be updated at this time of the day.
     pub fn is_open(&self, now: Time) -> bool {
-        self.window.as_deref().and_then(window).is_none_or(|(from, to)| match from < to {
-            true => from <= now && now < to,
-            false => from <= now || now < to,
-        })
+        self.window.as_deref().and_then(window).is_none_or(|window| is_within(window, now))
     }
 }
 
@@ -182,6 +179,11 @@ pub(super) fn window(text: &str) -> Option<(Time, Time)> {
     };
     let (from, to) = text.split_once(['-', '–'])?;
     time(from).zip(time(to)).filter(|(from, to)| from != to)
+}
+
+/// Whether a time is in a [`window`], which may include midnight.
+pub(super) fn is_within((from, to): (Time, Time), now: Time) -> bool {
+    if from < to { from <= now && now < to } else { from <= now || now < to }
 }
 
 /// The parts of a repository's address.

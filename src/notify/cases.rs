@@ -1,4 +1,4 @@
-//! Follows each problem from look to look, and finds what is due to be told.
+//! Follows each problem from look to look, and finds what is due to be reported.
 //!
 //! Only the times of changes are kept, never the time of the last look. So a look that finds nothing new changes nothing.
 
@@ -12,7 +12,7 @@ use crate::watch::{Look, Problem, ProblemKind, Subject};
 const AFTER_WORK: i64 = 5 * MINUTE;
 /// Work that hangs must not hide a problem for ever.
 const LONGEST_SILENCE: i64 = HOUR;
-/// What begins this long after a cause was told is news of its own.
+/// What begins this long after a cause was reported is news of its own.
 const LATE_EFFECT: i64 = 5 * MINUTE;
 /// If something is overdue by this much, the watcher was off or the clock has jumped.
 const GAP: i64 = 20 * MINUTE;
@@ -20,7 +20,7 @@ const GAP: i64 = 20 * MINUTE;
 const JITTER: i64 = 5;
 /// How much sooner a problem joins a message about its like. Nodes behind one switch are noticed in different looks.
 const ALONG: i64 = 5 * MINUTE;
-/// The calm for a problem that has returned twice. Without it, its end would be told just before its third return.
+/// The calm for a problem that has returned twice. Without it, its end would be reported just before its third return.
 const DOUBTFUL_CALM: i64 = 15 * MINUTE;
 /// The first time and three returns within an hour mean that a problem comes and goes.
 const FLAPS: usize = 4;
@@ -30,20 +30,20 @@ const FLAPS: usize = 4;
 pub(super) struct Case {
     pub(super) kind: ProblemKind,
     pub(super) subject: Subject,
-    /// When it began. Once it is told, a return does not change this.
+    /// When it began. Once it is reported, a return does not change this.
     pub(super) since: i64,
     /// When it began or last returned.
     appeared: i64,
     /// When its wait began. None while a cause explains it.
     waits_from: Option<i64>,
-    /// Whether its wait has begun again after a gap. That happens once, or rare looks would never tell anything.
+    /// Whether its wait has begun again after a gap. That happens once, or rare looks would never report anything.
     has_waited_again: bool,
     pub(super) gone: Option<i64>,
     /// The last times that it appeared without a cause, in the last hour.
     appearances: Vec<i64>,
-    /// When it was last told. None again once it is over.
+    /// When it was last reported. None again once it is over.
     pub(super) told: Option<i64>,
-    /// Whether it was told as coming and going.
+    /// Whether it was reported as coming and going.
     pub(super) flaps: bool,
 }
 
@@ -54,7 +54,7 @@ struct Work {
     ended: Option<i64>,
 }
 
-/// What there is to tell about a problem.
+/// What there is to report about a problem.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Change {
     Over,
@@ -63,7 +63,7 @@ pub(super) enum Change {
     Lasts,
 }
 
-/// What one message tells.
+/// What one message reports.
 pub(super) struct News<'l> {
     pub(super) change: Change,
     pub(super) level: Level,
@@ -75,7 +75,7 @@ pub(super) struct News<'l> {
     pub(super) effects: Vec<&'l Problem>,
 }
 
-/// All problems that are there, were told, or were there in the last hour.
+/// All problems that are there, were reported, or were there in the last hour.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Cases {
     /// Causes first.
@@ -99,7 +99,7 @@ impl Case {
         }
     }
 
-    /// A case that another watcher has told. It counts as having appeared at the next look, so that the effects in that
+    /// A case that another watcher has reported. It counts as having appeared at the next look, so that the effects in that
     /// look are not news.
     pub(super) fn taken_over(self) -> Self {
         Self { appeared: i64::MAX, ..self }
@@ -170,7 +170,7 @@ impl Case {
     }
 }
 
-/// When a case has something to tell.
+/// When a case has something to report.
 struct Due {
     index: usize,
     change: Change,
@@ -186,7 +186,7 @@ impl Cases {
         Timestamp::from_second(if rules::is_event(case.kind) { case.appeared } else { case.since }).ok()
     }
 
-    /// Takes in a look. Returns what to tell, and counts that as told. Reminders wait unless `may_remind`.
+    /// Takes in a look. Returns what to report, and counts that as reported. Reminders wait unless `may_remind`.
     pub(super) fn advance<'l>(&mut self, look: &'l Look, may_remind: bool) -> Vec<News<'l>> {
         let now = look.at.as_second();
         self.note_work(look, now);
@@ -274,7 +274,7 @@ impl Cases {
         Some(Due { index, change, at, earliest: silence.max(from + (wait - ALONG).max(0)) })
     }
 
-    /// How long a case must be gone before it is over. None if no end is to be told now.
+    /// How long a case must be gone before it is over. None if no end is to be reported now.
     fn calm(&self, case: &Case) -> Option<i64> {
         let goes_on = self.beside(case).any(|other| {
             let is_worse =
@@ -289,7 +289,7 @@ impl Cases {
         })
     }
 
-    /// The next thing to tell about a problem that is there, when its wait begins, and how long that is.
+    /// The next thing to report about a problem that is there, when its wait begins, and how long that is.
     fn next_while_there(&self, case: &Case) -> Option<(Change, i64, i64)> {
         let (from, (wait, level)) = (case.waits_from?, case.rule());
         // That a service keeps crashing already says that its tasks come and go.

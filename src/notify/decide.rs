@@ -95,7 +95,7 @@ impl Decider {
         Some(Message { at: look.at.as_second(), ..message })
     }
 
-    /// Tells again what is still there.
+    /// Reports again what is still there.
     pub(super) fn forget_told(&mut self) {
         self.held = Queue::default();
         self.cases.cases.iter_mut().filter(|case| case.told.is_some()).for_each(Case::forget_told);
@@ -112,7 +112,7 @@ impl Decider {
         Told { version: TOLD_VERSION, at: now.max(self.told.at + 1), problems, held, today: self.today }
     }
 
-    /// What was told, for [`Self::take_over`]. Empty before the first message.
+    /// What was reported, for [`Self::take_over`]. Empty before the first message.
     pub(super) fn told(&self) -> String {
         if self.told.version == 0 {
             String::new()
@@ -121,7 +121,7 @@ impl Decider {
         }
     }
 
-    /// Goes on from what another watcher has told, unless this one has decided something later. That happens without a
+    /// Goes on from what another watcher has reported, unless this one has decided something later. That happens without a
     /// quorum, when nothing can be stored in the swarm.
     pub(super) fn take_over(&mut self, told: &str) {
         let is_newer = |told: &Told| told.version == TOLD_VERSION && told.at > self.told.at;

@@ -192,8 +192,7 @@ impl Notifier {
         }
         notes.push(match (&self.settings.heartbeat, &self.heartbeat) {
             (None, _) => {
-                let advice =
-                    "none; set `heartbeat` in the inventory, or nobody notices if this watcher stops";
+                let advice = "none; set `heartbeat` in the inventory, to get a message if this watcher stops";
                 note("heartbeat", None, advice.to_owned(), true)
             }
             (Some(_), None) => note("heartbeat", None, "none yet".to_owned(), true),
@@ -211,7 +210,7 @@ impl Notifier {
         notes
     }
 
-    /// What was told, without secrets. It changes only when a message is decided, and is empty before the first.
+    /// What was reported, without secrets. It changes only when a message is decided, and is empty before the first.
     pub fn told(&self) -> String {
         self.state.decider.told()
     }

@@ -21,7 +21,7 @@ pub(super) enum Level {
     High,
 }
 
-/// How long a problem must last before it is told, and its level. None if it is never told.
+/// How long a problem must last before it is reported, and its level. None if it is never reported.
 pub(super) fn rule(kind: ProblemKind) -> Option<(i64, Level)> {
     Some(match kind {
         NoQuorum => (MINUTE, Level::High),
@@ -48,7 +48,7 @@ pub(super) fn calm(kind: ProblemKind) -> i64 {
     }
 }
 
-/// Whether it happens rather than lasts. That is told at most once a day, and has no end to tell.
+/// Whether it happens rather than lasts. That is reported at most once a day, and has no end to report.
 pub(super) fn is_event(kind: ProblemKind) -> bool {
     matches!(kind, UnderVoltage | OutOfMemory | RolledBack)
 }
@@ -75,7 +75,7 @@ pub(super) fn is_unknown(kind: ProblemKind, subject: &Subject, is_listed: bool, 
 pub(super) fn is_caused_by_work(kind: ProblemKind, subject: &Subject, busy: &Subject) -> bool {
     match kind {
         DeployFailed if matches!(subject, Subject::Node(_)) => subject == busy,
-        // That the work itself has failed must be told.
+        // That the work itself has failed must be reported.
         DeployFailed | UpdateFailed | RolledBack => false,
         // A node that is drained or restarted may have a task of any service.
         NothingAnswers | NoQuorum | NoSpareManager | NoTask | Crashes | FewTasks => {

@@ -48,7 +48,7 @@ impl Default for State {
 }
 
 impl State {
-    /// If all targets are new, as after the correction of an address, nobody knows of the problems that were told.
+    /// If all targets are new, as after the correction of an address, they must get the open problems again.
     pub(super) fn use_targets(&mut self, targets: &[Target]) {
         let names: Vec<_> = targets.iter().map(outbox_name).collect();
         if !names.is_empty() && !names.iter().any(|name| self.targets.contains(name)) {

@@ -7,7 +7,7 @@ use super::message::{Message, MessageKind, time_of_day};
 use super::rules;
 use crate::mask::masked;
 use crate::watch::{Look, Problem, ProblemKind, Subject};
-use crate::words::{count, list, rough_time};
+use crate::words::{count, list, rough_time, shortened};
 
 /// The most characters of a finding. A long one must not push the next command out of the message.
 const LONGEST_LINE: usize = 300;
@@ -167,8 +167,5 @@ fn plain(text: &str) -> String {
             || matches!(c, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
     };
     let line = masked(text).split(is_gap).filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ");
-    match line.char_indices().nth(LONGEST_LINE) {
-        Some((end, _)) => format!("{}…", &line[..end]),
-        None => line,
-    }
+    shortened(&line, LONGEST_LINE)
 }

@@ -22,6 +22,7 @@ use super::html::{self, hash};
 use super::text::printable;
 use crate::mask::masked;
 use crate::watch::details::LogLine;
+use crate::words::shortened;
 
 const STYLE: &str = concat!(include_str!("html/base.css"), include_str!("live_page/page.css"));
 const SCRIPT: &str = concat!(
@@ -159,12 +160,9 @@ pub fn log_line(line: &LogLine) -> Value {
 
 /// The text as one line of limited length, with masked secrets.
 pub fn log_text(text: &str) -> String {
-    let first = |text: &str, length| text.chars().take(length).collect::<String>();
     // Colours go first: loggers put them between a name and its value, which would hide a secret from the mask.
     let plain = printable(&text.trim_end().replace('\t', "    ").replace(['\r', '\n'], " "));
-    let whole = masked(&first(&plain, MASKED_LINE));
-    let shown = first(&whole, LONGEST_LINE);
-    if shown.len() < whole.len() { shown + "\u{2026}" } else { shown }
+    shortened(&masked(&plain.chars().take(MASKED_LINE).collect::<String>()), LONGEST_LINE)
 }
 
 fn render(name: &str, data: &Value) -> String {

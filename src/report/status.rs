@@ -134,16 +134,12 @@ fn groups(health: &Health, surface: &Surface) -> Vec<(String, Vec<Item>)> {
 fn member(node: &NodeHealth, surface: &Surface) -> Item {
     let symbols = surface.symbols();
     let (sign, tone, note) = match () {
-        () if !is_up(node) => (symbols.down, Tone::Bad, state(node)),
+        () if !node.is_up() => (symbols.down, Tone::Bad, state(node)),
         () if node.availability != "active" => (symbols.up, Tone::Warn, clean(&node.availability)),
         () if node.leader => (symbols.leader, Tone::Good, "leader".to_owned()),
         () => (symbols.up, Tone::Good, String::new()),
     };
     Item { sign, tone, name: display_name(node), note }
-}
-
-pub(super) fn is_up(node: &NodeHealth) -> bool {
-    node.is_up()
 }
 
 /// The state of a node. If a manager is ready but takes no part in the raft store, this is its reachability.
@@ -178,7 +174,7 @@ fn table(Status { health, usage, .. }: &Status) -> Table<'static> {
         table.row(vec![
             Cell::new(display_name(node), Tone::Strong),
             Cell::from(role),
-            Cell::new(state(node), if is_up(node) { Tone::Good } else { Tone::Bad }),
+            Cell::new(state(node), if node.is_up() { Tone::Good } else { Tone::Bad }),
             availability,
             Cell::from(&node.addr),
             portion(usage.map(|usage| usage.memory)),

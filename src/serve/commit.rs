@@ -9,13 +9,14 @@ use std::path::Path;
 
 use ring::hmac::{HMAC_SHA256, Key};
 
-use super::ledger::{CommitRecord, Ledger};
 use super::look::Look;
 use super::sources::keyed_sum;
-use super::{RUNTIME, git, installed, lease, shortened};
+use super::{RUNTIME, git, installed, lease};
+use crate::apply::ledger::{CommitRecord, Ledger};
 use crate::inventory::serve::GitRepository;
 use crate::run::exit;
 use crate::run::failure::Failure;
+use crate::words::shortened;
 
 /// How often a commit is tried if the cause of its failure may pass.
 const TRIES: u8 = 3;
@@ -41,7 +42,7 @@ impl Findings {
 
 pub(super) async fn follow(look: &Look) -> Result<u8, Failure> {
     let Some(repository) = &look.installation.settings.policy.repository else {
-        // A commit from a repository that the inventory once had is no longer news.
+        // The ledger may still have a commit from an earlier repository.
         look.note(|ledger| ledger.commit = None).await?;
         return Ok(exit::OK);
     };

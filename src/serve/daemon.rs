@@ -22,7 +22,7 @@ use super::look::Scope;
 use super::senders::{Hint, Subject};
 use super::standby::{self, Duty};
 use super::watcher::Watcher;
-use super::{Installation, RUNTIME, STATE, forward, installed, shortened};
+use super::{Installation, RUNTIME, STATE, forward, installed};
 use crate::apply::ledger::Ledger;
 use crate::apply::stack::Manager;
 use crate::atomic;
@@ -30,6 +30,7 @@ use crate::host::locked;
 use crate::inventory::model::NodeName;
 use crate::run::exit;
 use crate::run::failure::Failure;
+use crate::words::shortened;
 
 /// How long a look may take.
 const TIME_LIMIT: Duration = Duration::from_secs(3600);

@@ -11,6 +11,7 @@ use super::{STATE, installed};
 use crate::inventory::serve::GitRepository;
 use crate::plan::serve::with_places;
 use crate::run::failure::Failure;
+use crate::words::shortened;
 
 /// How long a command of git may take.
 const TIME_LIMIT: Duration = Duration::from_secs(300);
@@ -61,7 +62,7 @@ pub(super) async fn check_out(repository: &GitRepository, tree: &Path) -> Result
     }
     let commit = run(in_copy().args(["log", "-1", "--format=%H %s", FETCHED])).await?;
     let (id, subject) = commit.split_once(' ').unwrap_or((&commit, ""));
-    Ok((id.to_owned(), super::shortened(subject, 100).replace(char::is_control, "?")))
+    Ok((id.to_owned(), shortened(subject, 100).replace(char::is_control, "?")))
 }
 
 async fn fetch(repository: &GitRepository, tree: &Path) -> Result<(), Failure> {
@@ -148,7 +149,7 @@ fn explained(errors: &str) -> (String, &'static str) {
     let has = |words: &str| errors.contains(words);
     let is_cause = |line: &&str| !line.is_empty() && !line.to_lowercase().starts_with("warning:");
     let first = errors.lines().map(str::trim).find(is_cause).unwrap_or("git has failed");
-    let first = super::shortened(first.trim_start_matches("fatal: "), 300);
+    let first = shortened(first.trim_start_matches("fatal: "), 300);
     match () {
         () if has("Host key verification failed") => (
             "its server has another host key than before".to_owned(),

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::lease;
-use super::ledger::{ImageRecord, ImageState, Ledger};
 use super::look::Look;
 use crate::apply::Stop;
+use crate::apply::ledger::{ImageRecord, ImageState, Ledger};
 use crate::apply::stack::{self, Waiting};
 use crate::event::Sink;
 use crate::inventory::serve::{ImageRule, ServePolicy};

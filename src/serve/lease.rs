@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::ledger::Ledger;
+use crate::apply::ledger::Ledger;
 use crate::apply::stack::Manager;
 use crate::engine::Api;
 use crate::inventory::model::NodeName;

@@ -2,8 +2,8 @@
 
 use clap::Args;
 
-use super::ledger::Ledger;
 use super::{Installation, commit, images, lease};
+use crate::apply::ledger::Ledger;
 use crate::apply::stack::Manager;
 use crate::run::exit;
 use crate::run::failure::Failure;

@@ -1,7 +1,7 @@
 //! `skep serve`: lets the swarm follow a git repository and the tags of its images.
 //!
 //! A webhook is only a hint. At each hint, at each start and every few minutes, a [`look`] compares the head of the
-//! branch and the digests of the tags with the [`ledger`], which the swarm keeps. So a hint that is lost, doubled or
+//! branch and the digests of the tags with the ledger, which the swarm keeps. So a hint that is lost, doubled or
 //! replayed costs one look.
 
 mod commit;
@@ -26,7 +26,6 @@ use std::path::{Path, PathBuf};
 
 pub(crate) use images::stack_and_key;
 
-use crate::apply::ledger;
 use crate::inventory::model::NodeName;
 use crate::plan::serve::{
     RUNTIME_FOLDER as RUNTIME, SETTINGS_FOLDER, SETTINGS_VERSION, STATE_FOLDER as STATE, Settings,
@@ -61,9 +60,4 @@ impl Installation {
 /// The path of a file that `skep up` installs.
 fn installed(name: &str) -> PathBuf {
     Path::new(SETTINGS_FOLDER).join(name)
-}
-
-/// The first `most` characters of a text.
-fn shortened(text: &str, most: usize) -> String {
-    text.char_indices().nth(most).map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
 }

@@ -22,6 +22,7 @@ use crate::plan::serve::{HOST_KEYS, KnownNode, NODES_FILE, Settings, look_comman
 use crate::run::failure::Failure;
 use crate::ssh::{self, ConnectError, ConnectFailure, Exec, Identities, Target, Unreachable};
 use crate::wire::{self, Answer, Reply};
+use crate::words::shortened;
 
 /// The pauses after a refused login, in seconds. The last one repeats. Frequent tries would fill the node's log, and
 /// could get this manager banned there.
@@ -256,10 +257,7 @@ impl RunningAgent {
                 let _ = exec.exit.wait().await;
                 let errors = exec.exit.stderr();
                 let said = errors.lines().last().unwrap_or(&last).replace(char::is_control, " ");
-                format!(
-                    "the login of `skep serve` does not start the agent: {}",
-                    super::shortened(&said, 200)
-                )
+                format!("the login of `skep serve` does not start the agent: {}", shortened(&said, 200))
             }
         };
         Err(Missed::NoLogin(Fault::new(&target.node, cause).help("run `skep up`")))

@@ -7,10 +7,10 @@ use hyper::HeaderMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::shortened;
 use super::signature::header;
 use crate::inventory::serve::{GitAddress, ServePolicy};
 use crate::stack::tasks::text;
+use crate::words::shortened;
 
 /// The header of a hint that another `skep serve` passes on.
 pub(super) const PASSED_ON: &str = "x-skep-event";

@@ -39,6 +39,13 @@ pub struct Disk {
     pub inodes: Portion,
 }
 
+impl Disk {
+    /// How full it is, by its bytes or its inodes.
+    pub fn percent(&self) -> u8 {
+        self.bytes.percent().max(self.inodes.percent())
+    }
+}
+
 impl Portion {
     /// The part in percent, rounded up as `df` does. 0 if there is no whole.
     pub fn percent(self) -> u8 {

@@ -16,7 +16,7 @@ use crate::host::hex;
 const COOKIE: &str = "skep_login";
 /// How long a login lasts after the last request, in seconds.
 const LIFETIME: i64 = 30 * 86_400;
-/// How long the next attempt waits after a wrong password. Nobody is locked out: behind a proxy, all have one address.
+/// How long the next attempt waits after a wrong password. Clients are never blocked: behind a proxy, all have one address.
 const PAUSE: Duration = Duration::from_millis(500);
 /// The bytes that scrypt may use for one attempt.
 const MOST_MEMORY: u128 = 256 << 20;

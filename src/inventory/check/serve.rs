@@ -104,7 +104,7 @@ impl Checker<'_> {
             match network(text) {
                 None => self.refuse(text, "is not an IP address or a network", help),
                 Some(_) if is_everyone(text) => {
-                    self.warn(text, "only the secret tells the proxy from others", help)
+                    self.warn(text, "only the secret distinguishes the proxy from other clients", help)
                 }
                 Some(_) => {}
             }

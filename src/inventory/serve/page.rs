@@ -45,7 +45,7 @@ pub struct PageProxyKeys {
     pub secret: Option<Spot<Secret>>,
 }
 
-/// `page` as it is written: `true`, `false`, or its keys. None if there is no page.
+/// `page` as it is written: `true`, `false`, or its keys. None for `false`.
 #[derive(Debug, Clone, PartialEq)]
 pub struct PageForm(pub Option<PageKeys>);
 

@@ -1,4 +1,4 @@
-//! What `skep up` tells `skep serve`.
+//! The settings that `skep up` gives `skep serve`.
 
 use std::collections::BTreeMap;
 

@@ -7,7 +7,7 @@ use crate::cluster::Severity;
 use crate::cluster::health::{Missing, NodeHealth};
 use crate::inventory::model::{NodeName, Role};
 use crate::report::html::{LOST, Sign, sign};
-use crate::report::status::{display_name, is_up, prospect, state};
+use crate::report::status::{display_name, prospect, state};
 use crate::report::{Overview, Tone};
 use crate::watch::details::TaskDetails;
 use crate::watch::usage::{Disk, NodeUsage, Portion};
@@ -45,7 +45,7 @@ fn member<'a>(overview: &Overview, node: &'a NodeHealth) -> Node<'a> {
     let problem = worst(overview, |problem| problem.subject == subject);
     let (severity, state) = match () {
         () if overview.outdated.is_some() => (Severity::Unknown, format!("was {}", state(node))),
-        () if !is_up(node) => (Severity::Error, state(node)),
+        () if !node.is_up() => (Severity::Error, state(node)),
         () if node.availability != "active" => (Severity::Warning, node.availability.clone()),
         () => (Severity::Ok, state(node)),
     };
@@ -127,14 +127,13 @@ fn gauges(overview: &Overview, name: &NodeName, usage: &NodeUsage) -> Vec<Value>
         (Subject::Node(name.clone()), [ProblemKind::DiskFull, ProblemKind::DiskNearlyFull]);
     let problem =
         current(overview).find(|problem| problem.subject == subject && kinds.contains(&problem.kind));
-    let percent = |disk: &Disk| disk.bytes.percent().max(disk.inodes.percent());
-    let fullest = usage.disks.iter().map(percent).max();
+    let fullest = usage.disks.iter().map(Disk::percent).max();
     gauges.extend(usage.disks.iter().map(|disk| {
         let note =
-            if percent(disk) > disk.bytes.percent() { "of inodes".to_owned() } else { whole(disk.bytes) };
-        let problem = problem.filter(|_| Some(percent(disk)) == fullest);
+            if disk.percent() > disk.bytes.percent() { "of inodes".to_owned() } else { whole(disk.bytes) };
+        let problem = problem.filter(|_| Some(disk.percent()) == fullest);
         let class = problem.map_or("", |problem| sign(problem.finding.severity).class);
-        gauge(&format!("disk {}", disk.path.display()), Some(percent(disk)), &note, class)
+        gauge(&format!("disk {}", disk.path.display()), Some(disk.percent()), &note, class)
     }));
     gauges
 }

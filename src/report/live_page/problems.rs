@@ -6,7 +6,6 @@ use super::moment;
 use crate::cluster::Severity;
 use crate::report::Overview;
 use crate::report::html::{sign, spans};
-use crate::report::status::is_up;
 use crate::stack::health::Condition;
 use crate::watch::details::DatedProblem;
 use crate::watch::{Problem, Subject};
@@ -42,7 +41,7 @@ pub(super) fn verdict(overview: &Overview) -> Value {
 /// `4 of 5 nodes up`, `11 of 12 services well`, `1 starting`.
 fn totals(overview: &Overview) -> Vec<String> {
     let (health, services) = (&overview.status.health, &overview.status.services);
-    let up = health.nodes.iter().filter(|node| is_up(node)).count();
+    let up = health.nodes.iter().filter(|node| node.is_up()).count();
     let well = services.iter().filter(|service| service.is_well()).count();
     let starting = services.iter().filter(|service| service.condition == Condition::Starting).count();
     let mut totals = vec![format!("{up} of {} up", count(health.nodes.len() + health.missing.len(), "node"))];

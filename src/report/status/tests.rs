@@ -30,11 +30,11 @@ fn down(node: NodeHealth) -> NodeHealth {
 fn health(mut nodes: Vec<NodeHealth>) -> Health {
     let managers = Managers {
         total: nodes.iter().filter(|node| node.role == Role::Manager).count(),
-        reachable: nodes.iter().filter(|node| node.role == Role::Manager && is_up(node)).count(),
+        reachable: nodes.iter().filter(|node| node.role == Role::Manager && node.is_up()).count(),
     };
     let quorum = managers.total / 2 + 1;
     let leads = managers.reachable >= quorum;
-    let leader = nodes.iter_mut().find(|node| leads && is_up(node)).map(|node| {
+    let leader = nodes.iter_mut().find(|node| leads && node.is_up()).map(|node| {
         node.leader = true;
         NodeRef { name: node.name.clone(), node_id: node.node_id.clone(), hostname: node.hostname.clone() }
     });

@@ -1,4 +1,4 @@
-//! Tells the user how to connect `skep serve` to a repository, and where its page is.
+//! Prints how to connect `skep serve` to a repository, and where its page is.
 
 use std::fmt::Write as _;
 

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use super::Findings;
 use super::read::CommitFiles;
+use crate::apply::ledger::Ledger;
 use crate::plan::serve::host_sums;
 use crate::run::failure::Failure;
 use crate::run::inputs::choices;
 use crate::run::{exit, up};
-use crate::serve::ledger::Ledger;
 use crate::serve::look::Look;
 
 /// Changes the hosts if that is allowed. Returns the parts of the inventory that they still lack.

@@ -7,6 +7,7 @@ use serde_json::json;
 
 use super::Findings;
 use super::read::{CommitFiles, binds};
+use crate::apply::ledger::Ledger;
 use crate::apply::stack::Resolve;
 use crate::event::Command;
 use crate::plan::serve::files_key;
@@ -14,7 +15,6 @@ use crate::run::failure::Failure;
 use crate::run::stack::deploy::{DeployMode, Prepared, carry_out};
 use crate::run::stack::{START_LIMIT, sum_up};
 use crate::run::{Run, exit};
-use crate::serve::ledger::Ledger;
 use crate::serve::look::Look;
 use crate::serve::sources;
 use crate::stack::compare::COMMIT;

@@ -25,7 +25,7 @@ use crate::words::http_url;
 
 /// The file in [`RUNTIME`] with the deliveries of the last test.
 pub(in crate::serve) const TESTED: &str = "tested.json";
-/// How long the swarm may take to store what was told. The next look tries again.
+/// How long the swarm may take to store what was reported. The next look tries again.
 const STORING: Duration = Duration::from_secs(4);
 
 pub(super) struct Messages<'a> {

@@ -4,7 +4,7 @@ use super::LookInput;
 use crate::cluster::certificate::Certificate;
 use crate::cluster::{Finding, Host, Severity};
 use crate::inventory::model::NodeName;
-use crate::watch::usage::{Disk, NodeUsage};
+use crate::watch::usage::NodeUsage;
 use crate::watch::{Problem, ProblemKind, Subject};
 use crate::words::typed_word;
 
@@ -43,17 +43,16 @@ fn frozen(input: &LookInput<'_>, name: &NodeName) -> Option<Finding> {
 }
 
 fn full_disk(usage: &NodeUsage, name: &NodeName) -> Option<(ProblemKind, Finding)> {
-    let fullness = |disk: &Disk| disk.bytes.percent().max(disk.inodes.percent());
-    let (place, disk) = usage.disks.iter().enumerate().rev().max_by_key(|(_, disk)| fullness(disk))?;
-    let kind = match fullness(disk) {
+    let (place, disk) = usage.disks.iter().enumerate().rev().max_by_key(|(_, disk)| disk.percent())?;
+    let kind = match disk.percent() {
         FULL.. => ProblemKind::DiskFull,
         NEARLY_FULL.. => ProblemKind::DiskNearlyFull,
         _ => return None,
     };
     let path = disk.path.to_string_lossy();
     let (state, option) = match disk.bytes.percent() >= disk.inodes.percent() {
-        true => (format!("is {} % full", fullness(disk)), "-h"),
-        false => (format!("has used {} % of its inodes", fullness(disk)), "--inodes"),
+        true => (format!("is {} % full", disk.percent()), "-h"),
+        false => (format!("has used {} % of its inodes", disk.percent()), "--inodes"),
     };
     let mut help = format!("on {name}, `du -x -d2 {option} {}` shows what uses it", typed_word(&path));
     if place == 0 {
