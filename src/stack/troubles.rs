@@ -37,14 +37,17 @@ impl Troubles {
         let newest = replicas.tasks.last().map(|task| time(&task["CreatedAt"])).unwrap_or_default();
         // After a rollback by hand, the update begins again, and the tasks that failed before it do not count.
         let failed = replicas.failed_in_update().filter(|task| !replicas.is_current(task));
+        // A busy swarm may end a rollback with another state. Only a rollback leaves no previous specification.
+        let is_back = match replicas.update() {
+            "completed" | "" => service["PreviousSpec"].is_null(),
+            state => state == "rollback_completed",
+        };
         Self {
             health: replicas.health(),
             old: replicas.old(),
             lost_nodes: replicas.lost_nodes(|_| true).into_iter().map(str::to_owned).collect(),
             failures: replicas.slots.values().filter_map(|tasks| failures(&replicas, tasks)).max(),
-            rolled_back: failed
-                .filter(|_| replicas.update() == "rollback_completed")
-                .map(|task| (time(&service["UpdatedAt"]), cause(task))),
+            rolled_back: failed.filter(|_| is_back).map(|task| (time(&service["UpdatedAt"]), cause(task))),
             is_updating: replicas.is_updating(),
             changed: newest.max(time(&service["UpdatedAt"])),
         }

@@ -73,6 +73,7 @@ pub(crate) fn deployments(observed: &Observed) -> Vec<Deployment> {
             "updating" => (Condition::Starting, "updating"),
             "rollback_started" => (Condition::Starting, "rolling back"),
             "rollback_completed" => (Condition::Failed, "rolled back"),
+            "completed" if before.is_null() => (Condition::Failed, "rolled back"),
             "paused" | "rollback_paused" => (Condition::Stopped, "paused"),
             _ if before.is_null() => (Condition::Finished, "created"),
             _ => (Condition::Finished, "updated"),

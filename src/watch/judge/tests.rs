@@ -167,6 +167,13 @@ fn only_a_recent_rollback_after_a_failure_is_a_problem() {
 }
 
 #[test]
+fn a_rollback_is_known_whatever_state_it_ends_with() {
+    for update in ["completed", ""] {
+        assert_eq!(kinds(&service(1, update, &[(1, "other failed", 60), (1, "running", 50)])), [RolledBack]);
+    }
+}
+
+#[test]
 fn a_backup_is_old_after_eight_days() {
     let made = |days: i64| {
         let label = ago(days * 86_400).to_string();
