@@ -119,13 +119,13 @@ async fn output_of(command: &str) -> Result<Vec<u8>, SecretError> {
     }
 }
 
-/// The first line without its line end. None if it is empty or not UTF-8. The rest is wiped from memory.
+/// The first line without a byte-order mark and its line end. None if it is empty or not UTF-8. The rest is wiped from memory.
 fn first_line(bytes: Vec<u8>) -> Option<SecretString> {
     let whole = secrecy::SecretSlice::from(bytes);
     let bytes = secrecy::ExposeSecret::expose_secret(&whole);
     let line = bytes.split(|byte| *byte == b'\n').next()?;
     let line = line.strip_suffix(b"\r").unwrap_or(line);
-    let text = std::str::from_utf8(line).ok()?;
+    let text = std::str::from_utf8(line).ok()?.trim_start_matches('\u{feff}');
     (!text.is_empty()).then(|| SecretString::from(text))
 }
 
@@ -287,6 +287,12 @@ mod tests {
         for script in ["true", "echo", "printf '\\nsesame'", "printf '\\377'"] {
             assert!(matches!(resolve(command(script)), Err(SecretError::Empty(_))), "{script}");
         }
+    }
+
+    #[test]
+    fn the_byte_order_mark_of_an_editor_is_not_part_of_a_secret() {
+        let secret = first_line("\u{feff}open barley\r\n".into()).unwrap();
+        assert_eq!(secret.expose_secret(), "open barley");
     }
 
     #[test]

@@ -131,7 +131,12 @@ pub(super) fn without_passwords(text: &str) -> String {
         ["password=", "passwd=", "pass="].iter().filter_map(|word| Some(rest.find(word)? + word.len())).min()
     {
         kept = kept + &rest[..at] + "***";
-        rest = rest[at..].trim_start_matches(|c: char| !c.is_whitespace() && !",\"'".contains(c));
+        let value = rest[at..].split([',', '"', '\'', '\n']).next().unwrap_or_default();
+        let word = value.split(char::is_whitespace).next().unwrap_or_default();
+        // A password may have blanks. The engine's reason follows after `: `.
+        let more =
+            value[word.len()..].split(": ").next().filter(|more| !word.ends_with(':') && !more.contains('='));
+        rest = &rest[at + word.len() + more.map_or(0, str::len)..];
     }
     kept + rest
 }

@@ -111,6 +111,5 @@ fn left_out() -> Option<String> {
     if let Some(reason) = lab::unavailable() {
         return Some(reason);
     }
-    let missing = lab::missing();
-    support::install(&missing, "a lab needs")
+    support::install(&[lab::missing(), watch::missing()].concat(), "these tests need")
 }

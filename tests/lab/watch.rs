@@ -3,6 +3,7 @@
 #[path = "../support/browser.rs"]
 mod browser;
 
+use std::env;
 use std::fs;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
@@ -12,11 +13,20 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use browser::Browser;
+use skep::lab::Package;
 
 use super::support::{Bench, Test};
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![("the_page_and_the_messages_follow_what_breaks", follow)]
+}
+
+/// The packages that this computer lacks for the page: a browser, and npm, which fetches axe-core.
+pub(crate) fn missing() -> Vec<Package> {
+    let has_npm =
+        env::split_paths(&env::var_os("PATH").unwrap_or_default()).any(|folder| folder.join("npm").exists());
+    let needed = [("chromium", browser::command_line(&env::temp_dir()).is_ok()), ("npm", has_npm)];
+    needed.into_iter().filter(|(_, is_there)| !is_there).map(|(name, _)| Package { name }).collect()
 }
 
 const MARKUP: &str = "<img src=x onerror=alert(1)><b>";

@@ -170,8 +170,7 @@ async fn secret(
 ) -> Result<WantedFile, Fault> {
     let Some(source) = source else { return Ok(Absent) };
     let error = match source.resolve().await {
-        // Nobody can type the byte-order mark of an editor.
-        Ok(secret) => return Ok(sent(convert(secret.expose_secret().trim_start_matches('\u{feff}')))),
+        Ok(secret) => return Ok(sent(convert(secret.expose_secret()))),
         Err(error) => error,
     };
     let fault = Fault::new("`serve.page`", &error);

@@ -183,4 +183,7 @@ fn somebody_else_may_be_faster() {
 fn passwords_of_mounts_are_never_told() {
     let told = without_passwords("data: username=me,password=a b=c,vers=3.0: denied, pass=x");
     assert_eq!(told, "data: username=me,password=*** b=c,vers=3.0: denied, pass=***");
+    assert_eq!(without_passwords("password=open barley,vers=3.0"), "password=***,vers=3.0");
+    assert_eq!(without_passwords("password=open barley: no such device"), "password=***: no such device");
+    assert!(without_passwords("password=barley: no such device").ends_with(" no such device"));
 }
