@@ -1,6 +1,7 @@
 //! What runs on a host and what the controller shares with it: the agent's requests ([`wire`]), the facts of a host
 //! ([`facts`]), and the resources that skep manages there ([`resource`]). No async runtime and no code in C.
 
+pub mod backup;
 pub mod facts;
 pub mod host;
 pub mod resource;

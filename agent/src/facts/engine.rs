@@ -5,7 +5,6 @@
 
 mod answers;
 pub mod files;
-mod http;
 pub mod log;
 mod settings;
 pub mod setup;
@@ -16,6 +15,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::host::http::{self, SOCKET};
 use crate::host::{Host, engine_data, processes};
 
 pub use answers::DATA_PATH_PORT;
@@ -49,8 +49,6 @@ pub enum Engine {
 /// How long an engine may take for one answer. A board that is busy with an image takes seconds. A manager that has
 /// just lost its quorum waits 20 s for a leader.
 const ENGINE_ANSWER_LIMIT: Duration = Duration::from_secs(25);
-
-const SOCKET: &str = "/run/docker.sock";
 
 impl Engine {
     /// Asks the engine. An engine that runs but cannot be asked is [`Engine::Silent`], never absent.

@@ -20,6 +20,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+use crate::backup::Installed;
 use crate::host::Host;
 use crate::resource::tree;
 
@@ -76,6 +77,9 @@ pub struct Facts {
     /// instead.
     #[serde(default)]
     pub surroundings: Surroundings,
+    /// What the host has of the backups of volumes. None if they are not set up.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<Box<Installed>>,
     /// What only an audit reads.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inspection: Option<Box<Inspection>>,
@@ -117,6 +121,7 @@ impl Facts {
                 surroundings,
                 inspection: None,
                 usage: None,
+                backup: Installed::read(host).map(Box::new),
                 shares: None,
                 clock,
                 engine,

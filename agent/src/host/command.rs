@@ -2,6 +2,7 @@
 
 use std::io::Read;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::path::{Path, PathBuf};
 use std::process::{Child, ExitStatus, Stdio};
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::thread;
@@ -79,11 +80,13 @@ pub struct Command<'h> {
     env: Vec<(&'static str, String)>,
     limit: Duration,
     keep: usize,
+    folder: Option<PathBuf>,
 }
 
 impl<'h> Command<'h> {
     pub(crate) fn new(host: &'h Host, program: &str) -> Self {
-        Self { host, words: vec![program.to_owned()], env: Vec::new(), limit: LIMIT, keep: usize::MAX }
+        let words = vec![program.to_owned()];
+        Self { host, words, env: Vec::new(), limit: LIMIT, keep: usize::MAX, folder: None }
     }
 
     /// Adds arguments. Never secrets: every user of a host can read them.
@@ -104,6 +107,13 @@ impl<'h> Command<'h> {
     #[must_use]
     pub fn keep(mut self, bytes: usize) -> Self {
         self.keep = bytes;
+        self
+    }
+
+    /// Sets the folder in which the program runs.
+    #[must_use]
+    pub fn folder(mut self, folder: &Path) -> Self {
+        self.folder = Some(self.host.path(folder));
         self
     }
 
@@ -162,7 +172,11 @@ impl<'h> Command<'h> {
             Fault::new(&self.words[0], "there is no such program on the host")
                 .help("run `skep plan`: it shows which packages are missing")
         })?;
-        std::process::Command::new(path)
+        let mut command = std::process::Command::new(path);
+        if let Some(folder) = &self.folder {
+            command.current_dir(folder);
+        }
+        command
             .args(&self.words[1..])
             .env("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
             .env("LC_ALL", "C")

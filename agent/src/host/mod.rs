@@ -12,6 +12,7 @@ pub mod engine_data;
 mod fault;
 mod files;
 pub(crate) mod folder;
+pub(crate) mod http;
 pub(crate) mod lines;
 mod look;
 pub mod mounts;

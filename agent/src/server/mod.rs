@@ -35,10 +35,11 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         // Tests have their own locks, so that they do not wait for each other.
         ["serve", lock] => serve_until_gone(Path::new(lock)),
         ["look"] => look::look(),
+        ["backup", ref words @ ..] => return crate::backup::main(words),
         ["dial", path] => dial::dial(Path::new(path)),
         _ => {
             // The only message for a person: somebody ran the agent by hand.
-            eprintln!("skep-agent is run by skep: skep-agent serve | look | dial SOCKET | version");
+            eprintln!("skep-agent is run by skep: skep-agent serve | look | backup | dial SOCKET | version");
             return ExitCode::from(2);
         }
     };

@@ -1,4 +1,4 @@
-//! The smallest part of HTTP that can ask an engine a question: `GET` over its socket.
+//! The smallest part of HTTP that can talk to an engine over its socket.
 //!
 //! It is HTTP 1.0, so that the answer ends with the connection and is never chunked.
 
@@ -12,24 +12,38 @@ use serde_json::Value;
 /// Limit for an answer, in bytes. A swarm of a thousand nodes needs far less.
 const MAX_ANSWER: usize = 32 << 20;
 
+/// The socket of the system's engine.
+pub(crate) const SOCKET: &str = "/run/docker.sock";
+
 /// Requests `path` and parses the JSON answer. Waits at most `limit`.
 ///
 /// # Errors
 /// Fails with the error message of the system or of the engine.
-pub(super) fn get(socket: &Path, path: &str, limit: Duration) -> Result<Value, String> {
-    let answer = ask(socket, path, Instant::now() + limit).map_err(|error| match error.kind() {
-        ErrorKind::WouldBlock | ErrorKind::TimedOut => {
-            format!("GET {path}: no answer within {} s", limit.as_secs())
-        }
-        _ => format!("GET {path} over {}: {error}", socket.display()),
-    })?;
-    parse(&answer).map_err(|cause| format!("GET {path}: {cause}"))
+pub(crate) fn get(socket: &Path, path: &str, limit: Duration) -> Result<Value, String> {
+    let request = format!("GET {path}");
+    json(&send(socket, &request, "", limit)?).map_err(|cause| format!("{request}: {cause}"))
 }
 
-fn ask(socket: &Path, path: &str, deadline: Instant) -> std::io::Result<Vec<u8>> {
+/// Sends a request such as `POST /volumes/create` with a body of JSON, and returns the body of the answer.
+///
+/// # Errors
+/// Like [`get`].
+pub(crate) fn send(socket: &Path, request: &str, body: &str, limit: Duration) -> Result<Vec<u8>, String> {
+    let head = format!("Host: docker\r\nContent-Type: application/json\r\nContent-Length: {}", body.len());
+    let text = format!("{request} HTTP/1.0\r\n{head}\r\n\r\n{body}");
+    let answer = ask(socket, &text, Instant::now() + limit).map_err(|error| match error.kind() {
+        ErrorKind::WouldBlock | ErrorKind::TimedOut => {
+            format!("{request}: no answer within {} s", limit.as_secs())
+        }
+        _ => format!("{request} over {}: {error}", socket.display()),
+    })?;
+    body_of(&answer).map(Vec::from).map_err(|cause| format!("{request}: {cause}"))
+}
+
+fn ask(socket: &Path, request: &str, deadline: Instant) -> std::io::Result<Vec<u8>> {
     let mut stream = UnixStream::connect(socket)?;
     stream.set_write_timeout(Some(left(deadline)?))?;
-    stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: docker\r\n\r\n").as_bytes())?;
+    stream.write_all(request.as_bytes())?;
     let (mut answer, mut buffer) = (Vec::new(), [0; 16 << 10]);
     loop {
         stream.set_read_timeout(Some(left(deadline)?))?;
@@ -48,23 +62,29 @@ fn left(deadline: Instant) -> std::io::Result<Duration> {
     if left.is_zero() { Err(ErrorKind::TimedOut.into()) } else { Ok(left) }
 }
 
-/// The JSON body of a successful answer, or the `message` of an error.
-fn parse(answer: &[u8]) -> Result<Value, String> {
+/// The body of a successful answer, or the `message` of an error.
+fn body_of(answer: &[u8]) -> Result<&[u8], String> {
     let end = answer.windows(4).position(|window| window == b"\r\n\r\n").ok_or("the answer is cut short")?;
     let (head, body) = (String::from_utf8_lossy(&answer[..end]), &answer[end + 4..]);
     let status = head.lines().next().unwrap_or_default().to_owned();
-    let code = status.split(' ').nth(1).unwrap_or_default();
-    let body: Result<Value, _> = serde_json::from_slice(body);
-    if code == "200" {
-        return body.map_err(|error| format!("the answer is not JSON: {error}"));
+    if status.split(' ').nth(1).is_some_and(|code| code.starts_with('2')) {
+        return Ok(body);
     }
-    let message = body.ok().and_then(|body| Some(body.get("message")?.as_str()?.trim().to_owned()));
+    let message = json(body).ok().and_then(|body| Some(body.get("message")?.as_str()?.trim().to_owned()));
     Err(message.unwrap_or(status))
+}
+
+pub(crate) fn json(body: &[u8]) -> Result<Value, String> {
+    serde_json::from_slice(body).map_err(|error| format!("the answer is not JSON: {error}"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn parse(answer: &[u8]) -> Result<Value, String> {
+        json(body_of(answer)?)
+    }
 
     #[test]
     fn answers() {

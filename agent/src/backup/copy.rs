@@ -1,0 +1,261 @@
+//! Copies volumes into the repository: one pass while their containers run, then a short one while they are frozen.
+
+use std::time::{Duration, Instant};
+
+use super::files::count_files;
+use super::freeze::{self, Freeze};
+use super::job::{self, Worker};
+use super::places::{IMAGE_TAG, volume_tag};
+use super::restic::LONG;
+use super::upkeep::UNFINISHED;
+use super::volume::{Volume, VolumeKind, groups};
+use super::{Mode, Presence, Purpose, Snapshot, now};
+use crate::host::Fault;
+
+/// 2026-01-01. A clock before that was never set, and such a snapshot would be the first to be removed.
+const EARLIEST: u64 = 1_767_225_600;
+
+impl Worker<'_> {
+    /// Copies the volumes with these names, or all. A volume that fails does not stop the others.
+    pub(super) fn back_up(&mut self, names: &[String], purpose: Purpose) -> Result<(), Fault> {
+        let copied = self.copy_all(names, purpose);
+        if names.is_empty() {
+            (self.state.ran, self.state.failure) = (now(), copied.clone().err());
+        }
+        self.state.write(self.host)?;
+        let failures = copied?;
+        // If the target is full, this makes room for the next run.
+        let tidied = self.restic.store_state(&self.state).and(self.tidy(names.is_empty()));
+        if names.is_empty() && tidied.is_err() && failures.is_empty() {
+            self.state.failure = tidied.clone().err();
+            self.state.write(self.host)?;
+        }
+        failures.into_iter().next().map_or(tidied, Err)?;
+        if names.is_empty() && self.is_check_due() { self.check() } else { Ok(()) }
+    }
+
+    /// Returns the faults of single volumes.
+    fn copy_all(&mut self, names: &[String], purpose: Purpose) -> Result<Vec<Fault>, Fault> {
+        if now() < EARLIEST {
+            return Err(Fault::new("the clock", "it is not set").help("`skep audit` shows why"));
+        }
+        self.open()?;
+        let volumes = self.volumes()?;
+        for name in names.iter().filter(|name| volumes.iter().all(|volume| volume.name != **name)) {
+            if purpose != Purpose::Forced {
+                return Err(Fault::new(name, "the node has no such volume"));
+            }
+            // The user does without a volume that an earlier machine had.
+            self.state.lose(name);
+        }
+        self.note(&volumes);
+        let (settings, mut failures) = (self.settings, Vec::new());
+        let is_named = |volume: &&Volume| names.contains(&volume.name);
+        let (live, frozen): (Vec<_>, Vec<_>) = volumes
+            .iter()
+            .filter(|volume| is_named(volume) || *settings.mode(&volume.name) != Mode::Skip)
+            .partition(|volume| matches!(settings.mode(&volume.name), Mode::Live | Mode::Before(_)));
+        for mut group in groups(frozen.into_iter()).into_iter().chain(live.into_iter().map(|one| vec![one])) {
+            if !names.is_empty() && !group.iter().any(is_named) {
+                continue;
+            }
+            group.retain(|volume| match self.refusal(volume).filter(|_| purpose == Purpose::Usual) {
+                Some(fault) => {
+                    failures.push(self.fail(volume, fault));
+                    false
+                }
+                None => true,
+            });
+            match self.copy(&group, purpose) {
+                Ok(snapshots) => {
+                    group.iter().zip(snapshots).for_each(|(volume, made)| self.succeed(volume, made))
+                }
+                Err(fault) => failures.extend(group.iter().map(|volume| self.fail(volume, fault.clone()))),
+            }
+            self.state.write(self.host)?;
+        }
+        Ok(failures)
+    }
+
+    /// The volumes and shares that can be copied.
+    pub(super) fn volumes(&self) -> Result<Vec<Volume>, Fault> {
+        let mut volumes = self.engine.volumes()?;
+        volumes.retain(|volume| volume.kind == VolumeKind::Local);
+        for (name, path) in &self.settings.shares {
+            // restic would store a link, and not the folder that it leads to.
+            let path = path.canonicalize().unwrap_or_else(|_| path.clone());
+            volumes.push(Volume { name: name.clone(), kind: VolumeKind::Share, path, ..Volume::default() });
+        }
+        Ok(volumes)
+    }
+
+    /// Notes which volumes the node has now.
+    fn note(&mut self, volumes: &[Volume]) {
+        for (name, entry) in self.state.volumes.clone() {
+            if entry.presence != Presence::Awaited && volumes.iter().all(|volume| volume.name != name) {
+                self.state.lose(&name);
+            }
+        }
+        for volume in volumes.iter().filter(|volume| *self.settings.mode(&volume.name) == Mode::Skip) {
+            let entry = self.state.entry(&volume.name);
+            (entry.presence, entry.failure) = (Presence::Skipped, None);
+        }
+    }
+
+    /// Why a volume seems to have lost its data. Its backups would push the good ones out.
+    fn refusal(&self, volume: &Volume) -> Option<Fault> {
+        let (name, entry) = (&volume.name, self.state.volumes.get(&volume.name)?);
+        let had_files =
+            entry.presence.is_copied() && entry.backup.as_ref().is_some_and(|last| last.files > 0);
+        let cause = match entry.presence {
+            Presence::Awaited => "it was not restored since the machine was replaced",
+            _ if had_files && count_files(&volume.path, 1) == 0 => "it had files, and is empty now",
+            _ => return None,
+        };
+        let help = format!(
+            "run `skep volume restore {name}`; to keep it as it is, `skep volume backup {name} --force`"
+        );
+        Some(Fault::new(name, cause).help(help))
+    }
+
+    /// Makes a snapshot of each volume of a group.
+    fn copy(&self, group: &[&Volume], purpose: Purpose) -> Result<Vec<Snapshot>, Fault> {
+        let Some(first) = group.first() else { return Ok(Vec::new()) };
+        let mode = self.settings.mode(&first.name);
+        if let (Mode::Before(command), false) = (mode, purpose == Purpose::Move) {
+            let missing = || Fault::new("its `before` command", "no running container has the volume");
+            self.engine.exec(&first.writers().next().ok_or_else(missing)?.id, command)?;
+        }
+        if first.kind == VolumeKind::Share || matches!(mode, Mode::Live | Mode::Before(_)) {
+            self.report(&format!("copying {}", first.name));
+            return Ok(vec![self.restic.backup(&first.path, &tags(first), true, LONG)?]);
+        }
+        // A task may restart at any moment. That spoils a pass, but is unlikely to happen again.
+        for _ in 0..3 {
+            if let Some(snapshots) = self.copy_at_rest(group)? {
+                return Ok(snapshots);
+            }
+        }
+        Err(Fault::new("its containers", "they keep starting or stopping")
+            .help("`skep status` shows services that crash"))
+    }
+
+    /// None if a container has run during the last pass.
+    fn copy_at_rest(&self, group: &[&Volume]) -> Result<Option<Vec<Snapshot>>, Fault> {
+        let look = || -> Result<Vec<Volume>, Fault> {
+            let mut volumes = self.engine.volumes()?;
+            volumes.retain(|volume| group.iter().any(|own| own.name == volume.name));
+            Ok(volumes)
+        };
+        let is_used = look()?.iter().any(|volume| volume.writers().next().is_some());
+        for volume in group {
+            self.report(&format!("copying {}", volume.name));
+            if is_used {
+                self.restic.backup(&volume.path, &[UNFINISHED.to_owned()], true, LONG)?;
+            }
+        }
+        let (volumes, begun) = (look()?, Instant::now());
+        if !is_used && volumes.iter().any(|volume| volume.writers().next().is_some()) {
+            return Ok(None);
+        }
+        let freeze = Freeze::begin(self.engine, job::file(self.host, self.id, freeze::LIST), &volumes)?;
+        let limit = if is_used { Duration::from_secs(self.settings.longest_freeze) } else { LONG };
+        let before = look();
+        let mut snapshots = Vec::new();
+        let copied = group.iter().try_for_each(|volume| {
+            let left = limit.saturating_sub(begun.elapsed());
+            self.restic.backup(&volume.path, &tags(volume), false, left).map(|made| snapshots.push(made))
+        });
+        let (after, frozen) = (look(), begun.elapsed());
+        freeze.end()?;
+        if is_used {
+            self.report(&format!("its containers were frozen for {} ms", frozen.as_millis()));
+        }
+        let was_at_rest = was_at_rest(&before?, &after?);
+        if copied.is_ok() && was_at_rest {
+            return Ok(Some(snapshots));
+        }
+        // A part of a group is not a backup either.
+        snapshots.iter().try_for_each(|made| self.restic.run(&["forget", &made.id]).map(drop))?;
+        if frozen >= limit {
+            return Err(Fault::new("the freeze", format!("it was ended after {} s", limit.as_secs()))
+                .help("check the target; raise `backup.longest_freeze`, or copy a dump with `before`"));
+        }
+        if was_at_rest { copied.map(|()| None) } else { Ok(None) }
+    }
+
+    fn succeed(&mut self, volume: &Volume, snapshot: Snapshot) {
+        self.report(&format!("{}: snapshot {}", volume.name, snapshot.id.get(..8).unwrap_or_default()));
+        let is_skipped = *self.settings.mode(&volume.name) == Mode::Skip;
+        let entry = self.state.entry(&volume.name);
+        entry.presence = if is_skipped { Presence::Skipped } else { Presence::Here };
+        (entry.backup, entry.failure, entry.labels) = (Some(snapshot), None, volume.labels.clone());
+    }
+
+    fn fail(&mut self, volume: &Volume, fault: Fault) -> Fault {
+        let cause =
+            if fault.what == volume.name { fault.cause } else { format!("{}: {}", fault.what, fault.cause) };
+        let fault = Fault { what: volume.name.clone(), cause, help: fault.help };
+        self.report(&fault.to_string());
+        let entry = self.state.entry(&volume.name);
+        if matches!(entry.presence, Presence::Gone | Presence::Skipped) {
+            entry.presence = Presence::Here;
+        }
+        entry.failure = Some(fault.clone());
+        fault
+    }
+}
+
+/// Whether the same containers had the volumes at both looks, and all that could write were frozen.
+fn was_at_rest(before: &[Volume], after: &[Volume]) -> bool {
+    let is_frozen = |volume: &Volume| volume.writers().all(|writer| writer.is_paused);
+    let is_same = |(one, other): (&Volume, &Volume)| {
+        one.writers().eq(other.writers())
+            && other
+                .users
+                .iter()
+                .all(|user| !user.writes || one.users.iter().any(|known| known.id == user.id))
+    };
+    before.iter().all(is_frozen) && before.iter().zip(after).all(is_same)
+}
+
+/// A restore warns if another image has written the files, because databases may not read them.
+fn tags(volume: &Volume) -> Vec<String> {
+    let newest = volume.writers().next().or(volume.users.first());
+    let image = newest.map(|user| format!("{IMAGE_TAG}{}", user.image));
+    [volume_tag(&volume.name)].into_iter().chain(image).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::volume::Container;
+    use super::*;
+
+    fn used_by(users: &[(&str, &str)]) -> [Volume; 1] {
+        let user = |(id, state): &(&str, &str)| Container {
+            id: (*id).to_owned(),
+            is_alive: *state != "exited",
+            is_paused: *state == "paused",
+            writes: true,
+            ..Container::default()
+        };
+        [Volume { users: users.iter().map(user).collect(), ..Volume::default() }]
+    }
+
+    #[test]
+    fn a_pass_only_counts_if_no_container_has_run() {
+        let frozen = used_by(&[("a", "paused"), ("old", "exited")]);
+        for (after, counts) in [
+            (&[("a", "paused"), ("old", "exited")][..], true),
+            (&[("a", "paused")], true),
+            (&[("a", "running")], false),
+            (&[("a", "exited")], false),
+            (&[("a", "paused"), ("b", "running")], false),
+            (&[("a", "paused"), ("b", "exited")], false),
+        ] {
+            assert_eq!(was_at_rest(&frozen, &used_by(after)), counts, "{after:?}");
+        }
+        let running = used_by(&[("a", "running")]);
+        assert!(!was_at_rest(&running, &running));
+    }
+}

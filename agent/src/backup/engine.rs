@@ -1,0 +1,99 @@
+//! The requests of backups to the engine of the node.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::volume::{Volume, string};
+use crate::host::http::{self, SOCKET};
+use crate::host::{Fault, Host, last_lines};
+
+const LIMIT: Duration = Duration::from_secs(120);
+/// The limit for a dump, and for the removal of a large volume.
+const LONG: Duration = Duration::from_secs(6 * 3600);
+
+/// The engine of this node.
+#[derive(Clone, Copy)]
+pub(super) struct Engine<'h>(pub(super) &'h Host);
+
+impl Engine<'_> {
+    pub(super) fn volumes(self) -> Result<Vec<Volume>, Fault> {
+        Ok(Volume::all(&self.get("/volumes")?, &self.get("/containers/json?all=true")?))
+    }
+
+    pub(super) fn volume(self, name: &str) -> Result<Option<Volume>, Fault> {
+        Ok(self.volumes()?.into_iter().find(|volume| volume.name == name))
+    }
+
+    /// Creates a volume, unless it exists. Returns its folder.
+    pub(super) fn create(self, name: &str, labels: &BTreeMap<String, String>) -> Result<PathBuf, Fault> {
+        let made = self.post("/volumes/create", &json!({ "Name": name, "Labels": labels }))?;
+        Ok(string(&made["Mountpoint"]).into())
+    }
+
+    /// Removes a volume if it exists, and first the ended containers that hold it.
+    pub(super) fn remove(self, name: &str) -> Result<(), Fault> {
+        let Some(volume) = self.volume(name)? else { return Ok(()) };
+        for user in volume.users.iter().filter(|user| !user.is_alive) {
+            // The swarm may remove it at the same time. If it stays, the next request fails.
+            let _ = self.send(&format!("DELETE /containers/{}", user.id), "", LIMIT);
+        }
+        self.send(&format!("DELETE /volumes/{name}"), "", LONG).map(drop)
+    }
+
+    /// `verb` is `pause` or `unpause`.
+    pub(super) fn turn(self, verb: &str, container: &str) -> Result<(), Fault> {
+        self.send(&format!("POST /containers/{container}/{verb}"), "", LIMIT).map(drop)
+    }
+
+    /// The IDs of all frozen containers.
+    pub(super) fn paused(self) -> Result<Vec<String>, Fault> {
+        let containers = self.get("/containers/json")?;
+        let paused = containers.as_array().into_iter().flatten().filter(|one| one["State"] == "paused");
+        Ok(paused.map(|one| string(&one["Id"])).collect())
+    }
+
+    /// Runs a shell command in a container. Fails unless its exit code is 0.
+    pub(super) fn exec(self, container: &str, command: &str) -> Result<(), Fault> {
+        // With a terminal, the engine sends the output without frames.
+        let spec =
+            json!({ "Cmd": ["sh", "-c", command], "Tty": true, "AttachStdout": true, "AttachStderr": true });
+        let id = string(&self.post(&format!("/containers/{container}/exec"), &spec)?["Id"]);
+        let output = self.send(&format!("POST /exec/{id}/start"), r#"{"Tty":true}"#, LONG)?;
+        let mut code = None;
+        for _ in 0..100 {
+            let state = self.get(&format!("/exec/{id}/json"))?;
+            code = state["ExitCode"].as_u64().filter(|_| state["Running"] != true);
+            if code.is_some() {
+                break;
+            }
+            std::thread::sleep(Duration::from_millis(100));
+        }
+        let cause = match code {
+            Some(0) => return Ok(()),
+            Some(code) => {
+                format!("exit code {code}: {}", last_lines(String::from_utf8_lossy(&output).trim()))
+            }
+            None => "it closed its output, but still runs".to_owned(),
+        };
+        Err(Fault::new("its `before` command", cause).help("correct it under `backup.volumes`"))
+    }
+
+    fn get(self, path: &str) -> Result<Value, Fault> {
+        http::get(&self.0.path(SOCKET), path, LIMIT).map_err(fault)
+    }
+
+    fn post(self, path: &str, body: &Value) -> Result<Value, Fault> {
+        http::json(&self.send(&format!("POST {path}"), &body.to_string(), LIMIT)?).map_err(fault)
+    }
+
+    fn send(self, request: &str, body: &str, limit: Duration) -> Result<Vec<u8>, Fault> {
+        http::send(&self.0.path(SOCKET), request, body, limit).map_err(fault)
+    }
+}
+
+fn fault(cause: String) -> Fault {
+    Fault::new("the engine", cause)
+}

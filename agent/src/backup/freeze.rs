@@ -1,0 +1,79 @@
+//! Freezes containers, and thaws them whatever happens.
+//!
+//! Their IDs are in a file before the first one is frozen. If the job is killed, systemd runs [`thaw_after_kill`]. If
+//! that fails too, the next job thaws them. After a power cut nothing is frozen, and the file is gone.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::thread::sleep;
+use std::time::Duration;
+
+use super::engine::Engine;
+use super::places::JOBS;
+use super::volume::Volume;
+use crate::host::{Fault, files_in};
+
+/// The end of the name of a job's file with IDs.
+pub(super) const LIST: &str = "frozen";
+
+/// Containers that this job has frozen.
+pub(super) struct Freeze<'h> {
+    engine: Engine<'h>,
+    list: PathBuf,
+}
+
+impl<'h> Freeze<'h> {
+    /// Freezes the containers that write to these volumes. One that the user has paused stays paused afterwards.
+    pub(super) fn begin(engine: Engine<'h>, list: PathBuf, volumes: &[Volume]) -> Result<Self, Fault> {
+        let mut ids: Vec<&str> = Vec::new();
+        for writer in volumes.iter().flat_map(Volume::writers).filter(|writer| !writer.is_paused) {
+            if !ids.contains(&&*writer.id) {
+                ids.push(&writer.id);
+            }
+        }
+        fs::write(&list, ids.join("\n")).map_err(|error| Fault::new(list.display(), error))?;
+        // A container may have ended since it was listed. The caller checks that all writers are frozen.
+        ids.iter().for_each(|id| drop(engine.turn("pause", id)));
+        Ok(Self { engine, list })
+    }
+
+    pub(super) fn end(self) -> Result<(), Fault> {
+        thaw(self.engine, &self.list)
+    }
+}
+
+/// Thaws what a killed job has frozen.
+pub(super) fn thaw_after_kill(engine: Engine<'_>, list: &Path) -> Result<(), Fault> {
+    if list.exists() {
+        // The engine may still be working on the last request of the job.
+        sleep(Duration::from_secs(1));
+    }
+    thaw(engine, list)
+}
+
+/// Thaws what earlier jobs have left frozen. The caller must have the lock.
+pub(super) fn thaw_leftovers(engine: Engine<'_>) -> Result<(), Fault> {
+    let lists = files_in(engine.0, JOBS).into_iter().filter(|path| path.ends_with(LIST));
+    lists.into_iter().try_for_each(|list| thaw(engine, &engine.0.path(list)))
+}
+
+/// Tries for a minute, until the engine reports none of the containers as frozen.
+fn thaw(engine: Engine<'_>, list: &Path) -> Result<(), Fault> {
+    let Ok(ids) = fs::read_to_string(list) else { return Ok(()) };
+    let mut tries = 0..60;
+    loop {
+        // The engine refuses containers that are not frozen, or are gone.
+        ids.lines().for_each(|id| drop(engine.turn("unpause", id)));
+        let cause = match engine.paused() {
+            Ok(paused) if !paused.iter().any(|id| ids.contains(id)) => break,
+            Ok(_) => "they stay frozen".to_owned(),
+            Err(fault) => fault.cause,
+        };
+        if tries.next().is_none() {
+            return Err(Fault::new("the frozen containers", cause).help("run `docker unpause` for them"));
+        }
+        sleep(Duration::from_secs(1));
+    }
+    let _ = fs::remove_file(list);
+    Ok(())
+}

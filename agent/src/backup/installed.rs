@@ -1,0 +1,62 @@
+//! What a node has of the backups. Plans, the status and audits read this.
+
+use std::fs;
+
+use serde::{Deserialize, Serialize};
+
+use super::places::{PROGRAM, SERVICE, SETTINGS, TIMER};
+use super::{Settings, State};
+use crate::host::{Fault, Host, text};
+use crate::resource::file::sha256;
+
+const ENABLED: &str = "/etc/systemd/system/timers.target.wants/skep-backup.timer";
+
+/// The backups of a node. This contains no secret.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Installed {
+    /// The [`Installed::sum_of`] its files.
+    pub sum: String,
+    /// The slow hash of its password and credentials. Empty if it has no password.
+    pub secrets: String,
+    /// Whether its program is the agent that reads this, and its timer is as the settings say.
+    pub is_current: bool,
+    /// Whether a timer should start the backups.
+    pub is_scheduled: bool,
+    /// The results so far.
+    pub state: State,
+}
+
+impl Installed {
+    /// None if the host has no settings.
+    pub(crate) fn read(host: &Host) -> Option<Self> {
+        host.path(SETTINGS).is_dir().then_some(())?;
+        let settings = Settings::read(host, SETTINGS).unwrap_or_default();
+        let [settings_text, service, timer] =
+            [&format!("{SETTINGS}/settings.json"), SERVICE, TIMER].map(|path| text(host, path));
+        let state =
+            State::read(host).and_then(|state| state.ok_or_else(|| Fault::new("the state", "is missing")));
+        let has_password = host.path(SETTINGS).join("password").is_file();
+        Some(Self {
+            sum: Self::sum_of([&settings_text, &service, &timer]),
+            secrets: if has_password { settings.secrets } else { String::new() },
+            is_current: host.path(ENABLED).exists() == settings.is_scheduled && is_this_program(host),
+            is_scheduled: settings.is_scheduled,
+            state: state.unwrap_or_else(|fault| State {
+                is_lost: true,
+                failure: Some(fault.help("run `skep up`")),
+                ..State::default()
+            }),
+        })
+    }
+
+    /// One sum for the texts of the settings, the service and the timer.
+    pub fn sum_of(texts: [&str; 3]) -> String {
+        sha256(texts.concat().as_bytes())
+    }
+}
+
+fn is_this_program(host: &Host) -> bool {
+    let paths = [host.path(PROGRAM), "/proc/self/exe".into()];
+    let [size, own_size] = paths.each_ref().map(|path| fs::metadata(path).map(|file| file.len()).ok());
+    size == own_size && fs::read(&paths[0]).ok() == fs::read(&paths[1]).ok()
+}

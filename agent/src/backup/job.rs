@@ -1,0 +1,190 @@
+//! The jobs of the unit `skep-backup@ID`. A node does one at a time.
+//!
+//! In [`JOBS`], the controller writes the job to `ID.json` and follows `ID.log`. A job that fails writes `ID.fault`.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::Write as _;
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+use super::engine::Engine;
+use super::places::{JOBS, NIGHTLY, SETTINGS, SWARM_FILE, SWARM_TAG};
+use super::restic::{LONG, Restic};
+use super::{Settings, State, freeze};
+use crate::host::{Fault, Host};
+
+/// What a node should do.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Job {
+    /// Copies these volumes. Without names, it copies all, and then removes old backups.
+    Backup(Vec<String>, Purpose),
+    /// Does the weekly test.
+    Check,
+    /// Checks that the node can read the repository of this node, and has room for so many bytes.
+    Prepare(String, u64),
+    /// Restores a backup beside the volume or share with this name.
+    Fetch(String, Source),
+    /// Waits until no container uses these volumes.
+    AwaitStop(Vec<String>),
+    /// Puts what was fetched in the place of the volume. If the volume is new, it gets these labels.
+    Swap(String, BTreeMap<String, String>),
+    /// Restores what an earlier machine had, except for these volumes, which are on other nodes by now.
+    RestoreAwaited(Vec<String>),
+    /// Removes a volume that has moved to another node.
+    Remove(String),
+    /// Stores the backup of the swarm that the controller has sent.
+    KeepSwarm,
+}
+
+/// Why volumes are copied.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Purpose {
+    /// For their safety. A volume that seems to have lost its data is refused.
+    Usual,
+    /// The same, but each volume counts as it is.
+    Forced,
+    /// They move to another node. No `before` command runs, because their containers may be stopped.
+    Move,
+}
+
+/// A backup to restore.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Source {
+    /// The node whose repository has it.
+    pub node: String,
+    /// The ID of its snapshot.
+    pub id: String,
+    /// The size of its files, if that is known.
+    pub bytes: Option<u64>,
+}
+
+/// A job while it runs.
+pub(super) struct Worker<'h> {
+    pub(super) host: &'h Host,
+    pub(super) engine: Engine<'h>,
+    pub(super) restic: &'h Restic<'h>,
+    pub(super) settings: &'h Settings,
+    pub(super) id: &'h str,
+    pub(super) state: State,
+}
+
+/// Does the job with this ID.
+pub(super) fn run(host: &Host, id: &str) -> Result<(), Fault> {
+    let done = work(host, id);
+    let _ = fs::remove_file(file(host, id, "copies"));
+    noted(host, id, done)
+}
+
+/// Leaves the fault of a job for the controller.
+pub(super) fn noted(host: &Host, id: &str, done: Result<(), Fault>) -> Result<(), Fault> {
+    let _ = fs::create_dir_all(host.path(JOBS));
+    done.inspect_err(|fault| {
+        drop(fs::write(file(host, id, "fault"), serde_json::to_vec(fault).unwrap_or_default()))
+    })
+}
+
+/// Cleans up after a job, however it ended. systemd runs this once all processes of the job are gone.
+pub(super) fn end(host: &Host, id: &str) -> Result<(), Fault> {
+    freeze::thaw_after_kill(Engine(host), &file(host, id, freeze::LIST))?;
+    // While the next job runs, the state is its own.
+    let lock = lock_file(host)?;
+    if fs::remove_file(file(host, id, "copies")).is_ok()
+        && lock.try_lock().is_ok()
+        && let Some(state) = State::read(host)?
+    {
+        let failure =
+            Fault::new("the run", "it was killed").help("`journalctl -u 'skep-backup@*'` shows more");
+        State { failure: Some(failure), ..state }.write(host)?;
+    }
+    Ok(())
+}
+
+fn work(host: &Host, id: &str) -> Result<(), Fault> {
+    let _lock = lock(host, &|text| report(host, id, text))?;
+    let job = match fs::read(file(host, id, "json")) {
+        _ if id == NIGHTLY => Job::Backup(Vec::new(), Purpose::Usual),
+        read => serde_json::from_slice(&read.unwrap_or_default()).map_err(|error| Fault::new(id, error))?,
+    };
+    let engine = Engine(host);
+    freeze::thaw_leftovers(engine)?;
+    let restic = &Restic::of(host, SETTINGS)?;
+    let state =
+        State::read(host)?.ok_or_else(|| Fault::new("the state", "is missing").help("run `skep up`"))?;
+    Worker { host, engine, restic, settings: &restic.settings, id, state }.work(&job)
+}
+
+impl Worker<'_> {
+    fn work(&mut self, job: &Job) -> Result<(), Fault> {
+        match job {
+            Job::Backup(volumes, purpose) => {
+                // If this file outlives the job, the job was killed.
+                let _ = fs::write(file(self.host, self.id, "copies"), "");
+                self.back_up(volumes, *purpose)
+            }
+            Job::Check => self.open().and_then(|()| self.check()),
+            Job::Prepare(node, bytes) => self.prepare(node, *bytes),
+            Job::Fetch(volume, source) => self.fetch(volume, source),
+            Job::AwaitStop(volumes) => self.await_stop(volumes),
+            Job::Swap(volume, labels) => self.swap(volume, labels),
+            Job::RestoreAwaited(moved) => self.restore_awaited(moved),
+            Job::Remove(volume) => {
+                self.engine.remove(volume)?;
+                self.state.lose(volume);
+                self.restic.store_state(&self.state)
+            }
+            Job::KeepSwarm => {
+                self.open()?;
+                let path = PathBuf::from(JOBS).join(SWARM_FILE);
+                self.state.swarm = Some(self.restic.backup(&path, &[SWARM_TAG.to_owned()], false, LONG)?);
+                self.host.remove_file(path)?;
+                self.restic.store_state(&self.state)
+            }
+        }
+    }
+
+    /// Checks that the node's repository is there, and removes the locks of killed runs.
+    pub(super) fn open(&mut self) -> Result<(), Fault> {
+        self.state.is_lost = !self.restic.exists(&self.settings.node)?;
+        if self.state.is_lost {
+            return Err(Fault::new(&self.state.repository, "the repository is gone")
+                .help("bring it back, or let `skep up` make a new one"));
+        }
+        self.restic.run(&["unlock"]).map(drop)
+    }
+
+    /// Prints a line for the journal and for the controller.
+    pub(super) fn report(&self, text: &str) {
+        report(self.host, self.id, text);
+    }
+}
+
+fn report(host: &Host, id: &str, text: &str) {
+    let _ = writeln!(std::io::stdout(), "{text}");
+    if let Ok(mut log) = File::options().append(true).open(file(host, id, "log")) {
+        let _ = writeln!(log, "{text}");
+    }
+}
+
+/// Waits until no other job runs. The lock lasts as long as the file is open.
+pub(super) fn lock(host: &Host, report: &dyn Fn(&str)) -> Result<File, Fault> {
+    let lock = lock_file(host)?;
+    if lock.try_lock().is_err() {
+        report("waiting for another backup or restore on this node");
+        lock.lock().map_err(|error| Fault::new(JOBS, error))?;
+    }
+    Ok(lock)
+}
+
+fn lock_file(host: &Host) -> Result<File, Fault> {
+    let folder = host.path(JOBS);
+    let made = fs::create_dir_all(&folder).and_then(|()| File::create(folder.join("lock")));
+    made.map_err(|error| Fault::new(JOBS, error))
+}
+
+pub(super) fn file(host: &Host, id: &str, kind: &str) -> PathBuf {
+    host.path(JOBS).join(format!("{id}.{kind}"))
+}

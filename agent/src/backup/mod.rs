@@ -1,0 +1,54 @@
+//! `skep-agent backup`: copies the volumes of this node into its restic repository, and back.
+//!
+//! A copy of the agent stays on the node for this. systemd starts it for each [`Job`], so a job ends well even if the
+//! controller is off or gets killed.
+
+mod copy;
+mod engine;
+mod files;
+mod freeze;
+mod installed;
+mod job;
+mod open;
+pub mod places;
+mod restic;
+mod restore;
+mod settings;
+mod shares;
+mod state;
+mod upkeep;
+pub mod volume;
+
+use std::process::ExitCode;
+
+pub use installed::Installed;
+pub use job::{Job, Purpose, Source};
+pub use settings::{Mode, Settings};
+pub use state::{Entry, Presence, Snapshot, State};
+
+use crate::host::{Fault, Host};
+
+/// Runs `skep-agent backup` with these arguments.
+pub(crate) fn main(words: &[&str]) -> ExitCode {
+    let host = &Host::real();
+    let restic = |folder| restic::Restic::of(host, folder);
+    let done = match words {
+        ["run", id] => job::run(host, id),
+        ["end", id] => job::end(host, id),
+        ["open"] => {
+            job::noted(host, "open", restic(places::NEW_SETTINGS).and_then(|restic| open::open(&restic)))
+        }
+        ["restic", node, arguments @ ..] => {
+            restic(places::SETTINGS).and_then(|restic| restic.hand_over(node, arguments))
+        }
+        _ => Err(Fault::new("usage", "backup restic NODE ARGUMENTS")),
+    };
+    let Err(Fault { what, cause, help }) = done else { return ExitCode::SUCCESS };
+    eprintln!("{what}: {cause}{}", help.map(|help| format!("; {help}")).unwrap_or_default());
+    ExitCode::FAILURE
+}
+
+/// Seconds since 1970.
+fn now() -> u64 {
+    crate::host::unix_ms().unsigned_abs() / 1000
+}

@@ -1,0 +1,185 @@
+//! The volumes of one engine, with the containers that use them. The controller lists them in the same way.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use serde_json::Value;
+
+/// The name of a share among the volumes begins with this. No volume can have such a name.
+pub const SHARE: &str = "shares/";
+/// The name of the volume into which a backup is restored first ends with this.
+pub(super) const STAGED: &str = ".skep-new";
+/// The name of a volume with replaced data has this, and then a time.
+pub const REPLACED: &str = ".skep-old-";
+
+/// A volume or a shared folder.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Volume {
+    /// Its name.
+    pub name: String,
+    /// Where its files are.
+    pub kind: VolumeKind,
+    /// Its folder, as the engine reports it.
+    pub path: PathBuf,
+    /// Its labels.
+    pub labels: BTreeMap<String, String>,
+    /// The containers that have it, ended ones too.
+    pub users: Vec<Container>,
+}
+
+/// Where the files of a volume are.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum VolumeKind {
+    /// In the engine's data directory, under a name that somebody chose.
+    #[default]
+    Local,
+    /// In a folder that the node shares.
+    Share,
+    /// In the engine's data directory. The engine removes it together with its container.
+    Anonymous,
+    /// Somewhere else: it has a plugin or mount options, and its folder is empty while it is not used.
+    Elsewhere,
+    /// A restore has made it, for data that are not in use.
+    SetAside,
+}
+
+/// A container that has a volume.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Container {
+    /// Its ID.
+    pub id: String,
+    /// Its service. None if it is not a task.
+    pub service: Option<String>,
+    /// Its image.
+    pub image: String,
+    /// Whether it has processes, frozen or not.
+    pub is_alive: bool,
+    /// Whether it is frozen.
+    pub is_paused: bool,
+    /// Whether it may write to the volume.
+    pub writes: bool,
+}
+
+impl Volume {
+    /// Joins an engine's answers to `/volumes` and `/containers/json?all=true`. The result is sorted by name.
+    pub fn all(volumes: &Value, containers: &Value) -> Vec<Self> {
+        let mut all: BTreeMap<_, _> =
+            items(&volumes["Volumes"]).iter().map(|one| (string(&one["Name"]), Self::of(one))).collect();
+        for container in items(containers) {
+            for mount in items(&container["Mounts"]) {
+                if let Some(volume) = mount["Name"].as_str().and_then(|name| all.get_mut(name)) {
+                    volume.users.push(Container::of(container, mount));
+                }
+            }
+        }
+        all.into_values().collect()
+    }
+
+    fn of(volume: &Value) -> Self {
+        let (name, labels) = (string(&volume["Name"]), volume["Labels"].as_object());
+        let kind = match () {
+            () if volume["Driver"] != "local" || !volume["Options"]["device"].is_null() => {
+                VolumeKind::Elsewhere
+            }
+            () if name.len() == 64 && name.bytes().all(|byte| byte.is_ascii_hexdigit()) => {
+                VolumeKind::Anonymous
+            }
+            () if name.ends_with(STAGED) || name.contains(REPLACED) => VolumeKind::SetAside,
+            () => VolumeKind::Local,
+        };
+        let labels = labels.into_iter().flatten().map(|(key, value)| (key.clone(), string(value))).collect();
+        Self { name, kind, path: string(&volume["Mountpoint"]).into(), labels, users: Vec::new() }
+    }
+
+    /// The containers that have processes.
+    pub fn alive(&self) -> impl Iterator<Item = &Container> {
+        self.users.iter().filter(|user| user.is_alive)
+    }
+
+    /// The containers that may change it now.
+    pub(super) fn writers(&self) -> impl Iterator<Item = &Container> {
+        self.alive().filter(|user| user.writes)
+    }
+}
+
+impl Container {
+    fn of(container: &Value, mount: &Value) -> Self {
+        let is_paused = container["State"] == "paused";
+        Self {
+            id: string(&container["Id"]),
+            service: container["Labels"]["com.docker.swarm.service.name"].as_str().map(str::to_owned),
+            image: string(&container["Image"]),
+            is_alive: is_paused || container["State"] == "running" || container["State"] == "restarting",
+            is_paused,
+            writes: mount["RW"] != false,
+        }
+    }
+}
+
+/// Divides volumes into groups that need the same freeze, because a container writes to several of them.
+pub(super) fn groups<'v>(volumes: impl Iterator<Item = &'v Volume>) -> Vec<Vec<&'v Volume>> {
+    let mut groups: Vec<Vec<&Volume>> = Vec::new();
+    for volume in volumes {
+        let is_tied =
+            |other: &&Volume| other.writers().any(|one| volume.writers().any(|own| own.id == one.id));
+        let (tied, others): (Vec<_>, Vec<_>) =
+            groups.into_iter().partition(|group| group.iter().any(is_tied));
+        groups = others;
+        groups.push([tied.concat(), vec![volume]].concat());
+    }
+    groups
+}
+
+fn items(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
+
+pub(super) fn string(value: &Value) -> String {
+    value.as_str().unwrap_or_default().to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::VolumeKind::*;
+    use super::*;
+
+    fn local(name: &str) -> Value {
+        json!({"Name": name, "Driver": "local", "Options": null})
+    }
+
+    #[test]
+    fn only_named_folders_of_the_engine_are_local() {
+        let nfs = json!({"Name": "b", "Driver": "local", "Options": {"type": "nfs", "device": ":/srv"}});
+        let quota = json!({"Name": "d", "Driver": "local", "Options": {"size": "1G"}});
+        let plugin = json!({"Name": "c", "Driver": "sshfs"});
+        let list = [local(&"0f".repeat(32)), local("a"), local("a.skep-old-17"), nfs, plugin, quota];
+        let kinds: Vec<_> =
+            Volume::all(&json!({"Volumes": list}), &json!([])).iter().map(|one| one.kind).collect();
+        assert_eq!(kinds, [Anonymous, Local, SetAside, Elsewhere, Elsewhere, Local]);
+        assert_eq!(Volume::all(&json!({"Volumes": null}), &Value::Null), []);
+    }
+
+    #[test]
+    fn volumes_of_one_writer_are_frozen_together() {
+        let container = |id: &str, state: &str, mounts: &[(&str, bool)]| {
+            let mounts: Vec<_> =
+                mounts.iter().map(|(name, writes)| json!({"Name": name, "RW": writes})).collect();
+            json!({"Id": id, "State": state, "Mounts": mounts})
+        };
+        let containers = json!([
+            container("db", "running", &[("data", true), ("wal", true)]),
+            container("archiver", "paused", &[("archive", true), ("wal", true)]),
+            container("reader", "running", &[("data", false), ("photos", true)]),
+            container("old", "exited", &[("data", true), ("photos", true)]),
+        ]);
+        let volumes = ["archive", "data", "photos", "wal"].map(local);
+        let all = Volume::all(&json!({ "Volumes": volumes }), &containers);
+        let names = |group: Vec<&Volume>| group.iter().map(|one| &*one.name).collect::<Vec<_>>().join(" ");
+        assert_eq!(
+            groups(all.iter()).into_iter().map(names).collect::<Vec<_>>(),
+            ["photos", "archive data wal"]
+        );
+    }
+}
