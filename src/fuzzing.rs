@@ -24,8 +24,9 @@ use crate::wire::{Reply, Request, frame, parse_hello};
 pub type Target = fn(&[u8]);
 
 /// The targets by name.
-pub const TARGETS: [(&str, Target); 9] = [
+pub const TARGETS: [(&str, Target); 10] = [
     ("address", address),
+    ("backup", backup),
     ("compose", compose),
     ("exports", exports),
     ("frame", frame),
@@ -83,6 +84,21 @@ pub fn address(bytes: &[u8]) {
     assert_eq!((shown.service, &shown.origin), (address.service, &address.origin));
     assert!(format!("{}{}", shown.login, shown.path).chars().all(|c| "/*!".contains(c)));
     assert_eq!(Address::read(&String::from(address.clone())), Ok(address));
+}
+
+/// The target of backups, a file with a login to S3, and the value of `--from`. A target means the same when it is
+/// shown, and ssh takes no part of it for an option.
+pub fn backup(bytes: &[u8]) {
+    use crate::inventory::backup::{BackupTarget, s3_login};
+    let text = String::from_utf8_lossy(bytes);
+    if let Ok(target) = BackupTarget::read(&text) {
+        assert!(!target.server().rsplit(' ').next().unwrap_or_default().starts_with('-'));
+        assert_eq!(BackupTarget::read(&target.to_string()), Ok(target));
+    }
+    if let Ok(login) = s3_login(&text) {
+        assert!((3..=4).contains(&login.lines().count()), "a value has added a line");
+    }
+    let _ = text.parse::<crate::volumes::snapshots::Moment>();
 }
 
 /// A first line with a host and its port, then a known_hosts file.

@@ -5,7 +5,7 @@
 //! [`report`] shows. [`audit`] finds problems on hosts and changes nothing. The agent that runs on hosts is a crate of
 //! its own, `skep_agent`.
 
-pub use skep_agent::{facts, host, resource, wire};
+pub use skep_agent::{backup, facts, host, resource, wire};
 
 pub mod apply;
 mod atomic;
@@ -32,6 +32,7 @@ mod serve;
 pub mod ssh;
 pub mod stack;
 mod subnets;
+pub mod volumes;
 pub mod watch;
 pub mod web;
 mod words;

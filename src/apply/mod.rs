@@ -6,6 +6,7 @@
 //! skep stores no state to resume from. The next run looks at the hosts and the swarm again, and plans what is left.
 
 mod ask;
+pub mod backup;
 mod clones;
 mod history;
 mod hold_back;
@@ -172,10 +173,11 @@ impl Executor<'_> {
         let _fork = self.forks.acquire().await;
         for (place, step) in steps {
             let has_failed = self.account(&step.node, |account| account.fault.is_some());
-            // An `after` hook on this computer does not run if any step has failed.
+            // An `after` hook on this computer does not run if any step has failed. Nor does the rest of a move.
             let is_after =
                 matches!(&step.action, Action::Local(hook) if hook.id.when == When::After.to_string());
-            if has_failed || (is_after && any_failed(&locked(&self.accounts))) {
+            let needs_all = is_after || step.action.exclusion() == Exclusion::Data;
+            if has_failed || (needs_all && any_failed(&locked(&self.accounts))) {
                 return;
             }
             if self.stop.is_asked() {
@@ -227,6 +229,7 @@ impl Executor<'_> {
             Action::Swarm(action) => done.swarm = self.change_swarm(node, action).await?,
             Action::Volumes(action) => self.volumes(node, action).await?,
             Action::Serve(action) => self.serve(node, action).await?,
+            Action::Backup(action) => Box::pin(self.backup(node, action)).await?,
             Action::Local(hook) => local::run(hook, self.reporter(node)).await?,
             Action::PowerOff => self.power_off(node).await?,
             Action::Repair(repair) => self.repair(node, repair).await?,

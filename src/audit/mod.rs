@@ -162,6 +162,7 @@ pub const CHECKS: &[&Check] = &[
     &engine::storage::DRIVER,
     &engine::storage::PLACE,
     &data::replaced::REPLACED,
+    &data::backups::BACKUPS,
     &nfs::server::SERVER,
     &nfs::used::USED,
     &nfs::exports::EXPORTS,

@@ -7,7 +7,7 @@ use clap_complete::Shell;
 
 use super::{
     audit, init, inventory, lab, node, outdated, plan, runs, scan, serve, ssh, stack, status, swarm,
-    templates, undo, upgrade,
+    templates, undo, upgrade, volume,
 };
 use crate::run::exit;
 use crate::run::options::{Changing, Common};
@@ -83,6 +83,9 @@ pub(super) enum Command {
     /// Run compose files on the swarm: deploy, compare, list, read logs, roll back
     #[command(subcommand)]
     Stack(stack::Stack),
+    /// List, back up, restore and move the volumes of services
+    #[command(subcommand)]
+    Volume(volume::VolumeCommand),
     /// Deploy pushes and new images without you; `skep up` starts it on a manager
     #[command(
         after_help = "Examples:\n  skep serve status\n  skep serve now\n  skep serve pause web/db   leave one service as it is\n  skep serve webhook        what to enter at GitHub, Gitea or a registry\n  skep serve --test-notify   send a test message\n  skep serve --forward http://192.168.2.1:9327/hook --secret-file secret   on a public host"

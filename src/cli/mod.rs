@@ -24,6 +24,7 @@ mod templates;
 mod undo;
 mod up;
 mod upgrade;
+mod volume;
 
 use std::process::ExitCode;
 
@@ -89,6 +90,7 @@ async fn run(arguments: Arguments) -> Result<u8, Failure> {
         Command::Node(command) => node::run(&common, command).await,
         Command::Ssh(command) => ssh::run(&common, &command).await,
         Command::Stack(command) => stack::run(&common, command).await,
+        Command::Volume(command) => volume::run(&common, command).await,
         Command::Serve(command) => serve::run(&common, command).await,
         Command::Outdated(command) => outdated::run(&common, &command).await,
         Command::Lab(command) => lab::run(&common, command).await,

@@ -13,7 +13,7 @@ use crate::run::failure::Failure;
 use crate::run::inputs::{WholeInventory, choices, load_without_files};
 use crate::run::inventory_change::InventoryChange;
 use crate::run::members::Remains;
-use crate::run::options::Common;
+use crate::run::options::{Changing, Common};
 use crate::run::{candidates, exit, members, up};
 
 #[derive(Debug, Subcommand)]
@@ -46,7 +46,7 @@ pub(super) enum NodeCommand {
         #[arg(long)]
         purge: bool,
     },
-    /// Put another machine in the place of one that is off, with its name, role and labels
+    /// Put another machine in the place of one that is off, with its name, role, labels and volumes
     #[command(after_help = "Example:\n  skep node replace n3 pi@192.168.2.9")]
     Replace {
         /// The node
@@ -54,6 +54,9 @@ pub(super) enum NodeCommand {
         node: NodeName,
         /// The new host: [USER@]HOST[:PORT]
         host: HostArg,
+        /// Do not give it the volumes in the backups of the old machine
+        #[arg(long)]
+        no_restore: bool,
     },
     /// Make nodes managers, in the inventory and in the swarm
     #[command(after_help = "Example:\n  skep node promote n2 n3   from one manager to three")]
@@ -88,7 +91,9 @@ pub(super) async fn run(common: &Common, command: NodeCommand) -> Result<u8, Fai
         NodeCommand::Rm { nodes: NodeArgs { nodes }, purge } => {
             members::remove(common, &nodes, if purge { Remains::Foreign } else { Remains::All }).await
         }
-        NodeCommand::Replace { node, host } => replace(common, node, host).await,
+        NodeCommand::Replace { node, host, no_restore } => {
+            replace(common, node, host, &Changing { no_restore, ..Changing::default() }).await
+        }
         NodeCommand::Promote(NodeArgs { nodes }) => change_roles(common, nodes, Role::Manager).await,
         NodeCommand::Demote(NodeArgs { nodes }) => change_roles(common, nodes, Role::Worker).await,
         NodeCommand::Drain(NodeArgs { nodes }) => members::set_availability(common, &nodes, "drain").await,
@@ -120,16 +125,16 @@ async fn add(common: &Common, hosts: Vec<HostArg>, name: Option<String>, role: R
     let change = change.map_err(|failure| advised(failure, help))?;
     let names: Vec<NodeName> = new.into_iter().map(|node| NodeName(node.name)).collect();
     let note = format!("added {} to {}", join(&names), common.inventory.display());
-    bring_up(common, names, &change.by(Command::NodeAdd, note)).await
+    bring_up(common, names, &change.by(Command::NodeAdd, note), &Changing::default()).await
 }
 
 /// Gives a node the address of another machine, then sets that machine up. The swarm still has the record of the old one,
 /// which must be down, and from which the new one gets its labels.
-async fn replace(common: &Common, node: NodeName, host: HostArg) -> Result<u8, Failure> {
+async fn replace(common: &Common, node: NodeName, host: HostArg, changing: &Changing) -> Result<u8, Failure> {
     load_without_files(common)?;
     let change = InventoryChange::prepare(common, |path, text| set_host(path, text, &node.0, &host))?;
     let note = format!("{node} is {} now, in {}", host.host, common.inventory.display());
-    bring_up(common, vec![node], &change.by(Command::NodeReplace, note)).await
+    bring_up(common, vec![node], &change.by(Command::NodeReplace, note), changing).await
 }
 
 /// Changes the role of nodes in the inventory, then in the swarm.
@@ -149,7 +154,7 @@ async fn change_roles(common: &Common, nodes: Vec<NodeName>, role: Role) -> Resu
     };
     let change = change.map_err(|failure| advised(failure, Some(help)))?;
     let note = format!("wrote `role: {role}` for {} to {}", join(&nodes), common.inventory.display());
-    bring_up(common, nodes, &change.by(command, note)).await
+    bring_up(common, nodes, &change.by(command, note), &Changing::default()).await
 }
 
 /// Replaces the help for a wrong number of managers, which names lines of an inventory that is not written.
@@ -165,8 +170,9 @@ async fn bring_up(
     common: &Common,
     nodes: Vec<NodeName>,
     change: &InventoryChange<'_>,
+    changing: &Changing,
 ) -> Result<u8, Failure> {
     let common = &Common { limit: nodes, ..common.clone() };
     let inventory = WholeInventory::after(common, change).await?;
-    up::bring_up(common, &inventory, choices(common, &Default::default()), Some(change)).await
+    up::bring_up(common, &inventory, choices(common, changing), Some(change)).await
 }

@@ -42,7 +42,7 @@ pub(super) enum Swarm {
     Unlock,
     /// Write the state of the swarm to an encrypted file: services, secrets, configs, networks, node labels
     #[command(
-        after_help = "Examples:\n  skep swarm backup                                 ask for a passphrase\n  skep swarm backup --recipient ~/.ssh/id_ed25519.pub   for your SSH key, without questions\n\nVolumes and images are not part of the swarm's state."
+        after_help = "Examples:\n  skep swarm backup                                 ask for a passphrase\n  skep swarm backup --recipient ~/.ssh/id_ed25519.pub   for your SSH key, without questions\n\nVolumes and images are not part of the swarm's state; `skep volume backup` copies volumes."
     )]
     Backup {
         /// The file [default: swarm-NAME-DATE.age]
@@ -57,8 +57,8 @@ pub(super) enum Swarm {
         after_help = "Examples:\n  skep swarm restore swarm-home-2026-12-01.age --try   test the backup, on a throwaway node of this computer\n  skep swarm restore swarm-home-2026-12-01.age\n  skep swarm restore swarm.age --identity ~/.ssh/id_ed25519 --node n2"
     )]
     Restore {
-        /// The file
-        backup: PathBuf,
+        /// The file [default: the newest one beside the backups of volumes]
+        backup: Option<PathBuf>,
         /// The file with the private key, if the backup is encrypted for a key
         #[arg(long, short = 'k', value_name = "FILE")]
         identity: Option<PathBuf>,
@@ -99,7 +99,7 @@ pub(super) async fn run(common: &Common, command: Swarm) -> Result<u8, Failure> 
         Swarm::Unlock => swarm_keys::unlock(common).await,
         Swarm::Backup { output, recipient } => backup::save(common, output, &recipient).await,
         Swarm::Restore { backup: file, identity, node, is_trial } => {
-            backup::restore(common, &file, identity.as_ref(), node, is_trial).await
+            backup::restore(common, file.as_deref(), identity.as_ref(), node, is_trial).await
         }
         Swarm::Recover { lost } => backup::recover(common, lost).await,
         Swarm::Leave { nodes } => members::leave(common, &nodes).await,

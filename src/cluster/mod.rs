@@ -22,6 +22,8 @@ pub mod revisions;
 mod services;
 pub(crate) mod twins;
 mod view;
+pub mod volume_backups;
+pub mod volume_labels;
 pub mod waits;
 #[cfg(test)]
 pub(crate) mod world;

@@ -89,6 +89,10 @@ pub struct Choices {
     pub repair_clones: bool,
     /// Whether the inventory counts even if it looks like an old copy.
     pub trust_inventory: bool,
+    /// Whether a new machine does without the volumes of the one that it replaces.
+    pub no_restore: bool,
+    /// Whether only the hosts are set up, because a backup of the swarm is restored on them afterwards.
+    pub hosts_only: bool,
 }
 
 impl Choices {

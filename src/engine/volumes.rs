@@ -1,10 +1,36 @@
 //! Volumes of one engine.
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 
 use super::{Api, Error, query};
+use crate::backup::volume::Volume;
 
 impl Api {
+    /// All volumes, with the containers that have them.
+    ///
+    /// # Errors
+    /// If the engine does not answer.
+    pub async fn volumes(&self) -> Result<Vec<Volume>, Error> {
+        let volumes = self.get("list the volumes", "/volumes").await?;
+        Ok(Volume::all(&volumes, &self.get("list the containers", "/containers/json?all=true").await?))
+    }
+
+    /// The sizes of the local volumes in bytes, by name.
+    ///
+    /// # Errors
+    /// If the engine does not answer in time. It reads all folders of the volumes for this.
+    pub async fn volume_sizes(&self) -> Result<BTreeMap<String, u64>, Error> {
+        let usage = self.get("measure the volumes", "/system/df?type=volume").await?;
+        // Engine 29 has moved the list.
+        let volumes = usage["Volumes"].as_array().or(usage["VolumeUsage"]["Items"].as_array());
+        let size = |volume: &Value| {
+            Some((volume["Name"].as_str()?.to_owned(), volume["UsageData"]["Size"].as_u64()?))
+        };
+        Ok(volumes.into_iter().flatten().filter_map(size).collect())
+    }
+
     /// The options that a volume was created with. None if the engine has no such volume.
     ///
     /// # Errors

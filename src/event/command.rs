@@ -74,6 +74,14 @@ pub enum Command {
     StackRestart,
     #[serde(rename = "stack recreate-volumes")]
     StackRecreateVolumes,
+    #[serde(rename = "volume ls")]
+    VolumeLs,
+    #[serde(rename = "volume backup")]
+    VolumeBackup,
+    #[serde(rename = "volume restore")]
+    VolumeRestore,
+    #[serde(rename = "volume move")]
+    VolumeMove,
     Outdated,
     Serve,
     /// A command in the journal of another version of skep.
@@ -101,7 +109,10 @@ impl Command {
 
     /// Whether `--limit` chooses its nodes. Other commands name them, or mean all.
     pub fn heeds_limit(&self) -> bool {
-        matches!(self, Up | Plan | Status | Audit | Undo | Upgrade | UpgradePlan | StackRecreateVolumes)
+        matches!(
+            self,
+            Up | Plan | Status | Audit | Undo | Upgrade | UpgradePlan | StackRecreateVolumes | VolumeBackup
+        )
     }
 }
 
@@ -118,7 +129,7 @@ mod tests {
     #[test]
     fn commands_are_stored_and_shown_as_typed_even_if_unknown() {
         for (command, typed) in
-            [(Up, "up"), (UndoPlan, "undo --plan"), (Other("volume move".into()), "volume move")]
+            [(Up, "up"), (UndoPlan, "undo --plan"), (Other("node polish".into()), "node polish")]
         {
             assert_eq!(command.to_string(), typed);
             assert_eq!(serde_json::to_value(&command).unwrap(), typed);

@@ -65,7 +65,8 @@ pub(crate) fn credentials(text: &str) -> Result<String, String> {
     Ok(format!("{login}# {}\n", slow_hash(&login)))
 }
 
-fn slow_hash(login: &str) -> String {
+/// A hash of a secret from which each guess takes long.
+pub(super) fn slow_hash(login: &str) -> String {
     let mut hash = [0; 32];
     let salt = b"skep credentials";
     let made =

@@ -63,6 +63,8 @@ pub struct File {
     /// Your own commands, which run before or after a phase that has something to do.
     #[serde(default)]
     pub hooks: Vec<Hook>,
+    /// Backups of volumes and shares. Default: none.
+    pub backup: Option<Spot<super::backup::BackupKeys>>,
     /// Lets a manager deploy each push to a repository, and new images. Default: nothing of skep runs on the nodes.
     pub serve: Option<Spot<super::serve::ServeKeys>>,
     /// Where messages about problems go: one target or a list. `skep serve` and `skep status --notify` send them.

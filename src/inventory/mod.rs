@@ -6,6 +6,7 @@
 //! [`scaffold`] writes the first inventory, and [`import`] makes one from another tool's. [`edit`] adds a node and
 //! changes nothing else. [`show`] prints an inventory with all defaults.
 
+pub mod backup;
 pub mod diagnostic;
 pub mod edit;
 pub mod file;

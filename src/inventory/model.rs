@@ -51,6 +51,8 @@ pub struct Inventory {
     pub templates: Templates,
     /// The user's own commands, in the order of the file.
     pub hooks: Vec<Hook>,
+    /// The backups of volumes, if there are any.
+    pub backup: Option<super::backup::Backup>,
     /// What `skep serve` does, if it runs.
     pub serve: Option<super::serve::Serve>,
     /// Where messages about problems go.

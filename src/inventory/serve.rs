@@ -172,13 +172,15 @@ pub(super) fn interval(text: &str) -> Option<Duration> {
 
 /// Reads `02:00-05:00`.
 pub(super) fn window(text: &str) -> Option<(Time, Time)> {
-    let time = |text: &str| {
-        let (hour, minute) = text.trim().split_once(':')?;
-        let (hour, minute) = (hour.parse().ok()?, minute.parse().ok()?);
-        if (hour, minute) == (24, 0) { Some(Time::MIN) } else { Time::new(hour, minute, 0, 0).ok() }
-    };
     let (from, to) = text.split_once(['-', '–'])?;
-    time(from).zip(time(to)).filter(|(from, to)| from != to)
+    time_of_day(from).zip(time_of_day(to)).filter(|(from, to)| from != to)
+}
+
+/// Reads `03:00` or `3:00`.
+pub(super) fn time_of_day(text: &str) -> Option<Time> {
+    let (hour, minute) = text.trim().split_once(':')?;
+    let (hour, minute) = (hour.parse().ok()?, minute.parse().ok()?);
+    if (hour, minute) == (24, 0) { Some(Time::MIN) } else { Time::new(hour, minute, 0, 0).ok() }
 }
 
 /// Whether a time is in a [`window`], which may include midnight.

@@ -76,6 +76,7 @@ pub fn show(file: &File, surroundings: &Surroundings) -> Yaml {
         boot,
         templates,
         hooks,
+        backup,
         serve,
         notify,
     } = &inventory;
@@ -105,6 +106,7 @@ pub fn show(file: &File, surroundings: &Surroundings) -> Yaml {
         ("boot", boot),
         ("templates", Yaml::of(&templates.folder)),
         ("hooks", Yaml::new(Value::List(hooks.collect()), &(0..0))),
+        ("backup", backup.as_ref().map_or_else(|| Yaml::of(&()), self::backup)),
         ("serve", serve.as_ref().map_or_else(|| Yaml::of(serve), self::serve)),
         ("notify", Yaml::new(Value::List(notify.targets.iter().map(target).collect()), &(0..0))),
         ("heartbeat", notify.heartbeat.as_ref().map_or_else(|| Yaml::of(&()), address)),
@@ -139,6 +141,12 @@ fn node(node: &Node, written: &file::NodeKeys, file: &File) -> Yaml {
         pair.comment = Some(Comment::Beside(origin));
     }
     shown.without_unset(NODE)
+}
+
+fn backup(backup: &super::backup::Backup) -> Yaml {
+    let mut shown = without_secrets(backup);
+    shown.set("at", Yaml::of(&backup.at.as_deref().unwrap_or("never")));
+    shown.without_unset(&[])
 }
 
 fn serve(serve: &super::serve::Serve) -> Yaml {

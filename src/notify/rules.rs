@@ -32,7 +32,7 @@ pub(super) fn rule(kind: ProblemKind) -> Option<(i64, Level)> {
         DiskNearlyFull => (10 * MINUTE, Level::Warning),
         FewTasks => (15 * MINUTE, Level::Warning),
         UnderVoltage | OutOfMemory => (MINUTE, Level::Warning),
-        Crashes | Certificate | OldBackup => (COLLECT, Level::Warning),
+        Crashes | Certificate | BackupFailed | OldBackup => (COLLECT, Level::Warning),
         Differs => return None,
     })
 }
@@ -62,9 +62,10 @@ pub(super) fn hovers(kind: ProblemKind) -> bool {
 pub(super) fn is_unknown(kind: ProblemKind, subject: &Subject, is_listed: bool, look: &Look) -> bool {
     match kind {
         NothingAnswers | Differs => false,
-        NoQuorum | NodeDown | DeployFailed | OldBackup => !is_listed && !look.is_complete,
+        OldBackup if *subject == Subject::Swarm => !is_listed && !look.is_complete,
+        NoQuorum | NodeDown | DeployFailed => !is_listed && !look.is_complete,
         NoSpareManager | UpdateFailed | RolledBack | NoTask | Crashes | FewTasks => !look.is_complete,
-        DiskFull | DiskNearlyFull | UnderVoltage | OutOfMemory | Certificate => {
+        DiskFull | DiskNearlyFull | UnderVoltage | OutOfMemory | Certificate | BackupFailed | OldBackup => {
             matches!(subject, Subject::Node(node) if look.unread.contains(node))
                 || look.problems.iter().any(|problem| problem.kind == NothingAnswers)
         }
@@ -87,7 +88,13 @@ pub(super) fn is_caused_by_work(kind: ProblemKind, subject: &Subject, busy: &Sub
 
 /// Whether the first kind is a worse form of the second, for one subject.
 pub(super) fn outranks(worse: ProblemKind, lesser: ProblemKind) -> bool {
-    matches!((worse, lesser), (DiskFull, DiskNearlyFull) | (NoTask, Crashes | FewTasks) | (Crashes, FewTasks))
+    matches!(
+        (worse, lesser),
+        (DiskFull, DiskNearlyFull)
+            | (BackupFailed, OldBackup)
+            | (NoTask, Crashes | FewTasks)
+            | (Crashes, FewTasks)
+    )
 }
 
 /// Whether no other problem of a service is over while it has this one.

@@ -131,6 +131,10 @@ fn phrases(kind: ProblemKind, first: &Subject) -> (&'static str, &'static str) {
         ProblemKind::Crashes => ("{} keeps|keep crashing", "{} has|have stopped crashing"),
         ProblemKind::FewTasks => ("{} has|have too few tasks", "{} has|have all tasks again"),
         ProblemKind::Certificate => ("the certificate of {} ends soon", "the certificate of {} is renewed"),
+        ProblemKind::BackupFailed => ("the backup of {} has failed", "the backup of {} works again"),
+        ProblemKind::OldBackup if matches!(first, Subject::Node(_)) => {
+            ("the backup of {} is old", "{} has|have a new backup")
+        }
         ProblemKind::OldBackup => ("the backup of the swarm is old", "the swarm has a new backup"),
         ProblemKind::Differs => ("{} differs|differ from the inventory", ""),
     }

@@ -196,6 +196,7 @@ fn packages(inventory: &Inventory, node: &Node, traits: &Traits) -> packages::De
         .copied()
         .chain(needed.into_iter().flatten())
         .chain(super::serve::packages(inventory, &node.name))
+        .chain(super::backup::packages(inventory).iter().copied())
         .map(str::to_owned)
         .collect();
     packages::Desired { install, asked: distribution::asked(), ..packages::Desired::default() }

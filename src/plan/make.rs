@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::draft::{Draft, keep_to_limit};
 use super::engine::obstacles;
-use super::{clones, first_login, hooks, host, in_turn, reboot, shares, underlay, validate};
+use super::{backup, clones, first_login, hooks, host, in_turn, reboot, shares, underlay, validate};
 use crate::cluster::twins::Identity;
 use crate::cluster::{Finding, Severity, View};
 use crate::inventory::model::NodeName;
@@ -21,6 +21,7 @@ const PASSES: &[fn(&View<'_>, &mut Draft)] = &[
     host::compare_all,
     reboot::arrange,
     in_turn::arrange,
+    backup::arrange,
     warn,
     first_logins_or_swarm,
     obstacles::arrange,
@@ -65,6 +66,9 @@ fn warn(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
 /// The swarm is only planned once skep can log in to all new hosts.
 fn first_logins_or_swarm(view: &View<'_>, Draft { phases, plan }: &mut Draft) {
     let taken_in = first_login::steps(view);
+    if taken_in.is_empty() && view.choices.hosts_only {
+        return;
+    }
     if taken_in.is_empty() {
         let swarm = steps::steps(view);
         plan.warn(underlay::warnings(view, &swarm.steps));

@@ -3,6 +3,7 @@
 //!
 //! `skep plan` prints a [`Plan`], `skep up` executes it and the journal records it.
 
+pub mod backup;
 pub(crate) mod bound;
 mod clones;
 pub mod desire;
@@ -200,6 +201,8 @@ pub enum Action {
     Repair(Repair),
     /// `skep serve` is installed or removed.
     Serve(serve::ServeAction),
+    /// Volumes are copied, restored or moved, or their backups are set up.
+    Backup(backup::BackupAction),
     /// The host is switched off.
     PowerOff,
 }
@@ -222,9 +225,12 @@ impl Action {
             Self::Swarm(action) => action.impact().0,
             Self::Repair(Repair::Engine { .. }) => Effect::RestartsEngine,
             Self::PowerOff => Effect::SwitchesOff,
-            Self::Volumes(_) | Self::Serve(_) | Self::Local(_) | Self::FirstLogin(_) | Self::Repair(_) => {
-                Effect::None
-            }
+            Self::Volumes(_)
+            | Self::Serve(_)
+            | Self::Backup(_)
+            | Self::Local(_)
+            | Self::FirstLogin(_)
+            | Self::Repair(_) => Effect::None,
         }
     }
 
@@ -237,6 +243,7 @@ impl Action {
             Self::Swarm(action) => action.title(),
             Self::Volumes(action) => action.title(),
             Self::Serve(action) => action.title(),
+            Self::Backup(action) => action.title(),
             Self::FirstLogin(first) => first.title(),
             Self::Repair(repair) => repair.title(),
             Self::PowerOff => "switch the host off".to_owned(),
@@ -263,6 +270,8 @@ pub enum PhaseName {
     Mounts,
     /// Files and folders of the user's computer.
     Files,
+    /// Backups of volumes. A new machine gets its volumes back before it joins the swarm.
+    Backup,
     /// Swarm membership and roles.
     Swarm,
     /// Node labels.
@@ -281,6 +290,7 @@ impl std::fmt::Display for PhaseName {
             Self::Exports => "exports",
             Self::Mounts => "mounts",
             Self::Files => "files",
+            Self::Backup => "backup",
             Self::Swarm => "swarm",
             Self::Labels => "labels",
             Self::Serve => "serve",

@@ -24,6 +24,8 @@ pub enum Exclusion {
     Swarm,
     /// It is a hook on this computer. It runs for all nodes, so if it fails, no node does anything more.
     ControllerHook,
+    /// It is a part of a move or a restore of volumes. Each part relies on those before it, on any node.
+    Data,
 }
 
 /// Steps that all end before the next turn begins.
@@ -94,6 +96,7 @@ impl Action {
             Self::Volumes(_) | Self::Repair(Repair::Engine { .. }) => Exclusion::Restart,
             // One node after another, because the first one makes the keys.
             Self::Serve(_) => Exclusion::Interrupt,
+            Self::Backup(action) => action.exclusion(),
             Self::Local(_) => Exclusion::ControllerHook,
             Self::FirstLogin(_) | Self::Repair(_) | Self::PowerOff => Exclusion::None,
             Self::Change(_) => match self.effect() {

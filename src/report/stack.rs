@@ -53,6 +53,14 @@ fn new_parts(plan: &StackPlan, surface: &Surface) -> Vec<String> {
     for folder in &plan.folders {
         lines.push(made(format!("folder {} on {}", folder.path.display(), folder.node)));
     }
+    for label in &plan.labels {
+        lines.push(item(
+            Tone::Good,
+            "label ",
+            &format!("{} as the node of the volume {}", label.node, label.volume),
+            surface,
+        ));
+    }
     for plugin in &plan.plugins {
         let (verb, why) = match Plugin::is_managed(&plugin.name) {
             true => ("add   ", format!("which may use: {}", rights(&plugin.rights))),
@@ -205,6 +213,7 @@ mod tests {
         let digest = |digit: &str| format!("nginx:1@sha256:{}", digit.repeat(64));
         let (before, after) = (digest("a"), digest("b"));
         let plan = StackPlan {
+            labels: Vec::new(),
             unsettled: Vec::new(),
             stack: "web".to_owned(),
             networks: vec!["web_default".to_owned()],

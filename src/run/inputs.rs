@@ -11,7 +11,7 @@ use crate::report::Printer;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inventory_change::InventoryChange;
-use crate::run::options::{Changing, Common};
+use crate::run::options::{Caller, Changing, Common};
 
 /// Reads an inventory, but not the other files that it names. If it is a file of another tool, the error names the
 /// command that imports it.
@@ -94,6 +94,10 @@ impl WholeInventory {
     pub(crate) async fn of(common: &Common, inventory: Inventory) -> Result<Self, Failure> {
         let mut inventory = complete(common, inventory)?;
         aliases::look_up(&mut inventory).await;
+        // `skep serve` has no secrets of the user, and must not run a command of a commit to get them.
+        if let Some(backup) = inventory.backup.as_mut().filter(|_| common.caller == Caller::User) {
+            backup.secrets = backup.read_secrets().await;
+        }
         Ok(Self(inventory))
     }
 
@@ -135,5 +139,7 @@ pub(crate) fn choices(common: &Common, changing: &Changing) -> Choices {
         reboot: changing.reboot,
         repair_clones: changing.repair_clones,
         trust_inventory: changing.trust_inventory,
+        no_restore: changing.no_restore,
+        hosts_only: false,
     }
 }

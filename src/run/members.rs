@@ -4,6 +4,7 @@ use crate::cluster::{View, join};
 use crate::event::Command;
 use crate::inventory::edit::remove_node;
 use crate::inventory::model::NodeName;
+use crate::plan::backup;
 use crate::plan::swarm::removal::{availability, removal};
 use crate::run::failure::Failure;
 use crate::run::inputs::load;
@@ -34,6 +35,7 @@ pub(crate) async fn remove(common: &Common, nodes: &[NodeName], remains: Remains
     let whole = |view: &View<'_>| {
         let mut plan = removal(view, nodes);
         if plan.refusals.is_empty() {
+            plan.phases.extend(backup::removal(view, nodes).phases);
             plan.phases.extend(serve.phases);
             plan.warnings.extend(serve.warnings);
         }

@@ -34,6 +34,7 @@ pub(crate) mod terminal;
 pub(crate) mod undo;
 pub(crate) mod up;
 pub(crate) mod upgrade;
+pub(crate) mod volume;
 pub(crate) mod watch;
 pub(crate) mod workflow;
 

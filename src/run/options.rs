@@ -103,7 +103,9 @@ pub(crate) struct Changing {
     /// Give hosts that were copied from one card their own machine-ids, host names, host keys and engine IDs
     #[arg(long)]
     pub(crate) repair_clones: bool,
-
+    /// Let new machines join without the volumes in the backups of the machines that they replace
+    #[arg(long)]
+    pub(crate) no_restore: bool,
     /// Follow this inventory even if it is older than the last one, or lacks nodes that another run added
     #[arg(long)]
     pub(crate) trust_inventory: bool,

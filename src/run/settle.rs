@@ -9,6 +9,7 @@ use crate::cluster::health::Health;
 use crate::cluster::quorum::quorum;
 use crate::cluster::{Finding, View, membership, waits};
 use crate::event::Event;
+use crate::plan::swarm::refusal::rivals;
 use crate::plan::{self, Plan};
 use crate::rules::nfs;
 use crate::run::joined;
@@ -39,6 +40,12 @@ impl Workflow<'_> {
             view.manager().is_none() || (managers.decide() && answer.count() >= quorum(managers.total))
         };
         self.look_until(waits::NOTICE, 2 * SECOND, |flow| is_certain(&flow.view())).await;
+    }
+
+    /// Waits until a restored swarm has given up the members that other machines replace. Until then they may be on.
+    pub(super) async fn await_lost_members(&mut self) {
+        let is_clear = |flow: &Self| rivals(flow.view().membership()).is_empty();
+        self.look_until(waits::START, 2 * SECOND, is_clear).await;
     }
 
     /// Makes the plan of `up`. If there are problems while the swarm has not settled, for example after a run that was

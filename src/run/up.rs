@@ -14,7 +14,7 @@ use crate::run::serve_setup;
 use crate::run::settle::Differences;
 use crate::run::stack::{self, Stacks};
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{Run, ask, backup, exit, first_login, joined, managers, plugins};
+use crate::run::{Run, ask, backup, exit, first_login, joined, managers, plugins, volume};
 
 /// Does everything: connects, observes, plans, asks, applies and verifies. `edit` is written when the changes begin.
 pub(crate) async fn bring_up(
@@ -33,7 +33,9 @@ pub(crate) async fn bring_up(
     if flow.code.is_none() && first_login::take_in(&mut flow).await && repair_clones(&mut flow).await {
         flow.run.choices.reboot |= may_reboot(&flow);
         if let Some(last_hooks) = converge(&mut flow, &stacks).await {
-            complete(&mut flow, &stacks).await;
+            if !flow.run.choices.hosts_only {
+                complete(&mut flow, &stacks).await;
+            }
             run_last_hooks(&mut flow, last_hooks).await;
         }
     }
@@ -86,7 +88,10 @@ async fn complete(flow: &mut Workflow<'_>, stacks: &Stacks) {
     if let Some(swarm) = membership::ours(&flow.view()) {
         backup::notes::end_restore(&swarm);
     }
-    if !plugins::set_up(flow).await || !stacks.deploy(&flow.run, &flow.observation).await {
+    if !volume::follow_restored(flow).await
+        || !plugins::set_up(flow).await
+        || !stacks.deploy(&flow.run, &flow.observation).await
+    {
         flow.code = Some(exit::FAILED);
     }
     // A stack that fails must not keep its fix from arriving.

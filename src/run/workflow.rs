@@ -12,7 +12,8 @@ use crate::run::end::End;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, known_nodes};
 use crate::run::options::Common;
-use crate::run::{Observation, Run, ask, exit};
+use crate::run::{Observation, Run, ask, exit, volume};
+use crate::volumes::left_behind::Departure;
 
 /// The usual question before a plan is executed.
 pub(crate) const DO_THIS: &str = "Do this?";
@@ -65,14 +66,31 @@ impl<'a> Workflow<'a> {
         apply::ask_engine(&self.observation.sessions, &manager, request).await.map(Some)
     }
 
-    /// Adds warnings that name the services that a plan interrupts. Asks for the services only if it drains a node.
+    /// Adds warnings that name the services that a plan interrupts, and the volumes that stay behind. Asks for the
+    /// services only if it drains a node.
     pub(crate) async fn name_interrupted(&self, mut plan: Plan) -> Plan {
         if !interruption::drained(&plan).is_empty()
             && let Ok(Some(services)) = self.ask_manager(Engine::services).await
         {
             plan.warn(interruption::warnings(&plan, &services));
         }
+        if let Some((nodes, departure)) = self.departure().filter(|_| !plan.is_empty()) {
+            plan.warn(Box::pin(volume::left_behind(self, &nodes, departure)).await);
+        }
         plan
+    }
+
+    /// The nodes whose volumes this command takes out of use.
+    fn departure(&self) -> Option<(Vec<NodeName>, Departure)> {
+        let named = || self.run.words.iter().map(|word| NodeName::from(&**word)).collect();
+        let chosen = || self.view().chosen().map(|node| node.name.clone()).collect();
+        Some(match self.run.command {
+            Command::NodeDrain => (named(), Departure::Drain),
+            Command::NodeRm | Command::SwarmLeave => (named(), Departure::Removal),
+            Command::NodeReplace => (chosen(), Departure::Replacement),
+            Command::Shutdown => (chosen(), Departure::Shutdown),
+            _ => return None,
+        })
     }
 
     /// Shows a plan. If it is refused, so is the run.

@@ -140,6 +140,7 @@ fn inventory(settings: &Settings, known: Vec<KnownNode>) -> Inventory {
         boot: Default::default(),
         templates: Default::default(),
         hooks: Vec::new(),
+        backup: None,
         serve: None,
         notify: Default::default(),
     }

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::convert::{NAMESPACE, Network, Stack};
 use super::image::Image;
-use super::local_files::{self, local_volumes, moves_between};
+use super::local_files::{local_volumes, moves_between};
 use super::plan::{Observed, Planned, ServiceChange, StackPlan, advice};
 use super::tasks::{is_global, name, node_name, takes_tasks, text};
 use super::{placement, plugins, published};
@@ -193,7 +193,11 @@ pub(super) fn data_on_one_node(created: &[&ServiceChange], nodes: &[Value], plan
         let message = format!(
             "{service}: the files in `{volume}` stay on their node, so a task that moves starts without them"
         );
-        plan.warnings.push(advice(message, local_files::advice("n1")));
+        let help = format!(
+            "put the files on a share (`share: NAME/FOLDER`), or keep it with them: `placement: {{constraints: [{}]}}`",
+            super::pins::constraint(volume)
+        );
+        plan.warnings.push(advice(message, help));
     }
 }
 

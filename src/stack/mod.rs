@@ -17,6 +17,7 @@ pub mod listeners;
 pub mod load;
 pub mod local_files;
 pub mod login;
+pub mod pins;
 pub mod placed;
 pub mod placement;
 pub mod plan;

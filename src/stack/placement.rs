@@ -114,7 +114,13 @@ fn runs(node: &Value, platform: &Value) -> bool {
     same("Architecture") && same("OS")
 }
 
-fn constraints(spec: &Value) -> Vec<String> {
+/// The node label and the value that a constraint asks for. None for other constraints.
+pub(super) fn required_label(constraint: &str) -> Option<(String, String)> {
+    let Constraint { attribute, equal, value } = Constraint::read(constraint)?;
+    Some((attribute.strip_prefix("node.labels.").filter(|_| equal)?.to_owned(), value))
+}
+
+pub(super) fn constraints(spec: &Value) -> Vec<String> {
     let list = spec["TaskTemplate"]["Placement"]["Constraints"].as_array();
     list.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
 }
@@ -153,6 +159,11 @@ pub fn why_none(spec: &Value, nodes: &[Value]) -> Option<(String, String)> {
 
 fn help(constraint: &Constraint, nodes: &[Value]) -> String {
     let Constraint { attribute, value, .. } = constraint;
+    if let Some(help) =
+        attribute.strip_prefix("node.labels.").and_then(|label| super::pins::help(label, nodes))
+    {
+        return help;
+    }
     let labels = |prefix: &str, pointer: &str| {
         let maps = nodes.iter().filter_map(|node| node.pointer(pointer)?.as_object());
         maps.flat_map(|map| map.keys().map(|key| format!("{prefix}{key}"))).collect::<Vec<_>>()

@@ -16,7 +16,7 @@ pub use super::observed::Observed;
 use super::plugins::Plugin;
 use super::published::{Port, ports};
 use super::tasks::{is_job, text};
-use super::{check, features, placement};
+use super::{check, features, pins, placement};
 use crate::cluster::Finding;
 use crate::inventory::model::NodeName;
 use crate::inventory::yaml::joined;
@@ -78,6 +78,9 @@ pub struct StackPlan {
     /// Volume plugins to install.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub plugins: Vec<Plugin>,
+    /// Labels of volumes to give to nodes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub labels: Vec<pins::NewLabel>,
     /// The services of the stack, with and without changes.
     pub services: Vec<ServicePlan>,
     /// Services without changes whose tasks are not as they should be. A deploy waits for them.
@@ -233,6 +236,7 @@ impl StackPlan {
             |service: &ServicePlan| matches!(service.fate, ServiceAction::Unchanged | ServiceAction::Left);
         self.networks.is_empty()
             && self.files.is_empty()
+            && self.labels.is_empty()
             && self.services.iter().all(rests)
             && self.unsettled.iter().all(|health| health.condition != Condition::Stopped)
     }
@@ -258,6 +262,7 @@ pub fn plan(
     for service in in_order(&stack.services).into_iter().filter(wanted) {
         let running = observed.service(&service.name);
         let mut spec = specification(service, running, images, versions, &mut planned.shown.warnings);
+        pins::follow(&mut spec, running, &observed.nodes);
         planned.shown.warnings.extend(features::fit(
             &mut spec,
             running.map(|running| &running["Spec"]),

@@ -12,7 +12,7 @@ pub(crate) use nodes::certificate;
 use super::{Busy, Look, Meter, Problem, ProblemKind, Subject};
 use crate::apply::ledger::Ledger;
 use crate::cluster::health::Health;
-use crate::cluster::{BACKUP_LABEL, Finding, View, disk};
+use crate::cluster::{BACKUP_LABEL, Finding, View, disk, volume_labels};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::stack::health::Condition;
@@ -48,6 +48,9 @@ pub(crate) fn judge(input: &LookInput<'_>) -> Look {
     problems.extend(troubles.iter().flat_map(|troubles| services::problems(troubles, input.at)));
     problems.extend(services::of_serve(view, input.ledger));
     problems.extend(old_backup(view, input.at));
+    let busy = busy(view, &troubles);
+    let unfinished = volume_labels::unfinished(view).into_iter().filter(|_| busy.nodes.is_empty());
+    problems.extend(unfinished.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
     // The first one stays, and that is the one with the exact cause.
     problems.sort_by(|one, other| (one.kind, &one.subject).cmp(&(other.kind, &other.subject)));
     problems.dedup_by(|one, other| one.is_same(other));
@@ -57,7 +60,7 @@ pub(crate) fn judge(input: &LookInput<'_>) -> Look {
         problems,
         is_complete: observed.is_some(),
         unread: names.filter(|name| meter.usage(name).is_none()).collect(),
-        busy: busy(view, &troubles),
+        busy,
     }
 }
 

@@ -42,7 +42,9 @@ pub enum ProblemKind {
     FewTasks,
     /// The certificate of a node was not renewed, and ends within 14 days.
     Certificate,
-    /// The newest backup of the swarm is older than eight days.
+    /// The last backup of the volumes of a node, or its weekly test, has failed.
+    BackupFailed,
+    /// The newest backup of the swarm is older than eight days, or that of a volume of a node older than two.
     OldBackup,
     /// Any other difference from the inventory, such as a node with another role. It is shown, but never sent.
     Differs,
@@ -123,9 +125,11 @@ impl Look {
         use ProblemKind::*;
         match (problem.kind, &problem.subject) {
             (NothingAnswers | NoQuorum | Differs, _) => true,
-            (DiskFull | DiskNearlyFull | UnderVoltage | OutOfMemory | Certificate, Subject::Node(node)) => {
-                !self.unread.contains(node)
-            }
+            (
+                DiskFull | DiskNearlyFull | UnderVoltage | OutOfMemory | Certificate | BackupFailed
+                | OldBackup,
+                Subject::Node(node),
+            ) => !self.unread.contains(node),
             _ => self.is_complete,
         }
     }

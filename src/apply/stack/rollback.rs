@@ -16,13 +16,7 @@ pub async fn rollback(manager: &Manager, services: &[&Value], waiting: Waiting<'
 
 /// Replaces the tasks of services as their `update_config` says, and waits. Returns whether all run.
 pub async fn restart(manager: &Manager, services: &[&Value], waiting: Waiting<'_>) -> bool {
-    let send = async |service: &Value| {
-        let mut spec = service["Spec"].clone();
-        let counter = &mut spec["TaskTemplate"]["ForceUpdate"];
-        *counter = (counter.as_u64().unwrap_or_default() + 1).into();
-        manager.send(Some(service), spec, None).await
-    };
-    each(Watch::new(manager, waiting), services, send).await
+    each(Watch::new(manager, waiting), services, async |service| manager.force(service).await).await
 }
 
 /// Gives a service another specification, and waits. Returns whether it runs.

@@ -15,7 +15,7 @@ const TRIES: usize = 20;
 
 impl Manager {
     /// Creates a service, or updates `running` unless somebody else has changed it. Returns it as the engine then has it.
-    pub(super) async fn send(
+    pub(in crate::apply) async fn send(
         &self,
         running: Option<&Value>,
         mut spec: Value,
@@ -55,8 +55,21 @@ impl Manager {
         self.read_service(service).await
     }
 
+    /// Replaces the tasks of a service by new ones of the same specification.
+    pub(in crate::apply) async fn force(&self, service: &Value) -> Result<Value, Error> {
+        let mut spec = service["Spec"].clone();
+        let counter = &mut spec["TaskTemplate"]["ForceUpdate"];
+        *counter = (counter.as_u64().unwrap_or_default() + 1).into();
+        self.send(Some(service), spec, None).await
+    }
+
+    /// The service with this name or ID.
+    pub(in crate::apply) async fn service(&self, name: &str) -> Result<Value, Error> {
+        self.api.get("read a service", &format!("/services/{name}")).await
+    }
+
     async fn read_service(&self, service: &Value) -> Result<Value, Error> {
-        self.api.get("read a service", &format!("/services/{}", text(&service["ID"]))).await
+        self.service(text(&service["ID"])).await
     }
 
     /// The service with its newest version number. Fails if its specification has changed.

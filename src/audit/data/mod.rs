@@ -1,5 +1,6 @@
 //! Files that services would lose or spoil.
 
+pub(super) mod backups;
 pub(super) mod databases;
 pub(super) mod moved;
 pub(super) mod replaced;

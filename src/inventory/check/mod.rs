@@ -3,6 +3,7 @@
 //! There is one module per section. Each reports every problem and goes on, so that one run shows them all. The
 //! resulting inventory may only be used if none of the problems is an error.
 
+mod backup;
 pub(super) mod clients;
 mod elsewhere;
 mod engine;
@@ -108,6 +109,7 @@ pub(super) fn check(file: &File, path: &Path, surroundings: &Surroundings) -> (I
         name: checker.swarm_name(),
         nodes: checker.nodes(),
         engine: checker.engine(),
+        backup: checker.backup(&shares),
         shares,
         files,
         stacks: checker.stacks(),

@@ -38,6 +38,7 @@ fn each_kind_has_its_wait_and_its_level() {
         (Crashes, 30, false),
         (FewTasks, 900, false),
         (Certificate, 30, false),
+        (BackupFailed, 30, false),
         (OldBackup, 30, false),
     ] {
         let mut line = Timeline::default();

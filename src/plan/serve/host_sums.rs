@@ -23,7 +23,12 @@ pub fn host_sums(inventory: &Inventory) -> BTreeMap<String, String> {
         ("serve", json!(inventory.serve.as_ref().map(|serve| &serve.policy))),
     ];
     let files = files.iter().filter(|placed| !placed.credentials).map(|one| (files_key(one), placed(one)));
-    let all = sections.map(|(name, value)| (name.to_owned(), value)).into_iter().chain(files);
+    // The paths of the secrets differ between computers.
+    let backup = inventory
+        .backup
+        .as_ref()
+        .map(|it| ("backup", json!([it.to, it.at, it.keep, it.longest_freeze, it.volumes])));
+    let all = sections.into_iter().chain(backup).map(|(name, value)| (name.to_owned(), value)).chain(files);
     all.map(|(name, value)| (name, sha256(value.to_string().as_bytes())[..16].to_owned())).collect()
 }
 

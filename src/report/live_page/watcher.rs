@@ -9,12 +9,17 @@ use crate::report::Overview;
 use crate::report::html::{sign, spans};
 use crate::watch::ProblemKind;
 use crate::watch::details::WatcherNote;
+use crate::watch::{Problem, Subject};
 
 pub(super) fn notes(overview: &Overview) -> Value {
     let mut ends: Vec<_> =
         overview.nodes.iter().filter_map(|(name, details)| Some((details.certificate?, name))).collect();
     ends.sort();
-    let sign_of = |kind, is_known: bool| match worst(overview, |problem| problem.kind == kind) {
+    // The old backups of a node's volumes are not those of the swarm.
+    let is_of = |problem: &Problem, kind| {
+        problem.kind == kind && (kind != ProblemKind::OldBackup || problem.subject == Subject::Swarm)
+    };
+    let sign_of = |kind, is_known: bool| match worst(overview, |problem| is_of(problem, kind)) {
         Severity::Ok if !is_known => sign(Severity::Note),
         severity => sign(severity),
     };

@@ -14,6 +14,7 @@ use crate::run::hidden_input::read_line;
 const MANIFEST: &str = "backup.json";
 const STATE: &str = "swarm.tar.gz";
 const KEY: &str = "unlock-key";
+const VOLUMES_PASSWORD: &str = "volumes-password";
 
 /// The key file of a manager, below the data directory of its engine.
 pub(super) const NODE_KEY_PATH: &str = "swarm/certificates/swarm-node.key";
@@ -28,6 +29,8 @@ pub(crate) struct Backup {
     pub(crate) state: Vec<u8>,
     /// The key without which a manager of a locked swarm cannot read the state.
     pub(crate) unlock_key: Option<SecretString>,
+    /// The password of the backups of volumes, for a user who has lost it together with the computer.
+    pub(crate) volumes_password: Option<SecretString>,
 }
 
 /// Who can read a backup.
@@ -73,8 +76,8 @@ impl Backup {
             archive.append_data(&mut header, name, content)
         };
         add(MANIFEST, serde_json::to_string_pretty(&self.manifest)?.as_bytes())?;
-        if let Some(key) = &self.unlock_key {
-            add(KEY, key.expose_secret().as_bytes())?;
+        for (name, secret) in [(KEY, &self.unlock_key), (VOLUMES_PASSWORD, &self.volumes_password)] {
+            secret.iter().try_for_each(|secret| add(name, secret.expose_secret().as_bytes()))?;
         }
         add(STATE, &self.state)?;
         archive.into_inner()
@@ -82,7 +85,7 @@ impl Backup {
 
     /// Reads an archive. Fails with the reason if it is not a backup, or made by a newer skep.
     fn read(archive: &[u8]) -> Result<Self, String> {
-        let (mut manifest, mut state, mut unlock_key) = (None, None, None);
+        let (mut manifest, mut state, mut unlock_key, mut volumes_password) = (None, None, None, None);
         let mut archive = tar::Archive::new(Cursor::new(archive));
         let broken = |error: std::io::Error| format!("it is damaged: {error}");
         for entry in archive.entries().map_err(broken)? {
@@ -94,6 +97,9 @@ impl Backup {
                 Some(MANIFEST) => manifest = Some(content),
                 Some(STATE) => state = Some(content),
                 Some(KEY) => unlock_key = String::from_utf8(content).ok().map(SecretString::from),
+                Some(VOLUMES_PASSWORD) => {
+                    volumes_password = String::from_utf8(content).ok().map(SecretString::from)
+                }
                 _ => {}
             }
         }
@@ -109,7 +115,12 @@ impl Backup {
         }
         let manifest =
             serde_json::from_value(value).map_err(|error| format!("its {MANIFEST} is damaged: {error}"))?;
-        Ok(Self { manifest, state: state.ok_or_else(|| format!("it has no {STATE}"))?, unlock_key })
+        Ok(Self {
+            manifest,
+            state: state.ok_or_else(|| format!("it has no {STATE}"))?,
+            unlock_key,
+            volumes_password,
+        })
     }
 }
 
@@ -160,7 +171,13 @@ pub(crate) fn open(path: &Path, identity: Option<&PathBuf>) -> Result<Backup, Fa
         return Err(about(format!("it is larger than {} MiB", MOST >> 20)));
     }
     let content = std::fs::read(path).map_err(|error| about(error.to_string()))?;
-    let decryptor = Decryptor::new(&content[..])
+    decrypt(&content, &path.to_string_lossy(), identity)
+}
+
+/// Decrypts and reads the content of a file. `name` is what errors call it.
+pub(super) fn decrypt(content: &[u8], name: &str, identity: Option<&PathBuf>) -> Result<Backup, Failure> {
+    let about = |cause: String| Failure::usage(format!("{name}: {cause}"));
+    let decryptor = Decryptor::new(content)
         .map_err(|_| about("it is not a file of age, so not a backup of skep".to_owned()))?;
     let identity: Box<dyn Identity> = match identity {
         Some(identity) => private_key(identity)?,
@@ -239,7 +256,12 @@ mod tests {
             made: "2026-01-01T00:00:00Z".to_owned(),
             holds: Holdings { services: 2, secrets: 1, configs: 0 },
         };
-        Backup { manifest, state: vec![7; 100_000], unlock_key: Some(SecretString::from("SWMKEY-1-x")) }
+        Backup {
+            manifest,
+            state: vec![7; 100_000],
+            unlock_key: Some(SecretString::from("SWMKEY-1-x")),
+            volumes_password: Some("barley".into()),
+        }
     }
 
     #[test]
@@ -252,7 +274,8 @@ mod tests {
         let content = backup().encrypt(readers).unwrap();
         assert!(!String::from_utf8_lossy(&content).contains("SWMKEY"));
         std::fs::write(&file, &content).unwrap();
-        let Backup { manifest, state, unlock_key } = open(&file, Some(&key_file)).unwrap();
+        let Backup { manifest, state, unlock_key, volumes_password } = open(&file, Some(&key_file)).unwrap();
+        assert_eq!(volumes_password.unwrap().expose_secret(), "barley");
         assert_eq!((manifest, state), (backup().manifest, backup().state));
         assert_eq!(unlock_key.unwrap().expose_secret(), "SWMKEY-1-x");
 

@@ -12,21 +12,23 @@ use secrecy::{ExposeSecret, SecretString};
 
 use crate::apply::{self, ARCHIVE, NODE_KEY};
 use crate::atomic;
-use crate::cluster::BACKUP_LABEL;
+use crate::backup::places::SETTINGS;
 use crate::cluster::backup::{Manifest, VERSION};
 use crate::cluster::membership;
+use crate::cluster::{BACKUP_LABEL, Choices};
 use crate::engine::Engine;
 use crate::event::Command;
 use crate::host::Fault;
 use crate::inventory::model::{Inventory, NodeName};
 use crate::plan::Plan;
 use crate::plan::swarm::{SwarmAction, rescue};
-use crate::run::backup::file::{Backup, MOST, NODE_KEY_PATH, Readers, ask, keys, open};
+use crate::run::backup::file::{Backup, MOST, NODE_KEY_PATH, Readers, ask, decrypt, keys, open};
 use crate::run::failure::Failure;
 use crate::run::inputs::{WholeInventory, choices, load_without_files};
 use crate::run::options::Common;
+use crate::run::volume::{self, swarm_file};
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{swarm_keys, up};
+use crate::run::{exit, swarm_keys, up};
 use crate::words::{shell_word, typed_word};
 
 /// A backup holds all secrets of the swarm, and a thief can try passphrases without limit.
@@ -53,7 +55,7 @@ pub(crate) async fn save(
         apply::remove_state_copies(&flow.observation.sessions[node]).await;
     }
     let written = match fetched {
-        Some(Ok(backup)) => write(&flow, backup, readers, &path).await.map(Some),
+        Some(Ok(backup)) => write(&mut flow, backup, readers, &path).await.map(Some),
         Some(Err(fault)) => Err(fault.into()),
         None => Ok(None),
     };
@@ -71,7 +73,7 @@ pub(crate) async fn save(
 
 /// Returns the size of the file too.
 async fn write(
-    flow: &Workflow<'_>,
+    flow: &mut Workflow<'_>,
     backup: Backup,
     readers: Readers,
     path: &Path,
@@ -79,10 +81,11 @@ async fn write(
     let content = backup.encrypt(readers)?;
     atomic::write(path, &content, 0o600)
         .map_err(|error| Failure::failed(format!("{}: {error}", path.display())))?;
-    let Manifest { name, swarm, made, .. } = &backup.manifest;
+    let Manifest { name, swarm, made, node, .. } = &backup.manifest;
     notes::saved(name, path);
     // Only the status and the messages read the label, so the backup is good without it.
     let _ = apply::label_swarm(&flow.observation.sessions, swarm, BACKUP_LABEL, made).await;
+    swarm_file::keep(flow, node, &content).await?;
     Ok((backup, content.len()))
 }
 
@@ -126,23 +129,40 @@ async fn fetch(flow: &Workflow<'_>, node: &NodeName) -> Result<Backup, Fault> {
         true => apply::ask_engine(sessions, &roster.via, Engine::unlock_key).await?,
         false => None,
     };
-    Ok(Backup { manifest, state, unlock_key })
+    // The manager has it even if this computer does not.
+    let password = session.output_of(&format!("cat {SETTINGS}/password"), MOST).await.ok();
+    let volumes_password = password.and_then(|bytes| String::from_utf8(bytes).ok()).map(SecretString::from);
+    Ok(Backup { manifest, state, unlock_key, volumes_password })
 }
 
 /// Starts the swarm of a backup, then lets the other nodes join it. With `is_trial`, does that on a throwaway node only.
+/// Without a file, takes the newest one beside the backups of volumes.
 pub(crate) async fn restore(
     common: &Common,
-    path: &Path,
+    path: Option<&Path>,
     identity: Option<&PathBuf>,
     node: Option<NodeName>,
     is_trial: bool,
 ) -> Result<u8, Failure> {
-    if is_trial {
+    if let (Some(path), true) = (path, is_trial) {
         return trial::run(common, &open(path, identity)?).await;
     }
     let inventory = load_without_files(common)?;
-    let backup = open(path, identity)?;
-    check_name(&inventory, &backup.manifest)?;
+    let given = path.map(|path| open(path, identity)).transpose()?;
+    given.iter().try_for_each(|backup| check_name(&inventory, &backup.manifest))?;
+    if inventory.backup.is_some()
+        && !is_trial
+        && let Some(code) = prepare_hosts(common, given.is_some()).await?
+    {
+        return Ok(code);
+    }
+    let backup = match given {
+        Some(backup) => backup,
+        None => stored(common, &inventory, identity).await?,
+    };
+    if is_trial {
+        return trial::run(common, &backup).await;
+    }
     let node = node.unwrap_or_else(|| backup.manifest.node.clone());
     let mut flow =
         Workflow::begin(common, &inventory, Command::SwarmRestore, std::slice::from_ref(&node)).await?;
@@ -154,7 +174,46 @@ pub(crate) async fn restore(
         notes::begin_restore(&backup.manifest);
         start(&mut flow, &plan, &backup, &node).await?;
     }
+    // This must come before the swarm gives up the other nodes, and starts their services here without their data.
+    if flow.is_well() {
+        flow.look_again().await;
+        flow.await_leader().await;
+        volume::follow_restored(&mut flow).await;
+        flow.await_lost_members().await;
+    }
     continue_with_all(flow).await
+}
+
+/// Gives new machines their engines and their volumes, so that the services find their data when the swarm starts them.
+/// Returns an exit code if the restore cannot go on.
+async fn prepare_hosts(common: &Common, has_file: bool) -> Result<Option<u8>, Failure> {
+    let inventory = match WholeInventory::load(common).await {
+        // The rescue itself must work even if files that the inventory names were lost too.
+        Err(failure) if has_file => {
+            failure.print(&common.printer());
+            return Ok(None);
+        }
+        loaded => loaded?.without_stacks(),
+    };
+    common.printer().note("first, new machines get their engines and their volumes");
+    let choices = Choices { hosts_only: true, ..choices(common, &Default::default()) };
+    let code = Box::pin(up::bring_up(common, &inventory, choices, None)).await?;
+    Ok(Some(code).filter(|code| ![exit::OK, exit::UNREACHABLE].contains(code)))
+}
+
+/// The newest backup of the swarm beside the backups of volumes.
+async fn stored(
+    common: &Common,
+    inventory: &Inventory,
+    identity: Option<&PathBuf>,
+) -> Result<Backup, Failure> {
+    if inventory.backup.is_none() {
+        return Err(Failure::usage("no file is named, and the inventory has no `backup`")
+            .help("name the file that `skep swarm backup` has written"));
+    }
+    let backup =
+        decrypt(&swarm_file::newest(common, inventory, MOST).await?, "the backup of the swarm", identity)?;
+    check_name(inventory, &backup.manifest).map(|()| backup)
 }
 
 /// Plans a restore, and asks.
@@ -183,10 +242,10 @@ async fn start(
 }
 
 /// What the user has to type after `swarm restore`.
-fn restore_words(path: &Path, identity: Option<&PathBuf>, node: &NodeName) -> Vec<String> {
+fn restore_words(path: Option<&Path>, identity: Option<&PathBuf>, node: &NodeName) -> Vec<String> {
     let word = |path: &Path| typed_word(&path.to_string_lossy());
     let identity = identity.iter().map(|path| format!("--identity {}", word(path)));
-    [word(path)].into_iter().chain(identity).chain([format!("--node {node}")]).collect()
+    path.map(word).into_iter().chain(identity).chain([format!("--node {node}")]).collect()
 }
 
 /// Fails if the backup is of another swarm than the inventory.

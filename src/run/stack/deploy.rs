@@ -9,7 +9,7 @@ use crate::run::failure::Failure;
 use crate::run::inputs::load;
 use crate::run::options::Common;
 use crate::run::stack::options::{Deploy, Diff, Files};
-use crate::run::stack::{finish, folders, hosts, manager, plugins, project, waiting};
+use crate::run::stack::{finish, folders, hosts, labels, manager, plugins, project, waiting};
 use crate::run::workflow::DO_THIS;
 use crate::run::{Run, ask, exit};
 use crate::stack::convert::Stack;
@@ -52,7 +52,11 @@ impl<'a> Prepared<'a> {
                 Default::default()
             }
         };
+        let (labels, problems) = labels::plan(run, wanted, observed).await;
+        let observed = &labels::with(observed, &labels);
         let mut planned = plan(wanted, observed, &images, &versions, options);
+        planned.shown.labels = labels;
+        planned.shown.problems.extend(problems);
         if planned.shown.problems.is_empty() {
             hosts::check(run, &mut planned, &observed.nodes, options.detach).await;
             plugins::check(manager, &mut planned, &observed.nodes, &logins).await;
@@ -132,6 +136,7 @@ pub(crate) async fn carry_out(
     if shown.is_empty() && shown.unsettled.is_empty() {
         return Ok(true);
     }
+    labels::set(manager, &shown.labels).await?;
     folders::make(run, &shown.folders).await?;
     plugins::install(run, manager, planned, logins).await?;
     let (logins, detach, waiting) = (how.sends_logins.then_some(logins), how.detach, waiting(run, how.limit));

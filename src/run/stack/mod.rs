@@ -4,6 +4,7 @@ pub(crate) mod deploy;
 pub(crate) mod exec;
 mod folders;
 mod hosts;
+mod labels;
 pub(crate) mod logs;
 pub(crate) mod manager;
 pub(crate) mod merged_logs;

@@ -9,7 +9,7 @@ use crate::inventory::yaml::Pair;
 use crate::inventory::{Diagnostic, Location};
 
 /// A service as its files describe it.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Service {
     /// Its name in the files.
     pub key: String,

@@ -1,8 +1,9 @@
-//! The problems of a node that the swarm does not know about: its disks, its supply, its memory, its certificate.
+//! The problems of a node that the swarm does not know about: its disks, its supply, its memory, its certificate,
+//! its backups.
 
 use super::LookInput;
 use crate::cluster::certificate::Certificate;
-use crate::cluster::{Finding, Host, Severity};
+use crate::cluster::{Finding, Host, Severity, volume_backups};
 use crate::inventory::model::NodeName;
 use crate::watch::usage::NodeUsage;
 use crate::watch::{Problem, ProblemKind, Subject};
@@ -15,6 +16,8 @@ const LAST_DAYS_MS: i64 = 14 * 86_400_000;
 
 pub(super) fn problems(input: &LookInput<'_>, name: &NodeName) -> Vec<Problem> {
     let usage = input.meter.usage(name);
+    let backups = input.view.hosts.get(name).and_then(|host| host.facts.backup.as_deref());
+    let now = input.at.as_second().unsigned_abs();
     let found = [
         frozen(input, name).map(|finding| (ProblemKind::NodeDown, finding)),
         usage.and_then(|usage| full_disk(usage, name)),
@@ -24,6 +27,12 @@ pub(super) fn problems(input: &LookInput<'_>, name: &NodeName) -> Vec<Problem> {
             .then(|| (ProblemKind::UnderVoltage, under_voltage(name))),
         input.meter.has_killed(name, input.at).then(|| (ProblemKind::OutOfMemory, out_of_memory(name))),
         unrenewed(input, name).map(|finding| (ProblemKind::Certificate, finding)),
+        backups
+            .and_then(|has| volume_backups::failed(name, has))
+            .map(|finding| (ProblemKind::BackupFailed, finding)),
+        backups
+            .and_then(|has| volume_backups::old(name, has, now))
+            .map(|finding| (ProblemKind::OldBackup, finding)),
     ];
     let problem = |(kind, finding): (_, Finding)| {
         Problem::new(kind, Subject::Node(name.clone()), finding.about([name.clone()]))

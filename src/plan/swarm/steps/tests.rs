@@ -53,6 +53,7 @@ fn short(steps: &[Step]) -> Vec<String> {
         Action::Change(_)
         | Action::Volumes(_)
         | Action::Serve(_)
+        | Action::Backup(_)
         | Action::Local(_)
         | Action::FirstLogin(_)
         | Action::Repair(_)

@@ -1,0 +1,35 @@
+# Opens the repository with the files that skep has sent, and only then puts them in their places.
+set -eu
+new=@NEW@ settings=@SETTINGS@ program=@PROGRAM@ service=@SERVICE@ timer=@TIMER@
+trap 'rm -rf "$new"' EXIT
+umask 077
+if [ ! -f "$new/password" ]; then
+    for file in password credentials; do [ ! -f "$settings/$file" ] || cp "$settings/$file" "$new"; done
+fi
+# The agent has started this script.
+agent=/proc/$PPID/exe
+# If this fails, skep reads the cause from a file.
+"$agent" backup open 2>/dev/null
+
+put() { # MODE FROM TO
+    install -m "$1" "$2" "$3.new"
+    sync "$3.new"
+    mv "$3.new" "$3"
+}
+(umask 022 && mkdir -p "${program%/*}" "${settings%/*}")
+mkdir -p "$settings"
+put 700 "$agent" "$program"
+put 644 "$new/service" "$service"
+put 600 "$new/password" "$settings/password"
+if [ -f "$new/credentials" ]; then put 600 "$new/credentials" "$settings/credentials"; else rm -f "$settings/credentials"; fi
+if [ -s "$new/timer" ]; then
+    put 644 "$new/timer" "$timer"
+    systemctl enable --quiet skep-backup.timer
+    systemctl restart skep-backup.timer
+else
+    [ ! -f "$timer" ] || systemctl disable --quiet --now skep-backup.timer
+    rm -f "$timer"
+    systemctl daemon-reload
+fi
+# This comes last, so the next run repeats an installation that was interrupted.
+put 600 "$new/settings.json" "$settings/settings.json"

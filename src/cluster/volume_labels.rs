@@ -1,0 +1,77 @@
+//! The node labels that keep services together with their volumes.
+//!
+//! A service with the constraint `node.labels.skep.volume.web_db == here` runs only on a node with that label. While
+//! skep moves or restores the volume, no node has that value. So the service waits, and never starts without its data.
+
+use std::fmt;
+
+use super::{Finding, View, labelled_name};
+
+/// This and the name of a volume are the key of its label.
+pub const VOLUME_LABEL: &str = "skep.volume.";
+
+/// What the label of a node says about its volume.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Place {
+    /// This node has the valid data.
+    Here,
+    /// This node has the valid data until the other node has the label [`Place::Here`].
+    MovingTo(String),
+    /// A backup is being restored.
+    Restoring,
+}
+
+impl Place {
+    /// Reads the value of a label. None for a value that skep does not write.
+    pub fn read(value: &str) -> Option<Self> {
+        match value {
+            "here" => Some(Self::Here),
+            "restoring" => Some(Self::Restoring),
+            other => Some(Self::MovingTo(other.strip_prefix("moving-to-")?.to_owned())),
+        }
+    }
+
+    /// The command that finishes the work on a volume. None if there is no such work.
+    pub fn unfinished(&self, volume: &str) -> Option<String> {
+        match self {
+            Self::Here => None,
+            Self::MovingTo(node) => Some(format!("skep volume move {volume} {node}")),
+            Self::Restoring => Some(format!("skep volume restore {volume}")),
+        }
+    }
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Here => f.write_str("here"),
+            Self::MovingTo(node) => write!(f, "moving-to-{node}"),
+            Self::Restoring => f.write_str("restoring"),
+        }
+    }
+}
+
+/// The labels of all members: the node's name in the inventory, the volume, and what the label says.
+pub fn places<'v>(view: &'v View<'_>) -> impl Iterator<Item = (&'v str, &'v str, Place)> {
+    view.membership().records().flat_map(|record| {
+        let node = labelled_name(record).unwrap_or(&record.hostname);
+        let labels = record.labels.iter();
+        labels.filter_map(move |(key, value)| {
+            Some((&**node, key.strip_prefix(VOLUME_LABEL)?, Place::read(value)?))
+        })
+    })
+}
+
+/// Moves and restores that were interrupted.
+pub fn unfinished(view: &View<'_>) -> Vec<Finding> {
+    let finding = |(node, volume, place): (&str, &str, Place)| {
+        let help = format!("run `{}` again", place.unfinished(volume)?);
+        let work = if place == Place::Restoring { "restore" } else { "move" };
+        Some(Finding::warning_of(
+            &node.into(),
+            format!("the {work} of the volume {volume} is not finished"),
+            help,
+        ))
+    };
+    places(view).filter_map(finding).collect()
+}

@@ -1,0 +1,168 @@
+//! Sets up the backups of volumes on each node, and gives a new machine the volumes of the one that it replaces.
+
+mod action;
+
+use std::collections::BTreeMap;
+
+pub use action::{BackupAction, Chosen};
+
+use super::draft::Draft;
+use super::{Action, PhaseName, Plan, Step};
+use crate::backup::places::PROGRAM;
+use crate::backup::volume::SHARE;
+use crate::backup::{Installed, Mode, Presence, Settings};
+use crate::cluster::volume_labels::{Place, places};
+use crate::cluster::{Finding, View};
+use crate::inventory::backup::{Backup, BackupTarget, Keep, UnreadSecret, VolumeRule};
+use crate::inventory::model::{Inventory, NodeName, Share};
+use crate::inventory::sharing::served;
+use crate::resource::mount::unit_name;
+use crate::words::list;
+
+/// The packages that nodes need.
+pub(super) fn packages(inventory: &Inventory) -> &'static [&'static str] {
+    match inventory.backup.as_ref().map(|backup| &backup.to) {
+        None => &[],
+        Some(BackupTarget::Sftp { .. }) => &["restic", "openssh-client"],
+        Some(_) => &["restic"],
+    }
+}
+
+/// Adds the steps of all hosts.
+pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
+    for (node, host) in view.seen() {
+        let (node, has) = (&node.name, host.facts.backup.as_deref());
+        let actions = match &view.inventory.backup {
+            None => Ok(Vec::from_iter(has.map(|_| BackupAction::Remove))),
+            Some(backup) => install(view.inventory, backup, node, has)
+                .map(|install| install.into_iter().chain(restore(view, node, has, draft)).collect()),
+        };
+        match actions {
+            Ok(actions) => actions
+                .into_iter()
+                .for_each(|action| draft.add(PhaseName::Backup, node, Action::Backup(action))),
+            // Without its backups, a new machine would join the swarm with empty volumes.
+            Err(refusal) => refusal.merge_into(&mut draft.plan.refusals),
+        }
+    }
+}
+
+/// Takes the backups, with their password, from hosts that leave the inventory.
+pub fn removal(view: &View<'_>, nodes: &[NodeName]) -> Plan {
+    let has_backups = |node: &&NodeName| view.hosts.get(node).is_some_and(|host| host.facts.backup.is_some());
+    let remove = |node: &NodeName| Step { node: node.clone(), action: Action::Backup(BackupAction::Remove) };
+    Plan::of(PhaseName::Backup, nodes.iter().filter(has_backups).map(remove).collect())
+}
+
+fn install(
+    inventory: &Inventory,
+    backup: &Backup,
+    node: &NodeName,
+    has: Option<&Installed>,
+) -> Result<Option<BackupAction>, Finding> {
+    let own = has.map(|has| &has.secrets).filter(|hash| !hash.is_empty());
+    let secrets = match (&backup.secrets, own) {
+        (Ok(secrets), _) => &secrets.hash,
+        (Err(UnreadSecret::NotAsked | UnreadSecret::Missing(_)), Some(own)) => own,
+        (Err(UnreadSecret::Missing(fault) | UnreadSecret::Wrong(fault)), _) => {
+            let help = fault.help.as_deref().unwrap_or("correct it, or `backup` in the inventory");
+            return Err(Finding::of(node, fault.to_string(), help));
+        }
+        (Err(UnreadSecret::NotAsked), None) => {
+            return Err(Finding::of(
+                node,
+                "the backups are not set up",
+                "run `skep up` where the password is",
+            ));
+        }
+    };
+    let settings = format!("{:#}\n", serde_json::json!(settings(inventory, backup, node, secrets)));
+    let texts = [settings, service(&backup.to), timer(backup)];
+    let sum = Installed::sum_of(texts.each_ref().map(String::as_str));
+    let is_whole = has.is_some_and(|has| has.sum == sum && has.is_current && !has.state.is_lost);
+    let (target, at) = (backup.to.to_string(), backup.at.clone());
+    Ok((!is_whole).then_some(BackupAction::Install { target, at, texts }))
+}
+
+/// A machine gets the volumes before it joins the swarm, so that no service starts without them.
+fn restore(
+    view: &View<'_>,
+    node: &NodeName,
+    has: Option<&Installed>,
+    draft: &mut Draft,
+) -> Option<BackupAction> {
+    let volumes = has.into_iter().flat_map(|has| &has.state.volumes);
+    let awaited = volumes.filter(|(_, entry)| entry.presence == Presence::Awaited);
+    let known: Vec<_> = awaited.map(|(name, _)| name.clone()).collect();
+    let is_new = view.hosts[node].facts.swarm_files.certificate.is_empty();
+    if !is_new || (has.is_some() && known.is_empty()) {
+        return None;
+    }
+    let labelled = || places(view).filter(|(_, _, place)| *place == Place::Here);
+    if view.choices.no_restore {
+        let own: Vec<_> =
+            labelled().filter(|(name, ..)| *name == node.0).map(|(_, volume, _)| volume).collect();
+        let message = format!("the services of {} start with empty volumes on {node}", list(&own));
+        let help = "`skep volume restore --all` restores them later";
+        draft.plan.warn((!own.is_empty()).then(|| Finding::of(node, message, help)));
+        return None;
+    }
+    let is_own = |volume: &str| labelled().any(|(name, own, _)| name == node.0 && own == volume);
+    let moved = labelled().map(|(_, volume, _)| volume).filter(|volume| !is_own(volume));
+    Some(BackupAction::RestoreAwaited { known, moved: moved.map(str::to_owned).collect() })
+}
+
+fn settings(inventory: &Inventory, backup: &Backup, node: &NodeName, secrets: &str) -> Settings {
+    let Keep { daily, weekly, monthly, yearly } = backup.keep;
+    let keep = [("daily", daily), ("weekly", weekly), ("monthly", monthly), ("yearly", yearly)];
+    let keep = keep.map(|(period, count)| format!("--keep-{period}={count}"));
+    let mode = |rule: &VolumeRule| match rule {
+        VolumeRule::Freeze => Mode::Freeze,
+        VolumeRule::Live => Mode::Live,
+        VolumeRule::Skip => Mode::Skip,
+        VolumeRule::Before(command) => Mode::Before(command.clone()),
+    };
+    let shares = served(inventory, node).filter(|share| !has_target(share, &backup.to));
+    Settings {
+        node: node.0.clone(),
+        target: backup.to.to_string(),
+        server: backup.to.server(),
+        is_scheduled: backup.at.is_some(),
+        // Otherwise a backup by hand would replace the one of the night before it.
+        keep: keep.into_iter().chain(["--keep-within=2d".to_owned()]).collect(),
+        longest_freeze: backup.longest_freeze,
+        volumes: backup.volumes.iter().map(|(name, rule)| (name.clone(), mode(rule))).collect(),
+        shares: BTreeMap::from_iter(
+            shares.map(|share| (format!("{SHARE}{}", share.name), share.path.clone())),
+        ),
+        secrets: secrets.to_owned(),
+    }
+}
+
+/// Whether the backups are in this share. It is not copied then, because each backup would contain all earlier ones.
+pub fn has_target(share: &Share, target: &BackupTarget) -> bool {
+    let mut folders = share.mount.iter().map(|mount| &mount.at).chain([&share.path]);
+    matches!(target, BackupTarget::Folder(target) if folders.any(|folder| target.starts_with(folder)))
+}
+
+/// The unit only wants the mounts. If it required them, a missing share would prevent the job that reports it.
+fn service(target: &BackupTarget) -> String {
+    let folders = match target {
+        BackupTarget::Folder(folder) => {
+            folder.ancestors().filter(|folder| folder.parent().is_some()).collect()
+        }
+        _ => Vec::new(),
+    };
+    let mounts: Vec<_> = folders.into_iter().map(unit_name).collect();
+    include_str!("backup/skep-backup@.service")
+        .replace("@PROGRAM@", PROGRAM)
+        .replace("@MOUNTS@", &mounts.join(" "))
+}
+
+fn timer(backup: &Backup) -> String {
+    let text = backup.at.as_ref().map(|at| include_str!("backup/skep-backup.timer").replace("@AT@", at));
+    text.unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests;

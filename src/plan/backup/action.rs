@@ -1,0 +1,174 @@
+//! The steps of backups, restores and moves of volumes.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::backup::Purpose;
+use crate::cluster::volume_labels::{Place, VOLUME_LABEL};
+use crate::inventory::model::NodeName;
+use crate::plan::Exclusion;
+use crate::words::list;
+
+/// A step about the data in volumes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum BackupAction {
+    /// Gives the node its program, settings and timer, and opens or makes its repository.
+    Install {
+        /// The place with the repositories.
+        target: String,
+        /// The time of the day. None if there is no timer.
+        at: Option<String>,
+        /// The texts of the settings, the service and the timer. A `before` command may contain a password.
+        #[serde(skip)]
+        texts: [String; 3],
+    },
+    /// Takes program, settings, password and timer from the node.
+    Remove,
+    /// Restores the volumes of the machine that this one replaces.
+    RestoreAwaited {
+        /// Their names, as far as they are known before the repository is opened.
+        known: Vec<String>,
+        /// The volumes that are on other nodes.
+        moved: Vec<String>,
+    },
+    /// Copies volumes into the node's repository.
+    Copy {
+        /// Their names. Empty for all.
+        volumes: Vec<String>,
+        /// Why they are copied.
+        purpose: Purpose,
+    },
+    /// Does the weekly test.
+    Check,
+    /// Stores the backup of the swarm that the node was sent.
+    KeepSwarm,
+    /// Checks that the node could fetch volumes, before their services stop.
+    Prepare {
+        /// The node whose repository has them.
+        of: NodeName,
+        /// The volumes.
+        volumes: Vec<String>,
+    },
+    /// Restores a backup beside a volume.
+    Fetch {
+        /// The volume.
+        volume: String,
+        /// The node whose repository has the backup.
+        of: NodeName,
+        /// The backup. None for the one that this node has just made.
+        snapshot: Option<Chosen>,
+    },
+    /// Waits until no container of the node uses these volumes.
+    AwaitStop {
+        /// Their names.
+        volumes: Vec<String>,
+    },
+    /// Puts what was fetched in the place of a volume.
+    Swap {
+        /// The volume.
+        volume: String,
+        /// Whether the node has such a volume.
+        replaces: bool,
+        /// The labels for a new volume. They may contain a password.
+        #[serde(skip)]
+        labels: BTreeMap<String, String>,
+    },
+    /// Sets or removes the labels of volumes on a member. An undo leaves them, because it does not move data back.
+    Label {
+        /// The member.
+        node_id: String,
+        /// Its name.
+        name: String,
+        /// The volumes.
+        volumes: Vec<String>,
+        /// The value. None removes the labels.
+        value: Option<String>,
+    },
+    /// Lets a service run only on the node that has the labels of these volumes.
+    Pin {
+        /// The service.
+        service: String,
+        /// The volumes.
+        volumes: Vec<String>,
+    },
+    /// Waits until these services run on the node.
+    AwaitServices {
+        /// Their names.
+        services: Vec<String>,
+    },
+    /// Removes a volume that has moved to another node.
+    RemoveCopy {
+        /// Its name.
+        volume: String,
+    },
+}
+
+/// The backup that a restore takes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Chosen {
+    /// The ID of its snapshot.
+    pub id: String,
+    /// When it was made, for people.
+    pub time: String,
+}
+
+impl BackupAction {
+    pub(in crate::plan) fn title(&self) -> String {
+        match self {
+            Self::Install { target, at: Some(at), .. } => {
+                format!("set up backups to {target}, daily at {at}")
+            }
+            Self::Install { target, .. } => format!("set up backups to {target}, without a timer"),
+            Self::Remove => "end the backups of this node; those that were made stay".to_owned(),
+            Self::RestoreAwaited { known, .. } if known.is_empty() => {
+                "restore the volumes of an earlier machine with this name, if it has left backups".to_owned()
+            }
+            Self::RestoreAwaited { known, .. } => format!("restore {} from the earlier machine", list(known)),
+            Self::Copy { volumes, .. } if volumes.is_empty() => "back up all volumes".to_owned(),
+            Self::Copy { volumes, .. } => format!("back up {}", list(volumes)),
+            Self::Check => "test the repository, and the restore of one volume".to_owned(),
+            Self::KeepSwarm => "store the backup of the swarm beside those of the volumes".to_owned(),
+            Self::Prepare { of, .. } => format!("check that it has room, and can read the backups of {of}"),
+            Self::Fetch { volume, of, snapshot: Some(Chosen { id, time }) } => {
+                format!("fetch {volume} as it was on {of} at {time} (snapshot {id:.8})")
+            }
+            Self::Fetch { volume, of, .. } => format!("fetch {volume} from that backup of {of}"),
+            Self::AwaitStop { volumes } => format!("wait until no container uses {}", list(volumes)),
+            Self::Swap { volume, replaces: true, .. } => {
+                format!("replace {volume}, and keep its files in an old copy")
+            }
+            Self::Swap { volume, .. } => format!("put the files into {volume}"),
+            Self::Label { name, volumes, value, .. } => label_title(name, volumes, value.as_deref()),
+            Self::Pin { service, volumes } => {
+                format!("let {service} run only on the node with {}", list(volumes))
+            }
+            Self::AwaitServices { services } => format!("wait for {} to run", list(services)),
+            Self::RemoveCopy { volume } => format!("remove its copy of {volume}; its backups stay"),
+        }
+    }
+
+    /// How the step affects those of other nodes.
+    pub(in crate::plan) fn exclusion(&self) -> Exclusion {
+        match self {
+            Self::Install { .. }
+            | Self::Remove
+            | Self::RestoreAwaited { .. }
+            | Self::Check
+            | Self::KeepSwarm => Exclusion::None,
+            Self::Copy { purpose, .. } if *purpose != Purpose::Move => Exclusion::None,
+            _ => Exclusion::Data,
+        }
+    }
+}
+
+fn label_title(node: &str, volumes: &[String], value: Option<&str>) -> String {
+    let keys = volumes.iter().map(|volume| format!("{VOLUME_LABEL}{volume}"));
+    let Some(value) = value else {
+        return format!("remove the label {} from {node}", list(&Vec::from_iter(keys)));
+    };
+    let labels: Vec<_> = keys.map(|key| format!("{key}={value}")).collect();
+    let effect = if Place::read(value) == Some(Place::Here) { "run there" } else { "stop" };
+    format!("label {node} {}, so that the services {effect}", labels.join(" "))
+}

@@ -1,0 +1,60 @@
+//! Keeps the backup of the swarm beside those of the volumes, so that one place has all that a new start needs.
+//!
+//! The file stays encrypted for its own readers. Each node has the password of the repositories, and a worker must not
+//! get the secrets of the swarm.
+
+use super::catalog::{self, Sizes};
+use crate::apply::backup::stored_swarm;
+use crate::backup::places::{JOBS, SWARM_FILE};
+use crate::cluster::volume_backups::age;
+use crate::event::Command;
+use crate::host::Fault;
+use crate::inventory::model::{Inventory, NodeName};
+use crate::plan::backup::BackupAction;
+use crate::plan::{Action, PhaseName, Plan, Step};
+use crate::run::Run;
+use crate::run::failure::Failure;
+use crate::run::inputs::choices;
+use crate::run::options::Common;
+use crate::run::workflow::Workflow;
+
+/// Stores the file in the repository of a manager, if the backups are set up there.
+pub(in crate::run) async fn keep(
+    flow: &mut Workflow<'_>,
+    node: &NodeName,
+    content: &[u8],
+) -> Result<(), Fault> {
+    if flow.observation.hosts.get(node).is_none_or(|host| host.facts.backup.is_none()) {
+        return Ok(());
+    }
+    flow.observation.sessions[node].send_file(&format!("{JOBS}/{SWARM_FILE}"), content).await?;
+    let step = Step { node: node.clone(), action: Action::Backup(BackupAction::KeepSwarm) };
+    let plan = Plan::of(PhaseName::Backup, vec![step]);
+    flow.show(&plan);
+    flow.execute(&plan).await;
+    Ok(())
+}
+
+/// The newest file in the repositories of all nodes. It must not have more than `most` bytes.
+pub(in crate::run) async fn newest(
+    common: &Common,
+    inventory: &Inventory,
+    most: u64,
+) -> Result<Vec<u8>, Failure> {
+    let run = Run::quietly(common, inventory, choices(common, &Default::default()), Command::SwarmRestore)?;
+    let flow = Workflow::open(run, false).await?;
+    let catalog = catalog::read(&flow, &catalog::silent(&flow), Sizes::No).await;
+    let stored = catalog.states.iter().filter_map(|(node, state)| Some((node, state.swarm.as_ref()?)));
+    let content = match (stored.max_by_key(|(_, snapshot)| snapshot.time), catalog::reader(&flow)) {
+        (Some((node, snapshot)), Some(reader)) => {
+            common
+                .printer()
+                .note(&format!("the newest backup of the swarm is {}", age(snapshot, catalog.now)));
+            stored_swarm(reader, node, &snapshot.id, most).await.map_err(Failure::from)
+        }
+        _ => Err(Failure::failed("the backups of the volumes have no backup of the swarm")
+            .help("name its file, or let `skep up` make a new swarm with the stacks of the inventory")),
+    };
+    flow.run.leave(&flow.observation.sessions).await;
+    content
+}

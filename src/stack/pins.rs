@@ -1,0 +1,128 @@
+//! The constraints that keep a service on the node with its volume.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::local_files::local_volumes;
+use super::placement::{constraints, required_label};
+use super::tasks::{is_global, is_job};
+use crate::cluster::volume_labels::{Place, VOLUME_LABEL};
+
+/// A label that a deployment gives to a node, because a service wants it and no node has it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewLabel {
+    /// The volume.
+    pub volume: String,
+    /// The node's name.
+    pub node: String,
+    /// Its ID in the swarm.
+    pub node_id: String,
+}
+
+/// The constraint for a volume.
+pub fn constraint(volume: &str) -> String {
+    format!("node.labels.{VOLUME_LABEL}{volume} == {}", Place::Here)
+}
+
+fn volume_of(constraint: &str) -> Option<String> {
+    let (label, value) = required_label(constraint)?;
+    label.strip_prefix(VOLUME_LABEL).filter(|_| Place::read(&value) == Some(Place::Here)).map(str::to_owned)
+}
+
+/// The volumes that a service follows.
+pub fn of(spec: &Value) -> BTreeSet<String> {
+    constraints(spec).iter().filter_map(|text| volume_of(text)).collect()
+}
+
+/// Lets a service follow these volumes. Returns whether that has changed it.
+pub fn add(spec: &mut Value, volumes: &[String]) -> bool {
+    let known = of(spec);
+    let new: Vec<_> =
+        volumes.iter().filter(|volume| !known.contains(*volume)).map(|one| constraint(one)).collect();
+    if !new.is_empty() {
+        spec["TaskTemplate"]["Placement"]["Constraints"] = [constraints(spec), new.clone()].concat().into();
+    }
+    !new.is_empty()
+}
+
+/// The service as it would be if it did not follow these volumes.
+pub fn without(spec: &Value, volumes: &[String]) -> Value {
+    let mut others = constraints(spec);
+    others.retain(|text| volume_of(text).is_none_or(|volume| !volumes.contains(&volume)));
+    let mut spec = spec.clone();
+    spec["TaskTemplate"]["Placement"]["Constraints"] = others.into();
+    spec
+}
+
+/// What the label of a node says about a volume.
+pub fn place(node: &Value, volume: &str) -> Option<Place> {
+    Place::read(node["Spec"]["Labels"][format!("{VOLUME_LABEL}{volume}")].as_str()?)
+}
+
+/// Lets a service follow its labelled volumes, even if its file does not say so. Otherwise the next deployment after a
+/// move could start it on a node without its data. A service for several nodes is left alone, unless it follows already.
+pub(super) fn follow(spec: &mut Value, running: Option<&Value>, nodes: &[Value]) {
+    let is_single =
+        !is_global(spec) && !is_job(spec) && spec["Mode"]["Replicated"]["Replicas"].as_u64() <= Some(1);
+    let followed = running.map(|running| of(&running["Spec"])).unwrap_or_default();
+    let is_labelled = |volume: &str| nodes.iter().any(|node| place(node, volume).is_some());
+    // The label is lost if its node is removed. The service must wait for a restore then.
+    let volumes =
+        local_volumes(spec).filter(|volume| followed.contains(*volume) || (is_single && is_labelled(volume)));
+    let volumes: BTreeSet<_> = volumes.map(str::to_owned).collect();
+    add(spec, &Vec::from_iter(volumes));
+}
+
+/// How to get a node with this label. None if it is not the label of a volume.
+pub(super) fn help(label: &str, nodes: &[Value]) -> Option<String> {
+    let volume = label.strip_prefix(VOLUME_LABEL)?;
+    Some(match nodes.iter().find_map(|node| place(node, volume)?.unfinished(volume)) {
+        Some(command) => format!("if `{command}` does not run now, run it again"),
+        None => format!(
+            "`skep volume ls` shows where {volume} is; `skep volume move {volume} NODE` with that node labels it, and \
+             `skep volume restore {volume} --on NODE` brings it back"
+        ),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn spec(mode: Value, constraints: &[&str]) -> Value {
+        let mounts = [json!({"Type": "volume", "Source": "web_db"})];
+        let task = json!({"ContainerSpec": {"Mounts": mounts}, "Placement": {"Constraints": constraints}});
+        json!({"Mode": mode, "TaskTemplate": task})
+    }
+
+    #[test]
+    fn a_pin_is_known_in_each_spelling() {
+        let mut pinned =
+            spec(json!({}), &["NODE.LABELS.skep.volume.web_db==here", "node.labels.skep.volume.b != here"]);
+        assert_eq!(Vec::from_iter(of(&pinned)), ["web_db"]);
+        assert!(!add(&mut pinned, &["web_db".to_owned()]));
+        assert!(of(&without(&pinned, &["web_db".to_owned()])).is_empty());
+    }
+
+    #[test]
+    fn a_deployment_keeps_a_single_task_with_its_volume() {
+        let labelled = [json!({"Spec": {"Labels": {"skep.volume.web_db": "moving-to-n2"}}})];
+        let replicas = |count: u8| json!({"Replicated": {"Replicas": count}});
+        let running = json!({"Spec": spec(replicas(1), &[&constraint("web_db")])});
+        for (mode, running, nodes, follows) in [
+            (replicas(1), None, &labelled[..], true),
+            (replicas(1), None, &[], false),
+            (replicas(3), None, &labelled, false),
+            (json!({"Global": {}}), None, &labelled, false),
+            (replicas(3), Some(&running), &[], true),
+        ] {
+            let mut wanted = spec(mode, &[]);
+            follow(&mut wanted, running, nodes);
+            assert_eq!(!of(&wanted).is_empty(), follows, "{wanted}");
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! Plans backups by hand.
+
+use super::{Catalog, step};
+use crate::backup::volume::VolumeKind;
+use crate::backup::{Presence, Purpose};
+use crate::cluster::Finding;
+use crate::inventory::model::NodeName;
+use crate::plan::backup::BackupAction;
+use crate::plan::{PhaseName, Plan};
+
+/// Copies these volumes on each of the nodes that has them, or all volumes. With `check`, the weekly test follows.
+pub fn plan(catalog: &Catalog, nodes: &[NodeName], names: &[String], purpose: Purpose, check: bool) -> Plan {
+    let has = |node: &NodeName, name: &str| {
+        let is_copied = |kind| matches!(kind, VolumeKind::Local | VolumeKind::Share);
+        let is_awaited = catalog.entry(node, name).is_some_and(|entry| entry.presence == Presence::Awaited);
+        catalog.volume(node, name).is_some_and(|volume| is_copied(volume.kind)) || is_awaited
+    };
+    let unknown = names.iter().filter(|name| !nodes.iter().any(|node| has(node, name)));
+    let refusals: Vec<_> = unknown.map(|name| refusal(catalog, name)).collect();
+    if !refusals.is_empty() {
+        return Plan::refused(refusals);
+    }
+    let (mut steps, mut problems) = (Vec::new(), Vec::new());
+    for node in nodes {
+        let volumes: Vec<_> = names.iter().filter(|name| has(node, name)).cloned().collect();
+        match catalog.check_ready(node) {
+            _ if volumes.is_empty() && !names.is_empty() => {}
+            Err(problem) => problems.push(problem),
+            Ok(()) => {
+                steps.push(step(node, BackupAction::Copy { volumes, purpose }));
+                steps.extend(check.then(|| step(node, BackupAction::Check)));
+            }
+        }
+    }
+    Plan { problems, ..Plan::of(PhaseName::Backup, steps) }
+}
+
+fn refusal(catalog: &Catalog, name: &str) -> Finding {
+    match catalog.holders(name).first().and_then(|node| catalog.volume(node, name)).map(|volume| volume.kind)
+    {
+        Some(VolumeKind::Elsewhere) => Finding::new(
+            &[],
+            format!("the files of {name} are not in the engine's folder: it has a plugin or mount options"),
+            "a share of a node is copied there, as `shares/NAME`; a NAS needs a backup of its own",
+        ),
+        _ => catalog.unknown(name, format!("no node that answers has a named local volume {name}")),
+    }
+}

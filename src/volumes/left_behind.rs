@@ -1,0 +1,64 @@
+//! Names the volumes that stay on a node which is drained, removed, replaced or switched off.
+
+use super::Catalog;
+use super::listing::{Row, RowState, rows};
+use crate::backup::volume::SHARE;
+use crate::cluster::Finding;
+use crate::cluster::volume_backups::age;
+use crate::inventory::model::NodeName;
+use crate::stack::tasks::takes_tasks;
+
+/// What happens to a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Departure {
+    /// Its tasks move to other nodes.
+    Drain,
+    /// It leaves the swarm.
+    Removal,
+    /// Another machine takes its place, and gets its volumes.
+    Replacement,
+    /// All nodes are switched off.
+    Shutdown,
+}
+
+/// One warning for each of these nodes that has volumes.
+pub fn warnings(catalog: &Catalog, nodes: &[NodeName], departure: Departure) -> Vec<Finding> {
+    let mut rows = rows(catalog);
+    rows.retain(|row| matches!(row.state, RowState::Current | RowState::NodeOff | RowState::Awaited));
+    // A drained node still serves its shares.
+    rows.retain(|row| departure != Departure::Drain || !row.volume.starts_with(SHARE));
+    let is_free =
+        |other: &&NodeName| !nodes.contains(other) && catalog.member(other).is_some_and(takes_tasks);
+    let other = catalog.volumes.keys().find(is_free).map_or("NODE", |other| &other.0);
+    let warning = |node: &NodeName| {
+        let own: Vec<_> = rows.iter().filter(|row| row.node == *node).collect();
+        let first = own.iter().find(|row| !row.volume.starts_with(SHARE)).or(own.first())?;
+        let described: Vec<_> = own.iter().map(|row| described(row, catalog.now)).collect();
+        let place = if departure == Departure::Replacement { "the old machine of " } else { "" };
+        let message = format!("these volumes stay on {place}{node}: {}", described.join(", "));
+        Some(Finding::warning_of(node, message, help(catalog, first, other, departure)))
+    };
+    nodes.iter().filter_map(warning).collect()
+}
+
+fn described(row: &Row, now: u64) -> String {
+    let backup =
+        row.backup.as_ref().map_or("no backup".to_owned(), |last| format!("backup {}", age(last, now)));
+    format!("{} ({backup})", row.volume)
+}
+
+fn help(catalog: &Catalog, Row { node, volume, .. }: &Row, other: &str, departure: Departure) -> String {
+    match departure {
+        _ if catalog.states.is_empty() => {
+            "with `backup` in the inventory, skep copies and moves volumes".to_owned()
+        }
+        Departure::Shutdown => "`skep volume backup` copies them now".to_owned(),
+        Departure::Replacement => {
+            "the new machine gets them from their backups, unless you add `--no-restore`".to_owned()
+        }
+        _ if catalog.volumes.contains_key(node) && !volume.starts_with(SHARE) => {
+            format!("to take each along, stop here and run `skep volume move {volume} {other}`")
+        }
+        _ => format!("`skep volume restore --all --of {node} --on {other}` restores them, also later"),
+    }
+}

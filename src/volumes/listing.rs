@@ -1,0 +1,117 @@
+//! The lines of `skep volume ls`.
+
+use serde::Serialize;
+
+use super::Catalog;
+use crate::backup::volume::{Volume, VolumeKind};
+use crate::backup::{Presence, Snapshot};
+use crate::cluster::volume_labels::Place;
+use crate::inventory::model::NodeName;
+use crate::stack::pins;
+use crate::stack::tasks::name;
+
+/// A volume of one node.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Row {
+    /// The node.
+    pub node: NodeName,
+    /// The volume, or `shares/NAME`.
+    pub volume: String,
+    /// What this copy is.
+    pub state: RowState,
+    /// The services that use it.
+    pub services: Vec<String>,
+    /// Its size, or else that of its backup.
+    pub bytes: Option<u64>,
+    /// Its newest good backup.
+    pub backup: Option<Snapshot>,
+    /// Whether the inventory excludes it from backups.
+    pub is_skipped: bool,
+    /// Why its last backup has failed.
+    pub failure: Option<String>,
+    /// The command that finishes an interrupted move or restore.
+    pub unfinished: Option<String>,
+    /// For an old copy: the nodes with the current one.
+    pub current_on: Vec<NodeName>,
+}
+
+/// What a copy of a volume is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RowState {
+    /// It has the data that count.
+    Current,
+    /// Its services use the copy of another node.
+    OldCopy,
+    /// A restore has made it, for data that are not in use.
+    SetAside,
+    /// It has no name, and goes with its container.
+    Anonymous,
+    /// Its files are on a server, or a plugin has them.
+    Elsewhere,
+    /// Its node does not answer.
+    NodeOff,
+    /// An earlier machine had it, and it is not restored yet.
+    Awaited,
+    /// Only its backups are left.
+    Removed,
+}
+
+/// All volumes, by node and name. A volume that has moved is not listed on its earlier node.
+pub fn rows(catalog: &Catalog) -> Vec<Row> {
+    let present = catalog.volumes.iter().flat_map(|(node, all)| all.iter().map(move |one| (node, one)));
+    let mut rows: Vec<_> = present.map(|(node, volume)| present_row(catalog, node, volume)).collect();
+    for (node, state) in &catalog.states {
+        for (volume, entry) in
+            state.volumes.iter().filter(|(volume, _)| catalog.volume(node, volume).is_none())
+        {
+            let state = match entry.presence {
+                Presence::Awaited => RowState::Awaited,
+                Presence::Gone if !catalog.holders(volume).is_empty() => continue,
+                presence if presence == Presence::Gone || catalog.volumes.contains_key(node) => {
+                    RowState::Removed
+                }
+                _ if catalog.valid_on(volume).iter().any(|valid| valid != node) => RowState::OldCopy,
+                _ => RowState::NodeOff,
+            };
+            rows.push(row(catalog, node, volume, state));
+        }
+    }
+    rows.sort_by(|one, other| (&one.node, &one.volume).cmp(&(&other.node, &other.volume)));
+    rows
+}
+
+fn present_row(catalog: &Catalog, node: &NodeName, volume: &Volume) -> Row {
+    let is_awaited =
+        catalog.entry(node, &volume.name).is_some_and(|entry| entry.presence == Presence::Awaited);
+    let is_current = volume.alive().next().is_some() || catalog.current(&volume.name).contains(node);
+    let state = match volume.kind {
+        VolumeKind::Anonymous => RowState::Anonymous,
+        VolumeKind::Elsewhere => RowState::Elsewhere,
+        VolumeKind::SetAside => RowState::SetAside,
+        _ if is_awaited => RowState::Awaited,
+        _ if is_current => RowState::Current,
+        _ => RowState::OldCopy,
+    };
+    row(catalog, node, &volume.name, state)
+}
+
+fn row(catalog: &Catalog, node: &NodeName, volume: &str, state: RowState) -> Row {
+    let entry = catalog.entry(node, volume).cloned().unwrap_or_default();
+    let failure = entry
+        .failure
+        .or_else(|| catalog.states.get(node)?.failure.clone().filter(|_| state == RowState::Current));
+    let place = catalog.member(node).and_then(|member| pins::place(member, volume));
+    Row {
+        node: node.clone(),
+        volume: volume.to_owned(),
+        state,
+        services: catalog.services(volume).into_iter().map(|service| name(service).to_owned()).collect(),
+        bytes: catalog.size(node, volume).or(entry.backup.as_ref().map(|last| last.bytes)),
+        backup: entry.backup,
+        is_skipped: entry.presence == Presence::Skipped,
+        failure: failure.map(|fault| fault.cause),
+        unfinished: place.and_then(|place: Place| place.unfinished(volume)),
+        current_on: if state == RowState::OldCopy { catalog.current(volume) } else { Vec::new() },
+    }
+}

@@ -1,0 +1,320 @@
+//! Restores volumes: which backup goes to which node, and the steps.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::catalog::only;
+use super::hold::{Hold, is_off};
+use super::snapshots::Listed;
+use super::{Catalog, step};
+use crate::backup::volume::{SHARE, VolumeKind};
+use crate::backup::{Presence, Purpose};
+use crate::cluster::Finding;
+use crate::cluster::volume_labels::Place;
+use crate::inventory::model::NodeName;
+use crate::plan::backup::BackupAction;
+use crate::plan::{PhaseName, Plan, Step};
+use crate::stack::pins;
+use crate::stack::tasks::{is_global, is_job, name, node_name, takes_tasks, text};
+use crate::words::list;
+
+/// What the user wants back.
+#[derive(Debug, Clone, Default)]
+pub struct Restore {
+    /// The volumes. Empty for all that are lost.
+    pub volumes: Vec<String>,
+    /// The node whose backups are taken.
+    pub of: Option<NodeName>,
+    /// The node that gets them.
+    pub on: Option<NodeName>,
+    /// The name of a second volume, which gets the files instead.
+    pub into: Option<String>,
+    /// Whether the files in anonymous volumes may be lost.
+    pub force: bool,
+}
+
+/// One volume to restore.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Route {
+    /// Its name.
+    pub volume: String,
+    /// The node whose repository has it.
+    pub of: NodeName,
+    /// The node that gets it.
+    pub on: NodeName,
+}
+
+/// Where each volume comes from and goes to, or why that is not clear.
+pub fn routes(catalog: &Catalog, wanted: &Restore) -> Vec<Result<Route, Finding>> {
+    if !wanted.volumes.is_empty() {
+        return wanted.volumes.iter().map(|volume| route(catalog, wanted, volume)).collect();
+    }
+    let mut routes = Vec::new();
+    for (of, state) in
+        catalog.states.iter().filter(|(node, _)| wanted.of.as_ref().is_none_or(|of| of == *node))
+    {
+        let answers = catalog.volumes.contains_key(of);
+        let lost = state.volumes.iter().filter(|(volume, entry)| {
+            let valid = catalog.valid_on(volume);
+            let is_missing = entry.presence.is_copied() && catalog.volume(of, volume).is_none();
+            let is_open = catalog.labelled(volume).iter().any(|(_, place)| *place == Place::Restoring);
+            let is_lost = entry.presence == Presence::Awaited || is_missing;
+            entry.backup.is_some()
+                && (is_lost || (is_open && answers))
+                && (valid.is_empty() || valid.contains(of))
+        });
+        for (volume, _) in lost {
+            let on = wanted.on.as_ref().filter(|_| !answers || wanted.of.is_some()).or(answers.then_some(of));
+            let help = format!(
+                "switch it on, run `skep node replace {of} HOST`, or choose another node with `--on`"
+            );
+            let off =
+                || Finding::of(of, format!("{of} does not answer, so its volumes are not restored"), help);
+            routes.push(
+                on.map(|on| Route { volume: volume.clone(), of: of.clone(), on: on.clone() }).ok_or_else(off),
+            );
+        }
+    }
+    routes.dedup();
+    routes
+}
+
+fn route(catalog: &Catalog, wanted: &Restore, volume: &str) -> Result<Route, Finding> {
+    let what = &format!("a volume {volume}");
+    let on = match &wanted.on {
+        Some(on) => Some(on.clone()),
+        None => {
+            let mut nodes = catalog.current(volume);
+            // The user who names a node that has the volume means its own copy.
+            nodes =
+                wanted.of.iter().find(|of| nodes.contains(of)).map_or(nodes.clone(), |of| vec![of.clone()]);
+            only(nodes, what, "--on")?
+        }
+    };
+    let of = source(catalog, wanted, volume, on.as_ref())?;
+    let on = on.unwrap_or_else(|| of.clone());
+    if !catalog.volumes.contains_key(&on) {
+        let message = format!("{on} does not answer, so it cannot get {volume}");
+        return Err(Finding::of(&on, message, "switch it on, or choose another node with `--on`"));
+    }
+    Ok(Route { volume: volume.to_owned(), of, on })
+}
+
+/// The node whose backups of a volume count.
+pub fn source(
+    catalog: &Catalog,
+    wanted: &Restore,
+    volume: &str,
+    on: Option<&NodeName>,
+) -> Result<NodeName, Finding> {
+    if let Some(of) = &wanted.of {
+        return Ok(of.clone());
+    }
+    let backups = catalog.states.iter().filter_map(|(node, state)| {
+        let entry = state.volumes.get(volume)?;
+        Some((node, entry.presence == Presence::Gone, entry.backup.as_ref()?.time))
+    });
+    let (gone, mut kept): (Vec<_>, Vec<_>) = backups.partition(|(_, is_gone, _)| *is_gone);
+    // If a node with backups is off, the other copies may have started empty since. Then only a label decides.
+    let is_sure = catalog.valid_on(volume).len() == 1
+        || kept.iter().all(|(node, ..)| catalog.volumes.contains_key(node));
+    let trusted = catalog.valid_on(volume).pop().or(on.cloned()).filter(|_| is_sure);
+    if let Some(own) = kept.iter().find(|(node, ..)| Some(*node) == trusted.as_ref()).copied() {
+        kept = vec![own];
+    }
+    let kept = only(
+        kept.into_iter().map(|(node, ..)| node.clone()).collect(),
+        &format!("backups of {volume}"),
+        "--of",
+    )?;
+    let newest = gone.into_iter().max_by_key(|(.., time)| *time).map(|(node, ..)| node.clone());
+    kept.or(newest).ok_or_else(|| {
+        let unknown = catalog.unknown(volume, format!("no node of the inventory has a backup of {volume}"));
+        unknown.remedy("`--of NODE` takes the backups of a node that was removed")
+    })
+}
+
+/// Plans the restore of these backups. With `--all`, what cannot be restored does not stop the rest.
+pub fn plan(catalog: &Catalog, wanted: &Restore, chosen: Vec<Result<(Route, Listed), Finding>>) -> Plan {
+    let (mut steps, mut warnings) = (Vec::new(), Vec::new());
+    let mut failures: Vec<_> = chosen.iter().filter_map(|one| one.clone().err()).collect();
+    for group in groups(catalog, chosen.into_iter().flatten().collect()) {
+        match steps_of(catalog, wanted, &group) {
+            Ok(own) => steps.extend(own),
+            Err(failure) => failures.push(failure),
+        }
+        if wanted.into.is_none() {
+            warnings.extend(group.iter().flat_map(|one| doubts(catalog, one, &group)));
+        }
+    }
+    failures.dedup();
+    if !failures.is_empty() && !wanted.volumes.is_empty() {
+        return Plan::refused(failures);
+    }
+    let mut plan = Plan { problems: failures, ..Plan::of(PhaseName::Backup, steps) };
+    plan.warn(warnings);
+    plan
+}
+
+type Backup = (Route, Listed);
+
+/// Volumes of one service are restored together, so that it stops only once, and never runs with a part of them.
+fn groups(catalog: &Catalog, backups: Vec<Backup>) -> Vec<Vec<Backup>> {
+    let mut groups: Vec<Vec<Backup>> = Vec::new();
+    for backup in backups {
+        let services = catalog.services(&backup.0.volume);
+        let is_tied = |(other, _): &Backup| {
+            other.on == backup.0.on && services.iter().any(|service| catalog.uses(service, &other.volume))
+        };
+        let (tied, others): (Vec<_>, Vec<_>) =
+            groups.into_iter().partition(|group| group.iter().any(is_tied));
+        groups = others;
+        groups.push([tied.concat(), vec![backup]].concat());
+    }
+    groups
+}
+
+fn steps_of(catalog: &Catalog, wanted: &Restore, group: &[Backup]) -> Result<Vec<Step>, Finding> {
+    let on = &group[0].0.on;
+    catalog.check_ready(on)?;
+    let (mut fetches, mut swaps) = (Vec::new(), Vec::new());
+    for (route, snapshot) in group {
+        let volume = destination(catalog, wanted, route)?;
+        let own = catalog.entry(&route.of, &route.volume).filter(|_| wanted.into.is_none());
+        let labels = own.map(|entry| entry.labels.clone()).unwrap_or_default();
+        let replaces = catalog.volume(on, &volume).is_some_and(|it| it.kind == VolumeKind::Local);
+        swaps.push(step(on, BackupAction::Swap { volume: volume.clone(), replaces, labels }));
+        let (of, snapshot) = (route.of.clone(), Some(snapshot.chosen()));
+        fetches.push(step(on, BackupAction::Fetch { volume, of, snapshot }));
+    }
+    if wanted.into.is_some() || group[0].0.volume.starts_with(SHARE) {
+        return Ok([fetches, swaps].concat());
+    }
+    let volumes: Vec<_> = group.iter().map(|(route, _)| route.volume.clone()).collect();
+    let (stop, start) = around(catalog, &volumes, on, wanted.force)?;
+    // A backup of another node leaves this one without any, until the next night.
+    let is_foreign = group.iter().any(|(route, _)| route.of != *on);
+    let copy = is_foreign.then(|| step(on, BackupAction::Copy { volumes, purpose: Purpose::Move }));
+    Ok([fetches, stop, swaps, start, Vec::from_iter(copy)].concat())
+}
+
+/// The name of the volume that gets the files.
+fn destination(
+    catalog: &Catalog,
+    wanted: &Restore,
+    Route { volume, on, .. }: &Route,
+) -> Result<String, Finding> {
+    let is_share = volume.starts_with(SHARE);
+    if is_share && catalog.volume(on, volume).is_none() {
+        return Err(Finding::of(on, format!("{on} does not serve {volume}"), "name its server with `--on`"));
+    }
+    let name = match &wanted.into {
+        Some(folder) if is_share => format!("{volume}/{folder}"),
+        into => into.as_ref().unwrap_or(volume).clone(),
+    };
+    match catalog.volume(on, &name).map(|volume| volume.kind) {
+        Some(_) if wanted.into.is_some() => {
+            let help = format!("choose another name, or remove it: `skep ssh {on} docker volume rm {name}`");
+            Err(Finding::of(on, format!("{on} has a volume {name} already"), help))
+        }
+        Some(VolumeKind::Elsewhere) => Err(Finding::of(
+            on,
+            format!("{name} on {on} is not a local volume"),
+            "restore it with `--as NAME`",
+        )),
+        _ => Ok(name),
+    }
+}
+
+/// The steps that stop the services of the volumes, and those that start them on this node.
+fn around(
+    catalog: &Catalog,
+    volumes: &[String],
+    on: &NodeName,
+    force: bool,
+) -> Result<(Vec<Step>, Vec<Step>), Finding> {
+    refuse_open_move(catalog, volumes)?;
+    let mut hold = Hold::of(catalog, volumes, on);
+    let target = catalog.member(on);
+    let stays_away = |service: &Value| {
+        let is_there = catalog.runs_on(service).iter().any(|member| Some(*member) == target);
+        let cannot_come = is_job(&service["Spec"]) || !target.is_some_and(takes_tasks);
+        is_off(service) || (!hold.can_pin(service) && !is_there && cannot_come)
+    };
+    let held = hold.services.iter().copied().filter(|one| hold.unpinned(one).is_empty() || !stays_away(one));
+    hold.services = held.collect();
+    hold.check_pins(|service| match is_global(&service["Spec"]) || is_job(&service["Spec"]) {
+        true => format!("run `skep node drain {on}` first, and `skep node activate {on}` afterwards"),
+        false => format!("stop it first: `docker service scale {}=0`", name(service)),
+    })?;
+    hold.check_stop(on, force)?;
+    let Some(target) = target else { return Ok(Default::default()) };
+    let running: Vec<_> = hold.services.iter().flat_map(|service| catalog.runs_on(service)).collect();
+    // If the node has the label, other labelled nodes have data of their own, for the tasks of a global service.
+    let is_home = volumes.iter().all(|volume| pins::place(target, volume).is_some());
+    let is_other = |member: &&Value| {
+        *member != target
+            && if hold.labelled().contains(member) { !is_home } else { running.contains(member) }
+    };
+    let others: Vec<_> = catalog.swarm.nodes.iter().filter(is_other).collect();
+    let is_only = volumes.iter().all(|volume| catalog.holders(volume).iter().all(|node| *node == on));
+    if hold.services.is_empty() && others.is_empty() && !is_only && hold.labelled().is_empty() {
+        return Ok(Default::default());
+    }
+    let now_on: Vec<_> = catalog.swarm.nodes.iter().filter(|member| running.contains(member)).collect();
+    let mut stop = hold.pin(&now_on);
+    stop.extend(others.iter().map(|member| hold.relabel(member, None)));
+    stop.push(hold.relabel(target, Some(Place::Restoring)));
+    let names = others.iter().map(|member| NodeName::from(node_name(member))).chain([on.clone()]);
+    for node in names.filter(|node| catalog.ready.contains(node)).collect::<BTreeSet<_>>() {
+        if node != *on {
+            hold.check_stop(&node, force)?;
+        }
+        stop.push(step(&node, BackupAction::AwaitStop { volumes: volumes.to_vec() }));
+    }
+    Ok((stop, [hold.relabel(target, Some(Place::Here))].into_iter().chain(hold.await_services()).collect()))
+}
+
+fn refuse_open_move(catalog: &Catalog, volumes: &[String]) -> Result<(), Finding> {
+    for volume in volumes {
+        for (member, place) in catalog.labelled(volume) {
+            if let (Place::MovingTo(to), true) =
+                (place, catalog.volumes.contains_key(&node_name(member).into()))
+            {
+                let help = format!("run `skep volume move {volume} {to}` again");
+                return Err(Finding::new(&[], format!("the move of {volume} is not finished"), help));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Why a service may not work with the restored files.
+fn doubts(catalog: &Catalog, (route, snapshot): &Backup, group: &[Backup]) -> Vec<Finding> {
+    let (Route { volume, on, .. }, mut doubts) = (route, Vec::new());
+    for service in catalog.services(volume) {
+        let (image, service_name) =
+            (text(&service["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"]), name(service));
+        if let Some(then) =
+            snapshot.image.as_ref().filter(|_| catalog.services(volume).len() == 1 && !snapshot.is_of(image))
+        {
+            let message =
+                format!("{service_name} runs {image}, but {then} has written this backup of {volume}");
+            doubts.push(Finding::new(
+                &[],
+                message,
+                "a database may refuse files of another version; deploy that image then",
+            ));
+        }
+        let local = catalog.volumes.get(on).into_iter().flatten().filter(|own| own.kind == VolumeKind::Local);
+        let others = local.map(|own| &own.name).filter(|own| catalog.uses(service, own));
+        let others: Vec<_> =
+            others.filter(|own| group.iter().all(|(route, _)| route.volume != **own)).collect();
+        if !others.is_empty() {
+            let message = format!("{service_name} also uses {}, which is not restored", list(&others));
+            doubts.push(Finding::new(&[], message, "if the files belong together, name all these volumes"));
+        }
+    }
+    doubts
+}
