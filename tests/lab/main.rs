@@ -40,6 +40,7 @@ mod swarm;
 mod systems;
 mod truthful;
 mod undo;
+mod volumes;
 mod watch;
 
 use std::process::ExitCode;
@@ -66,6 +67,7 @@ fn main() -> ExitCode {
     // The long tests come first, and those that wait take turns with those that install packages.
     let rooms = [
         random::trials(),
+        volumes::trials(),
         systems::trials(),
         watch::trials(),
         serve::trials(),

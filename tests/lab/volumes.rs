@@ -1,0 +1,45 @@
+//! Backups, restores and moves of volumes. One lab node is the NAS: it is not in the inventory, and serves SFTP.
+
+mod databases;
+mod house;
+
+use std::fs;
+
+use serde_json::Value;
+
+use super::support::{Bench, Run, Test};
+
+const PASSWORD: &str = "open barley 'now'";
+/// The node that is the NAS.
+const NAS: &str = "n3";
+
+pub(crate) fn trials() -> Vec<Test> {
+    vec![
+        ("volumes_of_databases_are_copied_whole_and_survive_kills", databases::run),
+        ("volumes_come_back_after_the_loss_of_all_machines", house::run),
+    ]
+}
+
+/// The section `backup` for the NAS, with more keys.
+fn to_nas(bench: &Bench, more: &str) -> String {
+    fs::write(bench.file("backup.password"), format!("{PASSWORD}\r\n")).expect("the password is written");
+    let (nas, key) = (bench.address(NAS), bench.lab().key());
+    format!(
+        "backup:\n  to: sftp:root@{nas}:/srv/backup\n  password: {{file: backup.password}}\n  credentials: {}\n{more}",
+        key.display()
+    )
+}
+
+/// Runs skep without questions, and without a long wait for nodes that are off.
+fn skep(bench: &Bench, words: &str) -> Run {
+    bench.skep(&arguments(words)).never(PASSWORD)
+}
+
+fn arguments(words: &str) -> Vec<&str> {
+    words.split(' ').chain(["--yes", "--wait=0", "--connect-timeout=8"]).collect()
+}
+
+/// The lines of `skep volume ls`.
+fn listed(bench: &Bench) -> Vec<Value> {
+    skep(bench, "volume ls --json").events()
+}
