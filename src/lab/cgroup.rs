@@ -63,6 +63,20 @@ pub(super) fn remove(id: &Id) -> Result<(), LabError> {
     Ok(())
 }
 
+/// Thaws the paused containers of a node that was killed. With version 1 of cgroups, their processes only end then.
+pub(super) fn thaw(id: &Id, node: &str) -> Result<(), LabError> {
+    let hierarchies = hierarchies()?;
+    let mut groups: Vec<_> =
+        hierarchies.iter().map(|hierarchy| hierarchy.at.join(id.cgroup()).join(node)).collect();
+    while let Some(group) = groups.pop() {
+        if fs::write(group.join("freezer.state"), "THAWED").is_ok() {
+            let entries = fs::read_dir(group).into_iter().flatten().flatten();
+            groups.extend(entries.map(|entry| entry.path()).filter(|path| path.is_dir()));
+        }
+    }
+    Ok(())
+}
+
 /// Removes a group and the groups in it. The files in these directories cannot be removed, and need not be.
 fn remove_tree(group: &Path) -> std::io::Result<()> {
     for entry in fs::read_dir(group)?.flatten() {

@@ -248,6 +248,7 @@ impl<'a> Unit<'a> {
     /// Ends the node like a power cut. Does nothing if the node is off.
     pub(super) fn stop(&self) -> Result<(), LabError> {
         process::end(&self.marks(), self.init())?;
+        cgroup::thaw(&self.state.id, &self.name())?;
         // Without this, the next command in the machine would use the old connection and wait for an answer.
         remove_file(&self.kept_connection())?;
         network::remove_device(&veth(&self.machine_name()))
