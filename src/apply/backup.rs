@@ -17,7 +17,8 @@ use crate::backup::places::{
 use crate::backup::{Job, Snapshot, Source, State};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
-use crate::plan::backup::BackupAction;
+use crate::inventory::sharing::served;
+use crate::plan::backup::{BackupAction, has_target};
 
 /// The words that stand for places in scripts.
 const PLACES: [(&str, &str); 7] = [
@@ -81,9 +82,18 @@ impl Executor<'_> {
         for (name, text) in texts.chain(password).chain(login) {
             session.send_file(&format!("{NEW_SETTINGS}/{name}"), text.as_bytes()).await?;
         }
+        let (share, repository) = self.served_repository(node).unwrap_or_default();
+        let values = [("@SHARE@", &*share), ("@REPOSITORY@", &repository)];
         let installed =
-            self.backup_script(node, "set up backups", include_str!("backup/install.sh"), &[]).await;
+            self.backup_script(node, "set up backups", include_str!("backup/install.sh"), &values).await;
         self.explained(node, "open", installed).await
+    }
+
+    /// The mount point of the share with the backups, and the node's repository. None unless the node serves that share.
+    fn served_repository(&self, node: &NodeName) -> Option<(String, String)> {
+        let target = &self.inventory.backup.as_ref()?.to;
+        let share = served(self.inventory, node).find(|share| has_target(share, target))?;
+        Some((share.mount.as_ref()?.at.display().to_string(), format!("{target}/{node}")))
     }
 
     async fn job(&self, node: &NodeName, job: &Job) -> Result<(), Fault> {

@@ -66,6 +66,12 @@ fn make(catalog: &Catalog, wanted: &Move) -> Result<Plan, Finding> {
         steps.extend(finish(catalog, &hold, volumes, (to, new), steps.is_empty()));
         return Ok(Plan::of(PhaseName::Backup, steps));
     }
+    let is_third = |(member, _): &(&Value, Place)| *member != old && *member != new;
+    let mut open = catalog.labelled(&wanted.volume).into_iter().filter(is_third);
+    if let Some(command) = open.find_map(|(_, place)| place.unfinished(&wanted.volume)) {
+        let message = format!("an earlier move of {} is not finished", wanted.volume);
+        return Err(Finding::new(&[], message, format!("run `{command}` again")));
+    }
     for node in [from, to] {
         catalog.check_ready(node)?;
         hold.check_stop(node, wanted.force)?;

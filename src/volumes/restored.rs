@@ -26,7 +26,10 @@ fn follows(catalog: &Catalog, node: &NodeName, volume: &String) -> bool {
         |other: &NodeName| catalog.entry(other, volume).is_some_and(|it| it.presence != Presence::Gone);
     let is_busy = catalog.labelled(volume).iter().any(|(_, place)| *place != Place::Here);
     let hold = Hold::of(catalog, std::slice::from_ref(volume), node);
+    // A node that has the label may have newer data, unless its state says that it has none.
+    let is_known = catalog.valid_on(volume).iter().all(|other| catalog.states.contains_key(other));
     !is_busy
+        && is_known
         && catalog.states.keys().all(|other| other == node || !has_it(other))
         && hold.check_pins(|_| String::new()).is_ok()
         && hold.services.iter().all(|one| {

@@ -36,7 +36,7 @@ fn skep(bench: &Bench, words: &str) -> Run {
 }
 
 fn arguments(words: &str) -> Vec<&str> {
-    words.split(' ').chain(["--yes", "--wait=0", "--connect-timeout=8"]).collect()
+    words.split(' ').chain(["--yes", "--wait=0"]).collect()
 }
 
 /// The lines of `skep volume ls`.

@@ -27,9 +27,9 @@ pub struct Installed {
 }
 
 impl Installed {
-    /// None if the host has no settings.
+    /// None if the host has no settings, or if this process is not root and cannot read them.
     pub(crate) fn read(host: &Host) -> Option<Self> {
-        host.path(SETTINGS).is_dir().then_some(())?;
+        fs::read_dir(host.path(SETTINGS)).ok()?;
         let settings = Settings::read(host, SETTINGS).unwrap_or_default();
         let [settings_text, service, timer] =
             [&format!("{SETTINGS}/settings.json"), SERVICE, TIMER].map(|path| text(host, path));

@@ -1,19 +1,28 @@
 //! Opens the repository of a node with new settings. Only this makes a repository, and only `skep up` asks for it.
 
+use super::places::SETTINGS;
 use super::restic::Restic;
-use super::{State, job, now};
+use super::{Settings, State, job, now};
 use crate::host::Fault;
 
 /// Makes the repository if there is none. A new machine takes over the state of the one before it.
 pub(super) fn open(restic: &Restic<'_>) -> Result<(), Fault> {
     let Restic { host, settings, .. } = restic;
     check_version(&host.run("restic", &["version"])?.stdout)?;
-    let _lock = job::lock(host, &|text| println!("{text}"))?;
-    let (repository, own) = (settings.repository(&settings.node), State::read(host).ok().flatten());
-    let existed = restic.exists(&settings.node)?;
-    if existed && own.as_ref().is_some_and(|own| own.repository == repository && !own.is_lost) {
+    let repository = settings.repository(&settings.node);
+    let knows_it =
+        || State::read(host).ok().flatten().is_some_and(|own| own.repository == repository && !own.is_lost);
+    // A new time or a new skep must not depend on a NAS that sleeps.
+    let has_login = Settings::read(host, SETTINGS).is_ok_and(|old| old.secrets == settings.secrets);
+    if has_login && knows_it() {
         return Ok(());
     }
+    let _lock = job::lock(host, &|text| println!("{text}"))?;
+    let existed = restic.exists(&settings.node)?;
+    if existed && knows_it() {
+        return Ok(());
+    }
+    let own = State::read(host).ok().flatten();
     if !existed {
         restic.run(&["init"])?;
     }

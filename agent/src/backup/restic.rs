@@ -109,6 +109,9 @@ impl<'h> Restic<'h> {
             () if cause.contains("no space left") || cause.contains("SSH_FX_FAILURE") => {
                 "check that the target and the node's own disk have room"
             }
+            () if cause.contains("lack memory") => {
+                "restic needs some 250 MB; stop a service for this, or add swap"
+            }
             () if cause.contains("already locked") => "a lock of a killed run ends after 30 minutes",
             () => "check that the target is on, and `backup.to` and `backup.credentials`",
         };

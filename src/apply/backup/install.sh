@@ -1,15 +1,22 @@
 # Opens the repository with the files that skep has sent, and only then puts them in their places.
 set -eu
-new=@NEW@ settings=@SETTINGS@ program=@PROGRAM@ service=@SERVICE@ timer=@TIMER@
+new=@NEW@ settings=@SETTINGS@ program=@PROGRAM@ service=@SERVICE@ timer=@TIMER@ share=@SHARE@ repository=@REPOSITORY@
 trap 'rm -rf "$new"' EXIT
 umask 077
 if [ ! -f "$new/password" ]; then
     for file in password credentials; do [ ! -f "$settings/$file" ] || cp "$settings/$file" "$new"; done
 fi
+# If this node serves the share with the backups, it writes there as root, and the others as the share's owner.
+if [ "$share" ] && mountpoint -q "$share"; then
+    setpriv --reuid "$(stat -c %u "$share")" --regid "$(stat -c %g "$share")" --clear-groups mkdir -p "$repository"
+    chmod g+s "$repository"
+fi
 # The agent has started this script.
 agent=/proc/$PPID/exe
 # If this fails, skep reads the cause from a file.
 "$agent" backup open 2>/dev/null
+# restic lets the group read new files if it may read the file `config`.
+[ -z "$share" ] || chmod -R g+rX "$repository"
 
 put() { # MODE FROM TO
     install -m "$1" "$2" "$3.new"

@@ -23,6 +23,7 @@ fn a_move_that_was_killed_goes_on_from_the_valid_copy() {
     let arrived = held().label("n3", "here");
     assert_eq!(steps(&plan(&arrived, &to("n3"))), "await db, copy data on n3, remove data on n2, n2=");
     assert_eq!(steps(&give_up(&arrived, &to("n3"))), "", "the service may have written on n3");
+    assert_refused(&plan(&arrived, &to("n1")), "run `skep volume move data n3` again");
     assert!(steps(&plan(&arrived, &to("n2"))).contains("fetch data n3>n2"));
 }
 

@@ -1,7 +1,7 @@
 //! Postgres, MariaDB and SQLite under load: their backups are whole, and no kill loses a row.
 //!
 //! `SKEP_RANDOM_RUNS=30 cargo test --test lab databases` makes 20 backups and 30 kills. With `-- --nocapture`, it prints
-//! a line for each.
+//! a line for each. `SKEP_RANDOM_SEED=11` begins with that kill, after one backup.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -26,12 +26,14 @@ pub(super) fn run() {
     bench.inventory(&NODES, &to_nas(&bench, ""));
     skep(&bench, "up").exits(0);
     start_databases(&bench);
-    let runs = number("SKEP_RANDOM_RUNS");
-    (0..runs.map_or(1, |runs| runs * 2 / 3)).for_each(|_| back_up_and_check(&bench));
+    let (runs, seed) = (number("SKEP_RANDOM_RUNS"), number("SKEP_RANDOM_SEED"));
+    (0..runs.filter(|_| seed.is_none()).map_or(1, |runs| runs * 2 / 3))
+        .for_each(|_| back_up_and_check(&bench));
     a_target_that_hangs(&bench);
     // With three seeds in a row, each command is killed once, in each way once.
-    let first = number("SKEP_RANDOM_SEED").unwrap_or(0);
+    let first = seed.unwrap_or(0);
     (first..first + runs.unwrap_or(3)).for_each(|seed| killed(&bench, seed));
+    KINDS.iter().filter(|_| runs.is_some()).for_each(|kind| measure_move(&bench, kind));
     // Locks of killed runs would keep this one from removing old backups.
     skep(&bench, "volume backup").exits(0);
     a_share(&bench);
@@ -68,7 +70,7 @@ fn start_databases(bench: &Bench) {
                  cd /; setpriv --reuid nobody --regid nogroup --clear-groups /db {kind} init $data"
             ),
         );
-        let more = "--restart-condition none --health-cmd 'sleep 0' --health-interval 2s --health-retries 1";
+        let more = "--restart-condition none --health-cmd 'sleep 0' --health-interval 2s --health-retries 2";
         bench.on(
             "n1",
             &format!(
@@ -87,9 +89,10 @@ fn start_databases(bench: &Bench) {
     assert_eq!(tasks(bench), before, "a constraint that changes nothing has replaced a task");
 }
 
-/// The numbers that a database has confirmed, on all nodes.
-fn confirmed(bench: &Bench, kind: &str) -> Vec<u64> {
-    let notes = NODES.map(|(node, _)| bench.on(node, &format!("cat /srv/notes/{kind} 2>/dev/null; true")));
+/// The numbers that a database has confirmed: first on its earlier node, then on the other one.
+fn confirmed(bench: &Bench, kind: &str, earlier: &str) -> Vec<u64> {
+    let notes = [earlier, other_than(earlier)]
+        .map(|node| bench.on(node, &format!("cat /srv/notes/{kind} 2>/dev/null; true")));
     notes.iter().flat_map(|text| text.lines()).filter_map(|line| line.parse().ok()).collect()
 }
 
@@ -110,12 +113,16 @@ fn runs_on(bench: &Bench, kind: &str) -> &'static str {
     }
 }
 
+fn other_than(node: &str) -> &'static str {
+    if node == "n1" { "n2" } else { "n1" }
+}
+
 fn tasks(bench: &Bench) -> String {
     bench.on("n1", "docker service ps -q postgres maria sqlite | sort")
 }
 
 fn back_up_and_check(bench: &Bench) {
-    let last = |kind| confirmed(bench, kind).into_iter().max().expect("a row");
+    let last = |kind| confirmed(bench, kind, "n2").into_iter().max().expect("a row");
     let (least, before) = (KINDS.map(last), tasks(bench));
     let events = skep(bench, "volume backup --json").exits(0).events();
     assert_eq!(tasks(bench), before, "a freeze has ended a task");
@@ -157,6 +164,21 @@ fn a_target_that_hangs(bench: &Bench) {
     skep(bench, "status --json").exits(0).never("has failed");
 }
 
+/// Prints the time from the last transaction on the old node to the first one on the new node.
+fn measure_move(bench: &Bench, kind: &str) {
+    let (home, notes) = (runs_on(bench, kind), format!("/srv/notes/{kind}"));
+    let other = other_than(home);
+    bench.on(other, &format!("rm -f {notes}"));
+    let mut run = bench.start(&arguments(&format!("volume move {kind} {other} --quiet")));
+    let first = bench.on(other, &format!("until [ -s {notes} ]; do sleep 0.05; done; date +%s.%N"));
+    let [first, last] = [first, bench.on(home, &format!("date -r {notes} +%s.%N"))]
+        .map(|time| time.trim().parse::<f64>().expect("a time"));
+    assert!(run.wait().expect("skep ends").success());
+    assert_nothing_lost(bench, kind, home, None);
+    let size = bench.on(other, &format!("du -sh /var/lib/docker/volumes/{kind} | cut -f1"));
+    println!("move: {kind} with {} was down for {:.1} s", size.trim(), first - last);
+}
+
 /// What is killed.
 #[derive(Debug, Clone, Copy)]
 enum Victim {
@@ -170,7 +192,7 @@ fn killed(bench: &Bench, seed: u64) {
     let random = &mut Random(seed);
     let kind = KINDS[random.below(3) as usize];
     let home = runs_on(bench, kind);
-    let other = if home == "n1" { "n2" } else { "n1" };
+    let other = other_than(home);
     let (command, ends_on, steps) = match seed % 3 {
         0 => (format!("volume backup {kind}"), home, 1),
         1 => (format!("volume move {kind} {other}"), other, 12),
@@ -195,7 +217,7 @@ fn killed(bench: &Bench, seed: u64) {
         bench.on("n1", "docker service update --detach --force sqlite");
     }
     assert_eq!(runs_on(bench, kind), ends_on, "seed {seed}");
-    assert_nothing_lost(bench, kind, restored);
+    assert_nothing_lost(bench, kind, home, restored);
     let copies = listed(bench).into_iter().filter(|row| row["volume"] == kind && row["state"] == "current");
     assert_eq!(copies.map(|row| row["node"].clone()).collect::<Vec<_>>(), [ends_on], "seed {seed}");
     println!("{seed:>4}  {command:<24}  {:<5}  at `{step:.44}`, exit code {code:?}", format!("{victim:?}"));
@@ -227,10 +249,9 @@ fn await_step(run: &mut Child, number: u64) -> String {
 }
 
 /// A database that has lost rows confirms their numbers again. After a restore it must, but only above the `restored` rows.
-fn assert_nothing_lost(bench: &Bench, kind: &str, restored: Option<u64>) {
-    let mut numbers = confirmed(bench, kind);
-    numbers.sort_unstable();
-    let first_again = numbers.windows(2).find(|pair| pair[0] == pair[1]).map(|pair| pair[0]);
+fn assert_nothing_lost(bench: &Bench, kind: &str, earlier: &str, restored: Option<u64>) {
+    let numbers = confirmed(bench, kind, earlier);
+    let first_again = numbers.windows(2).find(|pair| pair[1] <= pair[0]).map(|pair| pair[1]);
     assert_eq!(first_again.is_some(), restored.is_some(), "{kind} has confirmed {first_again:?} twice");
     assert!(
         first_again.zip(restored).is_none_or(|(again, rows)| again > rows),

@@ -20,6 +20,7 @@ services:
   wiki:
     <<: *page
     volumes: [wiki:/data, /var/log:/tmp/log]
+    depends_on: {notes: {condition: service_healthy}}   # so it gets the other node
     deploy: {restart_policy: {delay: 1s}}
 volumes: {notes: , dumps: , cache: , wiki: }
 "#;
