@@ -58,7 +58,8 @@ pub fn routes(catalog: &Catalog, wanted: &Restore) -> Vec<Result<Route, Finding>
         let lost = state.volumes.iter().filter(|(volume, entry)| {
             let valid = catalog.valid_on(volume);
             let is_missing = entry.presence.is_copied() && catalog.volume(of, volume).is_none();
-            let is_open = catalog.labelled(volume).iter().any(|(_, place)| *place == Place::Restoring);
+            let is_open =
+                catalog.member(of).and_then(|own| pins::place(own, volume)) == Some(Place::Restoring);
             let is_lost = entry.presence == Presence::Awaited || is_missing;
             entry.backup.is_some()
                 && (is_lost || (is_open && answers))

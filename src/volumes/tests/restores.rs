@@ -79,6 +79,8 @@ fn a_service_for_several_nodes_must_be_stopped_by_the_user() {
 fn a_global_service_keeps_its_other_labelled_nodes_also_after_a_kill() {
     let global = database().has("n1", "data").pinned().change(|spec| spec["Mode"] = json!({"Global": {}}));
     let global = global.runs("db", "n1").label("n1", "here");
+    let killed = global.clone().label("n2", "restoring").backup("n1", "data", Presence::Here);
+    assert_eq!(steps(&planned(&killed, &Restore::default())), format!("fetch data n2>n2, {SWAP}"));
     for value in ["here", "restoring"] {
         let plan = planned(&global.clone().label("n2", value), &Restore { on: Some("n2".into()), ..data() });
         assert_eq!(steps(&plan), format!("fetch data n2>n2, {SWAP}"));
