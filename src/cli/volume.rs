@@ -22,7 +22,7 @@ pub(super) enum VolumeCommand {
     Ls {
         /// The volume whose backups are listed
         volume: Option<String>,
-        /// Also list what this node has left in its repository, if it is no longer in the inventory
+        /// Also list the backups of this node, which you have removed from the inventory
         #[arg(long, value_name = "NODE")]
         of: Option<NodeName>,
     },

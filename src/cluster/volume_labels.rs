@@ -31,7 +31,7 @@ impl Place {
         }
     }
 
-    /// The command that finishes the work on a volume. None if there is no such work.
+    /// The command that finishes the work on a volume. Returns None if nothing is unfinished.
     pub fn unfinished(&self, volume: &str) -> Option<String> {
         match self {
             Self::Here => None,

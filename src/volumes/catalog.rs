@@ -82,22 +82,17 @@ impl Catalog {
         choices.into_iter().find(|nodes| !nodes.is_empty()).unwrap_or_default()
     }
 
-    /// The services that use a volume on any node. The name in a service may be a template, so containers count too.
+    /// The services that use a volume on any node.
     pub(super) fn services(&self, volume: &str) -> Vec<&Value> {
-        let copies = self.volumes.values().flatten().filter(|copy| copy.name == volume);
-        let known: Vec<_> =
-            copies.flat_map(Volume::alive).filter_map(|user| user.service.as_deref()).collect();
-        let uses = |service: &&Value| {
-            known.contains(&name(service))
-                || local_volumes(&service["Spec"]).any(|own| own == volume)
-                || pins::of(&service["Spec"]).contains(volume)
-        };
-        self.swarm.services.iter().filter(uses).collect()
+        self.swarm.services.iter().filter(|service| self.uses(service, volume)).collect()
     }
 
-    /// Whether a service uses a volume.
+    /// Whether a service uses a volume. The name in a service may be a template, so containers count too.
     pub(super) fn uses(&self, service: &Value, volume: &str) -> bool {
-        self.services(volume).iter().any(|user| user["ID"] == service["ID"])
+        let copies = self.volumes.values().flatten().filter(|copy| copy.name == volume);
+        local_volumes(&service["Spec"]).any(|own| own == volume)
+            || pins::of(&service["Spec"]).contains(volume)
+            || copies.flat_map(Volume::alive).any(|user| user.service.as_deref() == Some(name(service)))
     }
 
     /// The members on which a service has tasks.

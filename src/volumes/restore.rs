@@ -8,7 +8,7 @@ use super::catalog::only;
 use super::hold::{Hold, is_off};
 use super::snapshots::Listed;
 use super::{Catalog, step};
-use crate::backup::volume::{SHARE, VolumeKind};
+use crate::backup::volume::{SHARE, VolumeKind, tied_groups};
 use crate::backup::{Presence, Purpose};
 use crate::cluster::Finding;
 use crate::cluster::volume_labels::Place;
@@ -103,7 +103,7 @@ fn route(catalog: &Catalog, wanted: &Restore, volume: &str) -> Result<Route, Fin
 }
 
 /// The node whose backups of a volume count.
-pub fn source(
+fn source(
     catalog: &Catalog,
     wanted: &Restore,
     volume: &str,
@@ -118,9 +118,11 @@ pub fn source(
     });
     let (gone, mut kept): (Vec<_>, Vec<_>) = backups.partition(|(_, is_gone, _)| *is_gone);
     // If a node with backups is off, the other copies may have started empty since. Then only a label decides.
-    let is_sure = catalog.valid_on(volume).len() == 1
-        || kept.iter().all(|(node, ..)| catalog.volumes.contains_key(node));
-    let trusted = catalog.valid_on(volume).pop().or(on.cloned()).filter(|_| is_sure);
+    let trusted = match &catalog.valid_on(volume)[..] {
+        [labelled] => Some(labelled.clone()),
+        // Several labelled nodes each have data of their own.
+        _ => on.cloned().filter(|_| kept.iter().all(|(node, ..)| catalog.volumes.contains_key(node))),
+    };
     if let Some(own) = kept.iter().find(|(node, ..)| Some(*node) == trusted.as_ref()).copied() {
         kept = vec![own];
     }
@@ -162,18 +164,9 @@ type Backup = (Route, Listed);
 
 /// Volumes of one service are restored together, so that it stops only once, and never runs with a part of them.
 fn groups(catalog: &Catalog, backups: Vec<Backup>) -> Vec<Vec<Backup>> {
-    let mut groups: Vec<Vec<Backup>> = Vec::new();
-    for backup in backups {
-        let services = catalog.services(&backup.0.volume);
-        let is_tied = |(other, _): &Backup| {
-            other.on == backup.0.on && services.iter().any(|service| catalog.uses(service, &other.volume))
-        };
-        let (tied, others): (Vec<_>, Vec<_>) =
-            groups.into_iter().partition(|group| group.iter().any(is_tied));
-        groups = others;
-        groups.push([tied.concat(), vec![backup]].concat());
-    }
-    groups
+    tied_groups(backups, |(one, _), (other, _)| {
+        one.on == other.on && catalog.services(&one.volume).iter().any(|it| catalog.uses(it, &other.volume))
+    })
 }
 
 fn steps_of(catalog: &Catalog, wanted: &Restore, group: &[Backup]) -> Result<Vec<Step>, Finding> {

@@ -5,7 +5,6 @@ use std::str::FromStr;
 use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp, Zoned};
-use serde::Serialize;
 use serde_json::Value;
 
 use crate::backup::places::{IMAGE_TAG, volume_tag};
@@ -14,19 +13,14 @@ use crate::stack::image::Image;
 use crate::stack::tasks::text;
 
 /// A good backup of a volume.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Listed {
     /// The ID of its snapshot.
     pub id: String,
     /// When it was made, in the user's time zone.
-    #[serde(serialize_with = "in_utc")]
     pub time: Zoned,
     /// The image of a container that used the volume.
     pub image: Option<String>,
-}
-
-fn in_utc<S: serde::Serializer>(time: &Zoned, serializer: S) -> Result<S::Ok, S::Error> {
-    time.timestamp().serialize(serializer)
 }
 
 impl Listed {

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
@@ -153,7 +153,7 @@ impl<'h> Restic<'h> {
         may_vanish: bool,
         limit: Duration,
     ) -> Result<Snapshot, Fault> {
-        let node = &self.settings.node;
+        let (node, begun) = (&self.settings.node, Instant::now());
         let (Some(folder), Some(name), true) =
             (path.parent(), path.file_name(), self.host.path(path).exists())
         else {
@@ -167,7 +167,8 @@ impl<'h> Restic<'h> {
         if output.success() || (output.status == INCOMPLETE && may_vanish && only_vanished(&output.stderr)) {
             return Ok(snapshot);
         }
-        self.run(&["forget", &snapshot.id])?;
+        // Containers may still be frozen, so this has a limit too.
+        self.run_at(node, &["forget", &snapshot.id], limit.saturating_sub(begun.elapsed()))?;
         Err(Fault::new(path.display(), cause(&output)).help("some files cannot be read; look at `dmesg`"))
     }
 

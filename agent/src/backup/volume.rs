@@ -118,14 +118,20 @@ impl Container {
 
 /// Divides volumes into groups that need the same freeze, because a container writes to several of them.
 pub(super) fn groups<'v>(volumes: impl Iterator<Item = &'v Volume>) -> Vec<Vec<&'v Volume>> {
-    let mut groups: Vec<Vec<&Volume>> = Vec::new();
-    for volume in volumes {
-        let is_tied =
-            |other: &&Volume| other.writers().any(|one| volume.writers().any(|own| own.id == one.id));
+    tied_groups(volumes, |one, other| one.writers().any(|own| other.writers().any(|user| user.id == own.id)))
+}
+
+/// Divides items into groups. Two items are in one group if they are tied, directly or through others.
+pub fn tied_groups<T: Clone>(
+    items: impl IntoIterator<Item = T>,
+    are_tied: impl Fn(&T, &T) -> bool,
+) -> Vec<Vec<T>> {
+    let mut groups: Vec<Vec<T>> = Vec::new();
+    for item in items {
         let (tied, others): (Vec<_>, Vec<_>) =
-            groups.into_iter().partition(|group| group.iter().any(is_tied));
+            groups.into_iter().partition(|group| group.iter().any(|other| are_tied(&item, other)));
         groups = others;
-        groups.push([tied.concat(), vec![volume]].concat());
+        groups.push([tied.concat(), vec![item]].concat());
     }
     groups
 }

@@ -81,7 +81,13 @@ impl Executor<'_> {
                 (Start::Runs, _) | (_, None) => return Ok(()),
                 (Start::Fails(cause), _) => return Err(fault(&cause).into()),
                 (Start::NeedsRestart, Some(running)) => drop(manager.force(running).await?),
-                (Start::Waits(cause), _) if begun.elapsed() > START_LIMIT || self.stop.is_asked() => {
+                (Start::Waits(_), _) if self.stop.is_asked() => {
+                    let fault = Fault::new(service, "skep was stopped while it waited for this service");
+                    return Err(fault
+                        .help("`skep status` shows whether it runs, and what is not finished")
+                        .into());
+                }
+                (Start::Waits(cause), _) if begun.elapsed() > START_LIMIT => {
                     return Err(fault(&cause).into());
                 }
                 (Start::Waits(cause), _) if cause != reported => {

@@ -68,7 +68,7 @@ impl Backup {
 fn credentials(path: &Path, target: &BackupTarget) -> Result<String, UnreadSecret> {
     let fault = |cause: String| Fault::new(path.display(), cause).help("correct it, or `backup.credentials`");
     let bytes = std::fs::read(path).map_err(|error| match error.kind() {
-        ErrorKind::NotFound => UnreadSecret::Missing(fault("there is no such file".to_owned())),
+        ErrorKind::NotFound => UnreadSecret::Missing(fault("the file does not exist".to_owned())),
         _ => UnreadSecret::Wrong(fault(format!("cannot read it: {error}"))),
     })?;
     let text = encoding::decode(bytes).map_err(|at| format!("it is not UTF-8 text (from byte {at} on)"));

@@ -18,7 +18,7 @@ pub enum BackupAction {
     Install {
         /// The place with the repositories.
         target: String,
-        /// The time of the day. None if there is no timer.
+        /// The time of the day. None if the node gets no timer.
         at: Option<String>,
         /// The texts of the settings, the service and the timer. A `before` command may contain a password.
         #[serde(skip)]

@@ -81,6 +81,9 @@ fn a_global_service_keeps_its_other_labelled_nodes_also_after_a_kill() {
     let global = global.runs("db", "n1").label("n1", "here");
     let killed = global.clone().label("n2", "restoring").backup("n1", "data", Presence::Here);
     assert_eq!(steps(&planned(&killed, &Restore::default())), format!("fetch data n2>n2, {SWAP}"));
+    let both = global.clone().label("n2", "here").backup("n1", "data", Presence::Here);
+    let own = steps(&planned(&both, &Restore { on: Some("n1".into()), ..data() }));
+    assert!(own.starts_with("fetch data n1>n1"), "{own}");
     for value in ["here", "restoring"] {
         let plan = planned(&global.clone().label("n2", value), &Restore { on: Some("n2".into()), ..data() });
         assert_eq!(steps(&plan), format!("fetch data n2>n2, {SWAP}"));
