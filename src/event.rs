@@ -162,6 +162,42 @@ pub enum Event {
         /// The plan.
         plan: StackPlan,
     },
+    /// A node begins to get an image.
+    ImageStarted {
+        /// The node.
+        node: NodeName,
+        /// The name of the image in the services.
+        image: String,
+    },
+    /// More of an image has arrived at a node.
+    ImageProgress {
+        /// The node.
+        node: NodeName,
+        /// The name of the image in the services.
+        image: String,
+        /// Bytes of the layers that have begun.
+        progress: Progress,
+    },
+    /// A node has an image.
+    ImageDone {
+        /// The node.
+        node: NodeName,
+        /// The name of the image in the services.
+        image: String,
+        /// Whether it came from this computer.
+        shared: bool,
+        /// Milliseconds it took.
+        ms: u64,
+    },
+    /// A node did not get an image.
+    ImageFailed {
+        /// The node.
+        node: NodeName,
+        /// The name of the image in the services.
+        image: String,
+        /// The cause and the fix.
+        fault: Fault,
+    },
     /// A service of a stack is being created, changed or removed.
     ServiceStarted {
         /// Its name in the swarm.

@@ -24,10 +24,11 @@ use crate::wire::{Reply, Request, frame, parse_hello};
 pub type Target = fn(&[u8]);
 
 /// The targets by name.
-pub const TARGETS: [(&str, Target); 10] = [
+pub const TARGETS: [(&str, Target); 11] = [
     ("address", address),
     ("backup", backup),
     ("compose", compose),
+    ("download", download),
     ("exports", exports),
     ("frame", frame),
     ("import", import),
@@ -54,6 +55,17 @@ pub fn compose(bytes: &[u8]) {
             assert_eq!(again, Difference::default());
         }
     }
+}
+
+/// The bytes as a bundle, as the manifest of an image, and as the name of an image, whose local name must keep its digest.
+pub fn download(bytes: &[u8]) {
+    use crate::stack::image::Image;
+    let _ = crate::download::bundle::read(std::io::Cursor::new(bytes), bytes.len() as u64);
+    let _ = crate::download::manifest::Manifest::read(bytes);
+    let (image, digest) =
+        (Image::read(&String::from_utf8_lossy(bytes)), format!("sha256:{}", "0".repeat(64)));
+    image.short();
+    assert_eq!(image.local(&digest).exact_digest(), Some(digest));
 }
 
 /// Headers, an empty line and a body. Without the secret no request is accepted, and hints are plain text.

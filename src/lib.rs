@@ -12,6 +12,7 @@ mod atomic;
 pub mod audit;
 pub mod cli;
 pub mod cluster;
+pub mod download;
 mod encoding;
 pub mod engine;
 pub mod event;

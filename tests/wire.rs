@@ -94,6 +94,13 @@ fn requests() {
 }
 
 #[test]
+fn a_step_with_a_detour() {
+    let sample = serde_json::from_str(include_str!("fixtures/downloads/apply-with-detour.json")).unwrap();
+    let request: Request = read("detour", &sample);
+    assert!(matches!(request.body, Body::Apply { detour: Some(_), .. }));
+}
+
+#[test]
 fn replies() {
     let samples = samples("replies");
     assert_eq!(samples.len(), 8 + 5 + 4 + 2);

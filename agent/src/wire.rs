@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::facts::Facts;
 use crate::facts::inspection::{Wanted, nfs};
-use crate::host::Fault;
+use crate::host::{Detour, Fault};
 use crate::resource::{Change, Key, Observed, Progress, Receipt};
 
 /// Version of this protocol.
@@ -81,6 +81,9 @@ pub enum Body {
         /// What the step does. Other runs show this if they find the run lock held.
         #[serde(default)]
         title: String,
+        /// How apt can download through the controller. None if the host downloads by itself.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        detour: Option<Box<Detour>>,
     },
     /// Report the outcome of a step, to a controller that lost its connection during the step.
     Outcome {
@@ -129,7 +132,12 @@ impl Body {
     /// The request to make `change` as the step with this number. It contains the step's title, so that the agent need
     /// not have the texts for it.
     pub fn apply(change: Change, step: u64) -> Self {
-        Self::Apply { title: change.describe().title, change, step }
+        Self::apply_with(change, step, None)
+    }
+
+    /// Like [`Body::apply`], for a step that may download through the controller.
+    pub fn apply_with(change: Change, step: u64, detour: Option<Detour>) -> Self {
+        Self::Apply { title: change.describe().title, change, step, detour: detour.map(Box::new) }
     }
 }
 

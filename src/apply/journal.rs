@@ -67,7 +67,7 @@ impl Journal {
     /// journal then lacks its end.
     pub fn record(&self, event: &Event) {
         // Progress is only shown. The journal needs what began, ended and failed.
-        if matches!(event, Event::StepProgress { .. } | Event::Pushing { .. }) {
+        if matches!(event, Event::StepProgress { .. } | Event::Pushing { .. } | Event::ImageProgress { .. }) {
             return;
         }
         let Ok(text) = serde_json::to_string(event) else { return };

@@ -50,6 +50,7 @@ pub use past_members::{former_names, past_members};
 pub use state_files::{ARCHIVE, NODE_KEY, fetch_state, remove_state_copies};
 pub use stop::Stop;
 
+use crate::download::Downloads;
 use crate::event::{Event, Sink};
 use crate::fleet::HostSession;
 use crate::host::Fault;
@@ -111,17 +112,20 @@ pub struct ExecuteOptions<'a> {
     pub sink: &'a Sink,
     /// Says whether the user asked to stop.
     pub stop: &'a Stop,
+    /// How nodes get their packages.
+    pub downloads: &'a Downloads,
 }
 
 /// Executes a plan.
 pub async fn execute(plan: &Plan, means: ExecuteOptions<'_>) -> Accounts {
-    let ExecuteOptions { sessions, swarm, managers, inventory, run, forks, sink, stop } = means;
+    let ExecuteOptions { sessions, swarm, managers, inventory, run, forks, sink, stop, downloads } = means;
     let executor = Executor {
         sessions,
         inventory,
         run: run.to_owned(),
         sink,
         stop,
+        downloads,
         forks: Semaphore::new(forks),
         accounts: Mutex::default(),
         held_back: Mutex::default(),
@@ -142,6 +146,7 @@ struct Executor<'a> {
     run: String,
     sink: &'a Sink,
     stop: &'a Stop,
+    downloads: &'a Downloads,
     forks: Semaphore,
     accounts: Mutex<Accounts>,
     /// The sorts of steps that are no longer done on any node, each with the reason.

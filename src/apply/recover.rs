@@ -2,6 +2,7 @@
 //! never guesses.
 
 use super::Executor;
+use crate::download::AptTunnel;
 use crate::event::Event;
 use crate::fleet::{HostSession, SessionError};
 use crate::host::Fault;
@@ -26,20 +27,55 @@ impl Executor<'_> {
         let session = self.session(node)?;
         session.back().await?;
         for _ in 0..TRIES {
-            let step = session.next_step();
-            let body = Body::apply(change.clone(), step);
-
-            match session.request(body, self.reporter(node)).await {
+            let (step, mark) = (session.next_step(), session.mark());
+            let tunnel = match self.downloads.for_step(session, change).await {
+                Err(_) if session.lost_since(&mark) => {
+                    self.back(session).await?;
+                    continue;
+                }
+                tunnel => tunnel?,
+            };
+            let is_shared = tunnel.is_some();
+            match self.send(session, change, step, tunnel).await {
                 Ok(Answer::Applied(receipt)) => return Ok(Some(receipt)),
                 Ok(other) => return Err(session.unexpected(other).into()),
                 Err(SessionError::Gone { .. }) => {}
                 Err(error) => return Err(error.into()),
             }
-            if let Recovery::Done(receipt) = self.recover(session, change, step).await? {
-                return Ok(receipt.map(|receipt| *receipt));
+            match self.recover(session, change, step).await {
+                Ok(Recovery::Done(receipt)) => return Ok(receipt.map(|receipt| *receipt)),
+                Ok(Recovery::Repeat) => {}
+                // The downloads came over the connection that was lost.
+                Err(_) if is_shared && self.back(session).await.is_ok() => {
+                    self.resumed(
+                        session,
+                        "connected again; the download was interrupted, so the step is repeated",
+                    );
+                }
+                Err(fault) => return Err(fault),
             }
         }
         Err(lost_each_time(node))
+    }
+
+    /// Sends a step. The tunnel for its downloads is open until the answer.
+    async fn send(
+        &self,
+        session: &HostSession,
+        change: &Change,
+        step: u64,
+        tunnel: Option<AptTunnel>,
+    ) -> Result<Answer, SessionError> {
+        let body =
+            Body::apply_with(change.clone(), step, tunnel.as_ref().map(|tunnel| tunnel.detour.clone()));
+        let mut answer = session.request(body, self.reporter(session.node())).await;
+        if let Some(tunnel) = tunnel {
+            if let Ok(Answer::Fault(fault)) = &mut answer {
+                tunnel.explain_fault(fault);
+            }
+            tunnel.close().await;
+        }
+        answer
     }
 
     /// Finds out what became of the current step after its connection was lost.

@@ -19,7 +19,7 @@ use crate::stack::plan::Observed;
 use crate::stack::tasks::text;
 
 pub use deploy::{Deploy, deploy};
-pub use images::{Resolve, image, images};
+pub use images::{Resolve, image, images, platform, to_resolve};
 pub use logs::{Line, LogRange, Logs, logs};
 pub use remove::{clean, remove};
 pub use rollback::{replace, restart, rollback};

@@ -6,8 +6,8 @@ use clap::{Parser, Subcommand};
 use clap_complete::Shell;
 
 use super::{
-    audit, init, inventory, lab, node, outdated, plan, runs, scan, serve, ssh, stack, status, swarm,
-    templates, undo, upgrade, volume,
+    audit, bundle, image, init, inventory, lab, node, outdated, plan, runs, scan, serve, ssh, stack, status,
+    swarm, templates, undo, upgrade, volume,
 };
 use crate::run::exit;
 use crate::run::options::{Changing, Common};
@@ -86,6 +86,14 @@ pub(super) enum Command {
     /// List, back up, restore and move the volumes of services
     #[command(subcommand)]
     Volume(volume::VolumeCommand),
+    /// Bring your own images to the nodes; list and remove images there
+    #[command(subcommand)]
+    Image(image::ImageCommand),
+    /// Write all packages and images of the inventory into one file, for a place without internet
+    #[command(
+        after_help = "Examples:\n  skep bundle site.tar            with internet, and one node of each kind\n  skep up --bundle site.tar       without internet"
+    )]
+    Bundle(bundle::Bundle),
     /// Deploy pushes and new images without you; `skep up` starts it on a manager
     #[command(
         after_help = "Examples:\n  skep serve status\n  skep serve now\n  skep serve pause web/db   leave one service as it is\n  skep serve webhook        what to enter at GitHub, Gitea or a registry\n  skep serve --test-notify   send a test message\n  skep serve --forward http://192.168.2.1:9327/hook --secret-file secret   on a public host"

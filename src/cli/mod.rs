@@ -3,8 +3,10 @@
 
 mod args;
 mod audit;
+mod bundle;
 mod complete;
 mod demo;
+mod image;
 mod init;
 mod inventory;
 mod lab;
@@ -91,6 +93,8 @@ async fn run(arguments: Arguments) -> Result<u8, Failure> {
         Command::Ssh(command) => ssh::run(&common, &command).await,
         Command::Stack(command) => stack::run(&common, command).await,
         Command::Volume(command) => volume::run(&common, command).await,
+        Command::Image(command) => image::run(&common, command).await,
+        Command::Bundle(command) => bundle::run(&common, &command).await,
         Command::Serve(command) => serve::run(&common, command).await,
         Command::Outdated(command) => outdated::run(&common, &command).await,
         Command::Lab(command) => lab::run(&common, command).await,

@@ -140,7 +140,7 @@ impl Api {
     }
 
     /// Sends a request. Any status other than the expected one is a refusal.
-    async fn send(
+    pub(super) async fn send(
         &self,
         doing: &'static str,
         request: BollardRequest,

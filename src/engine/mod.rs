@@ -9,6 +9,7 @@ mod depart;
 mod drain;
 mod error;
 mod exec;
+mod images;
 mod keys;
 mod manager;
 
@@ -36,6 +37,7 @@ pub use keys::{RootChange, Tokens};
 pub use plugins::Plugin;
 pub use tasks::Running;
 pub use time_limits::TimeLimits;
+pub use transport::Stream;
 
 use crate::cluster::{PORT, SWARM_LABEL};
 use crate::facts::SwarmState;

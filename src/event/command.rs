@@ -82,6 +82,15 @@ pub enum Command {
     VolumeRestore,
     #[serde(rename = "volume move")]
     VolumeMove,
+    #[serde(rename = "image push")]
+    ImagePush,
+    #[serde(rename = "image rm")]
+    ImageRm,
+    #[serde(rename = "image ls")]
+    ImageLs,
+    #[serde(rename = "image prune")]
+    ImagePrune,
+    Bundle,
     Outdated,
     Serve,
     /// A command in the journal of another version of skep.
@@ -111,7 +120,17 @@ impl Command {
     pub fn heeds_limit(&self) -> bool {
         matches!(
             self,
-            Up | Plan | Status | Audit | Undo | Upgrade | UpgradePlan | StackRecreateVolumes | VolumeBackup
+            Up | Plan
+                | Status
+                | Audit
+                | Undo
+                | Upgrade
+                | UpgradePlan
+                | StackRecreateVolumes
+                | VolumeBackup
+                | ImageLs
+                | ImagePrune
+                | Bundle
         )
     }
 }

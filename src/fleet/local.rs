@@ -16,6 +16,7 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use super::remote::{Channel, Exit, Remote, Status};
+use super::tunnel::Listening;
 use crate::ssh::{ExecError, Tail};
 
 /// The search path that root has on Debian.
@@ -86,6 +87,18 @@ impl Local {
 impl Remote for Local {
     fn exec<'a>(&'a self, command: &'a str) -> BoxFuture<'a, Result<Channel, ExecError>> {
         ready(self.start(command).map_err(|error| ExecError::Local(error.to_string()))).boxed()
+    }
+
+    fn listen(&self) -> BoxFuture<'_, Option<Listening>> {
+        async {
+            let socket = tokio::net::TcpListener::bind("127.0.0.1:0").await.ok()?;
+            let port = socket.local_addr().ok()?.port();
+            let accept = move |context: &mut std::task::Context<'_>| {
+                socket.poll_accept(context).map(|accepted| Some(Box::new(accepted.ok()?.0) as _))
+            };
+            Some(Listening { port, connections: Box::pin(futures_util::stream::poll_fn(accept)) })
+        }
+        .boxed()
     }
 }
 

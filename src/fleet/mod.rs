@@ -26,6 +26,7 @@ mod session;
 mod tests;
 pub mod this_computer;
 mod transfer;
+mod tunnel;
 
 pub use agents::{Agents, Build};
 pub use connect::{NoSession, Options, connect_each, log_in};
@@ -39,3 +40,5 @@ pub use reconnect::{Keep, LogIn, Mark, Refusal};
 pub use remote::{Channel, Exit, Input, Output, Remote, Status};
 pub use run_lock::{Locked, busy};
 pub use session::{HostSession, Privilege, Relay, Survey};
+pub use tunnel::Listening;
+pub(crate) use tunnel::Tunnel;

@@ -1,9 +1,10 @@
 //! Runs commands on a host: through an SSH session, or [on this computer](super::local).
 
-use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, ready};
+use futures_util::{FutureExt, StreamExt, stream};
 use tokio::io::{AsyncRead, AsyncWrite, BufReader};
 
+use super::tunnel::Listening;
 use crate::ssh;
 
 /// What a command reads. Dropping it or `shutdown` ends the input.
@@ -45,9 +46,32 @@ pub trait Exit: Send {
 pub trait Remote: Send + Sync {
     /// Starts a command. The login's shell interprets it.
     fn exec<'a>(&'a self, command: &'a str) -> BoxFuture<'a, Result<Channel, ssh::ExecError>>;
+
+    /// Opens a port on the host's loopback address. None if the host does not allow that.
+    fn listen(&self) -> BoxFuture<'_, Option<Listening>> {
+        ready(None).boxed()
+    }
+
+    /// Frees such a port, unless dropping its connections does that.
+    fn stop_listening(&self, _port: u16) -> BoxFuture<'_, ()> {
+        ready(()).boxed()
+    }
 }
 
 impl Remote for ssh::Session {
+    fn listen(&self) -> BoxFuture<'_, Option<Listening>> {
+        async {
+            let (port, mut connections) = Self::listen(self).await?;
+            let connections = stream::poll_fn(move |context| connections.poll_recv(context));
+            Some(Listening { port, connections: connections.map(|one| Box::new(one) as _).boxed() })
+        }
+        .boxed()
+    }
+
+    fn stop_listening(&self, port: u16) -> BoxFuture<'_, ()> {
+        Self::stop_listening(self, port).boxed()
+    }
+
     fn exec<'a>(&'a self, command: &'a str) -> BoxFuture<'a, Result<Channel, ssh::ExecError>> {
         async move {
             let exec = Self::exec(self, command).await?;

@@ -86,7 +86,7 @@ const LONGEST: u64 = 4096;
 
 /// Starts agents on one host.
 pub(super) struct Launcher {
-    remote: Box<dyn Remote>,
+    pub(super) remote: Box<dyn Remote>,
     agents: Arc<Agents>,
     privilege: Privilege,
 }

@@ -8,7 +8,7 @@ use super::bound::{self, PathState};
 use super::engine::{self, Part, UNIT};
 use super::templates::{TemplateError, Texts};
 use super::{PhaseName, clones, first_login, placed, reboot, wait_for_shares};
-use crate::cluster::{Choices, Host};
+use crate::cluster::{Choices, Host, View};
 use crate::facts::{Facts, Support};
 use crate::inventory::model::{Inventory, Node, Share, ShareMount};
 use crate::inventory::sharing::{entries, mount_options, mounts, needs_nfs, required, served, source};
@@ -111,6 +111,17 @@ pub(super) fn resources(
     let mut part = engine::part(inventory, host, choices, texts);
     let problem = part.problem.take();
     (want(inventory, node, &Traits::of(inventory, node, &host.facts), part, texts), problem)
+}
+
+/// The resources of a node, for a bundle of its packages.
+///
+/// # Errors
+/// Returns why the node cannot get the engine of the inventory.
+pub fn downloads(view: &View<'_>, node: &Node, host: &Host) -> Result<Vec<Resource>, Problem> {
+    let choices = Choices { replace_engine: true, ..view.choices.clone() };
+    let (wanted, problem) =
+        resources(view.inventory, node, host, &choices, &Texts::new(&view.inventory.templates, node));
+    problem.map_or(Ok(wanted.into_iter().map(|(_, resource)| resource).collect()), Err)
 }
 
 /// The errors in a node's templates that can be found from the inventory alone.

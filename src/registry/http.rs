@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use http_body_util::{BodyExt, Full, Limited};
-use hyper::body::Bytes;
+use hyper::body::{Bytes, Incoming};
 use hyper::http::request::Builder;
 use hyper::{Method, Request, Response, Uri, header};
 use hyper_util::rt::TokioIo;
@@ -15,10 +15,11 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
 
-const TIME_LIMIT: Duration = Duration::from_secs(5);
+pub(super) const TIME_LIMIT: Duration = Duration::from_secs(5);
 const MAX_BODY: usize = 4 << 20;
 
-type Answer = Result<Response<Bytes>, Box<dyn Error + Send + Sync>>;
+pub(super) type Failure = Box<dyn Error + Send + Sync>;
+pub(super) type Connection = hyper::client::conn::http1::SendRequest<Full<Bytes>>;
 
 /// Trusts what this computer trusts.
 static TLS: LazyLock<Result<TlsConnector, rustls::Error>> = LazyLock::new(|| {
@@ -60,13 +61,31 @@ pub(crate) async fn send_within(
     request: Builder,
     body: Vec<u8>,
 ) -> Result<Response<Bytes>, String> {
+    within(limit, url, async {
+        let request = addressed(url, request).body(body.into())?;
+        whole(connect(url).await?.send_request(request).await?).await
+    })
+    .await
+}
+
+/// Adds the path, and the headers that each request has.
+pub(super) fn addressed(url: &Uri, request: Builder) -> Builder {
     let host = url.host().unwrap_or_default();
-    let request = request
+    request
         .uri(url.path_and_query().map_or("/", |path| path.as_str()))
         .header(header::HOST, url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}")))
-        .header(header::USER_AGENT, concat!("skep/", env!("CARGO_PKG_VERSION")));
-    let answer = tokio::time::timeout(limit, async { connect(url, request.body(body.into())?).await }).await;
-    answer
+        .header(header::USER_AGENT, concat!("skep/", env!("CARGO_PKG_VERSION")))
+}
+
+/// Limits the time of some work with a server, and explains its failure.
+pub(super) async fn within<T>(
+    limit: Duration,
+    url: &Uri,
+    work: impl Future<Output = Result<T, Failure>>,
+) -> Result<T, String> {
+    let host = url.host().unwrap_or_default();
+    tokio::time::timeout(limit, work)
+        .await
         .map_err(|_| format!("{host} did not answer within {limit:?}"))?
         .map_err(|error| format!("{host}: {}", explain_tls(&*error).unwrap_or_else(|| error.to_string())))
 }
@@ -93,23 +112,25 @@ fn explain_tls(error: &(dyn Error + 'static)) -> Option<String> {
     }
 }
 
-async fn connect(url: &Uri, request: Request<Full<Bytes>>) -> Answer {
+pub(super) async fn connect(url: &Uri) -> Result<Connection, Failure> {
     let (host, is_plain) =
         (url.host().unwrap_or_default().trim_matches(['[', ']']), url.scheme_str() == Some("http"));
     let stream =
         TcpStream::connect((host, url.port_u16().unwrap_or(if is_plain { 80 } else { 443 }))).await?;
     match is_plain {
-        true => exchange(stream, request).await,
-        false => exchange(TLS.clone()?.connect(host.to_owned().try_into()?, stream).await?, request).await,
+        true => begin(stream).await,
+        false => begin(TLS.clone()?.connect(host.to_owned().try_into()?, stream).await?).await,
     }
 }
 
-async fn exchange(
-    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    request: Request<Full<Bytes>>,
-) -> Answer {
-    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+async fn begin(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) -> Result<Connection, Failure> {
+    let (sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     tokio::spawn(connection);
-    let (head, body) = sender.send_request(request).await?.into_parts();
+    Ok(sender)
+}
+
+/// Reads the body of a small answer.
+pub(super) async fn whole(answer: Response<Incoming>) -> Result<Response<Bytes>, Failure> {
+    let (head, body) = answer.into_parts();
     Ok(Response::from_parts(head, Limited::new(body, MAX_BODY).collect().await?.to_bytes()))
 }

@@ -80,7 +80,10 @@ impl Reporter for Live {
             | Event::StackPlanned { .. }
             | Event::Verified { .. }
             | Event::Finished { .. } => self.hide(),
-            Event::Started { .. } | Event::PhaseStarted { .. } | Event::ServiceStarted { .. } => self.show(),
+            Event::Started { .. }
+            | Event::PhaseStarted { .. }
+            | Event::ServiceStarted { .. }
+            | Event::ImageStarted { .. } => self.show(),
             _ => {}
         }
         let lines = self.above.tell(event);

@@ -15,6 +15,7 @@ use crate::event::Event;
 use crate::inventory::model::NodeName;
 use crate::plan::CONTROLLER;
 use crate::resource::Progress;
+use crate::stack::image::Image;
 use crate::words::count;
 
 /// Lines of the terminal that stay free for earlier output.
@@ -96,12 +97,18 @@ impl Board {
                 self.set(node, |_| State::failed(phase, &fault.to_string()));
             }
             Event::StackPlanned { .. } | Event::StackReachable { .. } => self.nodes.clear(),
+            Event::ImageStarted { node, image } => {
+                self.begin(node, State::working(now, "image", &Image::read(image).short()))
+            }
+            Event::ImageProgress { node, progress, .. } => {
+                let text = format!("{} of {}", bytes(progress.done), bytes(progress.total));
+                self.set(node, |old| old.with(Progress { text, ..progress.clone() }));
+            }
+            Event::ImageDone { node, .. } | Event::ImageFailed { node, .. } => {
+                self.nodes.retain(|line| line.name != *node)
+            }
             Event::ServiceStarted { service } => {
-                let name = NodeName::from(service.as_str());
-                if self.node(&name).is_none() {
-                    self.nodes.push(NodeLine::new(name.clone()));
-                }
-                self.set(&name, |_| State::working(now, "", ""));
+                self.begin(&service.as_str().into(), State::working(now, "", ""))
             }
             Event::ServiceProgress { service, progress } => {
                 self.set(&service.as_str().into(), |old| old.with(progress.clone()));
@@ -208,6 +215,14 @@ impl Board {
 
     fn node(&mut self, name: &NodeName) -> Option<&mut NodeLine> {
         self.nodes.iter_mut().find(|node| &node.name == name)
+    }
+
+    /// Adds the line if it is missing.
+    fn begin(&mut self, name: &NodeName, state: State) {
+        if self.node(name).is_none() {
+            self.nodes.push(NodeLine::new(name.clone()));
+        }
+        self.set(name, |_| state);
     }
 
     fn set(&mut self, name: &NodeName, state: impl FnOnce(&State) -> State) {

@@ -15,6 +15,7 @@ use crate::cluster::Finding;
 use crate::event::{Event, Summary};
 use crate::inventory::model::NodeName;
 use crate::plan::PhaseName;
+use crate::stack::image::Image;
 use crate::words::count;
 
 /// Text for one of the two streams.
@@ -132,6 +133,11 @@ impl Plain {
             Event::Finished { summary } => finished(summary, &self.nodes, &self.phases, &out, &err),
             Event::StackPlanned { plan } => vec![Line::Out(stack::plan(plan, &out))],
             Event::StackReachable { addresses } => vec![Line::Out(stack::addresses(addresses, &out))],
+            Event::ImageDone { node, image, shared, ms } => {
+                vec![Line::Err(stack::image_done(node, image, *shared, *ms, &err))]
+            }
+            Event::ImageFailed { node, image, fault } => self
+                .step(|plain| plain.failed(node, "image", &clean(&Image::read(image).short()), &fault.cause)),
             Event::ServiceProgress { service, progress } => {
                 self.once(&service.as_str().into(), "", &stack::progress(progress))
             }
@@ -140,6 +146,8 @@ impl Plain {
                 vec![Line::Err(stack::failed(service, cause, log, &err))]
             }
             Event::Connecting { .. }
+            | Event::ImageStarted { .. }
+            | Event::ImageProgress { .. }
             | Event::ServiceStarted { .. }
             | Event::Declined
             | Event::Surveyed { .. }

@@ -8,10 +8,12 @@ use super::diff;
 use super::errors::{Level, findings};
 use super::surface::{Surface, Tone};
 use super::text::{clean, duration, pad};
+use crate::inventory::model::NodeName;
 use crate::plan::volumes::rights;
 use crate::resource::Progress;
 use crate::stack::compare::Change;
 use crate::stack::health::Condition;
+use crate::stack::image::Image;
 use crate::stack::plan::{ServiceAction, ServicePlan, StackPlan};
 use crate::stack::plugins::Plugin;
 use crate::words::{count, list};
@@ -40,7 +42,7 @@ pub(super) fn plan(plan: &StackPlan, surface: &Surface) -> String {
     blocks.join("\n\n")
 }
 
-/// The networks, files, folders and plugins that a deployment adds.
+/// The networks, files, folders, images and plugins that a deployment adds.
 fn new_parts(plan: &StackPlan, surface: &Surface) -> Vec<String> {
     let made = |what: String| item(Tone::Good, "create", &what, surface);
     let mut lines: Vec<_> = plan.networks.iter().map(|name| made(format!("network {name}"))).collect();
@@ -60,6 +62,11 @@ fn new_parts(plan: &StackPlan, surface: &Surface) -> Vec<String> {
             &format!("{} as the node of the volume {}", label.node, label.volume),
             surface,
         ));
+    }
+    for new in &plan.images {
+        let what =
+            format!("image {} on {}, {}", Image::read(&new.image).short(), list(&new.nodes), way(new.shared));
+        lines.push(item(Tone::Good, "pull  ", &what, surface));
     }
     for plugin in &plan.plugins {
         let (verb, why) = match Plugin::is_managed(&plugin.name) {
@@ -113,10 +120,11 @@ fn change_line(change: &Change, width: usize, surface: &Surface) -> String {
 
 /// The text with a shortened image digest.
 fn short(text: &str) -> String {
-    const START: &str = "@sha256:";
-    match text.find(START) {
-        Some(at) if text.len() > at + START.len() + DIGITS => {
-            let end = at + START.len() + DIGITS;
+    let of_local_name =
+        || Some(text.len() - Image::read(text).exact_digest()?.strip_prefix("sha256:")?.len());
+    match text.find("@sha256:").map(|at| at + "@sha256:".len()).or_else(of_local_name) {
+        Some(at) if text.len() > at + DIGITS => {
+            let end = at + DIGITS;
             let rest = text[end..].trim_start_matches(|c: char| c.is_ascii_hexdigit());
             format!("{}…{rest}", &text[..end])
         }
@@ -157,6 +165,15 @@ fn verdict(plan: &StackPlan) -> String {
 pub(super) fn progress(progress: &Progress) -> String {
     let Progress { text, done, total } = progress;
     clean(&format!("{done}/{total} running{}{text}", if text.is_empty() { "" } else { ", " }))
+}
+
+fn way(shared: bool) -> &'static str {
+    if shared { "from this computer" } else { "from its registry" }
+}
+
+/// An image that a node has got.
+pub(super) fn image_done(node: &NodeName, image: &str, shared: bool, ms: u64, surface: &Surface) -> String {
+    done(&node.0, &format!("pulled {} {}", Image::read(image).short(), way(shared)), ms, surface)
 }
 
 /// A service that runs.
@@ -213,6 +230,11 @@ mod tests {
         let digest = |digit: &str| format!("nginx:1@sha256:{}", digit.repeat(64));
         let (before, after) = (digest("a"), digest("b"));
         let plan = StackPlan {
+            images: vec![crate::stack::plan::NewImage {
+                image: format!("nginx:1@sha256:{}", "4c".repeat(32)),
+                nodes: vec!["n1".into(), "n2".into()],
+                shared: true,
+            }],
             labels: Vec::new(),
             unsettled: Vec::new(),
             stack: "web".to_owned(),
@@ -261,6 +283,7 @@ mod tests {
             files: vec![],
             folders: vec![],
             plugins: vec![],
+            images: vec![],
             services: plan.services[2..3].to_vec(),
             warnings: vec![],
             ..plan

@@ -6,6 +6,7 @@
 pub(crate) mod ask;
 pub(crate) mod backup;
 mod booting;
+pub(crate) mod bundle;
 pub(crate) mod candidates;
 mod concurrent_runs;
 pub(crate) mod end;
@@ -14,6 +15,7 @@ pub(crate) mod failure;
 mod first_login;
 mod hidden_input;
 mod history;
+pub(crate) mod image;
 pub(crate) mod inputs;
 pub(crate) mod inventory_change;
 mod joined;
@@ -51,6 +53,7 @@ pub(crate) use observation::{Observation, Unobserved};
 use crate::apply::{Journal, LOG, Sessions, Stop, state_dir};
 use crate::cluster::revisions::FileState;
 use crate::cluster::{Choices, Host, View};
+use crate::download::Downloads;
 use crate::event::{Command, Event, Sink};
 use crate::fleet::{self, HostSession, NoSession};
 use crate::inventory::Surroundings;
@@ -75,6 +78,7 @@ pub(crate) struct Run<'a> {
     pub(crate) stop: Stop,
     pub(crate) command: Command,
     pub(crate) begun: Instant,
+    pub(crate) downloads: Downloads,
     /// Kept for the whole run, so that the user is asked once for each passphrase and password.
     identities: Arc<Identities>,
     /// The state of the inventory file that this run follows.
@@ -172,6 +176,7 @@ impl<'a> Run<'a> {
         journal: bool,
     ) -> Result<Self, Failure> {
         let printer = common.printer();
+        let downloads = Downloads::new(common.download, common.bundle.as_deref()).map_err(Failure::usage)?;
         let id = run_id();
         let journal =
             journal.then(|| Journal::begin(&state_dir(), &id)).transpose().map_err(Failure::failed)?;
@@ -197,6 +202,7 @@ impl<'a> Run<'a> {
             sink,
             stop,
             begun: Instant::now(),
+            downloads,
             identities: Arc::new(Identities::from_env()),
             undoes: None,
             file: history::file_state(&common.inventory),

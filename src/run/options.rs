@@ -7,6 +7,7 @@ use clap::{ArgAction, Args};
 use clap_complete::engine::ArgValueCandidates;
 
 use super::candidates;
+use crate::download::Mode;
 use crate::inventory::DEFAULT_PATH;
 use crate::inventory::model::NodeName;
 use crate::report::Printer;
@@ -39,6 +40,12 @@ pub(crate) struct Common {
     /// How many hosts to work on at once
     #[arg(long, global = true, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) forks: u16,
+    /// Who downloads packages and images
+    #[arg(long, global = true, value_enum, default_value_t, value_name = "WAY", hide_short_help = true)]
+    pub(crate) download: Mode,
+    /// Take packages and images from this file of `skep bundle`
+    #[arg(long, global = true, value_name = "FILE", conflicts_with = "download", hide_short_help = true)]
+    pub(crate) bundle: Option<PathBuf>,
     /// Trust the keys of hosts that known_hosts does not list yet, without asking
     #[arg(long, global = true)]
     pub(crate) accept_new_host_keys: bool,

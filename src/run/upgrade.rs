@@ -13,9 +13,6 @@ use crate::run::inputs::load;
 use crate::run::options::Common;
 use crate::run::workflow::{DO_THIS, Workflow};
 
-/// How much apt may print about one host.
-const MOST: u64 = 8 << 20;
-
 /// Upgrades packages, or only shows the plan.
 pub(crate) async fn run(common: &Common, scope: Scope, plan_only: bool) -> Result<u8, Failure> {
     let inventory = load(common)?;
@@ -43,11 +40,12 @@ async fn look(flow: &Workflow<'_>) -> UpgradeFacts {
     let (run, observation) = (&flow.run, &flow.observation);
     let sink = &run.sink;
     let sessions = observation.sessions.iter().filter(|(name, _)| run.choices.includes(name));
+    let has_failed = |printed: &str| Offers::read(printed).trouble.is_some();
     let asked = sessions.map(|(name, session)| {
         sink(Event::StepProgress { node: name.clone(), progress: Progress::text("fetching package lists") });
         async move {
-            let offers = match session.output_of(&script(engines()), MOST).await {
-                Ok(printed) => Offers::read(&String::from_utf8_lossy(&printed)),
+            let offers = match run.downloads.apt_script(session, &script(engines()), has_failed).await {
+                Ok(printed) => Offers::read(&printed),
                 Err(fault) => Offers::unknown(fault.to_string()),
             };
             (name.clone(), offers)

@@ -140,6 +140,7 @@ impl<'a> Workflow<'a> {
             forks: usize::from(run.common.forks),
             sink: &run.sink,
             stop: &run.stop,
+            downloads: &run.downloads,
         };
         let accounts = apply::execute(plan, options).await;
         let went_well = !apply::any_failed(&accounts);

@@ -5,6 +5,7 @@ use clap::Args;
 use super::{Installation, commit, images, lease};
 use crate::apply::ledger::Ledger;
 use crate::apply::stack::Manager;
+use crate::download::Mode;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::{Caller, Common};
@@ -66,7 +67,8 @@ impl Look {
 pub(crate) async fn run(common: &Common, scope: Scope) -> Result<u8, Failure> {
     let installation = Installation::read()?;
     let caller = if installation.settings.policy.hosts { Caller::ServeWithHosts } else { Caller::ServeAlone };
-    let common = Common { yes: true, caller, ..common.clone() };
+    // A cache of all images could fill the card of this manager.
+    let common = Common { yes: true, caller, download: Mode::Direct, ..common.clone() };
     let look = Look { common, installation, manager: Manager::local(), scope };
     lease::release(&look.installation.node).await;
     let report = |ended: Result<u8, Failure>| {

@@ -7,6 +7,7 @@ use russh::keys::{PublicKey, PublicKeyOrCertificate};
 
 use super::error::ConnectFailure;
 use super::host_key::{HostKeyPolicy, Trust};
+use super::listen::{self, Ports};
 use super::quick_ack::Acknowledgement;
 use crate::host::locked;
 
@@ -20,6 +21,7 @@ struct Inner {
     banner: Option<String>,
     farewell: Option<String>,
     cut: bool,
+    ports: Ports,
 }
 
 impl ConnectionState {
@@ -45,6 +47,11 @@ impl ConnectionState {
     /// Why the connection ended, as far as this side knows.
     pub(super) fn farewell(&self) -> Option<String> {
         self.lock().farewell.clone()
+    }
+
+    /// The ports on which the host listens for this side.
+    pub(super) fn ports(&self) -> Ports {
+        self.lock().ports.clone()
     }
 
     /// Whether the connection broke off without a disconnect message from the server.
@@ -104,6 +111,27 @@ impl client::Handler for Watcher {
         _: &mut client::Session,
     ) -> Result<(), Self::Error> {
         self.acknowledgement.hurry();
+        Ok(())
+    }
+
+    /// russh would accept each such channel. Dropping `reply` refuses it.
+    async fn server_channel_open_forwarded_tcpip(
+        &mut self,
+        channel: russh::Channel<client::Msg>,
+        _: &str,
+        port: u32,
+        origin: &str,
+        _: u32,
+        reply: client::ChannelOpenHandle,
+        _: &mut client::Session,
+    ) -> Result<(), Self::Error> {
+        if let Some(receiver) = self.seen.ports().receiver(port, origin) {
+            // Not awaited here: the reply waits for the connection's task, which runs this function.
+            tokio::spawn(async move {
+                reply.accept().await;
+                let _ = receiver.send(listen::stream_of(channel));
+            });
+        }
         Ok(())
     }
 

@@ -19,6 +19,7 @@ mod host_preview;
 mod identity;
 mod jump;
 pub(crate) mod known_hosts;
+mod listen;
 mod pump;
 mod quick_ack;
 mod route;

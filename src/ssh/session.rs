@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use russh::client::{Handle, Msg};
 use russh::{ChannelStream, Disconnect};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
+use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::timeout;
 
 use super::auth::PasswordStanding;
@@ -133,6 +134,16 @@ impl Session {
         // The origin that the server writes to its log. Nothing connects to it.
         let channel = self.handle.channel_open_direct_tcpip(host, u32::from(port), "127.0.0.1", 0).await?;
         Ok(channel.into_stream())
+    }
+
+    /// Lets the host listen on its loopback address. Returns the port and its connections, or None if sshd refuses.
+    pub async fn listen(&self) -> Option<(u16, UnboundedReceiver<DuplexStream>)> {
+        self.seen.ports().open(&self.handle).await
+    }
+
+    /// Frees a port of [`listen`](Self::listen).
+    pub async fn stop_listening(&self, port: u16) {
+        self.seen.ports().close(&self.handle, port).await;
     }
 
     /// Ends the connection and all commands that still run over it.

@@ -16,6 +16,9 @@ pub struct Image {
 /// The registry of images whose name has none.
 pub const HUB: &str = "docker.io";
 
+/// What stands before the digits of the digest in a [local name](Image::local).
+const LOCAL: &str = "skep-";
+
 impl Image {
     /// Reads a name such as `nginx`, `ghcr.io/me/app:1` or `nginx:1@sha256:…`.
     pub fn read(name: &str) -> Self {
@@ -69,20 +72,57 @@ impl Image {
 
     /// The short form with a tag, and with the digest if there is one.
     pub fn familiar(&self) -> String {
-        let registry = if self.registry == HUB { String::new() } else { format!("{}/", self.registry) };
         let tag = match (&self.tag, &self.digest) {
             (Some(tag), _) => format!(":{tag}"),
             (None, Some(_)) => String::new(),
             (None, None) => ":latest".to_owned(),
         };
         let digest = self.digest.as_ref().map(|digest| format!("@{digest}")).unwrap_or_default();
-        format!("{registry}{}{tag}{digest}", self.path)
+        format!("{}{tag}{digest}", self.repository())
     }
 
     /// The name with the digest that the registry returned, so that it always stands for the same image.
     pub fn pinned(&self, digest: &str) -> String {
         let tag = Some(self.tag.clone().unwrap_or_else(|| "latest".to_owned()));
         Self { tag, digest: Some(digest.to_owned()), ..self.clone() }.familiar()
+    }
+
+    /// The name without tag and digest.
+    pub fn repository(&self) -> String {
+        if self.registry == HUB { self.path.clone() } else { format!("{}/{}", self.registry, self.path) }
+    }
+
+    /// The name with the digest in its tag: `nginx:1-skep-4c0f…`. No registry has it. An engine that cannot pull a tag
+    /// takes the image that it has, so this name needs no registry and still stands for one image.
+    #[must_use]
+    pub fn local(&self, digest: &str) -> Self {
+        let written = self.written_tag().or(self.exact_digest().is_none().then_some("latest"));
+        let start = written.map(|tag| format!("{tag:.58}-")).unwrap_or_default();
+        let tag = format!("{start}{LOCAL}{}", digest.trim_start_matches("sha256:"));
+        Self { tag: Some(tag), digest: None, ..self.clone() }
+    }
+
+    /// The two parts of the tag of a local name.
+    fn local_parts(&self) -> Option<(&str, &str)> {
+        let (start, digits) = self.tag.as_deref()?.rsplit_once(LOCAL)?;
+        (digits.len() == 64 && digits.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some((start, digits))
+    }
+
+    /// The tag without what a local name adds.
+    pub fn written_tag(&self) -> Option<&str> {
+        self.local_parts().map_or(self.tag.as_deref(), |(start, _)| start.strip_suffix('-'))
+    }
+
+    /// The digest, also that of a local name.
+    pub fn exact_digest(&self) -> Option<String> {
+        self.digest.clone().or_else(|| Some(format!("sha256:{}", self.local_parts()?.1)))
+    }
+
+    /// The name for people, with the first digits of its digest: `nginx:1 (4c0fdaa8b634)`.
+    pub fn short(&self) -> String {
+        let tag = self.written_tag().map(|tag| format!(":{tag}")).unwrap_or_default();
+        let digits = |digest: String| format!(" ({:.12})", digest.trim_start_matches("sha256:"));
+        format!("{}{tag}{}", self.repository(), self.exact_digest().map(digits).unwrap_or_default())
     }
 
     /// Whether the name always stands for the newest image: it has no digest, and no tag or the tag `latest`.
@@ -94,6 +134,19 @@ impl Image {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    proptest::proptest! {
+        #[test]
+        fn a_local_name_is_valid_and_keeps_its_digest(
+            name in "(r\\.lan:5000/)?[a-z]{1,8}(:[a-z][a-z0-9.-]{0,100})?",
+            digits in "[0-9a-f]{64}",
+        ) {
+            let digest = format!("sha256:{digits}");
+            let local = Image::read(&Image::read(&name).local(&digest).familiar());
+            proptest::prop_assert_eq!((local.mistake(), local.exact_digest()), (None, Some(digest.clone())));
+            proptest::prop_assert_eq!(&local.local(&digest), &local);
+        }
+    }
 
     #[test]
     fn names_are_written_as_docker_writes_them() {

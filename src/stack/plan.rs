@@ -6,7 +6,7 @@ mod specification;
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-pub use shown::{Folder, NewFile, ServiceAction, ServicePlan, StackPlan};
+pub use shown::{Folder, NewFile, NewImage, ServiceAction, ServicePlan, StackPlan};
 use specification::specification;
 
 use super::compare::{Difference, compare_services, keep_tasks};
@@ -26,6 +26,19 @@ pub struct Resolved {
     pub digest: String,
     /// The platforms of the image, in the engine's format.
     pub platforms: Vec<Value>,
+    /// Where nodes can get the image.
+    pub source: ImageSource,
+}
+
+/// Where nodes can get an image.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ImageSource {
+    /// From its registry.
+    Registry,
+    /// Only from this computer.
+    Controller,
+    /// Only from this computer, and only under a [local name](super::image::Image::local).
+    Local,
 }
 
 /// The answers of the registries, by the names of the images. An error says why an answer is missing.

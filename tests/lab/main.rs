@@ -14,6 +14,7 @@ mod boot;
 mod clones;
 mod data;
 mod deploys;
+mod downloads;
 mod engine;
 mod faults;
 mod first_login;
@@ -29,6 +30,7 @@ mod privilege;
 mod processes;
 mod random;
 mod reached;
+mod registry;
 mod repository;
 mod rescue;
 mod scan;
@@ -68,6 +70,7 @@ fn main() -> ExitCode {
     let rooms = [
         random::trials(),
         volumes::trials(),
+        downloads::trials(),
         systems::trials(),
         watch::trials(),
         serve::trials(),

@@ -108,7 +108,10 @@ fn without_names() {
     // Both wait for the same silence.
     let audit = bench.start(&["audit"]);
     let start = Instant::now();
-    let failed = bench.skep(&["up", "--yes"]).exits(1).says("the name server 127.0.0.9 does not answer");
+    let failed = bench
+        .skep(&["up", "--yes", "--download", "direct"])
+        .exits(1)
+        .says("the name server 127.0.0.9 does not answer");
     assert!(start.elapsed() < Duration::from_secs(30), "it took {:?}", start.elapsed());
     let failed = failed.says("`engine: {proxy: {http: http://proxy.lan:3128}}`");
     assert!(!failed.stderr.contains("secret"), "{}", failed.stderr);

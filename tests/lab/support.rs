@@ -89,8 +89,7 @@ impl Bench {
 
     /// Nodes with Docker, Python, and a registry that is not started.
     pub(crate) fn with_registry(test: &str, nodes: usize, release: Option<&str>) -> Self {
-        let (release, packages) = (release.map(str::to_owned), &["docker-registry", "python3"]);
-        Self::up(test, Spec { nodes, engine: true, release, packages, ..Spec::default() })
+        Self::up(test, with_registry(nodes, release))
     }
 
     /// Nodes, then machines, with or without Docker.
@@ -114,17 +113,21 @@ impl Bench {
 
     /// Adds nodes to the lab.
     pub(crate) fn grow(&mut self, nodes: usize, engine: bool) {
-        self.grow_to(nodes, engine, None);
+        self.grow_to(Spec { nodes, engine, ..Spec::default() });
     }
 
     /// Adds bare nodes of a release to the lab.
     pub(crate) fn grow_with(&mut self, nodes: usize, release: &str) {
-        self.grow_to(nodes, false, Some(release.to_owned()));
+        self.grow_to(Spec { nodes, release: Some(release.to_owned()), ..Spec::default() });
     }
 
-    fn grow_to(&mut self, nodes: usize, engine: bool, release: Option<String>) {
-        let name = self.lab().name().to_owned();
-        let spec = Spec { name, nodes, engine, release, ..Spec::default() };
+    /// Adds nodes like those of [`Bench::with_registry`].
+    pub(crate) fn grow_with_registry(&mut self, nodes: usize, release: Option<&str>) {
+        self.grow_to(with_registry(nodes, release));
+    }
+
+    fn grow_to(&mut self, spec: Spec) {
+        let spec = Spec { name: self.lab().name().to_owned(), ..spec };
         self.lab = Some(lab::up(&spec, &mut |_| {}).expect("the lab grows"));
     }
 
@@ -304,11 +307,17 @@ impl Bench {
     }
 }
 
+fn with_registry(nodes: usize, release: Option<&str>) -> Spec {
+    let (release, packages) = (release.map(str::to_owned), &["docker-registry", "python3"]);
+    Spec { nodes, engine: true, release, packages, ..Spec::default() }
+}
+
 /// `SKEP_TEST_CONTROLLER` names another build, for example to see that a new test fails with the last release.
 fn skep(inventory: &Path, state: &Path) -> Command {
     let program = std::env::var_os("SKEP_TEST_CONTROLLER");
     let mut command = Command::new(program.unwrap_or_else(|| env!("CARGO_BIN_EXE_skep").into()));
     command.arg("--inventory").arg(inventory).env("XDG_STATE_HOME", state);
+    command.env("XDG_CACHE_HOME", state.with_file_name("cache"));
     command
 }
 

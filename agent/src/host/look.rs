@@ -23,7 +23,7 @@ impl Host {
     /// changes the host.
     #[must_use]
     pub fn look(&self) -> Self {
-        Self { root: self.root.clone(), look: Some(Arc::default()) }
+        Self { look: Some(Arc::default()), ..self.clone() }
     }
 
     /// What was read in this look. None if this host is not for a single look.

@@ -7,6 +7,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 pub(crate) mod cgroups;
 mod command;
 pub(crate) mod consoles;
+mod detour;
 pub mod dpkg;
 pub mod engine_data;
 mod fault;
@@ -26,6 +27,7 @@ pub(crate) mod tests;
 
 pub(crate) use command::last_lines;
 pub use command::{Command, CommandOutput};
+pub use detour::{Detour, Order};
 pub use fault::Fault;
 pub(crate) use files::kind_of;
 pub use support::Support;
@@ -39,6 +41,7 @@ pub struct Host {
     root: PathBuf,
     /// What was read in this look. None if this host is not for a single look.
     look: Option<Arc<look::Look>>,
+    detour: Option<Arc<Detour>>,
 }
 
 impl Host {
@@ -49,7 +52,17 @@ impl Host {
 
     /// A host whose files and programs are below `root`.
     pub fn at(root: impl Into<PathBuf>) -> Self {
-        Self { root: root.into(), look: None }
+        Self { root: root.into(), look: None, detour: None }
+    }
+
+    /// The same host, for a step in which apt may download through the controller.
+    #[must_use]
+    pub fn with_detour(&self, detour: Option<Detour>) -> Self {
+        Self { detour: detour.map(Arc::new), ..self.clone() }
+    }
+
+    pub(crate) fn detour(&self) -> Option<&Detour> {
+        self.detour.as_deref()
     }
 
     /// The real path of the file that the host calls `absolute`.

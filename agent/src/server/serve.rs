@@ -149,7 +149,9 @@ impl Worker<'_> {
                 survey(&keys, inspect.as_ref(), shares.as_ref(), usage, self.host)
             }
             Body::Lock { owner, claim } => self.take_lock(&owner, claim)?,
-            Body::Apply { change, title, step: _ } => self.apply(id, &change, title)?,
+            Body::Apply { change, title, step: _, detour } => {
+                self.apply(id, &change, title, &self.host.with_detour(detour.map(|detour| *detour)))?
+            }
             Body::Outcome { run, step } => {
                 let outcome = outcome::read(self.lock_path, &run, step);
                 Answer::Outcome(outcome.map_err(|error| Fault::new("the outcome of the last step", error))?)
@@ -195,11 +197,10 @@ impl Worker<'_> {
         taken.map_err(|error| refused(&self.lock_path.to_string_lossy(), &error))
     }
 
-    fn apply(&mut self, id: u64, change: &Change, title: String) -> Result<Answer, Fault> {
+    fn apply(&mut self, id: u64, change: &Change, title: String, host: &Host) -> Result<Answer, Fault> {
         let unlocked = || Fault::new(self.lock_path.display(), "no change is made without the run lock");
         // The title is only shown to other runs, so a failed write must not prevent the step.
         let _ = self.shared.lock().as_mut().ok_or_else(unlocked)?.step(Some(title));
-        let host = self.host;
         change.apply(host, &mut |progress| self.send(id, Answer::Progress(progress))).map(Answer::Applied)
     }
 

@@ -9,6 +9,7 @@ use futures_util::future::BoxFuture;
 use tokio::io::{AsyncWriteExt, BufReader, DuplexStream, duplex, split};
 
 use crate::apply::{Account, ExecuteOptions, Sessions, Stop, execute};
+use crate::download::{Downloads, Mode};
 use crate::event::{Event, Sink};
 use crate::facts::Facts;
 use crate::fleet::{
@@ -195,6 +196,7 @@ async fn run(script: Vec<Turn>, steps: usize, stop: &Stop) -> Ran {
         forks: 1,
         sink: &sink,
         stop,
+        downloads: &Downloads::new(Mode::Direct, None).unwrap(),
     };
     let account = execute(&plan, means).await.remove(&"n1".into()).unwrap();
     assert!(host.0.lock().unwrap().is_empty(), "not asked: {:?}", host.0.lock().unwrap());

@@ -9,7 +9,7 @@ use super::Manager;
 use crate::stack::convert::{IMAGE, Stack};
 use crate::stack::image::Image;
 use crate::stack::login::Logins;
-use crate::stack::plan::{Images, Observed, Resolved};
+use crate::stack::plan::{ImageSource, Images, Observed, Resolved};
 
 /// When to ask the registry about an image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
@@ -23,14 +23,8 @@ pub enum Resolve {
     Never,
 }
 
-/// Asks about the images of a stack, several at once.
-pub async fn images(
-    manager: &Manager,
-    stack: &Stack,
-    observed: &Observed,
-    resolve: Resolve,
-    logins: &Logins,
-) -> Images {
+/// The images of a stack to ask about.
+pub fn to_resolve<'s>(stack: &'s Stack, observed: &Observed, resolve: Resolve) -> BTreeSet<&'s str> {
     let is_known = |service: &&crate::stack::convert::Service| {
         let running = observed.service(&service.name);
         running.is_some_and(|running| running["Spec"]["Labels"][IMAGE] == service.image.as_str())
@@ -40,8 +34,11 @@ pub async fn images(
         Resolve::Changed => !is_known(service),
         Resolve::Never => false,
     });
-    let asked: Vec<&str> =
-        asked.map(|service| service.image.as_str()).collect::<BTreeSet<_>>().into_iter().collect();
+    asked.map(|service| service.image.as_str()).collect()
+}
+
+/// Asks about several images at once.
+pub async fn images(manager: &Manager, asked: &[&str], logins: &Logins) -> Images {
     let apis = &manager.more;
     let share = |at: usize| asked.iter().skip(at).step_by(apis.len());
     let ask = |(at, api)| async move {
@@ -65,12 +62,12 @@ pub async fn image(api: &crate::engine::Api, image: &str, logins: &Logins) -> Re
     let answer = answer.map_err(|error| error.to_string())?;
     let digest = answer["Descriptor"]["digest"].as_str().ok_or("the registry returned no digest")?.to_owned();
     let platforms = answer["Platforms"].as_array().into_iter().flatten();
-    Ok(Resolved { digest, platforms: platforms.map(platform).collect() })
+    Ok(Resolved { digest, platforms: platforms.map(platform).collect(), source: ImageSource::Registry })
 }
 
 /// A platform in the form that Docker's own command sends. The architecture of 32-bit ARM is left empty, because
 /// engines cannot distinguish its variants.
-fn platform(platform: &Value) -> Value {
+pub fn platform(platform: &Value) -> Value {
     let architecture = platform["architecture"].as_str().unwrap_or_default();
     let architecture = if architecture.eq_ignore_ascii_case("arm") { "" } else { architecture };
     json!({ "Architecture": architecture, "OS": platform["os"] })

@@ -12,7 +12,7 @@ pub fn script(engines: impl IntoIterator<Item = String>) -> String {
         "export LC_ALL=C DEBIAN_FRONTEND=noninteractive
 limits='-o Acquire::http::Timeout=15 -o Acquire::https::Timeout=15 -o Acquire::Retries=1'
 tried=0
-until said=$(apt-get -q $limits update 2>&1); do
+until said=$(apt-get -q $limits -o APT::Update::Error-Mode=any update 2>&1); do
   case $said in *'Could not get lock'*) tried=$((tried + 1)); [ $tried -lt 300 ] && sleep 1 && continue;; esac
   echo \"{TROUBLE}$(echo \"$said\" | grep '^[EW]:' | head -n 1)\"
   break

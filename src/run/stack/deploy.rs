@@ -6,17 +6,18 @@ use std::time::Duration;
 use crate::apply::stack::{self, Contents, Manager, Resolve};
 use crate::event::{Command, Event};
 use crate::run::failure::Failure;
+use crate::run::image::transfer::Transfer;
 use crate::run::inputs::load;
 use crate::run::options::Common;
 use crate::run::stack::options::{Deploy, Diff, Files};
 use crate::run::stack::{finish, folders, hosts, labels, manager, plugins, project, waiting};
 use crate::run::workflow::DO_THIS;
-use crate::run::{Run, ask, exit};
+use crate::run::{Run, ask, exit, image};
 use crate::stack::convert::Stack;
 use crate::stack::load::Project;
 use crate::stack::login::Logins;
 use crate::stack::plan::{Observed, Options, Planned, Versions, of_stack, plan};
-use crate::stack::{addresses, tasks};
+use crate::stack::{addresses, image_needs, tasks};
 
 /// What a deployment needs.
 pub(crate) struct Prepared<'a> {
@@ -25,6 +26,7 @@ pub(crate) struct Prepared<'a> {
     pub(crate) versions: Versions,
     pub(crate) contents: Contents,
     pub(crate) logins: Logins,
+    transfers: Vec<Transfer>,
 }
 
 impl<'a> Prepared<'a> {
@@ -43,7 +45,8 @@ impl<'a> Prepared<'a> {
             return Err(failure.help(format!("they have {}", known.join(", "))));
         }
         let logins = Logins::of_user(|name| project.variables.get(name).cloned());
-        let images = stack::images(manager, wanted, observed, resolve, &logins).await;
+        let (images, about_names) =
+            image::resolve::resolve(run, manager, (wanted, observed), resolve, &logins).await;
         let (versions, contents) = match stack::versions(manager, project, wanted, observed).await {
             Ok(found) => found,
             Err(problems) => {
@@ -61,9 +64,15 @@ impl<'a> Prepared<'a> {
             hosts::check(run, &mut planned, &observed.nodes, options.detach).await;
             plugins::check(manager, &mut planned, &observed.nodes, &logins).await;
         }
+        let mut transfers = Vec::new();
+        if planned.shown.problems.is_empty() {
+            let needs = image_needs::needs(&planned, observed, &images, options.detach);
+            transfers = image::transfer::plan(run, manager, needs, &logins, &mut planned.shown).await;
+        }
+        planned.shown.warnings.extend(about_names.filter(|_| !transfers.is_empty()));
         planned.shown.warnings.extend(logins.warnings());
         planned.shown.join_findings();
-        Ok(Self { wanted, planned, versions, contents, logins })
+        Ok(Self { wanted, planned, versions, contents, logins, transfers })
     }
 }
 
@@ -126,7 +135,7 @@ pub(crate) async fn carry_out(
     prepared: &Prepared<'_>,
     how: DeployMode,
 ) -> Result<bool, Failure> {
-    let Prepared { wanted, planned, versions, contents, logins } = prepared;
+    let Prepared { wanted, planned, versions, contents, logins, transfers } = prepared;
     let shown = &planned.shown;
     (run.sink)(Event::StackPlanned { plan: shown.clone() });
     if !shown.problems.is_empty() || run.stop.is_asked() || !(shown.is_empty() || ask::go_ahead(run, DO_THIS))
@@ -136,6 +145,7 @@ pub(crate) async fn carry_out(
     if shown.is_empty() && shown.unsettled.is_empty() {
         return Ok(true);
     }
+    image::pull::carry_out(run, transfers, how.sends_logins).await?;
     labels::set(manager, &shown.labels).await?;
     folders::make(run, &shown.folders).await?;
     plugins::install(run, manager, planned, logins).await?;

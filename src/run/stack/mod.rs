@@ -44,7 +44,7 @@ fn waiting<'r>(run: &'r Run<'_>, limit: Duration) -> Waiting<'r> {
 }
 
 /// Ends a run that is about services, not about nodes.
-async fn finish(
+pub(super) async fn finish(
     run: &Run<'_>,
     session: HostSession,
     exit_code: u8,
@@ -63,7 +63,7 @@ pub(crate) fn sum_up(run: &Run<'_>, exit_code: u8, next: Option<String>) {
 }
 
 /// Connects to these nodes without events, does `work` on all of them at once, and ends the sessions.
-async fn on_nodes<T>(
+pub(super) async fn on_nodes<T>(
     run: &Run<'_>,
     which: impl Fn(&NodeName) -> bool,
     work: impl AsyncFn(&HostSession) -> Result<T, Fault>,

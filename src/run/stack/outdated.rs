@@ -1,18 +1,16 @@
 //! Finds services whose tag stands for another image by now.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 
 use futures_util::future::join_all;
-use ipnet::IpNet;
 use serde_json::Value;
 
 use crate::apply::stack::Manager;
 use crate::cluster::Finding;
-use crate::registry;
+use crate::download::Registries;
 use crate::stack::convert::IMAGE;
-use crate::stack::image::{HUB, Image};
-use crate::stack::login::{Logins, basic};
+use crate::stack::image::Image;
+use crate::stack::login::Logins;
 use crate::stack::plan::{Observed, advice};
 use crate::stack::tasks::{name, text};
 use crate::words::list;
@@ -40,7 +38,10 @@ pub(crate) async fn find(manager: &Manager, observed: &Observed) -> Outdated {
         return outdated;
     }
     let engine = manager.api().get("name its registries", "/info").await.unwrap_or_default();
-    let answers = join_all(tags.keys().map(|tag| newest(Image::read(tag), &engine, &logins))).await;
+    let registries = Registries::of_engine(&engine);
+    let newest =
+        async |tag: &String| registries.locate(&Image::read(tag), &logins).await.map(|(_, digest)| digest);
+    let answers = join_all(tags.keys().map(newest)).await;
     let mut unknown: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for ((tag, services), answer) in tags.into_iter().zip(answers) {
         match answer {
@@ -64,43 +65,4 @@ pub(crate) fn followed_tag(spec: &Value) -> Option<(String, String)> {
     let mut image = Image::read(text(&spec["TaskTemplate"]["ContainerSpec"]["Image"]));
     let digest = image.digest.take().filter(|_| image.tag.is_some())?;
     Some((image.familiar(), digest))
-}
-
-async fn newest(image: Image, engine: &Value, logins: &Logins) -> Result<String, String> {
-    let library = if image.registry == HUB && !image.path.contains('/') { "library/" } else { "" };
-    let (path, tag) = (format!("{library}{}", image.path), image.tag.unwrap_or_default());
-    let mut answer = Err(String::new());
-    for (url, owner) in places(&image.registry, engine) {
-        answer = registry::digest(&url, &path, &tag, logins.to(owner).as_ref().and_then(basic)).await;
-        if answer.is_ok() {
-            break;
-        }
-    }
-    answer
-}
-
-/// The URLs at which an engine looks for a registry, each with the name of its login.
-fn places<'a>(registry: &'a str, engine: &'a Value) -> Vec<(String, &'a str)> {
-    let config = &engine["RegistryConfig"];
-    let texts = |key: &str| config[key].as_array().into_iter().flatten().map(text);
-    let mut places: Vec<_> = match registry {
-        HUB if texts("Mirrors").next().is_none() => vec![("https://registry-1.docker.io".to_owned(), HUB)],
-        HUB => texts("Mirrors").map(|url| (url.trim_end_matches('/').to_owned(), url)).collect(),
-        _ => vec![(format!("https://{registry}"), registry)],
-    };
-    let host = registry.rsplit_once(':').map_or(registry, |(host, _)| host);
-    let ip = if host == "localhost" { "127.0.0.1" } else { host }.parse::<IpAddr>().ok();
-    let is_listed = |network: &str| {
-        network.parse::<IpNet>().ok().zip(ip).is_some_and(|(network, ip)| network.contains(&ip))
-    };
-    if config["IndexConfigs"][registry]["Secure"] == false || texts("InsecureRegistryCIDRs").any(is_listed) {
-        places.push((format!("http://{registry}"), registry));
-    }
-    // For an engine, these names stand for its node.
-    for (url, _) in &mut places {
-        for own in ["//localhost:", "//127.0.0.1:"] {
-            *url = url.replace(own, &format!("//{}:", text(&engine["Swarm"]["NodeAddr"])));
-        }
-    }
-    places
 }

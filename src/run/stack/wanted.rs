@@ -63,6 +63,11 @@ impl Stacks {
         failed.is_empty()
     }
 
+    /// The images of all services, as the files name them.
+    pub(crate) fn images(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().flat_map(|(_, stack)| &stack.services).map(|service| service.image.as_str())
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -34,6 +34,9 @@ pub struct StackPlan {
     /// Labels of volumes to give to nodes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub labels: Vec<pins::NewLabel>,
+    /// Images that nodes get before a service changes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub images: Vec<NewImage>,
     /// The services of the stack, with and without changes.
     pub services: Vec<ServicePlan>,
     /// Services without changes whose tasks are not as they should be. A deploy waits for them.
@@ -45,6 +48,17 @@ pub struct StackPlan {
     /// Errors that prevent the deployment.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<Finding>,
+}
+
+/// An image to give to nodes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewImage {
+    /// Its name in the services.
+    pub image: String,
+    /// The nodes.
+    pub nodes: Vec<NodeName>,
+    /// Whether they get it from this computer, and not from its registry.
+    pub shared: bool,
 }
 
 /// A folder to create in a share.
@@ -141,6 +155,7 @@ impl StackPlan {
         self.networks.is_empty()
             && self.files.is_empty()
             && self.labels.is_empty()
+            && self.images.is_empty()
             && self.services.iter().all(rests)
             && self.unsettled.iter().all(|health| health.condition != Condition::Stopped)
     }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Images, Resolved, Versions, advice};
+use super::{ImageSource, Images, Resolved, Versions, advice};
 use crate::cluster::Finding;
 use crate::stack::convert::{IMAGE, Service};
 use crate::stack::image::Image;
@@ -52,8 +52,12 @@ fn image(
     let runs_on = || task.map(|task| task["Placement"]["Platforms"].clone()).unwrap_or_default();
     let same_name = running.is_some_and(|running| running["Spec"]["Labels"][IMAGE] == service.image.as_str());
     match images.get(&service.image) {
-        Some(Ok(Resolved { digest, platforms })) => {
-            let pinned = if image.digest.is_some() { image.familiar() } else { image.pinned(digest) };
+        Some(Ok(Resolved { digest, platforms, source })) => {
+            let real = if image.digest.is_some() { image.familiar() } else { image.pinned(digest) };
+            let local = image.local(digest).familiar();
+            // The same image keeps its name if the nodes lose their line, or get one.
+            let is_local = runs == Some(&local) || (*source == ImageSource::Local && runs != Some(&real));
+            let pinned = if is_local { local } else { real };
             // If only the platforms differ, the service needs no update.
             let platforms = if runs == Some(&pinned) { runs_on() } else { json!(platforms) };
             (pinned, platforms)

@@ -16,6 +16,7 @@ fn stack(text: &str) -> Stack {
 
 fn resolved(digest: &str) -> Result<Resolved, String> {
     Ok(Resolved {
+        source: ImageSource::Registry,
         digest: digest.to_owned(),
         platforms: vec![json!({"Architecture": "amd64", "OS": "linux"})],
     })

@@ -7,15 +7,11 @@ use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-
 use super::{HOST_NETWORK, House, ON_HOST, service};
+use crate::registry;
 use crate::support::Bench;
 
 const JOURNAL: &str = "/var/lib/skep-serve/journal.jsonl";
-/// The user `pi` with the password `open barley`.
-const USERS: &str = "pi:$2b$04$WmJd.2H48cNHBSiAzyfsLO7Yqd8LuRlRslzALqP5q.3WSUYzYx99.";
 /// The ports of the outer instances.
 const OF_UNIT: u16 = 9328;
 const OF_CONTAINER: u16 = 9329;
@@ -30,8 +26,9 @@ pub(super) fn images() {
     };
     let headers = format!("headers: {{Authorization: [Bearer {secret}]}}");
     let endpoint = format!("name: skep, url: \"http://127.0.0.1:{port}/hook\", {headers}");
-    registry(
-        &house,
+    registry::configure(
+        &house.bench,
+        "n1",
         &format!("notifications: {{endpoints: [{{{endpoint}, timeout: 5s, threshold: 5, backoff: 1s}}]}}"),
     );
 
@@ -46,19 +43,13 @@ pub(super) fn images() {
 
 /// Returns the secret of the webhooks.
 fn install(house: &House) -> String {
-    registry(house, "");
-    let front = include_str!("registry.py");
-    house
-        .bench
-        .on("n1", &format!("cat >/srv/front.py <<'END'\n{front}END\nsystemd-run -q python3 /srv/front.py"));
-    house.bench.settles_to("n1", "ss -Hltn 'sport = :5000' | wc -l", "1");
+    registry::start(&house.bench, "n1");
     let services = [("app", "app:1"), ("db", "app:1"), ("ten", "app:10")];
     let services = services.map(|(name, image)| service(name, &format!("localhost:5000/{image}"), ON_HOST));
     publish(house, "app/1", "1");
     publish(house, "app/10", "10");
     house.write("web.yml", format!("{HOST_NETWORK}services:\n{}", services.concat()));
-    let login = serde_json::json!({"auths": {"localhost:5000": {"auth": STANDARD.encode("pi:open barley")}}});
-    house.write("config.json", login.to_string());
+    house.write("config.json", registry::login("localhost:5000"));
     let serve = "on: n1, every: 50m, images: {web/*: update, web/db: tell}, registry_logins: config.json";
     let rest = format!("stacks: {{web: {{files: [web.yml]}}}}\nserve: {{{serve}}}\n");
     house.bench.inventory(&[("n1", "manager")], &rest);
@@ -67,26 +58,8 @@ fn install(house: &House) -> String {
     house.webhook("whsec_")
 }
 
-/// Starts the registry with this end of its settings.
-fn registry(house: &House, rest: &str) {
-    let settings = format!(
-        "version: 0.1\nlog: {{level: error, accesslog: {{disabled: true}}}}\nhttp: {{addr: \":5001\"}}\n\
-         storage: {{filesystem: {{rootdirectory: /srv/registry}}}}\nauth: {{htpasswd: {{realm: lab, path: /srv/users}}}}\n{rest}"
-    );
-    let start = "install -d -o docker-registry /srv/registry && systemctl restart docker-registry
-        until ss -Hltn 'sport = :5001' | grep -q .; do sleep 0.1; done";
-    let files = format!("echo '{USERS}' >/srv/users; echo '{settings}' >/etc/docker/registry/config.yml");
-    house.bench.on("n1", &format!("{files}; {start}"));
-}
-
-/// Publishes `NAME/TAG` for the node's architecture.
 fn publish(house: &House, tag: &str, version: &str) {
-    publish_for(house, if ARCH == "x86_64" { "amd64" } else { "arm64" }, tag, version);
-}
-
-fn publish_for(house: &House, architecture: &str, tag: &str, version: &str) {
-    let head = format!("PUT /{tag}/{architecture}/{version} HTTP/1.1");
-    assert_eq!(house.send_to("n1", 5000, &head, ""), Some(201));
+    registry::publish(&house.bench, "n1", tag, version);
 }
 
 /// Waits until the journal has a look with this text.
@@ -206,7 +179,7 @@ fn a_broken_image_is_tried_once(house: &House, secret: &str) {
 
 fn another_architecture_is_refused(house: &House) {
     let before = house.inspect("web_app", ".Version.Index");
-    publish_for(house, "riscv64", "app/1", "foreign");
+    registry::publish_for(&house.bench, "n1", "riscv64", "app/1", "foreign");
     reports(house, "the new image lacks the architecture of n1");
     assert_eq!(house.inspect("web_app", ".Version.Index"), before);
 }

@@ -7,9 +7,9 @@ use super::reach::{self, Unreachable};
 use super::words::{
     candidates, errors, installations, list, newest, offers, progress_of, removals, update_troubles,
 };
-use super::{Change, lock, version};
+use super::{Change, fetching, lock, version};
 use crate::host::dpkg::Status;
-use crate::host::{Command, CommandOutput, Fault, Host};
+use crate::host::{Command, CommandOutput, Fault, Host, Order};
 use crate::resource::Progress;
 
 /// How long fetching the lists may take.
@@ -96,7 +96,7 @@ impl Apt<'_> {
         self.dry_run(change, &what, &args)?;
         // If no server can be reached, apt only uses packages that it has downloaded already. It would wait for the
         // others until it gives up.
-        let offline = reach::of_sources(self.host, None);
+        let offline = fetching::obstacle(self.host, None);
         if offline.is_some() {
             args.insert(1, "--no-download".to_owned());
         }
@@ -245,7 +245,7 @@ impl Apt<'_> {
 
     fn update(&mut self) -> Result<Lists, Fault> {
         (self.progress)(Progress::text("fetching package lists"));
-        match reach::of_sources(self.host, None) {
+        match fetching::obstacle(self.host, None) {
             Some(trouble) => Ok(Lists::Unreachable(trouble)),
             None => self.run(&["update"], UPDATE).map(Lists::Asked),
         }
@@ -260,7 +260,7 @@ impl Apt<'_> {
             self.update()?;
         }
         (self.progress)(Progress::text("fetching the engine's package lists"));
-        if let Some(trouble) = reach::of_sources(self.host, Some(sources)) {
+        if let Some(trouble) = fetching::obstacle(self.host, Some(sources)) {
             return Err(trouble.into());
         }
         let list = format!("Dir::Etc::sourcelist={sources}");
@@ -274,8 +274,14 @@ impl Apt<'_> {
         }
     }
 
-    /// Runs apt-get. If another program has taken a lock in the meantime, waits for it and tries again.
     fn run(&mut self, args: &[impl AsRef<str>], limit: Duration) -> Result<CommandOutput, Fault> {
+        let (host, args): (_, Vec<&str>) = (self.host, args.iter().map(AsRef::as_ref).collect());
+        let is_reachable = || reach::of_sources(host, None).is_none();
+        fetching::fetch(host, &is_reachable, &mut |way| self.run_one_way(&[way, &args].concat(), limit))
+    }
+
+    /// Runs apt-get. If another program has taken a lock in the meantime, waits for it and tries again.
+    fn run_one_way(&mut self, args: &[&str], limit: Duration) -> Result<CommandOutput, Fault> {
         let start = Instant::now();
         let limits = limits(self.host);
         loop {
@@ -374,6 +380,9 @@ fn batch(command: Command<'_>) -> Command<'_> {
 /// Whether the package lists were fetched recently. apt writes into their directories whenever it fetches, even if
 /// nothing is new. The times of the lists themselves are those of the mirror.
 fn lists_are_fresh(host: &Host) -> bool {
+    if host.detour().is_some_and(|detour| detour.order == Order::Bundle) {
+        return false;
+    }
     let lists = host.path("/var/lib/apt/lists");
     let has_lists = std::fs::read_dir(&lists).is_ok_and(|mut entries| {
         entries.any(|entry| entry.is_ok_and(|entry| entry.file_name().to_string_lossy().contains("_dists_")))

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::super::packages::reach;
+use super::super::packages::{fetching, reach};
 use super::{KeySource, armored, openpgp};
 use crate::host::{Fault, Host};
 use crate::resource::Progress;
@@ -48,7 +48,9 @@ fn fetch(url: &str, host: &Host) -> Result<Vec<u8>, Fault> {
         let path = format!("/{}", path.trim_start_matches('/'));
         return host.read(&path)?.ok_or_else(|| Fault::new(path, "is not on the host"));
     }
-    if let Some(trouble) = reach::trouble(host, [url]) {
+    if host.detour().is_none()
+        && let Some(trouble) = reach::trouble(host, [url])
+    {
         return Err(trouble.into());
     }
     let run = host.path("/run");
@@ -57,8 +59,10 @@ fn fetch(url: &str, host: &Host) -> Result<Vec<u8>, Fault> {
         .tempdir_in(&run)
         .map_err(|error| Fault::new(run.display(), error))?;
     let file = folder.path().join("key");
-    let output =
-        host.command(APT_HELPER).args(["download-file", url, &file.to_string_lossy()]).limit(LIMIT).run()?;
+    let download = ["download-file", url, &file.to_string_lossy()];
+    let output = fetching::fetch(host, &|| reach::trouble(host, [url]).is_none(), &mut |way| {
+        host.command(APT_HELPER).args(way).args(download).limit(LIMIT).run()
+    })?;
     let bytes = std::fs::read(&file);
     match bytes {
         Ok(bytes) if output.success() => Ok(bytes),

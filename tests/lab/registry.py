@@ -2,6 +2,8 @@
 
 /run/limit-METHOD   requests with this method for a manifest of the tag `1` get 429
 /run/expired        the login no longer counts for layers, which only a pull needs
+/run/break-once     the next layer breaks off in the middle
+/run/requests       lists the requests that got an answer
 """
 import base64, gzip, hashlib, http.client, http.server, io, json, os, subprocess, tarfile
 
@@ -37,6 +39,10 @@ def publish(name, tag, architecture, version):
     entry.size = len(version)
     with tarfile.open(fileobj=top, mode="w") as archive:
         archive.addfile(entry, io.BytesIO(version.encode()))
+        if version == "large":
+            entry = tarfile.TarInfo("ballast")
+            entry.size = 70 << 20
+            archive.addfile(entry, io.BytesIO(bytes(entry.size)))
     contents = [SHELL, top.getvalue()]
     config = dict(
         architecture=architecture, os="linux", config=dict(Env=["PATH=/bin"], Entrypoint=["sh", "-c"]),
@@ -71,7 +77,15 @@ class Front(http.server.BaseHTTPRequestHandler):
         for header in answer.getheaders():
             self.send_header(*header)
         self.end_headers()
-        self.wfile.write(answer.read())
+        body, is_layer = answer.read(), wanted in layers
+        if answer.status < 300 and self.path != "/v2/":
+            kind = "layer" + " from" * ("Range" in headers) if is_layer else self.path
+            with open("/run/requests", "a") as requests:
+                print(self.client_address[0], self.command, kind, file=requests)
+            if is_layer and os.path.exists("/run/break-once"):
+                os.remove("/run/break-once")
+                body = body[: len(body) // 2]
+        self.wfile.write(body)
 
     do_HEAD = do_GET
 

@@ -1,0 +1,153 @@
+//! `skep image`: brings your own images to the nodes, and shows and frees the space that images take.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use clap::Subcommand;
+use serde_json::json;
+
+use crate::cluster::Finding;
+use crate::event::Command;
+use crate::host::Fault;
+use crate::inventory::model::NodeName;
+use crate::report::{Cell, Level, Printer, Table, Tone, finding, printable};
+use crate::run::failure::Failure;
+use crate::run::image::push;
+use crate::run::image::space::{self, Listed, NodeImages};
+use crate::run::inputs::{choices, load_without_files};
+use crate::run::options::Common;
+use crate::run::stack::manager;
+use crate::run::{Run, ask, exit};
+use crate::words::{count, size};
+
+#[derive(Debug, Subcommand)]
+pub(super) enum ImageCommand {
+    /// Give an image of this computer to all nodes, without a registry; deploys then use it
+    #[command(
+        after_help = "Examples:\n  skep image push my/app:1                  from Docker or Podman\n  skep image push my/app:1 --from app.tar   from an archive"
+    )]
+    Push {
+        /// The name of the image, here and in stacks
+        image: String,
+        /// An OCI archive or the output of `docker save`, or `-` for standard input
+        #[arg(long, value_name = "FILE")]
+        from: Option<PathBuf>,
+    },
+    /// Forget a pushed image, so that deploys ask its registry again
+    Rm {
+        /// The name of the image
+        image: String,
+    },
+    /// List the images on the nodes, with their sizes and what needs them
+    Ls,
+    /// Remove the images that no service, rollback or container needs
+    #[command(after_help = "Examples:\n  skep image prune\n  skep image prune --limit n3")]
+    Prune,
+}
+
+type Nodes = BTreeMap<NodeName, NodeImages>;
+
+pub(super) async fn run(common: &Common, command: ImageCommand) -> Result<u8, Failure> {
+    match command {
+        ImageCommand::Push { image, from } => push::push(common, &image, from.as_deref()).await,
+        ImageCommand::Rm { image } => push::forget(common, &image).await,
+        ImageCommand::Ls => space(common, Command::ImageLs).await,
+        ImageCommand::Prune => space(common, Command::ImagePrune).await,
+    }
+}
+
+async fn space(common: &Common, command: Command) -> Result<u8, Failure> {
+    let (inventory, printer) = (load_without_files(common)?, common.printer());
+    // Any manager may answer, whatever `--limit` says.
+    let mut run = Run::quietly(common, &inventory, Default::default(), command.clone())?;
+    let (session, _, swarm) = manager::connect(&run).await?;
+    session.finish().await;
+    run.choices = choices(common, &Default::default());
+    let (nodes, code) = answers(&printer, space::list(&run, &swarm).await);
+    if command == Command::ImagePrune {
+        return Ok(code.max(prune(&run, &nodes).await?));
+    }
+    show(&printer, &nodes, |_| true);
+    for (node, has) in &nodes {
+        let free = has.free.map(|free| format!("; {} free", size(free))).unwrap_or_default();
+        printer.note(&format!(
+            "{node}: {}, {} unused{free}",
+            count(has.images.len(), "image"),
+            has.unused().count()
+        ));
+    }
+    Ok(code)
+}
+
+async fn prune(run: &Run<'_>, nodes: &Nodes) -> Result<u8, Failure> {
+    let printer = run.common.printer();
+    if nodes.values().all(|node| node.unused().next().is_none()) {
+        printer.note("Nothing to do: the nodes need all their images.");
+        return Ok(exit::OK);
+    }
+    show(&printer, nodes, |listed| listed.needed_by.is_empty());
+    if !ask::go_ahead(run, "Remove these images?") {
+        return Ok(exit::FAILED);
+    }
+    let (removals, mut code) = answers(&printer, space::prune(run, nodes).await);
+    for (node, removal) in removals {
+        let gain = |(before, after): (u64, u64)| {
+            format!(", which freed {}; {} free", size(after.saturating_sub(before)), size(after))
+        };
+        let gain = nodes[&node].free.zip(removal.free).map(gain).unwrap_or_default();
+        printer.note(&format!("{node}: removed {}{gain}", count(removal.removed, "image")));
+        for refusal in removal.refusals {
+            printer.error(&printable(&format!("{node}: {refusal}")));
+            code = code.max(exit::FAILED);
+        }
+    }
+    Ok(code)
+}
+
+/// Warns of the nodes without an answer. Returns the answers, and the exit code.
+fn answers<T>(
+    printer: &Printer,
+    results: BTreeMap<NodeName, Result<T, Fault>>,
+) -> (BTreeMap<NodeName, T>, u8) {
+    let (mut answers, mut code) = (BTreeMap::new(), exit::OK);
+    for (node, result) in results {
+        match result {
+            Ok(answer) => drop(answers.insert(node, answer)),
+            Err(fault) => {
+                let silent = Finding::of(
+                    &node,
+                    format!("{node} is left out: {}", fault.cause),
+                    "look at `skep status`",
+                );
+                printer.note(&finding(Level::Warning, &silent, printer.stderr()));
+                code = exit::UNREACHABLE;
+            }
+        }
+    }
+    (answers, code)
+}
+
+/// One row for each image, with all its nodes. In JSON, one line for each image on each node.
+fn show(printer: &Printer, nodes: &Nodes, is_shown: impl Fn(&Listed) -> bool) {
+    let all = nodes.iter().flat_map(|(node, has)| has.images.iter().map(move |listed| (node, listed)));
+    let mut rows: BTreeMap<_, (u64, Vec<&str>)> = BTreeMap::new();
+    for (node, listed) in all.filter(|(_, listed)| is_shown(listed)) {
+        if printer.json() {
+            let mut line = json!(listed);
+            line["node"] = json!(node);
+            printer.result(&line.to_string());
+            continue;
+        }
+        let (bytes, nodes) = rows.entry((listed.image.title(), listed.needed_by.join(", "))).or_default();
+        *bytes = listed.image.bytes.max(*bytes);
+        nodes.push(&node.0);
+    }
+    let mut table = Table::new(&["image", "size>", "nodes", "needed by"]);
+    for ((title, users), (bytes, nodes)) in &rows {
+        let users = if users.is_empty() { Cell::new("nothing", Tone::Warn) } else { users.into() };
+        table.row(vec![title.into(), size((*bytes).max(1 << 20)).into(), nodes.join(" ").into(), users]);
+    }
+    if !rows.is_empty() {
+        printer.result(&table.render(printer.stdout()));
+    }
+}

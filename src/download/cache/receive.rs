@@ -1,0 +1,110 @@
+//! Receives one file from its server, and continues if the connection breaks.
+
+use std::fs::File;
+use std::io::Write;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use http_body_util::BodyExt;
+use hyper::body::{Bytes, Incoming};
+use hyper::{Response, StatusCode, header};
+use sha2::{Digest, Sha256};
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+use crate::download::content::{Arrival, Miss, blocking};
+use crate::host::hex;
+use crate::registry::header as value_of;
+
+/// How long a server may send nothing.
+const SILENCE: Duration = Duration::from_secs(20);
+
+/// How often a connection may break without a new byte in between.
+const TRIES: u32 = 3;
+
+/// Asks the server of a file for its bytes from a place on.
+pub(in crate::download) type Upstream =
+    Box<dyn Fn(u64) -> BoxFuture<'static, Result<Response<Incoming>, Miss>> + Send + Sync>;
+
+pub(super) struct Download {
+    upstream: Upstream,
+    answer: Response<Incoming>,
+    /// The place in the file of the answer's next byte.
+    at: u64,
+}
+
+impl Download {
+    pub(super) async fn begin(upstream: Upstream) -> Result<Self, Miss> {
+        Ok(Self { answer: upstream(0).await?, upstream, at: 0 })
+    }
+
+    pub(super) fn length(&self) -> Option<u64> {
+        value_of(&self.answer, header::CONTENT_LENGTH.as_str()).parse().ok()
+    }
+
+    pub(super) fn modified(&self) -> Option<String> {
+        Some(value_of(&self.answer, header::LAST_MODIFIED.as_str()).to_owned())
+            .filter(|date| !date.is_empty())
+    }
+
+    /// Writes all bytes, and reports each piece. Fails if they do not have the hash.
+    pub(super) async fn write(
+        mut self,
+        file: &Arc<File>,
+        sha256: Option<&str>,
+        progress: &watch::Sender<Arrival>,
+    ) -> Result<(), Miss> {
+        let (mut hash, mut written, length) = (Sha256::new(), 0, self.length());
+        while let Some(piece) = self.after(written).await? {
+            written += piece.len() as u64;
+            let file = Arc::clone(file);
+            let stored = blocking(move || {
+                hash.update(&piece);
+                file.as_ref().write_all(&piece).map(|()| hash)
+            });
+            hash =
+                stored.await.map_err(|error| Miss::failed(format!("cannot write to the cache: {error}")))?;
+            progress.send_modify(|arrival| arrival.bytes = written);
+        }
+        let has_hash = sha256.is_none_or(|wanted| hex(&hash.finalize()) == wanted);
+        match has_hash && length.is_none_or(|length| length == written) {
+            true => Ok(()),
+            false => Err(Miss::failed("the server has sent a file with a wrong hash or length")),
+        }
+    }
+
+    /// The next bytes after the first `written`. None at the end.
+    async fn after(&mut self, written: u64) -> Result<Option<Bytes>, Miss> {
+        let mut tries = 0;
+        loop {
+            let cause = match timeout(SILENCE, self.answer.frame()).await {
+                Ok(None) => return Ok(None),
+                Ok(Some(Ok(frame))) => {
+                    let piece = frame.into_data().unwrap_or_default();
+                    // A server that cannot continue sends the beginning again.
+                    let known = (written - self.at).min(piece.len() as u64) as usize;
+                    self.at += piece.len() as u64;
+                    match known < piece.len() {
+                        true => return Ok(Some(piece.slice(known..))),
+                        false => continue,
+                    }
+                }
+                Ok(Some(Err(error))) => error.to_string(),
+                Err(_) => format!("the server has sent nothing for {} s", SILENCE.as_secs()),
+            };
+            loop {
+                if tries == TRIES {
+                    return Err(Miss::failed(format!("the download broke off: {cause}")));
+                }
+                sleep(Duration::from_secs(tries.into())).await;
+                tries += 1;
+                if let Ok(answer) = (self.upstream)(written).await {
+                    self.at = if answer.status() == StatusCode::PARTIAL_CONTENT { written } else { 0 };
+                    self.answer = answer;
+                    break;
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! Gives an image to the engine of a node, under its real name.
+
+use secrecy::SecretString;
+
+use super::images::{ImageFiles, Origin};
+use super::server::Server;
+use super::{Downloads, way};
+use crate::engine::{Api, SOCKET};
+use crate::fleet::HostSession;
+use crate::host::{Fault, locked};
+use crate::resource::Progress;
+use crate::stack::image::Image;
+use crate::stack::image_store::{Store, USE_CONTAINERD};
+
+/// An image on its way to nodes.
+#[derive(Clone)]
+pub(crate) struct Delivery {
+    /// Its name in the service: with a digest, or a [local name](Image::local).
+    pub(crate) image: Image,
+    pub(crate) digest: String,
+    pub(crate) origin: Origin,
+    /// The login for nodes that ask its registry themselves.
+    pub(crate) login: Option<SecretString>,
+}
+
+impl Delivery {
+    /// Lets the node pull the image from its registry.
+    pub(crate) async fn direct(
+        &self,
+        session: &HostSession,
+        progress: impl Fn(Progress),
+    ) -> Result<(), Fault> {
+        let api = Api::new(session.dialer(SOCKET));
+        let pulled = api.pull(&self.image.repository(), &self.digest, self.login.as_ref(), progress).await;
+        pulled.map_err(|error| Fault::new(session.node(), error))
+    }
+
+    /// Lets the node pull the image from this computer.
+    pub(crate) async fn shared(
+        &self,
+        downloads: &Downloads,
+        session: &HostSession,
+        progress: impl Fn(Progress),
+    ) -> Result<(), Fault> {
+        let (node, api) = (session.node(), Api::new(session.dialer(SOCKET)));
+        let server = Server::new(ImageFiles::new(downloads, &self.origin, &self.digest));
+        let tunnel = server.open(session).await.ok_or_else(|| way::forbidden(node))?;
+        // Engines allow plain HTTP to their loopback address.
+        let repository = format!("127.0.0.1:{}/{}", tunnel.port, server.secret);
+        let pulled = api.pull(&repository, &self.digest, None, progress).await;
+        tunnel.close().await;
+        pulled.map_err(|error| match locked(&server.miss).take() {
+            Some(miss) => Fault::new(node, miss),
+            None => Fault::new(node, error.to_string().replace(&repository, &self.image.repository())),
+        })?;
+        let passing = format!("{repository}@{}", self.digest);
+        let named = self.name(session, &api, &passing).await;
+        // Without its real name, this removes the image too.
+        let removed = api.remove_image(&passing).await.map_err(|error| Fault::new(node, error));
+        named.and(removed)
+    }
+
+    /// Gives the real name to the image that has the name `passing`.
+    async fn name(&self, session: &HostSession, api: &Api, passing: &str) -> Result<(), Fault> {
+        let fault = |error| Fault::new(session.node(), error);
+        let local = self.image.local(&self.digest);
+        let is_local = self.image.digest.is_none();
+        if is_local
+            || Store::of(&api.get("name its image store", "/info").await.map_err(fault)?) == Store::Containerd
+        {
+            // A tag may move to a newer image. With the local name, a rollback still finds this one.
+            // It comes last, because it shows that the node has the image.
+            for tag in [self.image.written_tag(), local.tag.as_deref()].into_iter().flatten() {
+                api.tag(passing, &local.repository(), tag).await.map_err(fault)?;
+            }
+            return Ok(());
+        }
+        // This store accepts a digest only from the registry. It has all parts, so it only sends HEAD requests.
+        self.direct(session, |_| ()).await.map_err(|fault| {
+            let cause = format!(
+                "its image store must ask the registry itself for an image with a digest: {}",
+                fault.cause
+            );
+            Fault::new(session.node(), cause)
+                .help(format!("let the node reach the registry, or {USE_CONTAINERD}"))
+        })
+    }
+}

@@ -1,0 +1,98 @@
+//! Downloads packages and images once, and passes them to the nodes over their SSH connections.
+//!
+//! During a step, a node reaches a small read-only HTTP server in this process at a port of its loopback address. apt
+//! and the engine check signatures and hashes themselves, so nodes need not trust the cache.
+
+mod apt;
+pub(crate) mod archive;
+pub(crate) mod bundle;
+mod cache;
+mod collect;
+mod content;
+mod give;
+mod images;
+pub(crate) mod manifest;
+mod packages;
+mod places;
+pub(crate) mod server;
+#[cfg(test)]
+mod tests;
+mod way;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+
+pub(crate) use apt::AptTunnel;
+use bundle::Bundle;
+use cache::Cache;
+pub(crate) use give::Delivery;
+pub(crate) use images::Origin;
+pub(crate) use places::Registries;
+
+/// Who downloads packages and images.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum)]
+pub enum Mode {
+    /// This computer, unless the nodes are faster by themselves
+    #[default]
+    Auto,
+    /// Each node
+    Direct,
+    /// Only this computer, once for all nodes
+    Shared,
+}
+
+/// The downloads of one run. Cheap to clone.
+#[derive(Clone)]
+pub struct Downloads(Arc<Shared>);
+
+struct Shared {
+    mode: Mode,
+    cache: Arc<Cache>,
+    /// If there is a bundle, nothing is downloaded.
+    bundle: Option<Bundle>,
+    /// The files that apt has got in this run, by their URLs.
+    served: Mutex<BTreeSet<String>>,
+    speeds: way::Speeds,
+}
+
+impl Downloads {
+    /// Downloads with the cache of the user.
+    ///
+    /// # Errors
+    /// Returns why the bundle cannot be read.
+    pub fn new(mode: Mode, bundle: Option<&Path>) -> Result<Self, String> {
+        Ok(Self::with_cache(mode, cache_dir(), bundle.map(Bundle::open).transpose()?))
+    }
+
+    fn with_cache(mode: Mode, folder: PathBuf, bundle: Option<Bundle>) -> Self {
+        Self(Arc::new(Shared {
+            mode: if bundle.is_some() { Mode::Shared } else { mode },
+            cache: Arc::new(Cache::at(folder)),
+            bundle,
+            served: Mutex::default(),
+            speeds: way::Speeds::default(),
+        }))
+    }
+
+    pub(crate) fn mode(&self) -> Mode {
+        self.0.mode
+    }
+
+    pub(crate) fn has_bundle(&self) -> bool {
+        self.0.bundle.is_some()
+    }
+}
+
+impl std::fmt::Debug for Downloads {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Downloads").field("mode", &self.0.mode).finish_non_exhaustive()
+    }
+}
+
+/// `$XDG_CACHE_HOME/skep/downloads`, or `~/.cache/skep/downloads`.
+fn cache_dir() -> PathBuf {
+    let cache = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
+    let home = || std::env::home_dir().unwrap_or_else(|| PathBuf::from("/root"));
+    cache.unwrap_or_else(|| home().join(".cache")).join("skep/downloads")
+}

@@ -1,0 +1,90 @@
+//! Serves the files of apt's sources.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use hyper::header::{self, HeaderMap};
+use hyper::{StatusCode, Uri};
+use percent_encoding::percent_decode_str;
+
+use super::Downloads;
+use super::cache::{Keep, Upstream, Wanted};
+use super::content::{Content, Miss};
+use super::server::{Files, Found};
+use crate::host::locked;
+use crate::registry::{self, Client};
+use crate::resource::file::sha256;
+
+pub(super) const NOT_IN_BUNDLE: &str = "the bundle lacks this file";
+
+/// The files of the servers that a node has in its sources.
+pub(super) struct PackageFiles {
+    pub(super) downloads: Downloads,
+    /// Each as `https://host:port`.
+    pub(super) servers: BTreeSet<String>,
+}
+
+impl Files for PackageFiles {
+    fn find<'a>(&'a self, path: &'a str, headers: &'a HeaderMap) -> BoxFuture<'a, Result<Found, Miss>> {
+        async move {
+            let url = url_of(path).filter(|url| self.servers.contains(&registry::origin(url)));
+            let url =
+                url.ok_or_else(|| Miss::forbidden("skep serves only the package sources of this node"))?;
+            let renew = headers.get(header::CACHE_CONTROL).is_some_and(|value| value == "no-cache");
+            let url = url.to_string();
+            let content =
+                self.downloads.package(&url, if renew { Keep::Renewed } else { Keep::Lasting }).await?;
+            locked(&self.downloads.0.served).insert(url);
+            Ok((content, HeaderMap::new()))
+        }
+        .boxed()
+    }
+}
+
+/// The URL for which apt asks with a path such as `https/deb.debian.org/debian/…`. None for a server that this
+/// computer must not ask in place of a node: one on a loopback address, or one that needs a login.
+pub(crate) fn url_of(path: &str) -> Option<Uri> {
+    let (scheme @ ("http" | "https"), rest) = path.split_once('/')? else { return None };
+    let url: Uri = format!("{scheme}://{rest}").parse().ok()?;
+    (!url.authority()?.as_str().contains('@') && !registry::is_loopback(&url)).then_some(url)
+}
+
+/// How a file is stored. Packages and lists by hash keep their content, and all other files change.
+pub(super) fn wanted(url: &str, keep: Keep) -> Wanted {
+    let url = percent_decode_str(url).decode_utf8_lossy();
+    let lasts = url.contains("/by-hash/") || url.ends_with(".deb");
+    Wanted {
+        name: format!("apt-{}", sha256(url.as_bytes())),
+        keep: if lasts { keep } else { Keep::Run },
+        sha256: url.rsplit_once("/by-hash/SHA256/").map(|(_, hash)| hash.to_owned()),
+    }
+}
+
+impl Downloads {
+    pub(super) async fn package(&self, url: &str, keep: Keep) -> Result<Content, Miss> {
+        let wanted = wanted(url, keep);
+        match &self.0.bundle {
+            Some(bundle) => bundle.file(&wanted.name).ok_or_else(|| Miss::absent(NOT_IN_BUNDLE)),
+            None => self.0.cache.get(wanted, upstream(Arc::default(), url.to_owned())).await,
+        }
+    }
+}
+
+/// Asks for a URL, with the login of the client.
+pub(super) fn upstream(client: Arc<Client>, url: String) -> Upstream {
+    Box::new(move |from| {
+        let (client, url) = (Arc::clone(&client), url.clone());
+        async move {
+            let answer = client.download(&url, from).await;
+            let answer = answer.map_err(|cause| Miss::failed(format!("skep cannot download it: {cause}")))?;
+            match answer.status() {
+                StatusCode::OK | StatusCode::PARTIAL_CONTENT => Ok(answer),
+                StatusCode::NOT_FOUND => Err(Miss::absent("Not Found")),
+                status => Err(Miss::failed(format!("skep cannot download it: the server answered {status}"))),
+            }
+        }
+        .boxed()
+    })
+}

@@ -1,0 +1,146 @@
+//! `skep bundle`: downloads what an inventory and its stacks need, for a place without a line.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use futures_util::future::join_all;
+use serde_json::json;
+
+use crate::cluster::Finding;
+use crate::download::Registries;
+use crate::download::bundle::{self, Contents};
+use crate::event::Command;
+use crate::plan::desire;
+use crate::report::{Activity, Level, finding};
+use crate::run::failure::Failure;
+use crate::run::inputs::{choices, load};
+use crate::run::options::Common;
+use crate::run::stack::{self, Stacks, manager};
+use crate::run::workflow::Workflow;
+use crate::run::{Run, exit};
+use crate::stack::image::Image;
+use crate::stack::login::Logins;
+use crate::stack::plan::advice;
+use crate::stack::pushed;
+use crate::words::{count, list, size, typed_word};
+
+pub(crate) async fn write(common: &Common, path: &Path) -> Result<u8, Failure> {
+    let (inventory, printer) = (load(common)?, common.printer());
+    bundle::check_place(path).map_err(Failure::usage)?;
+    let stacks = stack::read_wanted(&Common { limit: Vec::new(), ..common.clone() }, &inventory)?;
+    let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::Bundle)?;
+    let flow = Workflow::open(run, true).await?;
+    let written = tokio::select! {
+        written = collect(&flow, &stacks, path) => written,
+        () = flow.run.stop.asked() => Err(Failure::failed("stopped; no bundle was written")),
+    };
+    flow.run.leave(&flow.observation.sessions).await;
+    for warning in written? {
+        printer.note(&finding(Level::Warning, &warning, printer.stderr()));
+    }
+    printer.note(&format!("Use it with `skep up --bundle {}`.", typed_word(&path.to_string_lossy())));
+    Ok(exit::OK)
+}
+
+/// Returns the warnings.
+async fn collect(flow: &Workflow<'_>, stacks: &Stacks, path: &Path) -> Result<Vec<Finding>, Failure> {
+    let (printer, mut contents) = (flow.run.common.printer(), Contents::default());
+    let (architectures, mut warnings) = packages(flow).await?;
+    images(flow, stacks, &Vec::from_iter(architectures), &mut contents).await?;
+    if !flow.run.inventory.plugins.is_empty() {
+        warnings.push(advice(
+            "the bundle has no volume plugins",
+            "install `plugins` while the nodes have a line",
+        ));
+    }
+    let images = contents.images.len();
+    let written = flow.run.downloads.write_bundle(path, contents).await;
+    let (packages, bytes) =
+        written.map_err(|error| Failure::failed(format!("cannot write {}: {error}", path.display())))?;
+    printer.result(&match printer.json() {
+        true => {
+            json!({ "file": path.to_string_lossy(), "packages": packages, "images": images, "bytes": bytes })
+                .to_string()
+        }
+        false => format!(
+            "{}: {}, {}, {}",
+            path.display(),
+            count(packages, "package"),
+            count(images, "image"),
+            size(bytes)
+        ),
+    });
+    Ok(warnings)
+}
+
+/// Downloads the packages for the systems of the nodes that answer. Returns their architectures, and warnings.
+async fn packages<'f>(flow: &'f Workflow<'_>) -> Result<(BTreeSet<&'f str>, Vec<Finding>), Failure> {
+    let (Workflow { run, observation, .. }, view, printer) = (flow, flow.view(), flow.run.common.printer());
+    let (present, absent): (Vec<_>, Vec<_>) =
+        view.chosen().partition(|node| observation.sessions.contains_key(&node.name));
+    if present.is_empty() || observation.busy {
+        let cause =
+            observation.unreachable.values().next().map(|fault| format!(": {fault}")).unwrap_or_default();
+        let code = if observation.busy { exit::REFUSED } else { exit::UNREACHABLE };
+        return Err(Failure::new(code, format!("skep needs a node to choose the packages{cause}"))
+            .help("one node of each system and architecture is enough; it needs no line"));
+    }
+    let names: Vec<_> = present.iter().map(|node| &node.name).collect();
+    let _activity = Activity::begin(&printer, &format!("downloading the packages of {}", list(&names)));
+    let downloads = present.iter().map(async |node| {
+        let name = &node.name;
+        let wanted = desire::downloads(&view, node, &observation.hosts[name])
+            .map_err(|problem| Failure::usage(format!("{name}: {}", problem.message)).help(problem.help))?;
+        Ok::<_, Failure>(run.downloads.collect_packages(&observation.sessions[name], &wanted).await?)
+    });
+    let complaints: Vec<_> = join_all(downloads).await.into_iter().collect::<Result<_, _>>()?;
+    let complaints = BTreeSet::from_iter(complaints.concat());
+    let lacks =
+        |line| advice(format!("the bundle lacks a package list: {line}"), "check the node's package sources");
+    let mut warnings: Vec<_> = complaints.iter().map(lacks).collect();
+    if !absent.is_empty() {
+        let absent = list(&absent.iter().map(|node| &node.name).collect::<Vec<_>>());
+        let message = format!(
+            "{absent} did not answer; the bundle fits only nodes with the same system as {}",
+            list(&names)
+        );
+        warnings.push(advice(message, "if they differ, make the bundle again when one of each kind answers"));
+    }
+    Ok((
+        names.iter().map(|name| observation.hosts[*name].facts.system.architecture.as_str()).collect(),
+        warnings,
+    ))
+}
+
+/// Downloads the images of the stacks, except those of `skep image push`, which needs no line.
+async fn images(
+    flow: &Workflow<'_>,
+    stacks: &Stacks,
+    architectures: &[&str],
+    contents: &mut Contents,
+) -> Result<(), Failure> {
+    let (run, printer, logins) = (&flow.run, flow.run.common.printer(), Logins::of_environment());
+    let swarm = match manager::of(run, &flow.observation) {
+        Some(manager) => manager.observe().await?,
+        None => Default::default(),
+    };
+    let registries = Registries::of_options(&run.inventory.engine.options);
+    let names: BTreeSet<_> = stacks.images().map(|name| Image::read(name).familiar()).collect();
+    for name in names.iter().filter(|name| pushed::find(&swarm, name).is_none()) {
+        let _activity = Activity::begin(&printer, &format!("downloading {name}"));
+        let download = async {
+            let (repository, digest) = registries.locate(&Image::read(name), &logins).await?;
+            let collected = run
+                .downloads
+                .collect_image((name, &digest), &Some(repository), architectures, contents)
+                .await;
+            collected.map_err(|miss| miss.to_string())
+        };
+        download.await.map_err(|why| {
+            Failure::failed(format!("cannot download the image {name}: {why}")).help(
+                "check its name, and run `docker login` if its registry needs a login; no bundle was written",
+            )
+        })?;
+    }
+    Ok(())
+}

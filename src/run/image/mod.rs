@@ -1,0 +1,50 @@
+//! Brings images to nodes, for stacks and for `skep image`.
+
+pub(crate) mod pull;
+pub(crate) mod push;
+pub(crate) mod resolve;
+pub(crate) mod space;
+pub(crate) mod transfer;
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use super::Run;
+use super::stack::on_nodes;
+use crate::engine::{Api, SOCKET};
+use crate::fleet::HostSession;
+use crate::host::Fault;
+use crate::inventory::model::NodeName;
+use crate::stack::image_store::Stored;
+use crate::stack::tasks::text;
+use crate::words::shell_word;
+
+/// Asks the engines of these nodes at once.
+async fn ask_engines<T>(
+    run: &Run<'_>,
+    which: impl Fn(&NodeName) -> bool,
+    ask: impl AsyncFn(&HostSession, &Api) -> Result<T, crate::engine::Error>,
+) -> BTreeMap<NodeName, Result<T, Fault>> {
+    let ask = async |session: &HostSession| {
+        ask(session, &Api::new(session.dialer(SOCKET)))
+            .await
+            .map_err(|error| Fault::new(session.node(), error))
+    };
+    on_nodes(run, which, ask).await.into_iter().collect()
+}
+
+async fn stored(api: &Api) -> Result<Vec<Stored>, crate::engine::Error> {
+    Ok(api.list("list the images", "/images/json").await?.iter().map(Stored::read).collect())
+}
+
+async fn info(api: &Api) -> Result<Value, crate::engine::Error> {
+    api.get("describe itself", "/info").await
+}
+
+/// The free bytes on the disk of an engine.
+async fn free(session: &HostSession, api: &Api) -> Option<u64> {
+    let folder = shell_word(text(&info(api).await.ok()?["DockerRootDir"]));
+    let printed = session.output_of(&format!("df -B1 --output=avail {folder}"), 100).await.ok()?;
+    String::from_utf8_lossy(&printed).lines().last()?.trim().parse().ok()
+}

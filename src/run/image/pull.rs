@@ -1,0 +1,144 @@
+//! Gives images to nodes before any service changes, so that a failed pull costs nothing.
+
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use super::free;
+use super::transfer::Transfer;
+use crate::apply::millis;
+use crate::download::Delivery;
+use crate::engine::{Api, SOCKET};
+use crate::event::Event;
+use crate::fleet::HostSession;
+use crate::host::Fault;
+use crate::inventory::model::NodeName;
+use crate::report::{Level, finding};
+use crate::run::Run;
+use crate::run::failure::Failure;
+use crate::run::stack::on_nodes;
+use crate::stack::plan::advice;
+use crate::stack::tasks::text;
+use crate::words::{list, size};
+
+/// About how much larger layers are on a disk than compressed.
+const UNPACKED: u64 = 3;
+
+/// What an image that no task needs yet must leave free. A manager with a full disk loses its place in the swarm.
+const RESERVE: u64 = 512 << 20;
+
+/// Gives the images to all nodes at once, one image after another.
+///
+/// # Errors
+/// Fails if a node that needs an image now does not get it, or if no node has an image that only skep may bring.
+pub(crate) async fn carry_out(
+    run: &Run<'_>,
+    transfers: &[Transfer],
+    sends_logins: bool,
+) -> Result<(), Failure> {
+    if transfers.is_empty() {
+        return Ok(());
+    }
+    let of =
+        |node: &NodeName| transfers.iter().filter(|one| one.shown.nodes.contains(node)).collect::<Vec<_>>();
+    let give_all = async |session: &HostSession| {
+        let mut faults = BTreeMap::new();
+        for transfer in of(session.node()) {
+            faults.extend(
+                give(run, session, transfer, sends_logins)
+                    .await
+                    .err()
+                    .map(|fault| (&transfer.shown.image, fault)),
+            );
+        }
+        Ok(faults)
+    };
+    let results: BTreeMap<_, _> = tokio::select! {
+        results = on_nodes(run, |node| !of(node).is_empty(), give_all) => results.into_iter().collect(),
+        () = run.stop.asked() => return Err(Failure::failed("stopped before a service was changed")),
+    };
+    for transfer in transfers {
+        let fault_of = |node: &NodeName| match results.get(node) {
+            Some(Ok(faults)) => faults.get(&transfer.shown.image).cloned(),
+            Some(Err(fault)) => Some(fault.clone()),
+            None => Some(Fault::new(node, "it was not tried")),
+        };
+        let faults: Vec<_> =
+            transfer.shown.nodes.iter().filter_map(|node| Some((node, fault_of(node)?))).collect();
+        judge(run, transfer, &faults)?;
+    }
+    Ok(())
+}
+
+fn judge(run: &Run<'_>, transfer: &Transfer, faults: &[(&NodeName, Fault)]) -> Result<(), Failure> {
+    let required = faults.iter().find(|(node, _)| transfer.required.contains(node));
+    let Some((_, fault)) = required.or(faults.first()) else { return Ok(()) };
+    let nodes: Vec<_> = faults.iter().map(|(node, _)| node).collect();
+    let message =
+        format!("{} did not get the image {}: {fault}", list(&nodes), transfer.delivery.image.short());
+    let help = fault.help.as_deref().unwrap_or(match &transfer.delivery {
+        Delivery { origin: None, image, .. } if image.digest.is_none() && transfer.required.is_empty() => {
+            "if it is your own image, run `skep image push` again; else use `--bundle`"
+        }
+        _ => "check the registry and your login to it; `skep image prune` frees space on the nodes",
+    });
+    let is_nowhere = faults.len() == transfer.shown.nodes.len() && !transfer.is_somewhere;
+    if required.is_some() || (is_nowhere && !transfer.may_pull) {
+        return Err(Failure::failed(format!("{message}; no service was changed")).help(help));
+    }
+    run.note(&finding(Level::Warning, &advice(message, help), run.common.printer().stderr()));
+    Ok(())
+}
+
+async fn give(
+    run: &Run<'_>,
+    session: &HostSession,
+    transfer: &Transfer,
+    sends_logins: bool,
+) -> Result<(), Fault> {
+    let (node, image, begun) = (session.node(), &transfer.shown.image, Instant::now());
+    let delivery = Delivery {
+        login: transfer.delivery.login.clone().filter(|_| sends_logins),
+        ..transfer.delivery.clone()
+    };
+    let progress =
+        |progress| (run.sink)(Event::ImageProgress { node: node.clone(), image: image.clone(), progress });
+    (run.sink)(Event::ImageStarted { node: node.clone(), image: image.clone() });
+    let pull = async {
+        if !transfer.shown.shared {
+            return delivery.direct(session, progress).await.map(|()| false);
+        }
+        if !transfer.required.contains(node) {
+            check_room(run, session, &delivery).await?;
+        }
+        match delivery.shared(&run.downloads, session, progress).await {
+            // If both ways fail, the first fault names the cause.
+            Err(fault) if transfer.may_pull => {
+                delivery.direct(session, progress).await.map(|()| false).or(Err(fault))
+            }
+            given => given.map(|()| true),
+        }
+    };
+    let given = pull.await;
+    let (node, image) = (node.clone(), image.clone());
+    (run.sink)(match &given {
+        Ok(shared) => Event::ImageDone { node, image, shared: *shared, ms: millis(begun.elapsed()) },
+        Err(fault) => Event::ImageFailed { node, image, fault: fault.clone() },
+    });
+    given.map(drop)
+}
+
+/// Fails if the image might fill the node's disk. If something is not known, the pull shows it.
+async fn check_room(run: &Run<'_>, session: &HostSession, delivery: &Delivery) -> Result<(), Fault> {
+    let api = Api::new(session.dialer(SOCKET));
+    let version = api.get("name its version", "/version").await.unwrap_or_default();
+    let bytes = run.downloads.size(&delivery.origin, &delivery.digest, text(&version["Arch"])).await.ok();
+    let needed = bytes.map(|bytes| bytes.saturating_mul(UNPACKED).saturating_add(RESERVE));
+    match needed.zip(free(session, &api).await) {
+        Some((needed, free)) if free < needed => {
+            let cause =
+                format!("its disk has {} free, and should have {} for this image", size(free), size(needed));
+            Err(Fault::new(session.node(), cause).help("`skep image prune` frees space"))
+        }
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,203 @@
+//! `skep image push` and `skep image rm`: an image of this computer on all nodes, without a registry.
+
+use std::fs::File;
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::process::{Command as Program, Stdio};
+
+use serde_json::{Value, json};
+
+use super::transfer::Transfer;
+use super::{ask_engines, pull, stored};
+use crate::apply::stack::{Manager, platform};
+use crate::download::Delivery;
+use crate::engine::Error;
+use crate::event::Command;
+use crate::inventory::model::NodeName;
+use crate::report::Activity;
+use crate::run::failure::Failure;
+use crate::run::inputs::load_without_files;
+use crate::run::options::Common;
+use crate::run::stack::{finish, manager};
+use crate::run::{Run, ask, exit};
+use crate::stack::image::Image;
+use crate::stack::placement::eligible;
+use crate::stack::plan::{NewImage, Observed};
+use crate::stack::pushed::{self, Pushed};
+use crate::stack::tasks::{inventory_name, text};
+use crate::words::list;
+
+/// The programs that may have an image, each with the arguments that print it.
+const ENGINES: [(&str, &[&str]); 2] =
+    [("docker", &["save"]), ("podman", &["save", "--format", "oci-archive"])];
+
+pub(crate) async fn push(common: &Common, name: &str, archive: Option<&Path>) -> Result<u8, Failure> {
+    let (inventory, image) = (load_without_files(common)?, checked(name)?);
+    let run = Run::about_services(common, &inventory, Command::ImagePush, true)?;
+    let (session, manager, observed) = manager::connect(&run).await?;
+    let pushed = tokio::select! {
+        pushed = read(&run, &image, archive) => pushed?,
+        () = run.stop.asked() => return Err(Failure::failed("stopped before anything was changed")),
+    };
+    let (transfer, code) = plan(&run, &pushed, &observed).await?;
+    let is_known = pushed::find(&observed, name).is_some_and(|(_, known)| known == pushed);
+    let (printer, nodes) = (common.printer(), &transfer.shown.nodes);
+    if is_known && nodes.is_empty() {
+        printer.note(&format!("Nothing to do: the nodes have this version of {}.", pushed.name));
+        return finish(&run, session, code, None).await;
+    }
+    if !nodes.is_empty() {
+        printer.note(&format!("Plan: give {} to {}.", transfer.delivery.image.short(), list(nodes)));
+    }
+    if !ask::go_ahead(&run, &format!("Use it for {} in all deploys from now on?", pushed.name)) {
+        return finish(&run, session, exit::FAILED, None).await;
+    }
+    pull::carry_out(&run, &[transfer], false).await?;
+    record(&manager, &observed, &pushed).await?;
+    run.note(&format!(
+        "The next `skep stack deploy` or `skep up` gives this image to the services with {}.",
+        pushed.name
+    ));
+    finish(&run, session, code, None).await
+}
+
+/// Makes deploys ask the registry again.
+pub(crate) async fn forget(common: &Common, name: &str) -> Result<u8, Failure> {
+    let inventory = load_without_files(common)?;
+    let run = Run::about_services(common, &inventory, Command::ImageRm, true)?;
+    let (session, manager, observed) = manager::connect(&run).await?;
+    let Some((config, pushed)) = pushed::find(&observed, name) else {
+        run.note(&format!("Nothing to do: `skep image push` has given the swarm no image `{name}`."));
+        return finish(&run, session, exit::OK, None).await;
+    };
+    let agreed =
+        ask::go_ahead(&run, &format!("Take {} from its registry in all deploys from now on?", pushed.name));
+    if agreed {
+        manager.api().delete("remove a config", &format!("/configs/{}", text(&config["ID"]))).await?;
+        run.note("Services keep the image until their next deploy. Then `skep image prune` removes it.");
+    }
+    finish(&run, session, exit::of(agreed), None).await
+}
+
+fn checked(name: &str) -> Result<Image, Failure> {
+    let image = Image::read(name);
+    match image.mistake().or(image.exact_digest().map(|_| "it must have a plain tag, and no digest")) {
+        Some(why) => Err(Failure::usage(format!("`{name}` cannot be the name of an image: {why}"))),
+        None => Ok(Image::read(&image.familiar())),
+    }
+}
+
+/// Reads the image into the cache.
+async fn read(run: &Run<'_>, image: &Image, archive: Option<&Path>) -> Result<Pushed, Failure> {
+    let (printer, name) = (run.common.printer(), image.familiar());
+    let _activity = Activity::begin(&printer, &format!("reading {name}"));
+    let digest = match archive {
+        Some(path) => {
+            let unreadable = |why: String| Failure::usage(format!("cannot read {}: {why}", path.display()));
+            let read = match path == Path::new("-") {
+                true => run.downloads.import(io::stdin(), image).await,
+                false => {
+                    run.downloads
+                        .import(File::open(path).map_err(|error| unreadable(error.to_string()))?, image)
+                        .await
+                }
+            };
+            read.map_err(unreadable)?
+        }
+        None => from_engine(run, image).await?,
+    };
+    let platforms = run.downloads.platforms(&None, &digest).await.map_err(Failure::failed)?;
+    Ok(Pushed { name, digest, platforms: platforms.iter().map(platform).collect() })
+}
+
+/// Uses the programs and not their sockets, so that the user's contexts and virtual machines count.
+async fn from_engine(run: &Run<'_>, image: &Image) -> Result<String, Failure> {
+    let mut causes = Vec::new();
+    for (program, arguments) in ENGINES {
+        let mut command = Program::new(program);
+        command
+            .args(arguments)
+            .arg(image.familiar())
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        let mut child = match command.spawn() {
+            Err(error) if error.kind() == ErrorKind::NotFound => continue,
+            child => child.map_err(|error| Failure::failed(format!("cannot start {program}: {error}")))?,
+        };
+        let output = child.stdout.take().expect("it has a pipe");
+        let (read, ended) = tokio::join!(
+            run.downloads.import(output, image),
+            tokio::task::spawn_blocking(|| child.wait_with_output())
+        );
+        let ended = ended.map_err(Failure::failed)?.map_err(Failure::failed)?;
+        let printed = String::from_utf8_lossy(&ended.stderr);
+        match (read, printed.lines().last().filter(|_| ended.status.code() > Some(0))) {
+            (Ok(digest), _) if ended.status.success() => return Ok(digest),
+            (_, Some(cause)) => causes.push(format!("{program}: {cause}")),
+            (read, None) => {
+                causes.push(format!("{program}: {}", read.err().unwrap_or(ended.status.to_string())))
+            }
+        }
+    }
+    let cause = if causes.is_empty() {
+        "this computer has neither docker nor podman".to_owned()
+    } else {
+        causes.join("; ")
+    };
+    Err(Failure::usage(format!("cannot read the image {}: {cause}", image.familiar()))
+        .help("build it first, or name an archive with `--from FILE`"))
+}
+
+/// The transfer to the nodes that can run the image and lack it. Also returns the exit code if all goes well.
+async fn plan(run: &Run<'_>, pushed: &Pushed, swarm: &Observed) -> Result<(Transfer, u8), Failure> {
+    let spec = json!({ "TaskTemplate": { "Placement": { "Platforms": pushed.platforms } } });
+    let fitting: Vec<NodeName> =
+        eligible(&spec, &swarm.nodes).into_iter().filter_map(inventory_name).map(NodeName::from).collect();
+    let architectures =
+        list(&pushed.platforms.iter().map(|one| text(&one["Architecture"])).collect::<Vec<_>>());
+    if fitting.is_empty() {
+        return Err(Failure::failed(format!(
+            "{} is made for {architectures}, and no node has that architecture",
+            pushed.name
+        ))
+        .help("build it for the nodes, for example with `docker build --platform linux/arm64`"));
+    }
+    let others: Vec<_> = swarm
+        .nodes
+        .iter()
+        .filter_map(inventory_name)
+        .filter(|node| !fitting.contains(&(*node).into()))
+        .collect();
+    if !others.is_empty() {
+        run.note(&format!(
+            "{} cannot run {}, which is made for {architectures}.",
+            list(&others),
+            pushed.name
+        ));
+    }
+    let (name, mut nodes, mut code) = (pushed.local_name(), Vec::new(), exit::OK);
+    for (node, images) in
+        ask_engines(run, |node| fitting.contains(node), async |_, api| stored(api).await).await
+    {
+        match images {
+            Ok(images) => nodes.extend((!images.iter().any(|image| image.is(&name))).then_some(node)),
+            Err(fault) => {
+                run.note(&format!("{node} gets the image with a later push or deploy: {fault}"));
+                code = exit::UNREACHABLE;
+            }
+        }
+    }
+    let delivery =
+        Delivery { image: Image::read(&name), digest: pushed.digest.clone(), origin: None, login: None };
+    let (required, shown) = (nodes.iter().cloned().collect(), NewImage { image: name, nodes, shared: true });
+    Ok((Transfer { shown, delivery, may_pull: false, required, is_somewhere: true }, code))
+}
+
+async fn record(manager: &Manager, swarm: &Observed, pushed: &Pushed) -> Result<Value, Error> {
+    let path = match pushed::find(swarm, &pushed.name) {
+        Some((old, _)) => format!("/configs/{}/update?version={}", text(&old["ID"]), old["Version"]["Index"]),
+        None => "/configs/create".to_owned(),
+    };
+    manager.api().post("record the image", &path, &pushed.config(), None).await
+}

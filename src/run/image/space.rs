@@ -1,0 +1,87 @@
+//! The images on the nodes with what needs them, and the removal of the others.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+
+use super::{ask_engines, free, stored};
+use crate::engine::{Api, Error};
+use crate::fleet::HostSession;
+use crate::host::Fault;
+use crate::inventory::model::NodeName;
+use crate::run::Run;
+use crate::stack::image_store::Stored;
+use crate::stack::plan::Observed;
+
+/// An image on a node.
+#[derive(Debug, Clone, Serialize)]
+pub(crate) struct Listed {
+    #[serde(flatten)]
+    pub(crate) image: Stored,
+    /// Empty if it may be removed.
+    pub(crate) needed_by: Vec<String>,
+}
+
+/// The images of a node.
+pub(crate) struct NodeImages {
+    pub(crate) images: Vec<Listed>,
+    /// Free bytes on the engine's disk.
+    pub(crate) free: Option<u64>,
+}
+
+impl NodeImages {
+    pub(crate) fn unused(&self) -> impl Iterator<Item = &Stored> {
+        self.images.iter().filter(|listed| listed.needed_by.is_empty()).map(|listed| &listed.image)
+    }
+}
+
+pub(crate) async fn list(run: &Run<'_>, swarm: &Observed) -> BTreeMap<NodeName, Result<NodeImages, Fault>> {
+    let ask = async |session: &HostSession, api: &Api| {
+        let containers = api.list("list the containers", "/containers/json?all=1").await?;
+        let listed = |image: Stored| Listed { needed_by: image.users(swarm, &containers), image };
+        Ok(NodeImages {
+            images: stored(api).await?.into_iter().map(listed).collect(),
+            free: free(session, api).await,
+        })
+    };
+    ask_engines(run, |node| run.choices.includes(node), ask).await
+}
+
+/// What a removal has done on a node.
+pub(crate) struct Removal {
+    pub(crate) removed: usize,
+    /// Why other images stay.
+    pub(crate) refusals: Vec<String>,
+    pub(crate) free: Option<u64>,
+}
+
+/// Removes the unused images. Never by force, so an engine keeps an image that has got a container meanwhile.
+pub(crate) async fn prune(
+    run: &Run<'_>,
+    nodes: &BTreeMap<NodeName, NodeImages>,
+) -> BTreeMap<NodeName, Result<Removal, Fault>> {
+    let remove_all = async |session: &HostSession, api: &Api| {
+        let (mut removed, mut refusals) = (0, Vec::new());
+        for image in nodes[session.node()].unused() {
+            match remove(api, image).await {
+                Ok(()) => removed += 1,
+                Err(Error::Refused { message, .. }) => {
+                    refusals.push(format!("{} stays: {message}", image.title()))
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(Removal { removed, refusals, free: free(session, api).await })
+    };
+    ask_engines(run, |node| nodes.get(node).is_some_and(|node| node.unused().next().is_some()), remove_all)
+        .await
+}
+
+/// An engine removes an image with several names only name by name. A name may have moved to a new image meanwhile.
+async fn remove(api: &Api, image: &Stored) -> Result<(), Error> {
+    let now = api.get("read an image", &format!("/images/{}/json", image.id)).await?;
+    for name in Stored::read(&now).names.iter().chain([&image.id]) {
+        api.remove_image(name).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,134 @@
+//! Plans which nodes get which images before a stack changes, and from where.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::resolve::registries;
+use super::{ask_engines, stored};
+use crate::apply::stack::Manager;
+use crate::download::{Delivery, Mode, Origin, Registries};
+use crate::host::Fault;
+use crate::inventory::model::NodeName;
+use crate::run::Run;
+use crate::run::options::Caller;
+use crate::stack::image::Image;
+use crate::stack::image_needs::Need;
+use crate::stack::image_store::Stored;
+use crate::stack::login::Logins;
+use crate::stack::plan::{NewImage, StackPlan, advice};
+use crate::words::list;
+
+/// An image, and the nodes that lack it.
+pub(crate) struct Transfer {
+    pub(super) shown: NewImage,
+    pub(super) delivery: Delivery,
+    /// Whether a node may pull the image by itself if it cannot get it from this computer.
+    pub(super) may_pull: bool,
+    /// The nodes that must have it. Others only get a warning.
+    pub(super) required: BTreeSet<NodeName>,
+    /// Whether a node has it already.
+    pub(super) is_somewhere: bool,
+}
+
+/// What a node has, and whether the way to it is fast enough.
+struct Seen {
+    images: Vec<Stored>,
+    is_near: bool,
+}
+
+/// Asks the nodes what they have, and adds the transfers to the plan.
+pub(crate) async fn plan(
+    run: &Run<'_>,
+    manager: &Manager,
+    mut needs: BTreeMap<String, Need>,
+    logins: &Logins,
+    shown: &mut StackPlan,
+) -> Vec<Transfer> {
+    let mode = run.downloads.mode();
+    needs.retain(|name, need| {
+        need.only_from_skep || is_worth_sharing(mode, name, need) || !need.replacing.is_empty()
+    });
+    if needs.is_empty() || run.common.caller == Caller::ServeAlone {
+        return Vec::new();
+    }
+    let measures = mode == Mode::Auto
+        && needs.iter().any(|(name, need)| !need.only_from_skep && is_worth_sharing(mode, name, need));
+    let seen = ask_engines(
+        run,
+        |node| needs.values().any(|need| need.allowed.contains(node)),
+        async |session, api| {
+            Ok(Seen {
+                images: stored(api).await?,
+                is_near: !measures || run.downloads.is_near(session).await,
+            })
+        },
+    );
+    let (seen, registries) = tokio::join!(seen, registries(manager));
+    let (planner, mut transfers) = (Planner { run, seen, registries, logins }, Vec::new());
+    for (name, need) in needs {
+        let silent = planner.nodes(&name, &need, None);
+        if need.only_from_skep && !silent.is_empty() {
+            let (image, silent) = (Image::read(&name).short(), list(&silent));
+            let message = format!("skep cannot give the image {image} to {silent}, which cannot be reached");
+            shown.warnings.push(advice(message, "run this command again when they answer"));
+        }
+        transfers.extend(planner.transfer(name, need).await);
+    }
+    shown.images = transfers.iter().map(|transfer| transfer.shown.clone()).collect();
+    transfers
+}
+
+fn is_worth_sharing(mode: Mode, name: &str, need: &Need) -> bool {
+    match mode {
+        Mode::Auto => need.allowed.len() > 1 && !Registries::is_nearby(&Image::read(name).registry),
+        Mode::Direct => false,
+        Mode::Shared => true,
+    }
+}
+
+struct Planner<'a> {
+    run: &'a Run<'a>,
+    seen: BTreeMap<NodeName, Result<Seen, Fault>>,
+    registries: Registries,
+    logins: &'a Logins,
+}
+
+impl Planner<'_> {
+    fn seen(&self, node: &NodeName) -> Option<&Seen> {
+        self.seen.get(node)?.as_ref().ok()
+    }
+
+    /// The nodes that may run an image and have it, or lack it. With None, those that did not answer.
+    fn nodes(&self, name: &str, need: &Need, have_it: Option<bool>) -> Vec<NodeName> {
+        let has = |node: &NodeName| Some(self.seen(node)?.images.iter().any(|stored| stored.is(name)));
+        need.allowed.iter().filter(|node| has(node) == have_it).cloned().collect()
+    }
+
+    /// None if no node gets the image beforehand.
+    async fn transfer(&self, name: String, need: Need) -> Option<Transfer> {
+        let (mode, image) = (self.run.downloads.mode(), Image::read(&name));
+        let mut nodes = self.nodes(&name, &need, Some(false));
+        let is_near = nodes.iter().filter_map(|node| self.seen(node)).all(|seen| seen.is_near);
+        let shares = need.only_from_skep || (is_worth_sharing(mode, &name, &need) && is_near);
+        let origin = if shares && !nodes.is_empty() { self.locate(&image, &need).await } else { None };
+        let may_pull = !need.only_from_skep && mode != Mode::Shared;
+        let shared = origin.is_some() || !may_pull;
+        // Each pull counts at the registry, so nodes that pull by themselves do that only if they stop a task.
+        nodes.retain(|node| shared || need.replacing.contains(node));
+        (!nodes.is_empty()).then(|| Transfer {
+            is_somewhere: !self.nodes(&name, &need, Some(true)).is_empty(),
+            shown: NewImage { image: name, nodes, shared },
+            delivery: Delivery { login: self.logins.to(&image.registry), image, digest: need.digest, origin },
+            may_pull,
+            required: need.replacing,
+        })
+    }
+
+    /// The registry from which this computer can get an image. None if there is none, or if it must not be asked.
+    async fn locate(&self, image: &Image, need: &Need) -> Origin {
+        if need.is_pushed || self.run.downloads.is_bundled(&need.digest) {
+            return None;
+        }
+        let exact = Image { digest: Some(need.digest.clone()), ..image.clone() };
+        self.registries.locate(&exact, self.logins).await.ok().map(|(repository, _)| repository)
+    }
+}
