@@ -92,9 +92,13 @@ impl Row {
         }
     }
 
-    /// How many steps were done and how many services were changed.
+    /// How many steps were done, images were pulled and services were changed.
     fn changes(&self) -> usize {
-        let services = self.record.events.iter().filter(|event| matches!(event, Event::ServiceDone { .. }));
+        let services = self
+            .record
+            .events
+            .iter()
+            .filter(|event| matches!(event, Event::ServiceDone { .. } | Event::ImageDone { .. }));
         self.record.changes() + services.count()
     }
 

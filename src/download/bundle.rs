@@ -102,7 +102,10 @@ pub(crate) fn check_place(path: &Path) -> Result<(), String> {
     if File::open(path).is_ok_and(is_other) {
         return Err(format!("{} exists, and {NOT_A_BUNDLE}", path.display()));
     }
-    beside(path).map(drop).map_err(|error| format!("cannot write {}: {}", path.display(), error.kind()))
+    beside(path).map(drop).map_err(|error| match error.kind() {
+        io::ErrorKind::NotFound => format!("cannot write {}: its folder does not exist", path.display()),
+        kind => format!("cannot write {}: {kind}", path.display()),
+    })
 }
 
 fn beside(path: &Path) -> io::Result<tempfile::NamedTempFile> {

@@ -12,7 +12,7 @@ use crate::inventory::model::NodeName;
 use crate::words::shell_word;
 
 /// From this many bytes a second on, the way to the nodes is a fast cable, and their line is not measured.
-const CABLE: u64 = 25_000_000;
+const CABLE: u64 = 80_000_000;
 
 /// From this many bytes a second on, images are shared. That also saves pulls, so the line does not count.
 const ENOUGH_FOR_IMAGES: u64 = 4_000_000;
@@ -59,16 +59,19 @@ async fn once(
     *known.entry(session.route()).or_insert(measure.await)
 }
 
-/// How fast a node downloads by itself, within at most one second. 0 if it cannot.
+/// How fast a node downloads by itself, within at most one second. 0 if it cannot. A node that is too slow to begin in
+/// that time counts as fast: it then tries its own line, and still gets its packages here if it has none.
 async fn line(session: &HostSession, list: &str) -> u64 {
     let script = format!(
         "folder=$(mktemp -d /var/tmp/skep-line.XXXXXX) || exit; begun=$(date +%s%N)
-         timeout 1 /usr/lib/apt/apt-helper download-file {} $folder/list >/dev/null 2>&1
-         echo $(( $(stat -c %s $folder/list || echo 0) * 1000000000 / ($(date +%s%N) - begun) )); rm -r $folder",
+         timeout 1 /usr/lib/apt/apt-helper -o Acquire::Retries=0 download-file {} $folder/list >/dev/null 2>&1
+         [ $? = 124 -a ! -s $folder/list ] ||
+             echo $(( $(stat -c %s $folder/list || echo 0) * 1000000000 / ($(date +%s%N) - begun) ))
+         rm -f $folder/*; rmdir $folder",
         shell_word(list)
     );
     let printed = session.output_of(&script, 100).await.unwrap_or_default();
-    String::from_utf8_lossy(&printed).trim().parse().unwrap_or_default()
+    String::from_utf8_lossy(&printed).trim().parse().unwrap_or(u64::MAX)
 }
 
 /// Nodes share the line, and they share the way from this computer. So their number does not matter. A slow node limits

@@ -79,7 +79,7 @@ pub(super) fn stream_of(channel: Channel<Msg>) -> DuplexStream {
         let send = async {
             let mut piece = vec![0; BUFFER];
             while let length @ 1.. = answers.read(&mut piece).await? {
-                write.data(&piece[..length]).await.map_err(io::Error::other)?;
+                write.data_bytes(piece[..length].to_vec()).await.map_err(io::Error::other)?;
             }
             io::Result::Ok(())
         };

@@ -118,11 +118,19 @@ impl Image {
         self.digest.clone().or_else(|| Some(format!("sha256:{}", self.local_parts()?.1)))
     }
 
+    /// The name without what makes it exact: its digest, or what a local name adds to the tag.
+    pub fn without_digest(&self) -> String {
+        format!(
+            "{}{}",
+            self.repository(),
+            self.written_tag().map(|tag| format!(":{tag}")).unwrap_or_default()
+        )
+    }
+
     /// The name for people, with the first digits of its digest: `nginx:1 (4c0fdaa8b634)`.
     pub fn short(&self) -> String {
-        let tag = self.written_tag().map(|tag| format!(":{tag}")).unwrap_or_default();
         let digits = |digest: String| format!(" ({:.12})", digest.trim_start_matches("sha256:"));
-        format!("{}{tag}{}", self.repository(), self.exact_digest().map(digits).unwrap_or_default())
+        self.without_digest() + &self.exact_digest().map(digits).unwrap_or_default()
     }
 
     /// Whether the name always stands for the newest image: it has no digest, and no tag or the tag `latest`.

@@ -53,9 +53,8 @@ pub(crate) fn services(
 }
 
 fn tag_and_digest(name: &str) -> (String, Option<String>) {
-    let mut image = Image::read(name);
-    let digest = image.digest.take();
-    (image.familiar(), digest)
+    let image = Image::read(name);
+    (Image::read(&image.without_digest()).familiar(), image.exact_digest())
 }
 
 /// The last change of each service, the newest first. The swarm keeps no earlier ones.
