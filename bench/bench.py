@@ -11,97 +11,15 @@ import re
 import shlex
 import shutil
 import signal
-import subprocess
 import sys
 from datetime import datetime, timezone
 from pathlib import Path
-from typing import NamedTuple
 
-from page import APT, AUDIT, FLOOR_A, FLOOR_B, LOGIN, Page, Sample, at_most, goals, kilobytes
+from downloads import downloads
+from hosts import INSTALL, SCRIPTS, SKEP, WORK, Hosts, Tool, clean, lab, output, planned_packages, run_once
+from page import APT, AUDIT, FLOOR_A, FLOOR_B, LOGIN, Page, at_most, goals, kilobytes
 
-SCRIPTS = Path(__file__).resolve().parent
 PAGE = SCRIPTS.parent / "docs/benchmarks.md"
-WORK = Path(sys.prefix).parent
-SKEP = WORK / "skep"
-LAB = "bench"
-SSH = "ssh -F none -l root -o BatchMode=yes -o IdentitiesOnly=yes -o StrictHostKeyChecking=yes -o ConnectTimeout=60"
-INSTALL = "DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends"
-
-
-class Tool(NamedTuple):
-    """A command, and what must be in its output: `count` different matches of the regular expression `proof`."""
-
-    command: list
-    proof: str = ""
-    count: int = 1
-    exits: tuple = (0,)
-
-
-class Hosts:
-    """The hosts of an inventory. Their key and known hosts are in the same folder."""
-
-    def __init__(self, inventory):
-        self.inventory = inventory
-        self.key, self.known_hosts = (Path(inventory).with_name(name) for name in ("id_ed25519", "known_hosts"))
-        self.nodes = json.loads(output(self.skep("--json", "inventory", "show")))["nodes"]
-        self.addresses = [node["address"] for node in self.nodes.values()]
-        self.ssh = [*SSH.split(), "-i", self.key, "-o", f"UserKnownHostsFile={self.known_hosts}"]
-
-    def skep(self, *arguments):
-        return [SKEP, "-i", self.inventory, *arguments]
-
-    def on_each(self, command):
-        """Runs a command on all hosts at the same time."""
-        Path("addresses").write_text("\n".join(self.addresses))
-        return ["xargs", "-a", "addresses", "-P0", "-I{}", *self.ssh, "-n", "{}", command]
-
-    def login(self):
-        return [WORK / "floor", "root", self.key, self.known_hosts, *self.addresses]
-
-    def ask(self, command):
-        """Returns the output of a command on the first host."""
-        return output([*self.ssh, self.addresses[0], command])
-
-
-def output(command):
-    """Returns what a command prints. Ends the benchmark if the command fails."""
-    done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
-    if done.returncode != 0:
-        sys.exit(f"failed with exit code {done.returncode}: {shlex.join(map(str, command))}")
-    return done.stdout
-
-
-def clean():
-    """Removes all hosts, also those of a run that was killed."""
-    output(["sh", SCRIPTS / "fleet.sh", "down"])
-    if f'"lab":"{LAB}"' in output([SKEP, "lab", "ls", "--json"]):
-        output([SKEP, "lab", "down", "--quiet", "--name", LAB])
-
-
-def lab(nodes):
-    """Boots new nodes."""
-    clean()
-    up = output([SKEP, "--json", "--yes", "lab", "up", "--name", LAB, "-n", str(nodes)])
-    return Hosts(json.loads(up.splitlines()[-1])["inventory"])
-
-
-def run_once(tools):
-    """Times each tool with hyperfine, which does not know the peak memory. GNU time does."""
-    lines = []
-    for name, tool in tools.items():
-        log, command = shlex.quote(name), shlex.join(map(str, tool.command))
-        lines += ["-n", name, f"exec time -qf %M -o {log}.memory {command} >{log}.log 2>&1"]
-    hyperfine = ["hyperfine", "--style=basic", "--runs=1", "--ignore-failure", "--export-json=times.json"]
-    subprocess.run([*hyperfine, *lines], check=True)
-    samples = {}
-    for (name, tool), ran in zip(tools.items(), json.loads(Path("times.json").read_text())["results"]):
-        log = Path(f"{name}.log").resolve()
-        found = set(re.findall(tool.proof, log.read_text()))
-        if ran["exit_codes"][0] not in tool.exits or len(found) != tool.count:
-            sys.exit(f"{name} failed or did other work than expected: see {log}")
-        memory = int(Path(f"{name}.memory").read_text()) * 1024
-        samples[name] = Sample(ran["times"][0], ran["user"] + ran["system"], memory)
-    return samples
 
 
 def run_rounds(tools, rounds):
@@ -118,12 +36,6 @@ def run_rounds(tools, rounds):
 def survey(hosts, exits, *arguments):
     """A command of skep that must look at all hosts."""
     return Tool(hosts.skep("--json", *arguments), r'"event":"surveyed","node":"(\w+)"', len(hosts.nodes), exits)
-
-
-def planned_packages(hosts):
-    """The packages that skep installs on bare nodes, and those that it needs but finds there already."""
-    lists = re.findall(r'"packages":{"install":(\[.+?\])', output(hosts.skep("--json", "plan")))
-    return sorted({"ca-certificates", "iptables"}.union(*map(json.loads, lists)))
 
 
 def converged(options):
@@ -244,7 +156,7 @@ def compose(services):
     return json.dumps({"version": "3.8", "services": each, "volumes": {"data": {}}}, indent=1)
 
 
-PARTS = {part.__name__: part for part in (converged, bare, fleet, stacks)}
+PARTS = {part.__name__: part for part in (converged, bare, fleet, stacks, downloads)}
 
 
 def facts():
@@ -277,7 +189,8 @@ def arguments():
     parser = argparse.ArgumentParser(prog="cargo bench-peers", description=__doc__.splitlines()[0])
     about = " ".join(f"{name}: {part.__doc__}" for name, part in PARTS.items())
     parser.add_argument("parts", metavar="PART", nargs="*", default="all", choices=["all", *PARTS], help=about)
-    parser.add_argument("--rounds", metavar="N", type=number, help="rounds of each part (default: 10, bare 3, fleet 5)")
+    rounds = "rounds of each part (default: 10, bare and downloads 3, fleet 5)"
+    parser.add_argument("--rounds", metavar="N", type=number, help=rounds)
     parser.add_argument("--fleet", metavar="N,N", type=numbers, default=[1, 10, 50, 100, 200], help="numbers of hosts")
     parser.add_argument("--page", type=Path, default=PAGE, help="write the figures to this copy of docs/benchmarks.md")
     return parser.parse_args()
@@ -299,6 +212,7 @@ def main():
         output(["apt-get", "install", "-qy", "hyperfine", "time"])
     os.chdir(WORK)
     os.environ |= {"PATH": f"{sys.prefix}/bin:{os.environ['PATH']}", "XDG_STATE_HOME": str(WORK / "state")}
+    os.environ["XDG_CACHE_HOME"] = str(WORK / "cache")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("ended by a signal"))
     run = datetime.now(timezone.utc).strftime("%Y-%m-%d %H:%M:%S UTC")
     options.facts = facts()

@@ -26,6 +26,22 @@ class Sample(NamedTuple):
     memory: float  # bytes, the peak of the largest process
 
 
+class Download(NamedTuple):
+    """Nodes that download the same, by themselves and through skep. Each way has a sample, and its bytes from outside."""
+
+    what: str
+    nodes: int
+    line: str
+    alone: Sample
+    alone_bytes: int
+    skep: Sample
+    skep_bytes: int
+
+
+PACKAGES, IMAGE, SLOW, QUICK = "bare nodes to a swarm", "an image of 100 MB", "16 Mbit/s", "quick"
+CHOSEN = "bare nodes to a swarm, skep chooses; against `--download direct`"
+
+
 def medians(runs):
     return Sample(*map(median, zip(*runs)))
 
@@ -99,6 +115,24 @@ def fleet_table(sizes):
     return f"{text}\n\nEach further host costs (least squares) {'; '.join(costs)}."
 
 
+def downloads_table(results):
+    head = ["", "nodes", "line", "bytes, each node", "bytes, skep", "time, each node", "time, skep", "skep's peak memory"]
+    rows = []
+    for one in results:
+        sizes, times = map(megabytes, (one.alone_bytes, one.skep_bytes)), map(seconds, (one.alone.time, one.skep.time))
+        rows.append([one.what, str(one.nodes), one.line, *sizes, *times, megabytes(one.skep.memory)])
+    return table(head, rows)
+
+
+def download_goals(results):
+    rows = {(one.what, one.nodes): one for one in results}
+    for what in (PACKAGES, IMAGE):
+        yield at_most(f"{what}: bytes for 10 nodes, of those for one", 1.05, rows[what, 10].skep_bytes / rows[what, 1].alone_bytes)
+    slow, quick = rows[PACKAGES, 10], rows[CHOSEN, 3]
+    yield at_least(f"10 nodes behind {SLOW}, faster than apt-get", 5, slow.alone.time / slow.skep.time)
+    yield at_most("a quick line, of `--download direct`", 1.05, quick.skep.time / quick.alone.time)
+
+
 def at_most(what, most, value, show=ratio):
     return [what, f"at most {show(most)}", show(value), "yes" if value <= most else "no"]
 
@@ -109,6 +143,9 @@ def at_least(what, least, value):
 
 def goals(part, results):
     """The rows of the goals that a part of the benchmark measures."""
+    if part == "downloads":
+        yield from download_goals(results)
+        return
     samples = results.get(FLEET, {}) if part == "fleet" else results
     time = {name: medians(runs).time for name, runs in samples.items()}
     if part == "fleet" and time:
@@ -133,7 +170,7 @@ class Page:
     """A page with blocks between markers.
 
     >>> page = Page(open("../docs/benchmarks.md").read())
-    >>> [name for name in ("goals", "fleet", "environment", *BASES) if not page.block(name)]
+    >>> [name for name in ("goals", "fleet", "downloads", "environment", *BASES) if not page.block(name)]
     []
     """
 
@@ -159,9 +196,13 @@ class Page:
         >>> re.findall("Run of .|kernel: .", page.block("environment"))
         ['Run of B', 'kernel: 2']
         """
-        text = fleet_table(results) if part == "fleet" else comparison(results, *BASES[part])
-        runs = next(iter((next(iter(results.values())) if part == "fleet" else results).values()))
-        self.replace(part, f"{text}\n\n{len(runs)} round{'s' * (len(runs) > 1)} in the run of {run}.")
+        if part == "downloads":
+            text, rounds = downloads_table(results), "Measured"
+        else:
+            text = fleet_table(results) if part == "fleet" else comparison(results, *BASES[part])
+            runs = next(iter((next(iter(results.values())) if part == "fleet" else results).values()))
+            rounds = f"{len(runs)} round{'s' * (len(runs) > 1)}"
+        self.replace(part, f"{text}\n\n{rounds} in the run of {run}.")
         runs = dict(re.findall(r"Run of (.+?):\n\n((?:- .+\n)+)", self.block("environment")))
         runs[run] = "".join(f"- {name}: {value}\n" for name, value in facts.items())
         # A run is removed when no table is left of it.
