@@ -19,6 +19,8 @@ enum Recovery {
     Done(Option<Box<Receipt>>),
     /// Repeat the step.
     Repeat,
+    /// The agent has ended it with this fault.
+    Failed(Fault),
 }
 
 impl Executor<'_> {
@@ -42,17 +44,17 @@ impl Executor<'_> {
                 Err(SessionError::Gone { .. }) => {}
                 Err(error) => return Err(error.into()),
             }
-            match self.recover(session, change, step).await {
-                Ok(Recovery::Done(receipt)) => return Ok(receipt.map(|receipt| *receipt)),
-                Ok(Recovery::Repeat) => {}
+            match self.recover(session, change, step).await? {
+                Recovery::Done(receipt) => return Ok(receipt.map(|receipt| *receipt)),
+                Recovery::Repeat => {}
                 // The downloads came over the connection that was lost.
-                Err(_) if is_shared && self.back(session).await.is_ok() => {
+                Recovery::Failed(_) if is_shared => {
                     self.resumed(
                         session,
                         "connected again; the download was interrupted, so the step is repeated",
                     );
                 }
-                Err(fault) => return Err(fault),
+                Recovery::Failed(fault) => return Err(fault),
             }
         }
         Err(lost_each_time(node))
@@ -104,6 +106,7 @@ impl Executor<'_> {
                 self.resumed(session, "connected again; the agent has finished the step meanwhile");
                 return Ok(Recovery::Done(Some(Box::new(receipt))));
             }
+            Outcome::Failed(fault) if back.is_ok() => return Ok(Recovery::Failed(fault)),
             Outcome::Failed(fault) => return Err(SessionError::Fault(Box::new(fault))),
             Outcome::Unknown => {}
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::packages::{NOT_IN_BUNDLE, PackageFiles, url_of};
 use super::server::Server;
-use super::{Downloads, Mode, way};
+use super::{Downloads, Mode, method, way};
 use crate::fleet::{HostSession, Tunnel};
 use crate::host::{Detour, Fault, Order};
 use crate::registry;
@@ -19,18 +19,6 @@ const LOOK: &str = "apt-get indextargets --no-release-info --format '$(URI)'; ca
 
 /// How much a script about apt may print.
 pub(super) const MOST_PRINTED: u64 = 8 << 20;
-
-/// The options with which apt asks the program of [`method`] for each URL, and its own program for the new one.
-/// Differences between lists would only help nodes that have the same old lists.
-const OPTIONS: [&str; 4] = [
-    "Dir::Bin::Methods::skep=/usr/lib/apt/methods/http",
-    "Acquire::skep::Proxy=DIRECT",
-    "Acquire::skep::Timeout=90",
-    "Acquire::PDiffs=false",
-];
-
-/// Debian's security lists expire after a week, and a bundle must last longer.
-const IGNORE_AGE: &str = "Acquire::Check-Valid-Until=false";
 
 /// Where a node gets its packages.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -109,22 +97,6 @@ impl AptTunnel {
     }
 }
 
-/// The program that sends apt to the port for each URL, as apt's documentation of methods describes. A proxy could not
-/// do this for https.
-fn method(port: u16, secret: &str) -> String {
-    format!(
-        r#"#!/bin/sh
-trap 'exit 0' INT TERM
-printf '100 Capabilities\nVersion: 1.2\nPipeline: true\n\n'
-while IFS= read -r line; do case $line in
-"URI: "*) uri=${{line#URI: }} ;;
-"") [ "$uri" ] && printf '103 Redirect\nURI: %s\nNew-URI: skep://127.0.0.1:{port}/{secret}/%s/%s\n\n' \
-    "$uri" "${{uri%%://*}}" "${{uri#*://}}"; uri= ;;
-esac; done
-"#
-    )
-}
-
 impl Downloads {
     /// Opens the way for a step. None if the step downloads nothing, or if the node downloads by itself.
     ///
@@ -198,12 +170,7 @@ impl Downloads {
             _ => self.0.speeds.order(session, &sources).await,
         };
         tracing::debug!(node = %session.node(), "downloads of apt: {order:?}");
-        let methods =
-            ["http", "https"].map(|scheme| format!("Dir::Bin::Methods::{scheme}={}", Detour::METHOD));
-        let options =
-            methods.iter().map(String::as_str).chain(OPTIONS).chain(self.has_bundle().then_some(IGNORE_AGE));
-        let options = options.flat_map(|option| ["-o", option]).map(str::to_owned).collect();
-        let detour = Detour { method: method(tunnel.port, &server.secret), options, order };
+        let detour = method::detour(tunnel.port, &server.secret, order);
         Ok(Some(AptTunnel { detour, tunnel, server }))
     }
 

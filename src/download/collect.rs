@@ -1,6 +1,6 @@
 //! Collects the files of a bundle. A node's own apt chooses and checks the packages, in a folder that is removed again.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 
@@ -27,7 +27,7 @@ struct Needs {
     packages: BTreeMap<String, Option<String>>,
     /// The text of each source file, by its name.
     sources: BTreeMap<String, String>,
-    keys: Vec<String>,
+    keys: BTreeSet<String>,
 }
 
 impl Needs {
@@ -46,7 +46,7 @@ impl Needs {
                     let text = wanted.text.lines().map(line).collect::<Vec<_>>().join("\n");
                     needs.sources.insert(wanted.key.name.clone(), text);
                     if let KeySource::Url(url) = &wanted.signed_by {
-                        needs.keys.push(url.clone());
+                        needs.keys.insert(url.clone());
                     }
                 }
                 _ => {}

@@ -12,6 +12,7 @@ mod content;
 mod give;
 mod images;
 pub(crate) mod manifest;
+mod method;
 mod packages;
 mod places;
 pub(crate) mod server;

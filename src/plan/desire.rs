@@ -113,15 +113,20 @@ pub(super) fn resources(
     (want(inventory, node, &Traits::of(inventory, node, &host.facts), part, texts), problem)
 }
 
-/// The resources of a node, for a bundle of its packages.
+/// The resources that a system like that of `host` needs in the place of any node, for a bundle of its packages.
 ///
 /// # Errors
-/// Returns why the node cannot get the engine of the inventory.
-pub fn downloads(view: &View<'_>, node: &Node, host: &Host) -> Result<Vec<Resource>, Problem> {
-    let choices = Choices { replace_engine: true, ..view.choices.clone() };
-    let (wanted, problem) =
-        resources(view.inventory, node, host, &choices, &Texts::new(&view.inventory.templates, node));
-    problem.map_or(Ok(wanted.into_iter().map(|(_, resource)| resource).collect()), Err)
+/// Returns why such a system cannot get the engine of the inventory.
+pub fn downloads(view: &View<'_>, host: &Host) -> Result<Vec<Resource>, Problem> {
+    let (inventory, choices) = (view.inventory, Choices { replace_engine: true, ..view.choices.clone() });
+    let mut all = Vec::new();
+    for node in &inventory.nodes {
+        let (wanted, problem) =
+            resources(inventory, node, host, &choices, &Texts::new(&inventory.templates, node));
+        problem.map_or(Ok(()), Err)?;
+        all.extend(wanted.into_iter().map(|(_, resource)| resource));
+    }
+    Ok(all)
 }
 
 /// The errors in a node's templates that can be found from the inventory alone.

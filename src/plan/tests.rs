@@ -319,6 +319,17 @@ fn a_share_is_exported_by_its_server_and_mounted_by_the_others() {
 }
 
 #[test]
+fn a_bundle_from_a_client_has_the_packages_of_the_server() {
+    let mut world = World::new("home").manager("n1").worker("n2");
+    share(&mut world.inventory);
+    let world = on_bare_hosts(world);
+    let wanted = desire::downloads(&world.view(), &world.hosts[&NodeName::from("n2")]).unwrap();
+    let has =
+        |name| wanted.iter().any(|one| matches!(one, Resource::Packages(one) if one.install.contains(name)));
+    assert!(has("nfs-kernel-server") && has("docker.io"));
+}
+
+#[test]
 fn the_nfs_version_of_the_inventory_is_the_one_mounted() {
     for (options, written, required) in [
         (&[][..], "noatime,vers=4.2\n", &["vers=4.2"][..]),

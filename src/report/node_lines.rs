@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use console::measure_text_width;
 
-use self::state::State;
+use self::state::{State, transferred};
 use super::surface::{Surface, Tone};
-use super::text::{bytes, clean, fit, pad, seconds};
+use super::text::{clean, fit, pad, seconds};
 use crate::event::Event;
 use crate::inventory::model::NodeName;
 use crate::plan::CONTROLLER;
@@ -68,8 +68,7 @@ impl Board {
             }
             Event::Resumed { node, how } => self.set(node, |old| old.with(Progress::text(clean(how)))),
             Event::Pushing { node, done, total } => {
-                let text = format!("{} of {}", bytes(*done), bytes(*total));
-                let progress = Progress { text, done: *done, total: *total };
+                let progress = transferred(*done, *total);
                 self.set(node, |old| State::connecting(old.since(now), "push the agent").with(progress));
             }
             Event::Connected { node, .. } => self.set(node, |old| match old.tells_more() {
@@ -101,8 +100,7 @@ impl Board {
                 self.begin(node, State::working(now, "image", &Image::read(image).short()))
             }
             Event::ImageProgress { node, progress, .. } => {
-                let text = format!("{} of {}", bytes(progress.done), bytes(progress.total));
-                self.set(node, |old| old.with(Progress { text, ..progress.clone() }));
+                self.set(node, |old| old.with(transferred(progress.done, progress.total)));
             }
             Event::ImageDone { node, .. } | Event::ImageFailed { node, .. } => {
                 self.nodes.retain(|line| line.name != *node)

@@ -87,9 +87,8 @@ async fn packages<'f>(flow: &'f Workflow<'_>) -> Result<(BTreeSet<&'f str>, Vec<
     }
     let names: Vec<_> = present.iter().map(|node| &node.name).collect();
     let _activity = Activity::begin(&printer, &format!("downloading the packages of {}", list(&names)));
-    let downloads = present.iter().map(async |node| {
-        let name = &node.name;
-        let wanted = desire::downloads(&view, node, &observation.hosts[name])
+    let downloads = names.iter().map(async |&name| {
+        let wanted = desire::downloads(&view, &observation.hosts[name])
             .map_err(|problem| Failure::usage(format!("{name}: {}", problem.message)).help(problem.help))?;
         Ok::<_, Failure>(run.downloads.collect_packages(&observation.sessions[name], &wanted).await?)
     });

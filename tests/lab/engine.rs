@@ -35,6 +35,9 @@ fn dockers_packages() {
     let bench = Bench::bare("docker", 1);
     let repository = Repository::serve(&bench);
     let inventory = |text: &str| bench.inventory(&[("n1", "manager")], text);
+    let bundle = bench.file("site.tar").display().to_string();
+    inventory(&section(&repository, "  version: '28.4.*'\n"));
+    bench.skep(&["bundle", &bundle]).exits(0).never("warning");
     let list = "deb [signed-by=/etc/apt/keyrings/docker.gpg] https://download.docker.com/linux/debian bookworm stable";
     bench.on("n1", &format!("echo '{list}' >/etc/apt/sources.list.d/docker.list"));
     inventory("engine: {source: keep}\n");
@@ -43,10 +46,11 @@ fn dockers_packages() {
 
     // No version of that kind: what there is is told.
     inventory(&section(&repository, "  version: '27.*'\n"));
-    bench.skep(&["up", "--yes"]).exits(1).says("27.*").says(VERSIONS[0]).says(VERSIONS[1]);
+    let none = bench.skep(&["up", "--yes", "--bundle", &bundle]).exits(1);
+    none.says("27.*").says(VERSIONS[0]).says(VERSIONS[1]);
 
     inventory(&section(&repository, "  version: '28.4.*'\n  group: [pi]\n"));
-    bench.skep(&["up", "--yes"]).exits(0);
+    bench.skep(&["up", "--yes", "--bundle", &bundle]).exits(0);
     assert_eq!(version(&bench, "n1", "docker-ce"), VERSIONS[0]);
     assert_eq!(version(&bench, "n1", "docker-ce-cli"), VERSIONS[0]);
     bench.on("n1", "test ! -e /etc/apt/sources.list.d/docker.list && id -nG pi | grep -qw docker");
@@ -65,7 +69,12 @@ fn dockers_packages() {
 
     inventory(&section(&repository, "  version: '28.5.*'\n"));
     bench.skep(&["plan"]).exits(0).prints("drain").prints("restarts docker");
-    bench.skep(&["up", "--yes"]).exits(0);
+    bench
+        .skep(&["up", "--yes", "--bundle", &bundle])
+        .exits(1)
+        .says("the bundle lacks this file")
+        .says("`skep bundle`");
+    bench.skep(&["up", "--yes", "--download", "shared"]).exits(0);
     assert_eq!(version(&bench, "n1", "docker-ce"), VERSIONS[1]);
     assert_eq!(availability(&bench, "n1", "n1"), "active map[skep.node:n1]");
     let held = bench.on("n1", "apt-mark showhold");

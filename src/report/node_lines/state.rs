@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::report::text::clean;
+use crate::report::text::{bytes, clean};
 use crate::resource::Progress;
 
 /// What one node is doing.
@@ -52,4 +52,9 @@ impl State {
             _ => now,
         }
     }
+}
+
+/// The progress of a transfer, in bytes.
+pub(super) fn transferred(done: u64, total: u64) -> Progress {
+    Progress { text: format!("{} of {}", bytes(done), bytes(total)), done, total }
 }

@@ -43,7 +43,13 @@ pub(super) fn without_a_line() {
 
 fn from_a_bundle(site: &Site) {
     site.skep("bundle web.yml").exits(2).says("is not a file of `skep bundle`");
-    site.skep("bundle site.tar").exits(0).prints(" packages, 1 image, ");
+    let inventory = fs::read_to_string(site.bench.inventory_path()).unwrap();
+    let other =
+        format!("nodes:\n  nas: {{address: {}, port: 9, role: worker}}\n", site.bench.address(OUTSIDE));
+    let with_other = inventory.replace("nodes:\n", &other);
+    fs::write(site.bench.inventory_path(), with_other).unwrap();
+    site.skep("bundle site.tar").exits(0).prints(" packages, 1 image, ").says("nas did not answer");
+    fs::write(site.bench.inventory_path(), inventory).unwrap();
     site.bench.on("n2", "! command -v dockerd && ! ls /var/lib/apt/lists/*_dists_*");
     // This computer can download nothing without its cache.
     let mut up = site.command("up --yes --bundle site.tar");

@@ -47,9 +47,11 @@ fn shared(
     run(&options)
 }
 
-/// `apt-get update` only warns of this, and exits with 0.
+/// `apt-get update` only warns of this, and exits with 0. The method ends if the controller is silent.
 fn lacks_a_file(output: &CommandOutput) -> bool {
-    output.stderr.contains("Failed to fetch") || output.stderr.contains("have a Release file")
+    ["Failed to fetch", "have a Release file", "has died unexpectedly"]
+        .iter()
+        .any(|words| output.stderr.contains(words))
 }
 
 #[cfg(test)]
