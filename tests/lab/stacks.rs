@@ -209,11 +209,14 @@ fn from_the_inventory() {
             "{said}"
         );
     }
+    // The first deploy has downloaded the image for the nodes.
+    let since = bench.on("n1", "date +%s");
     bench.skep(&["stack", "ls", "--json"]).exits(0).never("bare").never("warning");
     bench.on("n1", "n=localhost:5000/library; docker tag $n/traefik:3 $n/bare && docker push -q $n/bare");
     bench.skep(&["stack", "ls", "--json"]).exits(0).prints(r#""outdated":{"web_app":"bare:latest"}"#);
-    let asked = "journalctl -u docker-registry -o cat | grep '\"skep/' | grep -o '\"[A-Z]* /' | sort -u";
-    bench.settles_to("n1", asked, "\"HEAD /");
+    let log = format!("journalctl -u docker-registry -o cat --since @{}", since.trim());
+    let asked = format!("{log} | grep '\"skep/' | grep -o '\"[A-Z]* /' | sort -u");
+    bench.settles_to("n1", &asked, "\"HEAD /");
 
     write("web.yml", "services:\n  app: {image: bare, ports: [x]}\n");
     let wrong = bench.skep(&["up", "--yes"]).exits(2);
