@@ -14,6 +14,7 @@ from page import CHOSEN, IMAGE, PACKAGES, QUICK, SLOW, Download, medians
 ADDRESS = "198.18.1.1"
 RATES = {SLOW: 2_000_000, QUICK: None}
 LARGE = "a layer of 1 GB whose download breaks once"
+SIZES = {IMAGE: 10**8, LARGE: 10**9}
 
 
 def downloads(options):
@@ -23,12 +24,12 @@ def downloads(options):
         outside = Outside(ADDRESS, WORK / "outside")
         hosts = lab(1)
         packages, architecture = shlex.join(planned_packages(hosts)), hosts.ask("dpkg --print-architecture").strip()
-        images = {IMAGE: outside.publish("small", 10**8, architecture), LARGE: outside.publish("large", 10**9, architecture)}
+        images = {what: outside.publish(str(size), size, architecture) for what, size in SIZES.items()}
         # The mirror fetches its files now, so that no measurement waits for them.
         output(nodes(outside, 1).on_each(f"apt-get -q update && {INSTALL} --download-only {packages}"))
         results = [chosen(outside, options.rounds or 3)]
         for count in (1, 3, 10):
-            results += both_ways(outside, count, packages, images if count == 10 else {IMAGE: images[IMAGE]})
+            results += both_ways(outside, count, packages, images if count == 3 else {IMAGE: images[IMAGE]})
         return sorted(results, key=lambda one: [PACKAGES, CHOSEN, IMAGE, LARGE].index(one.what))
     finally:
         subprocess.run(["ip", "address", "delete", f"{ADDRESS}/32", "dev", "lo"])
@@ -59,7 +60,8 @@ def both_ways(outside, count, packages, images):
         alone[what] = measure(outside, hosts.on_each(f"docker pull -q {image}"), break_after=breaks[what])
     hosts = nodes(outside, count)
     output(hosts.on_each("ip route delete default; : >/etc/resolv.conf"))
-    results = [Download(PACKAGES, count, line, *alone[PACKAGES], *measure(outside, hosts.skep("up", "--yes"), rate=RATES[line]))]
+    shared = measure(outside, hosts.skep("up", "--yes"), rate=RATES[line])
+    results = [Download(PACKAGES, count, line, *alone[PACKAGES], *shared)]
     for what, image in images.items():
         # Without tasks, a deploy only gives the image to the nodes.
         Path("image.yml").write_text(json.dumps({"services": {"app": {"image": image, "deploy": {"replicas": 0}}}}))

@@ -73,7 +73,8 @@ class Outside(http.server.ThreadingHTTPServer):
             archive.addfile(entry, random)
         layer = self.store("layer.v1.tar", self.folder / "new")
         config = {"architecture": architecture, "os": "linux", "config": {"Cmd": ["/ballast"]}}
-        config = self.store_json("config.v1+json", config | {"rootfs": {"type": "layers", "diff_ids": [layer["digest"]]}})
+        config["rootfs"] = {"type": "layers", "diff_ids": [layer["digest"]]}
+        config = self.store_json("config.v1+json", config)
         manifest = {"schemaVersion": 2, "mediaType": OCI + "manifest.v1+json", "config": config, "layers": [layer]}
         self.tags[tag] = self.store_json("manifest.v1+json", manifest)["digest"]
         return f"{self.name}/app:{tag}"

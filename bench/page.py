@@ -27,7 +27,7 @@ class Sample(NamedTuple):
 
 
 class Download(NamedTuple):
-    """Nodes that download the same, by themselves and through skep. Each way has a sample, and its bytes from outside."""
+    """Nodes that download by themselves and through skep. Each way has a sample, and its bytes from outside."""
 
     what: str
     nodes: int
@@ -116,7 +116,7 @@ def fleet_table(sizes):
 
 
 def downloads_table(results):
-    head = ["", "nodes", "line", "bytes, each node", "bytes, skep", "time, each node", "time, skep", "skep's peak memory"]
+    head = ["", "nodes", "line", "bytes, alone", "bytes, skep", "time, alone", "time, skep", "skep's peak memory"]
     rows = []
     for one in results:
         sizes, times = map(megabytes, (one.alone_bytes, one.skep_bytes)), map(seconds, (one.alone.time, one.skep.time))
@@ -127,7 +127,8 @@ def downloads_table(results):
 def download_goals(results):
     rows = {(one.what, one.nodes): one for one in results}
     for what in (PACKAGES, IMAGE):
-        yield at_most(f"{what}: bytes for 10 nodes, of those for one", 1.05, rows[what, 10].skep_bytes / rows[what, 1].alone_bytes)
+        share = rows[what, 10].skep_bytes / rows[what, 1].alone_bytes
+        yield at_most(f"{what}: bytes for 10 nodes, of those for one", 1.05, share)
     slow, quick = rows[PACKAGES, 10], rows[CHOSEN, 3]
     yield at_least(f"10 nodes behind {SLOW}, faster than apt-get", 5, slow.alone.time / slow.skep.time)
     yield at_most("a quick line, of `--download direct`", 1.05, quick.skep.time / quick.alone.time)
