@@ -114,9 +114,7 @@ const DONE: &[u8] = br#""event":"step_done""#;
 
 /// Where skep keeps its history: `$XDG_STATE_HOME/skep`, or `~/.local/state/skep`.
 pub fn state_dir() -> PathBuf {
-    let state = std::env::var_os("XDG_STATE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
-    let home = || std::env::home_dir().unwrap_or_else(|| PathBuf::from("/root"));
-    state.unwrap_or_else(|| home().join(".local/state")).join("skep")
+    crate::fleet::this_computer::folder("XDG_STATE_HOME", ".local/state")
 }
 
 #[cfg(test)]

@@ -82,7 +82,7 @@ async fn space(common: &Common, command: Command) -> Result<u8, Failure> {
 async fn prune(run: &Run<'_>, nodes: &Nodes) -> Result<u8, Failure> {
     let printer = run.common.printer();
     if nodes.values().all(|node| node.unused().next().is_none()) {
-        printer.note("Nothing to do: the nodes need all their images.");
+        printer.note("Nothing to do: no node that answers has an unused image.");
         return Ok(exit::OK);
     }
     show(&printer, nodes, |listed| listed.needed_by.is_empty());

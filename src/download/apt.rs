@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::packages::{NOT_IN_BUNDLE, PackageFiles, url_of};
+use super::packages::{NOT_IN_BUNDLE, PackageFiles, allowed};
 use super::server::Server;
 use super::{Downloads, Mode, method, way};
 use crate::fleet::{HostSession, Tunnel};
@@ -18,7 +18,7 @@ const LOOK: &str = "apt-get indextargets --no-release-info --format '$(URI)'; ca
     { apt-config dump; env; } | grep -qiE '^(acquire::https?::proxy[^ ]* \"[^\"]|https?_proxy=.)' && echo skep-proxy; true";
 
 /// How much a script about apt may print.
-pub(super) const MOST_PRINTED: u64 = 8 << 20;
+const MOST_PRINTED: u64 = 8 << 20;
 
 /// Where a node gets its packages.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -39,7 +39,7 @@ impl Sources {
                 self.is_special |= word == "skep-proxy";
                 continue;
             };
-            match url_of(&format!("{}/{rest}", scheme.trim_start_matches("mirror+"))) {
+            match allowed(word.trim_start_matches("mirror+")) {
                 Some(url) => drop(self.servers.insert(registry::origin(&url))),
                 None => self.is_special |= scheme.starts_with("http"),
             }

@@ -9,7 +9,7 @@ use super::cache::Keep;
 use super::content::Miss;
 use super::images::{BLOBS, MANIFESTS, Origin, file_name};
 use super::manifest::hex_of;
-use super::packages::{url_of, wanted};
+use super::packages::{allowed, wanted};
 use super::{Downloads, way};
 use crate::fleet::HostSession;
 use crate::host::{Fault, locked};
@@ -103,6 +103,11 @@ fn own_folders() -> String {
     )
 }
 
+/// Removes what [`Downloads::collect_packages`] has put on a node. If that fails, the next bundle removes it.
+pub(crate) async fn clean_up(session: &HostSession) {
+    let _ = session.output_of(&format!("rm -rf {FOLDER}"), 0).await;
+}
+
 impl Downloads {
     /// Downloads the packages of these resources for a node's system. Returns what apt says about lists that it lacks.
     pub(crate) async fn collect_packages(
@@ -111,7 +116,7 @@ impl Downloads {
         resources: &[Resource],
     ) -> Result<Vec<String>, Fault> {
         let (needs, node) = (Needs::of(resources), session.node());
-        for url in needs.keys.iter().filter(|url| url_of(&url.replacen("://", "/", 1)).is_some()) {
+        for url in needs.keys.iter().filter(|url| allowed(url).is_some()) {
             self.package(url, Keep::Run).await.map_err(|miss| Fault::new(url, miss))?;
             locked(&self.0.served).insert(url.clone());
         }
@@ -129,7 +134,6 @@ impl Downloads {
         };
         let collected = collected.await;
         tunnel.close().await;
-        session.output_of(&format!("rm -rf {FOLDER}"), 0).await?;
         collected
     }
 

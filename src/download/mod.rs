@@ -4,7 +4,7 @@
 //! and the engine check signatures and hashes themselves, so nodes need not trust the cache.
 
 mod apt;
-pub(crate) mod archive;
+mod archive;
 pub(crate) mod bundle;
 mod cache;
 mod collect;
@@ -15,7 +15,7 @@ pub(crate) mod manifest;
 mod method;
 mod packages;
 mod places;
-pub(crate) mod server;
+mod server;
 #[cfg(test)]
 mod tests;
 mod way;
@@ -27,9 +27,12 @@ use std::sync::{Arc, Mutex};
 pub(crate) use apt::AptTunnel;
 use bundle::Bundle;
 use cache::Cache;
+pub(crate) use collect::clean_up;
 pub(crate) use give::Delivery;
 pub(crate) use images::Origin;
 pub(crate) use places::Registries;
+
+use crate::fleet::this_computer;
 
 /// Who downloads packages and images.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum)]
@@ -63,7 +66,8 @@ impl Downloads {
     /// # Errors
     /// Returns why the bundle cannot be read.
     pub fn new(mode: Mode, bundle: Option<&Path>) -> Result<Self, String> {
-        Ok(Self::with_cache(mode, cache_dir(), bundle.map(Bundle::open).transpose()?))
+        let cache = this_computer::folder("XDG_CACHE_HOME", ".cache").join("downloads");
+        Ok(Self::with_cache(mode, cache, bundle.map(Bundle::open).transpose()?))
     }
 
     fn with_cache(mode: Mode, folder: PathBuf, bundle: Option<Bundle>) -> Self {
@@ -89,11 +93,4 @@ impl std::fmt::Debug for Downloads {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Downloads").field("mode", &self.0.mode).finish_non_exhaustive()
     }
-}
-
-/// `$XDG_CACHE_HOME/skep/downloads`, or `~/.cache/skep/downloads`.
-fn cache_dir() -> PathBuf {
-    let cache = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
-    let home = || std::env::home_dir().unwrap_or_else(|| PathBuf::from("/root"));
-    cache.unwrap_or_else(|| home().join(".cache")).join("skep/downloads")
 }

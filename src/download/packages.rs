@@ -29,7 +29,9 @@ pub(super) struct PackageFiles {
 impl Files for PackageFiles {
     fn find<'a>(&'a self, path: &'a str, headers: &'a HeaderMap) -> BoxFuture<'a, Result<Found, Miss>> {
         async move {
-            let url = url_of(path).filter(|url| self.servers.contains(&registry::origin(url)));
+            // apt asks for `https/deb.debian.org/debian/…`.
+            let url = allowed(&path.replacen('/', "://", 1))
+                .filter(|url| self.servers.contains(&registry::origin(url)));
             let url =
                 url.ok_or_else(|| Miss::forbidden("skep serves only the package sources of this node"))?;
             let renew = headers.get(header::CACHE_CONTROL).is_some_and(|value| value == "no-cache");
@@ -43,12 +45,11 @@ impl Files for PackageFiles {
     }
 }
 
-/// The URL for which apt asks with a path such as `https/deb.debian.org/debian/…`. None for a server that this
-/// computer must not ask in place of a node: one on a loopback address, or one that needs a login.
-pub(crate) fn url_of(path: &str) -> Option<Uri> {
-    let (scheme @ ("http" | "https"), rest) = path.split_once('/')? else { return None };
-    let url: Uri = format!("{scheme}://{rest}").parse().ok()?;
-    (!url.authority()?.as_str().contains('@') && !registry::is_loopback(&url)).then_some(url)
+/// None for a URL that this computer must not ask for in place of a node: one with a login or a loopback address.
+pub(super) fn allowed(url: &str) -> Option<Uri> {
+    let url: Uri = url.parse().ok()?;
+    let is_http = matches!(url.scheme_str(), Some("http" | "https"));
+    (is_http && !url.authority()?.as_str().contains('@') && !registry::is_loopback(&url)).then_some(url)
 }
 
 /// How a file is stored. Packages and lists by hash keep their content, and all other files change.

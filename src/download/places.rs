@@ -89,7 +89,8 @@ impl Registries {
             places.push((format!("http://{registry}"), registry));
         }
         // For an engine, these names stand for its node.
-        for ((url, _), node) in places.iter_mut().zip(self.node.iter().cycle()) {
+        let Some(node) = &self.node else { return places };
+        for (url, _) in &mut places {
             for own in ["//localhost:", "//127.0.0.1:"] {
                 *url = url.replace(own, &format!("//{node}:"));
             }

@@ -1,4 +1,4 @@
-//! Answers the HTTP requests of one node. It only reads, and only below a path that nobody can guess.
+//! Answers the HTTP requests of one node. It only reads, and each path must begin with a random secret.
 
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex};
@@ -26,7 +26,7 @@ use crate::host::{hex, locked};
 const IDLE: Duration = Duration::from_secs(60);
 
 /// How the secret part of each path begins. Names of images with it are only used during a transfer.
-pub(crate) const PREFIX: &str = "skep-";
+const PREFIX: &str = "skep-";
 
 type Reply = Response<UnsyncBoxBody<Bytes, Miss>>;
 

@@ -2,6 +2,7 @@
 //! and these must not be set up as that node.
 
 use std::net::{IpAddr, ToSocketAddrs};
+use std::path::PathBuf;
 
 use crate::facts::network::{self, Interface};
 use crate::inventory::model::{Connection, Inventory, Jump, Node};
@@ -30,6 +31,13 @@ fn is_this_computer(node: &Node, addresses: &[IpAddr], own: &[Interface], host_n
     // Behind a jump host is another network, in which this computer's address may exist too.
     let is_direct = !matches!(node.login.jump, Some(Jump::Via(_))) && node.login.proxy_command.is_none();
     has_address && node.mac.as_ref().map_or(is_direct, |mac| own.iter().any(|card| card.mac == *mac))
+}
+
+/// skep's folder below the one that an XDG variable names, or else below `default` in the user's home.
+pub(crate) fn folder(variable: &str, default: &str) -> PathBuf {
+    let named = std::env::var_os(variable).map(PathBuf::from).filter(|path| path.is_absolute());
+    let home = || std::env::home_dir().unwrap_or_else(|| PathBuf::from("/root"));
+    named.unwrap_or_else(|| home().join(default)).join("skep")
 }
 
 #[cfg(test)]

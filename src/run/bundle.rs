@@ -7,8 +7,8 @@ use futures_util::future::join_all;
 use serde_json::json;
 
 use crate::cluster::Finding;
-use crate::download::Registries;
 use crate::download::bundle::{self, Contents};
+use crate::download::{Registries, clean_up};
 use crate::event::Command;
 use crate::plan::desire;
 use crate::report::{Activity, Level, finding};
@@ -34,6 +34,10 @@ pub(crate) async fn write(common: &Common, path: &Path) -> Result<u8, Failure> {
         written = collect(&flow, &stacks, path) => written,
         () = flow.run.stop.asked() => Err(Failure::failed("stopped; no bundle was written")),
     };
+    // Without the run locks, the folders are those of another run.
+    if !flow.observation.busy {
+        join_all(flow.observation.sessions.values().map(clean_up)).await;
+    }
     flow.run.leave(&flow.observation.sessions).await;
     for warning in written? {
         printer.note(&finding(Level::Warning, &warning, printer.stderr()));
@@ -78,12 +82,18 @@ async fn packages<'f>(flow: &'f Workflow<'_>) -> Result<(BTreeSet<&'f str>, Vec<
     let (Workflow { run, observation, .. }, view, printer) = (flow, flow.view(), flow.run.common.printer());
     let (present, absent): (Vec<_>, Vec<_>) =
         view.chosen().partition(|node| observation.sessions.contains_key(&node.name));
-    if present.is_empty() || observation.busy {
+    if observation.busy {
+        return Err(Failure::new(exit::REFUSED, "another run of skep works on the nodes")
+            .help("wait until it has ended"));
+    }
+    if present.is_empty() {
         let cause =
             observation.unreachable.values().next().map(|fault| format!(": {fault}")).unwrap_or_default();
-        let code = if observation.busy { exit::REFUSED } else { exit::UNREACHABLE };
-        return Err(Failure::new(code, format!("skep needs a node to choose the packages{cause}"))
-            .help("one node of each system and architecture is enough; it needs no line"));
+        return Err(Failure::new(
+            exit::UNREACHABLE,
+            format!("skep needs a node to choose the packages{cause}"),
+        )
+        .help("one node of each system and architecture is enough; it needs no line"));
     }
     let names: Vec<_> = present.iter().map(|node| &node.name).collect();
     let _activity = Activity::begin(&printer, &format!("downloading the packages of {}", list(&names)));

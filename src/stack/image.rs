@@ -118,19 +118,10 @@ impl Image {
         self.digest.clone().or_else(|| Some(format!("sha256:{}", self.local_parts()?.1)))
     }
 
-    /// The name without what makes it exact: its digest, or what a local name adds to the tag.
-    pub fn without_digest(&self) -> String {
-        format!(
-            "{}{}",
-            self.repository(),
-            self.written_tag().map(|tag| format!(":{tag}")).unwrap_or_default()
-        )
-    }
-
     /// The name for people, with the first digits of its digest: `nginx:1 (4c0fdaa8b634)`.
     pub fn short(&self) -> String {
         let digits = |digest: String| format!(" ({:.12})", digest.trim_start_matches("sha256:"));
-        self.without_digest() + &self.exact_digest().map(digits).unwrap_or_default()
+        without_digest(&self.familiar()) + &self.exact_digest().map(digits).unwrap_or_default()
     }
 
     /// Whether the name always stands for the newest image: it has no digest, and no tag or the tag `latest`.
@@ -139,9 +130,29 @@ impl Image {
     }
 }
 
+/// A name as it is written, without its digest and without what a local name adds to the tag.
+pub fn without_digest(name: &str) -> String {
+    let name = name.split('@').next().unwrap_or_default();
+    let added = Image::read(name).local_parts().map_or(0, |(_, digits)| 1 + LOCAL.len() + digits.len());
+    name.get(..name.len() - added).unwrap_or(name).to_owned()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_name_without_its_digest_stays_as_it_is_written() {
+        let digits = "a".repeat(64);
+        for (name, expected) in [
+            (format!("docker.io/library/nginx:1@sha256:{digits}"), "docker.io/library/nginx:1"),
+            (format!("my/app:1-skep-{digits}"), "my/app:1"),
+            (format!("my/app:skep-{digits}"), "my/app"),
+            ("my/app:1-skep-2".to_owned(), "my/app:1-skep-2"),
+        ] {
+            assert_eq!(without_digest(&name), expected);
+        }
+    }
 
     proptest::proptest! {
         #[test]

@@ -9,7 +9,7 @@ use super::details::{Deployment, ServiceDetails, TaskDetails};
 use crate::inventory::model::NodeName;
 use crate::stack::compare::{COMMIT, Change, compare_services};
 use crate::stack::health::Condition;
-use crate::stack::image::Image;
+use crate::stack::image::{Image, without_digest};
 use crate::stack::plan::Observed;
 use crate::stack::tasks::{name, node_name, should_run, state, task_name, text, time};
 
@@ -54,7 +54,7 @@ pub(crate) fn services(
 
 fn tag_and_digest(name: &str) -> (String, Option<String>) {
     let image = Image::read(name);
-    (Image::read(&image.without_digest()).familiar(), image.exact_digest())
+    (Image::read(&without_digest(name)).familiar(), image.exact_digest())
 }
 
 /// The last change of each service, the newest first. The swarm keeps no earlier ones.

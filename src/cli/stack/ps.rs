@@ -9,7 +9,7 @@ use crate::run::inputs::{choices, load_without_files};
 use crate::run::options::Common;
 use crate::run::stack::manager;
 use crate::run::{Run, exit};
-use crate::stack::image::Image;
+use crate::stack::image::without_digest;
 use crate::stack::plan::of_stack;
 use crate::stack::tasks::{cause, has_ended, is_down, name, task_name, text};
 use crate::words::rough_time;
@@ -43,7 +43,7 @@ pub(super) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
             false if is_lost => "its node is down".to_owned(),
             false => String::new(),
         };
-        let image = &Image::read(text(&task["Spec"]["ContainerSpec"]["Image"])).without_digest();
+        let image = &without_digest(text(&task["Spec"]["ContainerSpec"]["Image"]));
         let since = text(&task["Status"]["Timestamp"]);
         if printer.json() {
             let task = json!({ "task": name_of(task), "id": task["ID"], "node": node_of(task), "state": state, "desired": task["DesiredState"], "since": since, "image": image, "error": error });

@@ -76,8 +76,8 @@ fn judge(run: &Run<'_>, transfer: &Transfer, faults: &[(&NodeName, Fault)]) -> R
     let message =
         format!("{} did not get the image {}: {fault}", list(&nodes), transfer.delivery.image.short());
     let help = fault.help.as_deref().unwrap_or(match &transfer.delivery {
-        Delivery { origin: None, image, .. } if image.digest.is_none() && transfer.required.is_empty() => {
-            "if it is your own image, run `skep image push` again; else use `--bundle`"
+        Delivery { origin: None, image, .. } if image.digest.is_none() => {
+            "run `skep image push` again for your own image, or use `--bundle`; `skep image prune` frees space"
         }
         _ => "check the registry and your login to it; `skep image prune` frees space on the nodes",
     });

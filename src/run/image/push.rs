@@ -43,7 +43,7 @@ pub(crate) async fn push(common: &Common, name: &str, archive: Option<&Path>) ->
     let is_known = pushed::find(&observed, name).is_some_and(|(_, known)| known == pushed);
     let (printer, nodes) = (common.printer(), &transfer.shown.nodes);
     if is_known && nodes.is_empty() {
-        printer.note(&format!("Nothing to do: the nodes have this version of {}.", pushed.name));
+        printer.note(&format!("Nothing to do: the nodes that answer have this version of {}.", pushed.name));
         return finish(&run, session, code, None).await;
     }
     if !nodes.is_empty() {
@@ -74,7 +74,7 @@ pub(crate) async fn forget(common: &Common, name: &str) -> Result<u8, Failure> {
         ask::go_ahead(&run, &format!("Take {} from its registry in all deploys from now on?", pushed.name));
     if agreed {
         manager.api().delete("remove a config", &format!("/configs/{}", text(&config["ID"]))).await?;
-        run.note("Services keep the image until their next deploy. Then `skep image prune` removes it.");
+        run.note("Services keep the image until their next deploy. `skep image prune` removes it when no rollback needs it.");
     }
     finish(&run, session, exit::of(agreed), None).await
 }

@@ -50,7 +50,8 @@ fn from_a_bundle(site: &Site) {
     fs::write(site.bench.inventory_path(), with_other).unwrap();
     site.skep("bundle site.tar").exits(0).prints(" packages, 1 image, ").says("nas did not answer");
     fs::write(site.bench.inventory_path(), inventory).unwrap();
-    site.bench.on("n2", "! command -v dockerd && ! ls /var/lib/apt/lists/*_dists_*");
+    site.bench
+        .on("n2", "! command -v dockerd && ! ls /var/lib/apt/lists/*_dists_* && ! ls -d /var/lib/apt/skep*");
     // This computer can download nothing without its cache.
     let mut up = site.command("up --yes --bundle site.tar");
     let up = Run::of(&up.env("XDG_CACHE_HOME", site.bench.file("web.yml")).output().unwrap());
