@@ -15,6 +15,18 @@ use super::{Progress, machine::image};
 
 /// The folder with the finished trees. They may be removed if no lab exists.
 pub(super) const CACHE: &str = "/var/cache/skep/lab";
+/// The path of [`unpacked`] in a node.
+pub(super) const UNPACKED_IN_NODES: &str = "/var/cache/skep-lab";
+
+/// The folder with the packages that any node has decompressed; see `dpkg-deb.sh`.
+pub(super) fn unpacked() -> PathBuf {
+    Path::new(CACHE).join("unpacked")
+}
+
+pub(super) fn make_unpacked() -> Result<(), LabError> {
+    at(fs::create_dir_all(unpacked()), "make", &unpacked())
+}
+
 /// Returns the tree of this recipe, and builds it if it is not in the cache.
 pub(super) fn ensure(recipe: &Recipe, progress: &mut dyn FnMut(Progress)) -> Result<PathBuf, LabError> {
     let cache = Path::new(CACHE);
@@ -22,7 +34,7 @@ pub(super) fn ensure(recipe: &Recipe, progress: &mut dyn FnMut(Progress)) -> Res
     if tree.is_dir() {
         return Ok(tree);
     }
-    at(fs::create_dir_all(cache), "make", cache)?;
+    make_unpacked()?;
     let _lock = Lock::take(&cache.join(format!("{}.lock", recipe.hash())), recipe.build_limit())?;
     if !tree.is_dir() {
         build(recipe, &tree, progress)?;
@@ -74,7 +86,8 @@ fn in_namespaces() -> Command {
 fn extender(recipe: &Recipe, smaller: &Path, target: &Path) -> Command {
     let script = format!("{}set -- \"$tree\"\n{}", include_str!("extend.sh"), last_steps(recipe).join("\n"));
     let mut command = in_namespaces();
-    command.args(["sh", "-c", &script, "extend.sh"]).args([smaller, target]).args(recipe.packages());
+    command.args(["sh", "-c", &script, "extend.sh"]).args([smaller, target, &unpacked()]);
+    command.arg(UNPACKED_IN_NODES).args(recipe.packages());
     command
 }
 
@@ -84,6 +97,8 @@ fn builder(recipe: &Recipe, inputs: &Path, target: &Path) -> Result<Command, Lab
     // As on Armbian, apt fetches no translations.
     let options = recipe.apt_options.join("\n") + "\nAcquire::Languages \"none\";\n";
     write(&inputs.join("apt.conf"), &options)?;
+    let trim = inputs.join("trim-all.sh");
+    write_program(&trim, include_str!("trim.sh"))?;
     let mut command = in_namespaces();
     let scripts = recipe.machine.map(|arch| image::scripts(arch, inputs)).transpose()?;
     command.args(
@@ -96,6 +111,7 @@ fn builder(recipe: &Recipe, inputs: &Path, target: &Path) -> Result<Command, Lab
         .arg(format!("--aptopt={}", inputs.join("apt.conf").display()))
         .arg(format!("--include={}", recipe.packages().join(",")))
         .arg(r#"--customize-hook=chroot "$1" useradd --create-home --shell /bin/bash --groups sudo pi"#)
+        .arg(format!("--customize-hook={}", trim.display()))
         .args(machine_options(recipe.machine, scripts.as_ref()))
         .args(last_steps(recipe).iter().map(|step| format!("--customize-hook={step}")))
         .args([recipe.release.as_str()])
@@ -153,9 +169,17 @@ fn fit_for_namespaces(tree: &Path) -> Result<(), LabError> {
     at(fs::create_dir_all(&wants), "make", &wants)?;
     let link = |target: &str, link: PathBuf| at(symlink(target, &link), "link", &link);
     link("../skep-lab-cgroup.service", wants.join("skep-lab-cgroup.service"))?;
-    let script = tree.join("usr/local/sbin/skep-lab-cgroup");
-    write(&script, include_str!("cgroup.sh"))?;
-    mode(&script, 0o755)
+    write_program(&tree.join("usr/local/sbin/skep-lab-cgroup"), include_str!("cgroup.sh"))?;
+    let shared = tree.join(UNPACKED_IN_NODES.trim_start_matches('/'));
+    at(fs::create_dir_all(&shared), "make", &shared)?;
+    let unpacker = include_str!("dpkg-deb.sh").replace("@SHARED@", UNPACKED_IN_NODES);
+    // apt gives dpkg a PATH without /usr/local.
+    write_program(&tree.join("usr/sbin/dpkg-deb"), &unpacker)
+}
+
+fn write_program(path: &Path, text: &str) -> Result<(), LabError> {
+    write(path, text)?;
+    mode(path, 0o755)
 }
 
 fn write(path: &Path, text: &str) -> Result<(), LabError> {

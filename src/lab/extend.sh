@@ -1,9 +1,10 @@
 #!/bin/sh
 # Copies the tree $1 to $2 and installs more packages there. This takes a third of the time of a new tree.
 set -eu
-from=$1 tree=$2
-shift 2
+from=$1 tree=$2 unpacked=$3 unpacked_in_tree=$4
+shift 4
 cp -a --reflink=auto "$from" "$tree"
+mount --bind "$unpacked" "$tree$unpacked_in_tree"
 mount -t proc proc "$tree/proc"
 mount --rbind /dev "$tree/dev"
 for file in /etc/resolv.conf /etc/hosts; do

@@ -13,7 +13,7 @@ use super::error::{LabError, at};
 use super::network::{gateway, node_address, resolvers, veth};
 use super::release::Release;
 use super::state::{NodeState, State, remove_file, with_suffix, write_atomically};
-use super::{arch::Arch, cgroup, machine, network, process};
+use super::{arch::Arch, base, cgroup, machine, network, process};
 
 /// How long a node may take until its sshd answers. On an idle computer, it takes 2 s.
 const BOOT_LIMIT: Duration = Duration::from_secs(120);
@@ -22,13 +22,6 @@ const BOOT_LIMIT: Duration = Duration::from_secs(120);
 /// does not export overlayfs.
 const BOUND: [(&str, &str); 3] =
     [("docker", "/var/lib/docker"), ("containerd", "/var/lib/containerd"), ("srv", "/srv")];
-
-/// Files that save processor time, which all nodes share. Docker starts many short programs, and these would spend a
-/// quarter of their time on collecting garbage. ifupdown would run a script for each interface of a container.
-pub(super) const SAVING: [(&str, &str); 2] = [
-    ("etc/systemd/system.conf", "[Manager]\nDefaultEnvironment=GOGC=400\n"),
-    ("etc/udev/rules.d/80-ifupdown.rules", ""),
-];
 
 /// A node with everything that is needed to start it.
 #[derive(Debug, Clone)]
@@ -148,9 +141,6 @@ impl<'a> Unit<'a> {
         self.place("etc/hosts", &hosts(&name))?;
         let network = interfaces("host0", self.address(), gateway(&self.state.subnet));
         self.place("etc/network/interfaces", &network)?;
-        for (path, text) in SAVING {
-            self.place(path, text)?;
-        }
         for home in ["root", "home/pi"] {
             self.authorize(home, authorized_key)?;
         }
@@ -212,6 +202,7 @@ impl<'a> Unit<'a> {
         }
         let servers: String = resolvers().iter().map(|ip| format!("nameserver {ip}\n")).collect();
         write_atomically(&self.upper("etc/resolv.conf"), &servers, 0o644)?;
+        base::make_unpacked()?;
         let groups = cgroup::create(&self.state.id, &self.name())?;
         network::remove_device(&veth(&self.machine_name()))?;
         write_atomically(&self.launcher(), &self.launch_script(&groups), 0o755)?;
@@ -328,6 +319,7 @@ impl<'a> Unit<'a> {
         );
         arguments
             .extend(BOUND.map(|(name, target)| format!("--bind={}:{target}", self.dir.join(name).display())));
+        arguments.push(format!("--bind={}:{}", base::unpacked().display(), base::UNPACKED_IN_NODES));
         // It announces all devices of this computer again, and every node would hear it.
         arguments.push("systemd.mask=systemd-udev-trigger.service".to_owned());
         arguments

@@ -58,23 +58,29 @@ pub(super) fn init_below(mark: &str) -> Option<u32> {
 /// Kills all processes that have one of `marks` as an argument, like a power cut, and waits until `init` is gone, too.
 pub(super) fn end(marks: &[String], init: Option<u32>) -> Result<(), LabError> {
     let deadline = Instant::now() + KILL_LIMIT;
-    let mut found_before = true;
-    loop {
+    // During exec, a process has no arguments for a moment. So the search must find no process twice in a row.
+    let mut empty_searches = 0;
+    while empty_searches < 2 {
         let found = marked(marks);
         for pid in &found {
             let _ = kill(Pid::from_raw(pid.cast_signed()), Signal::SIGKILL);
         }
-        // During exec, a process has no arguments for a moment. So the search must find no process twice in a row.
-        if found.is_empty() && !found_before && init.is_none_or(is_gone) {
+        empty_searches = if found.is_empty() { empty_searches + 1 } else { 0 };
+        // A search reads the command line of every process, which is too slow to repeat while these end.
+        await_end(&found, deadline)?;
+    }
+    await_end(init.as_slice(), deadline)
+}
+
+fn await_end(pids: &[u32], deadline: Instant) -> Result<(), LabError> {
+    while Instant::now() < deadline {
+        thread::sleep(Duration::from_millis(25));
+        if pids.iter().copied().all(is_gone) {
             return Ok(());
         }
-        found_before = !found.is_empty();
-        if Instant::now() > deadline {
-            let what = format!("the shutdown of the node's processes {found:?} (init {init:?})");
-            return Err(LabError::Timeout { what, limit: KILL_LIMIT });
-        }
-        thread::sleep(Duration::from_millis(25));
     }
+    let what = format!("the shutdown of the node's processes {pids:?}");
+    Err(LabError::Timeout { what, limit: KILL_LIMIT })
 }
 
 /// The command line of a dead process is empty at once. Its directory disappears a little later.

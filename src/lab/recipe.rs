@@ -14,7 +14,7 @@ use super::release::Release;
 use super::{machine::image, sources};
 
 /// The version of the customisation in `base.rs`. Increase it after a change, so that old trees are not used any more.
-const RECIPE_VERSION: u32 = 2;
+const RECIPE_VERSION: u32 = 3;
 /// How long a build may take, even with a slow mirror and a slow disk.
 const BUILD_LIMIT: Duration = Duration::from_secs(20 * 60);
 /// The same for another processor. Its packages are set up under emulation, which takes two minutes on two idle

@@ -265,7 +265,7 @@ impl Bench {
                 self.on(node, script)
             );
             // On an emulated machine, the question itself takes the time that the awaited work needs.
-            thread::sleep((asked.elapsed() * 2).clamp(Duration::from_secs(1), Duration::from_secs(8)));
+            thread::sleep((asked.elapsed() * 4).clamp(Duration::from_secs(1), Duration::from_secs(8)));
             asked = Instant::now();
         }
     }

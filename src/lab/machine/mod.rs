@@ -96,7 +96,6 @@ impl Unit<'_> {
             0o644,
             b"[Service]\nRestart=on-failure\nRestartSec=5\n",
         );
-        node::SAVING.iter().for_each(|(path, text)| own(path, 0o644, text.as_bytes()));
         own("etc/environment", 0o644, b"GOGC=400\n");
         own("etc/resolv.conf", 0o644, servers.as_bytes());
         own("etc/ssh/ssh_host_ed25519_key", 0o600, &read(key)?);
