@@ -24,7 +24,7 @@ use crate::rules::distribution;
 
 /// Audited hosts. They are healthy until a test changes them.
 ///
-/// ```ignore
+/// ```text
 /// let findings = cluster().inspection("n1", |inspection| inspection.packages.interrupted = true).said(&PACKAGES);
 /// ```
 #[derive(Debug, Clone)]

@@ -51,7 +51,7 @@ impl Start<'_> {
                 )
             }
         };
-        debug_assert!(!command.contains(['!', '\\', '\n']), "{command}");
+        assert!(!command.contains(['!', '\\', '\n']), "{command}");
         command
     }
 

@@ -126,7 +126,7 @@ impl<'a> Texts<'a> {
         let context = &context;
         let template = Template::named(name).expect("every template has an entry");
         // The message does not print the context, because a value may be a secret.
-        debug_assert!(fits(template, context), "{name} is given other names than {:?}", template.variables);
+        assert!(fits(template, context), "{name} is given other names than {:?}", template.variables);
         match self.own.get(name) {
             None => {
                 let (text, origin) =

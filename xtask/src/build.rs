@@ -16,6 +16,10 @@ use crate::toolchain::Toolchain;
 const AGENT: &str = "-C target-feature=+crt-static -C relocation-model=static -C force-unwind-tables=no \
      --cfg sha2_backend=\"soft\" --cfg sha2_backend_soft=\"compact\" --cfg sha1_backend=\"soft\"";
 
+/// The compiler flags of an unoptimised controller for another architecture, which only emulators run in tests. LLVM's
+/// older instruction selector and the missing code for unwinding make the build a third shorter.
+const FOR_EMULATORS: &str = "-C llvm-args=-global-isel=0 -C panic=abort";
+
 /// A program to build.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Product {
@@ -96,6 +100,9 @@ impl Build {
             Product::Agent => environment.extend(self.toolchains.iter().map(agent_flags)),
             Product::Controller { agents, .. } => {
                 environment.push(("SKEP_AGENTS".to_owned(), agents.display().to_string()));
+                let is_emulated = |toolchain: &&Toolchain| self.is_dev() && toolchain.linker.is_some();
+                let emulated = self.toolchains.iter().filter(is_emulated);
+                environment.extend(emulated.map(|toolchain| flags(toolchain, FOR_EMULATORS.to_owned())));
             }
         }
         environment
@@ -141,10 +148,14 @@ impl Build {
     }
 }
 
-/// The environment variable with which cargo passes the agent's flags to rustc.
 fn agent_flags(toolchain: &Toolchain) -> (String, String) {
+    let all = if toolchain.with_std { format!("{AGENT} {}", smallest::FLAGS) } else { AGENT.to_owned() };
+    flags(toolchain, all)
+}
+
+/// The environment variable with which cargo passes these flags to rustc for one target.
+fn flags(toolchain: &Toolchain, flags: String) -> (String, String) {
     let target = toolchain.target.replace('-', "_").to_uppercase();
-    let flags = if toolchain.with_std { format!("{AGENT} {}", smallest::FLAGS) } else { AGENT.to_owned() };
     (format!("CARGO_TARGET_{target}_RUSTFLAGS"), flags)
 }
 
@@ -252,6 +263,18 @@ mod tests {
         let expected = [("RUSTC", "/usr/bin/rustc"), ("SKEP_AGENTS", "/src/target/agents")];
         assert_eq!(build.environment(), expected.map(|(name, value)| (name.to_owned(), value.to_owned())));
         assert_eq!(build.binaries(), [Path::new("/src/target/cross/aarch64-unknown-linux-gnu/release/skep")]);
+    }
+
+    #[test]
+    fn only_a_controller_for_emulators_is_built_in_the_quick_way() {
+        let flags = |profile, linker| {
+            let mut build = build(Product::Controller { agents: PathBuf::new(), profile }, None, AARCH64.gnu);
+            build.toolchains[0].linker = linker;
+            build.environment().into_iter().find(|(name, _)| name.ends_with("_RUSTFLAGS")).map(|(_, all)| all)
+        };
+        assert_eq!(flags(Profile::Dev, Some(AARCH64.gcc)).as_deref(), Some(FOR_EMULATORS));
+        assert_eq!(flags(Profile::Release, Some(AARCH64.gcc)), None);
+        assert_eq!(flags(Profile::Dev, None), None);
     }
 
     #[test]

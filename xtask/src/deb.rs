@@ -100,13 +100,12 @@ fn copyright() -> Result<String> {
 /// The newest version of glibc that a binary needs. None if it does not need glibc.
 fn newest_glibc(binary: &[u8]) -> Option<(u32, u32)> {
     const MARK: &[u8] = b"GLIBC_";
-    let versions = binary.windows(MARK.len()).enumerate().filter(|(_, word)| *word == MARK);
     let version = |at: usize| {
         let text: Vec<u8> = binary[at + MARK.len()..].iter().copied().take_while(|byte| *byte != 0).collect();
         let mut parts = std::str::from_utf8(&text).ok()?.split('.');
         Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?))
     };
-    versions.filter_map(|(at, _)| version(at)).max()
+    memchr::memmem::find_iter(binary, MARK).filter_map(version).max()
 }
 
 fn files(folder: &Path) -> Result<Vec<PathBuf>> {
