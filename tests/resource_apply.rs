@@ -242,6 +242,16 @@ fn a_share_that_is_mounted_already_gets_its_unit() {
 }
 
 #[test]
+fn systemd_reads_its_files_once_for_each_change_of_a_share() {
+    let machine = Machine::new();
+    machine.unit("mnt-shared.mount", "disabled", "active").write("/proc/self/mountinfo", MOUNTED);
+    let receipt = machine.apply(&machine.plan(&share()).unwrap()).unwrap();
+    machine.apply(&receipt.undo().unwrap()).unwrap();
+    let links = |verb| format!("{verb} --quiet --no-reload -- mnt-shared.mount");
+    assert_eq!(machine.log(), [&links("enable"), "daemon-reload", &links("disable"), "daemon-reload"]);
+}
+
+#[test]
 fn a_share_that_its_server_no_longer_knows_is_mounted_anew() {
     let machine = Machine::new();
     machine.unit("mnt-shared.mount", "enabled", "active").write("/proc/self/mountinfo", MOUNTED);

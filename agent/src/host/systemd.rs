@@ -74,11 +74,20 @@ pub(crate) fn daemon_reload(host: &Host) -> Result<(), Fault> {
 
 /// Enables or disables a unit. Does nothing if the unit to disable does not exist.
 pub(crate) fn set_enabled(host: &Host, unit: &str, enabled: bool) -> Result<(), Fault> {
+    change_links(host, unit, enabled, &[])
+}
+
+/// The same for a caller that calls [`daemon_reload`] next. Otherwise systemd would read all its files twice.
+pub(crate) fn set_enabled_before_reload(host: &Host, unit: &str, enabled: bool) -> Result<(), Fault> {
+    change_links(host, unit, enabled, &["--no-reload"])
+}
+
+fn change_links(host: &Host, unit: &str, enabled: bool, options: &[&str]) -> Result<(), Fault> {
     if !enabled && property(host, unit, "LoadState")? == "not-found" {
         return Ok(());
     }
     let verb = if enabled { "enable" } else { "disable" };
-    let output = host.run("systemctl", &[verb, "--quiet", "--", unit])?;
+    let output = host.run("systemctl", &[&[verb, "--quiet"], options, &["--", unit]].concat())?;
     if output.success() {
         return Ok(());
     }

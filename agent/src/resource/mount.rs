@@ -237,15 +237,15 @@ impl Kind for Mount {
 /// Makes all of the change, except for the mount point.
 fn carry_out(change: &Change, host: &Host, progress: &mut dyn FnMut(Progress)) -> Result<(), Fault> {
     if change.enable == Some(false) {
-        systemd::set_enabled(host, &change.unit, false)?;
+        systemd::set_enabled_before_reload(host, &change.unit, false)?;
     }
     if let Some(file) = &change.file {
         file.make(host)?;
     }
-    systemd::daemon_reload(host)?;
     if change.enable == Some(true) {
-        systemd::set_enabled(host, &change.unit, true)?;
+        systemd::set_enabled_before_reload(host, &change.unit, true)?;
     }
+    systemd::daemon_reload(host)?;
     match change.action {
         Action::Mount | Action::Remount => mount(change, host, progress),
         Action::Keep | Action::Unmount => Ok(()),
@@ -255,7 +255,7 @@ fn carry_out(change: &Change, host: &Host, progress: &mut dyn FnMut(Progress)) -
 /// Restores the former state. Errors on the way are ignored, because the user sees the fault that led here.
 fn restore(change: &Change, made_point: bool, host: &Host) {
     if change.enable == Some(true) {
-        let _ = systemd::set_enabled(host, &change.unit, false);
+        let _ = systemd::set_enabled_before_reload(host, &change.unit, false);
     }
     if let Some(file) = &change.file {
         let _ = file.reversed().make(host);

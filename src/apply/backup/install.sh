@@ -34,7 +34,7 @@ if [ -s "$new/timer" ]; then
     systemctl enable --quiet skep-backup.timer
     systemctl restart skep-backup.timer
 else
-    [ ! -f "$timer" ] || systemctl disable --quiet --now skep-backup.timer
+    [ ! -f "$timer" ] || systemctl disable --quiet --no-reload --now skep-backup.timer
     rm -f "$timer"
     systemctl daemon-reload
 fi

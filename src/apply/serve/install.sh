@@ -46,7 +46,7 @@ for file in $unwanted; do rm -f "$settings/$file" "$programs/$file"; done
 cd /
 rm -r "$new"
 
-systemctl daemon-reload
+# This also makes systemd read the unit again.
 systemctl enable --quiet skep-serve
 systemctl restart skep-serve
 for try in $(seq 300); do
