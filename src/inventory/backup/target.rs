@@ -34,6 +34,7 @@ impl BackupTarget {
         let (scheme, rest) = text.split_once(':').unwrap_or_default();
         match scheme.to_ascii_lowercase().as_str() {
             _ if text.starts_with("//") => Err("is a share, which must be mounted first"),
+            _ if text.starts_with('/') && text.ends_with("/.") => Self::read(text.trim_end_matches("/.")),
             _ if text.starts_with('/') => Ok(Self::Folder(PathBuf::from(text).components().collect())),
             "sftp" | "ssh" => sftp(rest).ok_or("does not name a server and a folder"),
             "s3" => s3(rest).ok_or("does not name a server and a bucket, or contains a login"),
@@ -59,7 +60,8 @@ fn sftp(text: &str) -> Option<BackupTarget> {
             }
         }
         None => {
-            let end = text.find("]:").map(|at| at + 1).or(text.find(':'))?;
+            let colon = text.find(':')?;
+            let end = if text[..colon].contains('[') { text.find("]:")? + 1 } else { colon };
             (&text[..end], None, &text[end + 1..])
         }
     };
@@ -81,7 +83,7 @@ fn sftp(text: &str) -> Option<BackupTarget> {
 fn s3(text: &str) -> Option<BackupTarget> {
     let (protocol, address) = text.split_once("://").unwrap_or(("https", text.trim_start_matches('/')));
     let (protocol, (server, bucket)) = (protocol.to_ascii_lowercase(), address.split_once('/')?);
-    let is_server = is_name(&server.replace([':', '[', ']'], "0"));
+    let is_server = server != ".." && is_name(&server.replace([':', '[', ']'], "0"));
     let is_whole = ["http", "https"].contains(&&*protocol) && bucket.split('/').all(is_name);
     (is_server && is_whole).then(|| BackupTarget::S3(format!("{protocol}://{address}")))
 }
@@ -119,6 +121,8 @@ mod tests {
     fn targets_are_read_as_people_write_them() {
         for (written, meant, server) in [
             ("/mnt/nas//my backup/", "/mnt/nas/my backup", ""),
+            ("/mnt/nas/.", "/mnt/nas", ""),
+            ("sftp:nas:[old]:backup", "sftp:nas:[old]:backup", "nas"),
             ("SFTP:me@nas.lan:/backup/", "sftp:me@nas.lan:/backup", "me@nas.lan"),
             ("sftp:nas:~/backup", "sftp:nas:backup", "nas"),
             ("sftp://me@nas:2222//srv/backup", "sftp://me@nas:2222//srv/backup", "-p 2222 me@nas"),
@@ -133,8 +137,8 @@ mod tests {
 
     #[test]
     fn what_is_not_a_target_or_has_a_login_is_refused() {
-        let wrong = "backup / /mnt/../etc //nas/backup nas:/backup b2:bucket sftp:nas sftp:-oProxyCommand=x:/a \
-                     sftp://me:secret@nas/backup s3://bucket s3:https://key:secret@s3.lan/bucket s3:ftp://s3.lan/bucket";
+        let wrong = "backup / /. /mnt/../etc //nas/backup nas:/backup b2:bucket sftp:nas sftp:-oProxyCommand=x:/a \
+                     sftp://me:secret@nas/backup s3://bucket s3:../a s3:https://key:secret@s3.lan/bucket s3:ftp://s3.lan/bucket";
         for text in wrong.split_whitespace() {
             assert!(BackupTarget::read(text).is_err(), "{text}");
         }
