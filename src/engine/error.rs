@@ -7,6 +7,9 @@ use crate::cluster::quorum::{Managers, quorum};
 /// How the secrets of swarms start: join tokens and unlock keys.
 const SECRETS: &[&str] = &["SWMTKN-", "SWMKEY-"];
 
+/// How the error of a manager starts that cannot listen on its port.
+const PORT_TAKEN: &str = "failed to listen on remote API address";
+
 /// Why an engine did not do what skep asked.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
@@ -86,6 +89,7 @@ impl Error {
             ("not yet valid", "set the clocks right: `timedatectl` on both nodes"),
             ("could not be found", "run `skep plan` again: the node's record is gone"),
             ("invalid join token", "run `skep up` again: the token was changed meanwhile"),
+            (PORT_TAKEN, "`ss -ltnp` on the node shows what uses 2377/tcp; if it is dockerd, restart docker"),
             ("connection refused", "check that the managers' port 2377/tcp can be reached from the node"),
             ("deadline exceeded", "check that the managers' port 2377/tcp can be reached from the node"),
         ];
@@ -112,6 +116,14 @@ impl Error {
     /// Whether a join may continue in the background, although the request ended with this error.
     pub(super) fn leaves_join_open(&self) -> bool {
         self.says("Timeout was reached before node joined") || self.is_relay()
+    }
+
+    /// Whether the node could not become a manager, because something listens on the managers' port.
+    pub(crate) fn port_is_taken(&self) -> bool {
+        let (Self::Refused { message: words, .. } | Self::NotJoined { cause: words }) = self else {
+            return false;
+        };
+        words.contains(PORT_TAKEN) && words.contains("address already in use")
     }
 
     /// Whether the connection to the engine failed. Then skep does not know what the engine did.
@@ -249,6 +261,7 @@ mod tests {
                 "rpc error: The swarm does not have a leader. It's possible that too few managers are online.",
                 "bring back",
             ),
+            ("manager stopped: failed to listen on remote API address: listen tcp 0.0.0.0:2377", "ss -ltnp"),
             ("x509: certificate has expired or is not yet valid", "timedatectl"),
             ("Swarm is encrypted and needs to be unlocked before it can be used.", "skep swarm unlock"),
         ];

@@ -12,6 +12,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_lost_manager_is_replaced_and_comes_back_as_a_worker", replaced),
         ("a_swarm_without_its_managers_is_rescued_by_the_advice", rescued),
         ("an_engine_that_the_managers_do_not_hear_from_is_restarted", unheard),
+        ("an_engine_that_keeps_the_managers_port_is_restarted_for_its_new_join", port_kept),
         ("nodes_are_promoted_drained_replaced_and_removed", by_name),
     ]
 }
@@ -145,6 +146,30 @@ fn unheard() {
     let started = bench.on("n2", "systemctl show -p ActiveEnterTimestamp docker");
     bench.skep(&["up", "--yes"]).exits(1).says("n2: cannot connect to the managers at");
     assert_eq!(bench.on("n2", "systemctl show -p ActiveEnterTimestamp docker"), started);
+}
+
+fn port_kept() {
+    let bench = Bench::with_engine("port-kept", 3);
+    bench.inventory(&[("n1", "manager"), ("n2", "worker"), ("n3", "worker")], "");
+    bench.skep(&["up", "--yes"]).exits(0);
+    bench.on("n1", "docker node update --label-add rack=left n2");
+    // Nothing makes an engine keep the port on demand. So another program holds it for as long as this engine runs.
+    let hold = "$s = IO::Socket::INET->new(LocalPort => 2377, Listen => 9) or die; \
+                select undef, undef, undef, 0.1 while kill 0, $ARGV[0]";
+    bench.on(
+        "n2",
+        &format!(
+            "set -e; sed -i 's/{}:/{}:/' /var/lib/docker/swarm/docker-state.json; echo '{hold}' >/run/hold
+            systemd-run --quiet perl -MIO::Socket::INET /run/hold $(systemctl show -P MainPID docker)",
+            bench.address("n1"),
+            bench.lab().subnet().broadcast()
+        ),
+    );
+    bench.settles_to("n2", "ss -Hltn sport = :2377 | wc -l", "1");
+    bench.inventory(&FIVE[..3], "");
+    bench.skep(&["up", "--yes"]).exits(0).prints("n2 leaves the swarm and joins again");
+    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready Reachable", "n3 Ready Reachable"]);
+    assert_eq!(bench.on("n1", "docker node inspect -f '{{.Spec.Labels.rack}}' n2"), "left\n");
 }
 
 fn by_name() {

@@ -42,8 +42,12 @@ impl Executor<'_> {
             FinishJoin { node_id, role, advertise } => {
                 self.enter(node, async |at| at.finish_join(node_id, *role, *advertise).await).await
             }
-            Rejoin { node_id, role, advertise } => {
-                self.enter(node, async |at| at.rejoin(node_id, *role, *advertise).await).await
+            &Rejoin { ref node_id, role, advertise } => {
+                let rejoin = async |at: Attempt<'_>| {
+                    let join = Box::pin(self.join_after_leave(at, role, advertise));
+                    at.rejoin_by(node_id, role, advertise, join).await
+                };
+                self.enter(node, rejoin).await
             }
             AwaitJoin => {
                 self.run(node, async |at| at.own.await_active().await.map_err(|error| at.not_joined(error)))

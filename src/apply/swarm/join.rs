@@ -7,15 +7,37 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::{Attempt, StepError};
+use crate::apply::Executor;
 use crate::cluster::membership::{is_ready, kept};
 use crate::cluster::waits;
 use crate::engine::{Error, Init};
 use crate::facts::SwarmState;
 use crate::host::Fault;
 use crate::inventory::model::Role;
+use crate::resource::{Change, daemon};
 
 /// How long skep waits for a join that it did not start. A manager that answers needs only seconds.
 const GOES_ON: Duration = Duration::from_secs(30);
+
+impl Executor<'_> {
+    /// Joins a node that has just left. An engine that was a manager may still hold the managers' port, and only a
+    /// restart frees it.
+    pub(super) async fn join_after_leave(
+        &self,
+        at: Attempt<'_>,
+        role: Role,
+        advertise: IpAddr,
+    ) -> Result<(), StepError> {
+        match at.join(role, advertise).await {
+            Err(StepError::Engine(error)) if error.port_is_taken() => {
+                self.change(at.node, &Change::Daemon(daemon::Change::restart())).await?;
+                self.swarm.await_engine(at.node).await;
+                at.join(role, advertise).await
+            }
+            other => other,
+        }
+    }
+}
 
 impl Attempt<'_> {
     pub(super) async fn init(self, init: &Init<'_>) -> Result<(), StepError> {
@@ -98,6 +120,17 @@ impl Attempt<'_> {
 
     /// Lets a member leave and join again, with the same labels.
     pub(super) async fn rejoin(self, old_id: &str, role: Role, advertise: IpAddr) -> Result<(), StepError> {
+        self.rejoin_by(old_id, role, advertise, self.join(role, advertise)).await
+    }
+
+    /// The same, with `join` as the join.
+    pub(super) async fn rejoin_by(
+        self,
+        old_id: &str,
+        role: Role,
+        advertise: IpAddr,
+        join: impl Future<Output = Result<(), StepError>>,
+    ) -> Result<(), StepError> {
         let Self { swarm, node, own, again } = self;
         let (through, manager) = swarm.manager(node, again).await?;
         if through == *node {
@@ -124,7 +157,7 @@ impl Attempt<'_> {
         if !old_id.is_empty() {
             manager.remove_node(old_id, true).await?;
         }
-        self.join(role, advertise).await?;
+        join.await?;
         let Some((labels, availability)) = record.as_ref().map(kept) else { return Ok(()) };
         let new_id = own.node_id().await?;
         manager.set_labels(&new_id, &labels, &BTreeSet::new()).await?;
