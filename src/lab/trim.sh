@@ -8,8 +8,7 @@ mkdir -p systemd/system-generators
 for name in cryptsetup gpt-auto hibernate-resume integritysetup rc-local run ssh system-update sysv veritysetup; do
     ln -sf /dev/null "systemd/system-generators/systemd-$name-generator"
 done
-for unit in dev-hugepages.mount sys-kernel-debug.mount sys-kernel-tracing.mount e2scrub_all.timer \
-    e2scrub_reap.service modprobe@.service systemd-binfmt.service systemd-pstore.service; do
+for unit in e2scrub_all.timer e2scrub_reap.service modprobe@.service systemd-binfmt.service systemd-pstore.service; do
     ln -sf /dev/null "systemd/system/$unit"
 done
 # This key exchange needs ten times the processor time of the others.

@@ -1,8 +1,7 @@
 //! moby's `contrib/check-config.sh`, run as it is.
 
 use std::collections::BTreeMap;
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt;
+use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -57,18 +56,12 @@ impl Script {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("config");
         fs::write(&file, config).unwrap();
-        // The script asks `uname` for the kernel's version, whichever file it reads; and zgrep, a script itself, takes
-        // most of its time, although the file is not compressed.
-        for (name, text) in [
-            ("uname", format!("#!/bin/sh\necho '{release}'\n")),
-            ("zgrep", "#!/bin/sh\nexec grep \"$@\"\n".to_owned()),
-        ] {
-            let program = folder.path().join(name);
-            fs::write(&program, text).unwrap();
-            fs::set_permissions(&program, Permissions::from_mode(0o755)).unwrap();
-        }
-        let path = format!("{}:{}", folder.path().display(), std::env::var("PATH").unwrap());
-        let output = Command::new("bash").arg(&self.path).arg(&file).env("PATH", path).output().unwrap();
+        // The script asks `uname` for the kernel's version, whichever file it reads. And it would start zgrep for each
+        // option, which takes most of its time, although the file is not compressed.
+        let script = format!(
+            r#"uname() {{ echo '{release}'; }}; zgrep() {{ [[ $all =~ $1 ]]; }}; all=$(<"$1"); . "$0""#
+        );
+        let output = Command::new("bash").args(["-c", &script]).arg(&self.path).arg(&file).output().unwrap();
         let said = uncoloured(&String::from_utf8_lossy(&output.stdout));
         assert!(
             said.contains("Limits:"),

@@ -1,7 +1,8 @@
 //! skep on machines with kernels of their own: what nodes that share this computer's kernel cannot show.
 //!
 //! Machines are emulated, so these tests take minutes. They run if `SKEP_MACHINES=1` or `SKEP_REQUIRE=all` is set, and are
-//! listed as ignored otherwise.
+//! listed as ignored otherwise. Their containers have no network of their own, which would cost more than all the rest of
+//! a start.
 
 mod board;
 mod nfs;

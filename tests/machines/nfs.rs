@@ -52,13 +52,14 @@ fn share() {
     database(&bench);
     // Where the others have the share, its server has it too.
     assert_eq!(bench.on("n1", "findmnt -n -o FSROOT /mnt/shared").trim(), "/var/shared/folder");
-    let writer = "--mount type=bind,src=/mnt/shared,dst=/data --constraint node.labels.skep.node==n2";
+    let writer =
+        "--mount type=bind,src=/mnt/shared,dst=/data --network host --constraint node.labels.skep.node==n2";
     bench.on(
         "n2",
         &format!(
             "tar -C / -ch usr/bin/busybox | docker import - box:1
-             docker service create --quiet --detach --no-resolve-image --name writer {writer} --restart-delay 5s \
-             box:1 /usr/bin/busybox sh -c 'while :; do echo alive >/data/alive; sleep 1; done'"
+             docker service create --quiet --detach --no-resolve-image --name writer {writer} --restart-delay 15s \
+             box:1 /usr/bin/busybox sh -c 'while :; do echo alive >/data/alive; sleep 3; done'"
         ),
     );
     beats(&bench);
@@ -133,7 +134,8 @@ fn moves(bench: &Bench) {
     up();
     let left = "findmnt -rn -t nfs4 -o TARGET; ls /etc/systemd/system/*.mount 2>/dev/null; ls -d /mnt/shared 2>/dev/null || true";
     assert_eq!(bench.on("n2", left), "/mnt/other\n/etc/systemd/system/mnt-other.mount\n");
-    let reader = "--mode global --mount type=bind,src=/mnt/all,dst=/data --stop-grace-period 1s";
+    let reader =
+        "--mode global --network host --mount type=bind,src=/mnt/all,dst=/data --stop-grace-period 1s";
     write("n1", "/var/shared/folder", "/mnt/all");
     up();
     bench.on(

@@ -84,7 +84,7 @@ fn volumes(bench: &Bench, server: &str) {
     };
     let started = |name: &str| {
         format!(
-            "docker run --rm --mount type=volume,src={name},dst=/data box:1 /usr/bin/busybox grep ' /data ' /proc/mounts 2>&1 || true"
+            "docker run --net none --rm --mount type=volume,src={name},dst=/data box:1 /usr/bin/busybox grep ' /data ' /proc/mounts 2>&1 || true"
         )
     };
     bench.on("n2", &format!("echo '{server} nas' >>/etc/hosts"));
@@ -106,12 +106,12 @@ fn containers(bench: &Bench) {
         "n2",
         &format!(
             "systemctl stop mnt-shared.mount
-             docker run -d --name early -v /mnt/shared:/data box:1 /usr/bin/busybox sh -c '{early}'
+             docker run --net none -d --name early -v /mnt/shared:/data box:1 /usr/bin/busybox sh -c '{early}'
              printf '[Automount]\nWhere=/mnt/shared\n' >/etc/systemd/system/mnt-shared.automount
              systemctl daemon-reload; systemctl start mnt-shared.automount"
         ),
     );
-    let bound = "docker run --rm --mount type=bind,src=/mnt,dst=/data box:1 /usr/bin/busybox ls /data/shared 2>&1 || true";
+    let bound = "docker run --net none --rm --mount type=bind,src=/mnt,dst=/data box:1 /usr/bin/busybox ls /data/shared 2>&1 || true";
     let bound = bench.on("n2", bound);
     assert!(bound.contains("Too many levels of symbolic links"), "{bound}");
     // Whoever is no container gets it mounted.
@@ -124,7 +124,7 @@ fn containers(bench: &Bench) {
     bench.on("n1", "test ! -e /var/shared/folder/early");
     let change = "echo x >/data/db && chown 999 /data/db";
     let run = format!(
-        "docker run --name db -v /mnt/shared:/data box:1 /usr/bin/busybox sh -c '{change}' 2>&1 || echo $?"
+        "docker run --net none --name db -v /mnt/shared:/data box:1 /usr/bin/busybox sh -c '{change}' 2>&1 || echo $?"
     );
     let changed = bench.on("n2", &run);
     assert!(changed.contains("Operation not permitted\n1"), "{changed}");

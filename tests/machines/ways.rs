@@ -39,7 +39,8 @@ fn moves() {
         let write = "while :; do echo $$(/usr/bin/busybox cat /greeting) $$(/usr/bin/busybox hostname) | \
             /usr/bin/busybox tee -a /data/log /films/log /bound/log /plugin/log >>/old/old.log; /usr/bin/busybox sleep 5; done";
         let text = format!(
-            "services:\n  web:\n    image: box:1\n    command: [/usr/bin/busybox, sh, -c, '{write}']\n    \
+            "networks: {{host: {{external: true}}}}\n\
+             services:\n  web:\n    image: box:1\n    networks: [host]\n    command: [/usr/bin/busybox, sh, -c, '{write}']\n    \
              hostname: '{{{{.Node.Hostname}}}}'\n    \
              volumes: ['data:/data', '/mnt/films:/films', '/mnt/shared:/bound', 'plugin:/plugin', 'old:/old', './greeting:/greeting']\n\
              volumes:\n  data: {{share: {folder}}}\n  plugin: {{driver: shelf}}\n  \
