@@ -15,8 +15,8 @@ use super::{Progress, machine::image};
 
 /// The folder with the finished trees. They may be removed if no lab exists.
 pub(super) const CACHE: &str = "/var/cache/skep/lab";
-/// The path of [`unpacked`] in a node.
-pub(super) const UNPACKED_IN_NODES: &str = "/var/cache/skep-lab";
+/// The path of [`unpacked`] in a node. It is not below /var, where people and tests search for the node's own files.
+pub(super) const UNPACKED_IN_NODES: &str = "/skep-lab";
 
 /// The folder with the packages that any node has decompressed; see `dpkg-deb.sh`.
 pub(super) fn unpacked() -> PathBuf {

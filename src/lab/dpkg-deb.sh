@@ -5,8 +5,9 @@ set -eu
 real=/usr/bin/dpkg-deb
 shared=@SHARED@
 
+# For more than five packages, apt gives dpkg links.
 is_slow() {
-    [ "$(find "$1" -type f -size +300k 2>/dev/null)" ] && head -c 100 "$1" | grep -q control.tar.xz
+    [ "$(find -L "$1" -type f -size +300k 2>/dev/null)" ] && head -c 100 "$1" | grep -q control.tar.xz
 }
 
 if [ $# = 2 ] && [ "$1" = --fsys-tarfile ] && [ -w "$shared" ] && is_slow "$2"; then

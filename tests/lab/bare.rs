@@ -27,6 +27,7 @@ fn three_managers() {
         ["n1 Ready Leader", "n2 Ready Reachable", "n3 Ready Reachable", "n4 Ready"]
     );
     no_token_is_left(&bench, &outputs);
+    the_lab_has_decompressed_the_engine_for_all(&bench);
     bound_by_label(&bench);
     a_second_up_changes_nothing(&bench);
     a_worker_is_added_later(&mut bench);
@@ -46,8 +47,8 @@ fn state_of(bench: &Bench, node: &str) -> Vec<String> {
 fn assert_unchanged(bench: &Bench, before: &BTreeMap<&str, Vec<String>>, what: &str) {
     for (node, before) in before {
         let after = state_of(bench, node);
-        let changed: Vec<_> = after.iter().filter(|line| !before.contains(line)).collect();
-        assert!(after == *before, "{what} changed {node}: {changed:#?}");
+        let changed = || after.iter().filter(|line| !before.contains(line)).collect::<Vec<_>>();
+        assert!(after == *before, "{what} changed {node}: {:#?}", changed());
     }
 }
 
@@ -89,6 +90,11 @@ fn no_token_is_left(bench: &Bench, outputs: &str) {
         );
         assert_eq!(bench.on(node, &everywhere), "", "on {node}");
     }
+}
+
+/// Without this, the tests would only be slower, and nobody would know why.
+fn the_lab_has_decompressed_the_engine_for_all(bench: &Bench) {
+    bench.on("n1", "for tar in /skep-lab/*.tar; do tar -tf $tar; done | grep -q 'sbin/dockerd$'");
 }
 
 fn bound_by_label(bench: &Bench) {
