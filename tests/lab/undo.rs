@@ -1,5 +1,6 @@
 //! Past runs are listed and undone: on hosts that were bare, and in a swarm that goes on.
 
+use std::collections::HashSet;
 use std::io::{BufRead, BufReader};
 
 use serde_json::Value;
@@ -49,6 +50,7 @@ fn is_left_by_packages(line: &str) -> bool {
 /// The lines that are in one and not in the other, but for what packages leave behind.
 fn differences(one: &[String], other: &[String]) -> Vec<String> {
     let missing = |from: &[String], sign: char, than: &[String]| -> Vec<String> {
+        let than: HashSet<_> = than.iter().collect();
         let lines = from.iter().filter(|line| !than.contains(line) && !is_left_by_packages(line));
         lines.map(|line| format!("{sign}{line}")).collect()
     };
