@@ -11,7 +11,7 @@ use crate::apply::Executor;
 use crate::cluster::membership::{is_ready, kept};
 use crate::cluster::waits;
 use crate::engine::{Error, Init};
-use crate::facts::SwarmState;
+use crate::facts::{SwarmNode, SwarmState};
 use crate::host::Fault;
 use crate::inventory::model::Role;
 use crate::resource::{Change, daemon};
@@ -28,8 +28,10 @@ impl Executor<'_> {
         role: Role,
         advertise: IpAddr,
     ) -> Result<(), StepError> {
+        let before = at.manager().await?.nodes().await?;
         match at.join(role, advertise).await {
             Err(StepError::Engine(error)) if error.port_is_taken() => {
+                at.remove_failed_join(&before).await?;
                 self.change(at.node, &Change::Daemon(daemon::Change::restart())).await?;
                 self.swarm.await_engine(at.node).await;
                 at.join(role, advertise).await
@@ -108,6 +110,18 @@ impl Attempt<'_> {
             _ if error.help().is_some() => error.into(),
             _ => StepError::of(node, error, Some(help)),
         })
+    }
+
+    /// Removes the record that a manager's failed join has left. It has no host name, because the node never reported.
+    async fn remove_failed_join(self, before: &[SwarmNode]) -> Result<(), StepError> {
+        let manager = self.manager().await?;
+        for record in manager.nodes().await? {
+            let is_new = before.iter().all(|old| old.id != record.id);
+            if is_new && record.role == "manager" && record.hostname.is_empty() {
+                manager.remove_node(&record.id, true).await?;
+            }
+        }
+        Ok(())
     }
 
     /// The error for a join that failed in the background.
