@@ -11,6 +11,7 @@ use super::command::{checked, tool};
 use super::error::{LabError, at};
 use super::lock::Lock;
 use super::recipe::Recipe;
+use super::state::write_atomically;
 use super::{Progress, machine::image};
 
 /// The folder with the finished trees. They may be removed if no lab exists.
@@ -98,7 +99,7 @@ fn builder(recipe: &Recipe, inputs: &Path, target: &Path) -> Result<Command, Lab
     let options = recipe.apt_options.join("\n") + "\nAcquire::Languages \"none\";\n";
     write(&inputs.join("apt.conf"), &options)?;
     let trim = inputs.join("trim-all.sh");
-    write_program(&trim, include_str!("trim.sh"))?;
+    write_atomically(&trim, include_str!("trim.sh"), 0o755)?;
     let mut command = in_namespaces();
     let scripts = recipe.machine.map(|arch| image::scripts(arch, inputs)).transpose()?;
     command.args(
@@ -169,17 +170,12 @@ fn fit_for_namespaces(tree: &Path) -> Result<(), LabError> {
     at(fs::create_dir_all(&wants), "make", &wants)?;
     let link = |target: &str, link: PathBuf| at(symlink(target, &link), "link", &link);
     link("../skep-lab-cgroup.service", wants.join("skep-lab-cgroup.service"))?;
-    write_program(&tree.join("usr/local/sbin/skep-lab-cgroup"), include_str!("cgroup.sh"))?;
+    write_atomically(&tree.join("usr/local/sbin/skep-lab-cgroup"), include_str!("cgroup.sh"), 0o755)?;
     let shared = tree.join(UNPACKED_IN_NODES.trim_start_matches('/'));
     at(fs::create_dir_all(&shared), "make", &shared)?;
     let unpacker = include_str!("dpkg-deb.sh").replace("@SHARED@", UNPACKED_IN_NODES);
     // apt gives dpkg a PATH without /usr/local.
-    write_program(&tree.join("usr/sbin/dpkg-deb"), &unpacker)
-}
-
-fn write_program(path: &Path, text: &str) -> Result<(), LabError> {
-    write(path, text)?;
-    mode(path, 0o755)
+    write_atomically(&tree.join("usr/sbin/dpkg-deb"), &unpacker, 0o755)
 }
 
 fn write(path: &Path, text: &str) -> Result<(), LabError> {

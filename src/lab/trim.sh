@@ -11,7 +11,7 @@ done
 for unit in e2scrub_all.timer e2scrub_reap.service modprobe@.service systemd-binfmt.service systemd-pstore.service; do
     ln -sf /dev/null "systemd/system/$unit"
 done
-# This key exchange needs ten times the processor time of the others.
+# This key exchange needs much more processor time than the others.
 echo 'KexAlgorithms -sntrup*' >ssh/sshd_config.d/90-lab.conf
 # These would run for each interface of a container.
 : >udev/rules.d/80-ifupdown.rules

@@ -92,7 +92,7 @@ fn no_token_is_left(bench: &Bench, outputs: &str) {
     }
 }
 
-/// Without this, the tests would only be slower, and nobody would know why.
+/// If nodes stop sharing decompressed packages, no other test fails. The tests only take longer.
 fn the_lab_has_decompressed_the_engine_for_all(bench: &Bench) {
     bench.on("n1", "for tar in /skep-lab/*.tar; do tar -tf $tar; done | grep -q 'sbin/dockerd$'");
 }

@@ -17,7 +17,7 @@ const AGENT: &str = "-C target-feature=+crt-static -C relocation-model=static -C
      --cfg sha2_backend=\"soft\" --cfg sha2_backend_soft=\"compact\" --cfg sha1_backend=\"soft\"";
 
 /// The compiler flags of an unoptimised controller for another architecture, which only emulators run in tests. LLVM's
-/// older instruction selector and the missing code for unwinding make the build a third shorter.
+/// older instruction selector and the missing code for unwinding make the build shorter.
 const FOR_EMULATORS: &str = "-C llvm-args=-global-isel=0 -C panic=abort";
 
 /// A program to build.
