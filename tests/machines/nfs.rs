@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use skep::lab::{Arch, Spec};
 
 use super::support::{Bench, Run, Test};
-use super::traps;
+use super::{traps, ways};
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![("on_machines_a_share_outlives_reboots_of_both_sides_and_no_container_starts_beside_it", share)]
@@ -27,29 +27,46 @@ const BOOT: Duration = Duration::from_secs(10 * 60);
 
 pub(crate) const NODES: [(&str, &str); 2] = [("n1", "worker"), ("n2", "manager")];
 
-/// Two machines. Installing their packages under emulation would take minutes.
-pub(crate) fn two_machines(test: &str) -> Bench {
+/// All parts use the same two machines, because their boots and their swarm take minutes.
+fn share() {
     let (machines, packages) = (vec![Arch::Amd64; 2], &["python3", "samba"]);
-    Bench::up(test, Spec { machines, engine: true, packages, ..Spec::default() })
+    let bench = Bench::up("kernel-nfs", Spec { machines, engine: true, packages, ..Spec::default() });
+    first_run(&bench);
+    // No service here publishes a port, and each start of an engine would set this network up for half a minute.
+    bench.on("n2", "echo y | docker network rm ingress");
+    outlives_reboots(&bench);
+    moves(&bench);
+    ways::service_moves(&bench);
 }
 
-fn share() {
-    let bench = two_machines("kernel-nfs");
-    bench.inventory(&NODES, &shares(&bench, "fsid=0, "));
+/// The client's clock is years behind, and another root of NFSv4 hides the share. The client still makes the swarm.
+fn first_run(bench: &Bench) {
+    bench.inventory(&NODES, &shares(bench, ""));
     // Nothing keeps its time, as on a board that starts at the date of its image.
     bench.on("n2", "date --set=@1577836800");
     bench.skep(&["audit", "--no-ports"]).exits(4).prints("behind the other nodes");
-    bench.skep(&["up", "--yes"]).exits(0).prints("set the clock (");
+    let root = format!("/srv/root {}(ro,fsid=0,no_subtree_check)", bench.lab().subnet());
+    bench.on("n1", &format!("mkdir /srv/root; echo '{root}' >/etc/exports"));
+    let up = bench.skep(&["up", "--yes"]).exits(1);
+    up.prints("set the clock (").prints("the share shared is not mounted: /srv/root on n1");
     let time = bench.on("n2", "date +%s").trim().parse::<u64>().unwrap();
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
     assert!(time.abs_diff(now) < 60, "n2 has {time}, and it is {now}");
+    // An emulated member may miss a heartbeat, and is down until its next one.
+    bench.settles("n2", |members| members == ["n1 Ready", "n2 Ready Leader"]);
+    bench.on("n1", ": >/etc/exports; exportfs -ra");
+}
+
+fn outlives_reboots(bench: &Bench) {
+    bench.inventory(&NODES, &shares(bench, "fsid=0, "));
+    bench.skep(&["up", "--yes"]).exits(0);
     bench.skep(&["plan", "--exit-code"]).exits(0);
     let server = bench.address("n1");
 
-    paths_below_a_root(&bench, &server);
-    squashed(&bench);
-    used(&bench);
-    database(&bench);
+    paths_below_a_root(bench, &server);
+    squashed(bench);
+    used(bench);
+    database(bench);
     // Where the others have the share, its server has it too.
     assert_eq!(bench.on("n1", "findmnt -n -o FSROOT /mnt/shared").trim(), "/var/shared/folder");
     let writer =
@@ -62,13 +79,13 @@ fn share() {
              box:1 /usr/bin/busybox sh -c 'while :; do echo alive >/data/alive; sleep 3; done'"
         ),
     );
-    beats(&bench);
+    beats(bench);
     eprintln!("the service writes through the share");
 
     // The server falls while it is mounted, and will come back without its exports.
     bench.on("n1", "mv /etc/exports.d/skep.exports /root; sync");
     bench.lab().stop_node("n1").unwrap();
-    told(&bench, &server);
+    told(bench, &server);
     // Its client falls too, and comes back first.
     bench.lab().stop_node("n2").unwrap();
     bench.lab().start_node("n2").unwrap();
@@ -79,30 +96,29 @@ fn share() {
     let nothing = "docker ps --quiet; ls -d /mnt/shared 2>/dev/null || true";
     assert_eq!(bench.on("n2", nothing), "", "nothing runs, and nothing can be written beside the share");
     bench.lab().start_node("n1").unwrap();
-    kept_out(&bench);
-    beats(&bench);
+    kept_out(bench);
+    beats(bench);
     eprintln!("client first: it is mounted again");
 
     // The server alone; then both at once, as after a power cut.
     bench.lab().stop_node("n1").unwrap();
     bench.lab().start_node("n1").unwrap();
-    beats(&bench);
+    beats(bench);
     eprintln!("server alone: the service goes on");
     bench.settles_within(BOOT, "n1", "systemctl is-active docker || true", "active");
     bench.skep(&["plan", "--exit-code"]).exits(0);
 
     // Without a root of its own the share is mounted by its whole path. A container would keep the old one.
-    gone(&bench, "writer");
-    bench.inventory(&NODES, &shares(&bench, ""));
+    gone(bench, "writer");
+    bench.inventory(&NODES, &shares(bench, ""));
     bench.skep(&["up", "--yes"]).exits(0);
     bench.skep(&["plan", "--exit-code"]).exits(0);
     let source = bench.on("n2", "findmnt -n -o SOURCE /mnt/shared");
     assert_eq!(source.trim(), format!("{server}:/var/shared/folder"));
-    squashed(&bench);
-    traps::spring(&bench, &server);
-    traps::translate(&bench, |options| bench.inventory(&NODES, &shares(&bench, options)));
-    squashed(&bench);
-    moves(&bench);
+    squashed(bench);
+    traps::spring(bench, &server);
+    traps::translate(bench, |options| bench.inventory(&NODES, &shares(bench, options)));
+    squashed(bench);
 }
 
 /// While the server refuses a share, there is no mount point that a container could write to.

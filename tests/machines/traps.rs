@@ -197,8 +197,8 @@ fn taken_away(bench: &Bench) {
 
 /// 47: NAT gives the client a port from 1024 on, which `secure` refuses; `insecure` takes it.
 pub(crate) fn translate(bench: &Bench, shares: impl Fn(&str)) {
-    let nat = "iptables -t nat -A POSTROUTING -p tcp --dport 2049 -j MASQUERADE --to-ports 40000-50000";
-    bench.on("n2", nat);
+    let nat = "POSTROUTING -p tcp --dport 2049 -j MASQUERADE --to-ports 40000-50000";
+    bench.on("n2", &format!("iptables -t nat -A {nat}"));
     bench.skep(&["up", "--yes"]).exits(1).says("behind NAT the share also needs `insecure`");
     shares("insecure, ");
     bench.skep(&["up", "--yes"]).exits(0);
@@ -212,4 +212,5 @@ pub(crate) fn translate(bench: &Bench, shares: impl Fn(&str)) {
         "{ports}"
     );
     bench.skep(&["plan", "--exit-code"]).exits(0);
+    bench.on("n2", &format!("iptables -t nat -D {nat}"));
 }

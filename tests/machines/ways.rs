@@ -2,22 +2,18 @@
 
 use std::time::Duration;
 
-use super::nfs::{NODES, shares, two_machines};
-use super::support::{Bench, Test};
+use super::nfs::{NODES, shares};
+use super::support::Bench;
 
 const PASSWORD: &str = "p,a ss=1#";
 
 /// Longer than a service needs to move, on a computer that does other things too.
 const MOVES: Duration = Duration::from_secs(5 * 60);
 
-pub(crate) fn trials() -> Vec<Test> {
-    vec![("on_machines_a_service_that_moves_goes_on_with_its_files", moves)]
-}
-
-fn moves() {
-    let bench = two_machines("ways");
-    serve_smb(&bench);
-    let plugins = serve_plugin(&bench);
+/// Begins with a swarm that has no shares.
+pub(crate) fn service_moves(bench: &Bench) {
+    serve_smb(bench);
+    let plugins = serve_plugin(bench);
     let server = bench.address("n1");
     // As an editor on Windows saves it.
     let login = format!("\u{feff}Username = pi\r\nPassword={PASSWORD}\r\n");
@@ -28,10 +24,8 @@ fn moves() {
     );
     std::fs::write(bench.file("greeting"), "hello").expect("written");
     let files = "files: {greeting: {from: greeting, to: /srv/greeting}}\n";
-    bench.inventory(&NODES, &format!("{}{films}{files}{plugins}", shares(&bench, "")));
-    hidden_share_is_left_out(&bench);
-    let up = bench.skep(&["up", "--yes"]).exits(0);
-    assert!(!up.stdout.contains(PASSWORD), "{}", up.stdout);
+    bench.inventory(&NODES, &format!("{}{films}{files}{plugins}", shares(bench, "")));
+    bench.skep(&["up", "--yes"]).exits(0).never(PASSWORD);
     bench.skep(&["plan", "--exit-code"]).exits(0);
     assert_eq!(bench.on("n2", "stat -c %a:%u /etc/skep/credentials/films-*"), "600:0\n");
 
@@ -82,23 +76,7 @@ fn moves() {
     assert!(options.contains("vers=4.2") && !options.contains("vers=4.1"), "{options}");
     bench.skep(&["stack", "recreate-volumes", "ways"]).exits(0).prints("Nothing to do");
     bench.skep(&["stack", "rm", "ways", "--yes"]).exits(0);
-    failed_remount_stops_no_join(&bench);
-}
-
-/// Another root of NFSv4 hides the share, and its client still makes the swarm.
-fn hidden_share_is_left_out(bench: &Bench) {
-    bench.on(
-        "n1",
-        &format!("echo '/srv/films {}(ro,fsid=0,no_subtree_check)' >/etc/exports", bench.lab().subnet()),
-    );
-    bench
-        .skep(&["up", "--yes"])
-        .exits(1)
-        .prints("the share shared is not mounted: /srv/films on n1")
-        .never(PASSWORD);
-    // An emulated member may miss a heartbeat, and is down until its next one.
-    bench.settles("n2", |members| members == ["n1 Ready", "n2 Ready Leader"]);
-    bench.on("n1", ": >/etc/exports; exportfs -ra");
+    failed_remount_stops_no_join(bench);
 }
 
 fn failed_remount_stops_no_join(bench: &Bench) {
@@ -106,7 +84,12 @@ fn failed_remount_stops_no_join(bench: &Bench) {
     bench.on("n2", "systemd-run --quiet --service-type=exec sh -c 'cd /mnt/films; exec sleep infinity'");
     let inventory = std::fs::read_to_string(bench.inventory_path()).expect("it is there");
     std::fs::write(bench.inventory_path(), inventory.replace("[uid=1000,", "[uid=1001,")).expect("written");
-    bench.skep(&["up", "--yes"]).exits(1).says("/mnt/films").never("is not back in the swarm");
+    bench
+        .skep(&["up", "--yes"])
+        .exits(1)
+        .says("/mnt/films")
+        .never(PASSWORD)
+        .never("is not back in the swarm");
     bench.settles("n2", |members| members == ["n1 Ready", "n2 Ready Leader"]);
 }
 
