@@ -39,15 +39,12 @@ impl Executor<'_> {
                 };
                 self.enter(node, join).await
             }
-            FinishJoin { node_id, role, advertise } => {
-                self.enter(node, async |at| at.finish_join(node_id, *role, *advertise).await).await
+            &FinishJoin { ref node_id, role, advertise } => {
+                self.enter(node, async |at| Box::pin(self.finish_join(at, node_id, role, advertise)).await)
+                    .await
             }
             &Rejoin { ref node_id, role, advertise } => {
-                let rejoin = async |at: Attempt<'_>| {
-                    let join = Box::pin(self.join_after_leave(at, role, advertise));
-                    at.rejoin_by(node_id, role, advertise, join).await
-                };
-                self.enter(node, rejoin).await
+                self.enter(node, async |at| Box::pin(self.rejoin(at, node_id, role, advertise)).await).await
             }
             AwaitJoin => {
                 self.run(node, async |at| at.own.await_active().await.map_err(|error| at.not_joined(error)))

@@ -20,9 +20,42 @@ use crate::resource::{Change, daemon};
 const GOES_ON: Duration = Duration::from_secs(30);
 
 impl Executor<'_> {
+    /// Lets a member leave and join again, with the same labels.
+    pub(super) async fn rejoin(
+        &self,
+        at: Attempt<'_>,
+        old_id: &str,
+        role: Role,
+        advertise: IpAddr,
+    ) -> Result<(), StepError> {
+        let record = at.leave_to_rejoin(old_id, role, advertise).await?;
+        self.join_after_leave(at, role, advertise).await?;
+        at.take_over(record).await
+    }
+
+    /// Waits for a join that runs in the background. If the join does not finish, the node leaves and joins again.
+    pub(super) async fn finish_join(
+        &self,
+        at: Attempt<'_>,
+        id: &str,
+        role: Role,
+        advertise: IpAddr,
+    ) -> Result<(), StepError> {
+        // A node with a certificate may be a member that is starting and waits for the others.
+        let limit = if id.is_empty() { GOES_ON } else { waits::START };
+        if let Ok(Ok(())) = timeout(limit, at.own.await_active()).await {
+            return Ok(());
+        }
+        if !id.is_empty() {
+            return self.rejoin(at, id, role, advertise).await;
+        }
+        at.own.leave(true).await?;
+        self.join_after_leave(at, role, advertise).await
+    }
+
     /// Joins a node that has just left. An engine that was a manager may still hold the managers' port, and only a
     /// restart frees it.
-    pub(super) async fn join_after_leave(
+    async fn join_after_leave(
         &self,
         at: Attempt<'_>,
         role: Role,
@@ -132,19 +165,13 @@ impl Attempt<'_> {
         StepError::of(node, error, Some(help))
     }
 
-    /// Lets a member leave and join again, with the same labels.
-    pub(super) async fn rejoin(self, old_id: &str, role: Role, advertise: IpAddr) -> Result<(), StepError> {
-        self.rejoin_by(old_id, role, advertise, self.join(role, advertise)).await
-    }
-
-    /// The same, with `join` as the join.
-    pub(super) async fn rejoin_by(
+    /// Lets a member leave, and removes its record. Returns that record, for [`Self::take_over`].
+    pub(super) async fn leave_to_rejoin(
         self,
         old_id: &str,
         role: Role,
         advertise: IpAddr,
-        join: impl Future<Output = Result<(), StepError>>,
-    ) -> Result<(), StepError> {
+    ) -> Result<Option<SwarmNode>, StepError> {
         let Self { swarm, node, own, again } = self;
         let (through, manager) = swarm.manager(node, again).await?;
         if through == *node {
@@ -171,27 +198,17 @@ impl Attempt<'_> {
         if !old_id.is_empty() {
             manager.remove_node(old_id, true).await?;
         }
-        join.await?;
+        Ok(record)
+    }
+
+    /// Gives a node that has joined again the labels and the availability of its old record.
+    pub(super) async fn take_over(self, record: Option<SwarmNode>) -> Result<(), StepError> {
         let Some((labels, availability)) = record.as_ref().map(kept) else { return Ok(()) };
-        let new_id = own.node_id().await?;
+        let (manager, new_id) = (self.manager().await?, self.own.node_id().await?);
         manager.set_labels(&new_id, &labels, &BTreeSet::new()).await?;
         if availability != "active" {
             manager.set_availability(&new_id, &availability).await?;
         }
         Ok(())
-    }
-
-    /// Waits for a join that runs in the background. If the join does not finish, the node leaves and joins again.
-    pub(super) async fn finish_join(self, id: &str, role: Role, advertise: IpAddr) -> Result<(), StepError> {
-        // A node with a certificate may be a member that is starting and waits for the others.
-        let limit = if id.is_empty() { GOES_ON } else { waits::START };
-        if let Ok(Ok(())) = timeout(limit, self.own.await_active()).await {
-            return Ok(());
-        }
-        if !id.is_empty() {
-            return self.rejoin(id, role, advertise).await;
-        }
-        self.own.leave(true).await?;
-        self.join(role, advertise).await
     }
 }

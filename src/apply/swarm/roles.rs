@@ -55,7 +55,9 @@ impl Attempt<'_> {
             let help = "run `skep up` again: the node then leaves the swarm and joins again";
             return self.fail("was demoted, but swarm mode does not work there", help);
         };
-        self.rejoin(node_id, Role::Worker, address).await?;
+        let old = self.leave_to_rejoin(node_id, Role::Worker, address).await?;
+        self.join(Role::Worker, address).await?;
+        self.take_over(old).await?;
         Ok(SwarmReceipt::Role { node_id: self.own.node_id().await?, before: before.unwrap_or(Role::Manager) })
     }
 
