@@ -7,9 +7,11 @@ mod browser;
 mod support;
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::Command;
 
-use serde_json::Value;
+use base64::prelude::{BASE64_STANDARD, Engine};
+use browser::Browser;
+use serde_json::{Value, json};
 use skep::audit::{CHECKS, Changes, Report};
 use skep::cluster::Severity;
 use skep::report::audit_page;
@@ -43,22 +45,9 @@ fn sample() -> String {
     audit_page(&report, Some(&Changes::between(&before, &report)), CHECKS)
 }
 
-/// Runs the browser on a file; none where there is no browser.
-fn browse(folder: &Path, arguments: &[&str], url: &str) -> Option<Output> {
-    let line =
-        browser::command_line(&folder.join("profile")).map_err(|lack| support::left_out(&lack)).ok()?;
-    let mut command = Command::new("timeout");
-    command.arg("120").args(line).args(["--enable-logging=stderr", "--virtual-time-budget=20000"]);
-    let output = command.args(arguments).arg(url).env("HOME", folder).output().expect("the browser starts");
-    let log = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{log}");
-    let said: Vec<_> = log.lines().filter(|line| line.contains("CONSOLE")).collect();
-    assert!(said.is_empty(), "the page complains: {said:#?}");
-    Some(output)
-}
-
-fn url(path: &Path) -> String {
-    format!("file://{}", path.display())
+/// Returns None if this computer has no browser.
+fn browser() -> Option<Browser> {
+    Browser::start().map_err(|lack| support::left_out(&lack)).ok()
 }
 
 fn written(folder: &Path, name: &str, text: &str) -> PathBuf {
@@ -67,47 +56,47 @@ fn written(folder: &Path, name: &str, text: &str) -> PathBuf {
     path
 }
 
-/// Shows the page in a frame of that width, and tells what `script` returns; it has the page as `page`.
-fn in_frame(width: u32, script: &str) -> Option<Value> {
+/// Opens a page from a new file, with `fragment` after its URL.
+fn show(browser: &mut Browser, page: &str, fragment: &str) {
     let folder = tempfile::tempdir().expect("a folder");
-    // Within a script nothing but this ends the script.
-    let page = serde_json::to_string(&sample()).expect("a text").replace('<', "\\u003c");
-    let wrapper = format!(
-        "<!doctype html><meta charset=utf-8><pre id=out></pre><script>
-        const frame = document.createElement('iframe');
-        frame.width = {width}; frame.height = 844; frame.style.border = 0;
-        frame.onload = async () => {{
-          frame.onload = null;
-          const page = frame.contentDocument;
-          const one = (selector) => page.querySelector(selector);
-          const all = (selector) => [...page.querySelectorAll(selector)];
-          const seen = (selector) => all(selector).filter((element) => element.getClientRects().length).length;
-          let out;
-          try {{ out = await (async () => {{ {script} }})(); }} catch (error) {{ out = {{failed: String(error)}}; }}
-          frame.remove();
-          document.getElementById('out').textContent = JSON.stringify(out);
-        }};
-        frame.srcdoc = {page};
-        document.body.append(frame);
-        </script>"
-    );
-    let path = written(folder.path(), "frame.html", &wrapper);
-    let output = browse(folder.path(), &["--dump-dom"], &url(&path))?;
-    let dom = String::from_utf8_lossy(&output.stdout);
-    let (_, out) = dom.split_once("<pre id=\"out\">").expect("what the script wrote");
-    let out = out.split_once("</pre>").expect("its end").0;
-    let out = out.replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&");
-    Some(serde_json::from_str(&out).unwrap_or_else(|error| panic!("{error}: {out}")))
+    browser.open(&format!("file://{}{fragment}", written(folder.path(), "audit.html", page).display()));
+    assert_silent(browser);
+}
+
+fn assert_silent(browser: &Browser) {
+    assert!(browser.console().is_empty(), "the page complains: {:#?}", browser.console());
+    assert!(browser.complaints().is_empty(), "the page complains: {:#?}", browser.complaints());
+}
+
+/// Shows the sample in a window of that width, and returns what `script` returns. The script has the page as `page`.
+fn on_sample(browser: &mut Browser, width: u32, script: &str) -> Value {
+    browser.set_size(width, 844);
+    show(browser, &sample(), "");
+    let result = browser.evaluate(&format!(
+        "const page = document;
+        const seen = (selector) => all(selector).filter((element) => element.getClientRects().length).length;
+        (() => {{ {script} }})()"
+    ));
+    assert_silent(browser);
+    result
+}
+
+/// The file that a method of the browser's protocol returns.
+fn file_of(browser: &mut Browser, method: &str, parameters: Value) -> Vec<u8> {
+    let answer = browser.call(method, parameters);
+    assert_silent(browser);
+    BASE64_STANDARD.decode(answer["data"].as_str().expect("a file")).expect("Base64")
 }
 
 #[test]
 fn on_a_phone_and_on_a_desk_nothing_sticks_out_and_hosts_run_nothing() {
+    let Some(mut browser) = browser() else { return };
     for (width, drawing) in [(390, "narrow"), (1280, "wide")] {
         let script = "const root = page.documentElement;
             return {sticks_out: root.scrollWidth > root.clientWidth, title: page.title, drawing: all('.comb').filter((comb) => comb.getClientRects().length)
                 .map((comb) => comb.classList[1]).join(), findings: all('.finding').length, rows: all('.matrix .row').length,
                 unreached: one('.unreached').textContent, changes: all('.changes li').length, tiles: seen('.tile')};";
-        let Some(seen) = in_frame(width, script) else { return };
+        let seen = on_sample(&mut browser, width, script);
         assert_eq!(seen["sticks_out"], false, "{width}: {seen}");
         assert_eq!(seen["title"], "Audit of home, 2026-07-27 10:15 UTC", "a host's script ran");
         assert_eq!((&seen["drawing"], &seen["tiles"]), (&drawing.into(), &5.into()), "{seen}");
@@ -144,8 +133,8 @@ fn details_open_by_a_click_in_the_matrix_and_findings_are_filtered() {
         told.copy = seen('.copy') > 4 && one('.copy').dataset.copy;
         told.shown = one('#shown').value;
         return told;";
-    let Some(told) = in_frame(1280, script) else { return };
-    assert!(told["failed"].is_null(), "{told}");
+    let Some(mut browser) = browser() else { return };
+    let told = on_sample(&mut browser, 1280, script);
     let dialog = told["dialog"].as_str().unwrap_or_default();
     assert!(
         dialog.contains("overlay networks cannot be made") && dialog.contains("linux-image-current"),
@@ -156,8 +145,8 @@ fn details_open_by_a_click_in_the_matrix_and_findings_are_filtered() {
         (&true.into(), &true.into(), &true.into()),
         "{told}"
     );
-    assert_eq!(told["searched"], serde_json::json!(["nfs-root"]));
-    assert_eq!(told["columns"], serde_json::json!(["check", "n4"]));
+    assert_eq!(told["searched"], json!(["nfs-root"]));
+    assert_eq!(told["columns"], json!(["check", "n4"]));
     assert_eq!(
         (&told["without"], &told["tile"], &told["shown"]),
         (&0.into(), &"0".into(), &"".into()),
@@ -183,15 +172,11 @@ fn a_cell_between_nodes_that_is_amiss_leads_to_its_finding_on_a_phone_too() {
         const box = one('.port td a').getBoundingClientRect();
         told.box = [box.width, box.height];
         return told;";
+    let Some(mut browser) = browser() else { return };
     for width in [390, 1280] {
-        let Some(told) = in_frame(width, script) else { return };
-        assert!(told["failed"].is_null(), "{told}");
+        let told = on_sample(&mut browser, width, script);
         // Two that no verdict of the sample is about stay words.
-        assert_eq!(
-            (&told["marked"], &told["links"]),
-            (&5.into(), &serde_json::json!(["✕", "✕", "1400"])),
-            "{told}"
-        );
+        assert_eq!((&told["marked"], &told["links"]), (&5.into(), &json!(["✕", "✕", "1400"])), "{told}");
         let dialogs =
             ["4789/udp does not reach n3", "4789/udp does not reach n3", "packets of more than 1400 bytes"];
         let remedies = ["nft add rule", "nft add rule", "mtu: 1350"];
@@ -206,40 +191,32 @@ fn a_cell_between_nodes_that_is_amiss_leads_to_its_finding_on_a_phone_too() {
     }
 }
 
-/// The numbers of the findings that are open after a link to one of them was followed.
-fn opened_by_link(page: &str, number: &str) -> Option<Vec<String>> {
-    let folder = tempfile::tempdir().expect("a folder");
-    let link = format!("{}#f{number}", url(&written(folder.path(), "audit.html", page)));
-    let output = browse(folder.path(), &["--dump-dom", "--window-size=1280,900"], &link)?;
-    let dom = String::from_utf8_lossy(&output.stdout);
-    let open = |part: &&str| part.split('>').next().is_some_and(|tag| tag.contains("open="));
-    let number = |part: &str| Some(part.split_once("id=\"f")?.1.split('"').next()?.to_owned());
-    Some(dom.split("<details class=\"finding ").filter(open).filter_map(number).collect())
-}
-
 #[test]
 fn a_link_to_a_finding_opens_it_with_and_without_scripts() {
+    let Some(mut browser) = browser() else { return };
     let page = sample();
     let (before, rest) = page.split_once("<script>").expect("its script");
     let still = format!("{before}{}", rest.split_once("</script>").expect("its end").1);
     // The second is among those that are well, and so within other details.
     for number in ["3", "15"] {
         for page in [&page, &still] {
-            let Some(opened) = opened_by_link(page, number) else { return };
-            assert_eq!(opened, [number]);
+            show(&mut browser, page, &format!("#f{number}"));
+            // Without a script, the browser opens the details when it next draws the page.
+            browser.wait_until("all('details.finding[open]').length > 0");
+            let opened = browser
+                .evaluate("all('details.finding[open]').map((finding) => finding.querySelector('[id]').id)");
+            assert_eq!(opened, json!([format!("f{number}")]));
         }
     }
 }
 
 #[test]
 fn in_print_all_is_open() {
+    let Some(mut browser) = browser() else { return };
+    show(&mut browser, &sample(), "");
     let folder = tempfile::tempdir().expect("a folder");
-    let path = written(folder.path(), "audit.html", &sample());
     let pdf = folder.path().join("audit.pdf");
-    let print = format!("--print-to-pdf={}", pdf.display());
-    if browse(folder.path(), &[&print, "--no-pdf-header-footer"], &url(&path)).is_none() {
-        return;
-    }
+    std::fs::write(&pdf, file_of(&mut browser, "Page.printToPDF", json!({}))).expect("written");
     if !Path::new(PDFTOTEXT).exists() {
         return support::left_out("pdftotext (Debian package poppler-utils)");
     }
@@ -259,31 +236,19 @@ fn in_print_all_is_open() {
 /// For whoever wants to see the page: `target/audit-page` holds it as it is on a phone and on a desk, light and dark.
 #[test]
 fn it_is_shown_on_a_phone_and_on_a_desk_in_light_and_in_dark() {
+    let Some(mut browser) = browser() else { return };
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("audit-page");
     std::fs::create_dir_all(&folder).expect("a folder");
     written(&folder, "audit.html", &sample());
     let mut seen = Vec::new();
     for (width, height) in [(390_u32, 9000), (1280, 5000)] {
-        // A browser's window is never as narrow as a phone, and a frame may be.
-        let frame = format!(
-            "<!doctype html><meta name=color-scheme content='light dark'><style>body {{ margin: 0 }}</style>
-            <iframe src=audit.html width={width} height={height} style='border: 0; display: block'></iframe>"
-        );
-        let path = written(&folder, &format!("frame-{width}.html"), &frame);
-        for (scheme, setting) in [("light", "preferredColorScheme=1"), ("dark", "preferredColorScheme=0")] {
-            let profile = tempfile::tempdir().expect("a folder");
+        browser.set_size(width, height);
+        for (scheme, is_dark) in [("light", false), ("dark", true)] {
+            browser.set_dark(is_dark);
+            show(&mut browser, &sample(), "");
             let picture = folder.join(format!("audit-{width}-{scheme}.png"));
-            let _ = std::fs::remove_file(&picture);
-            let arguments = [
-                &format!("--screenshot={}", picture.display()),
-                &format!("--window-size={width},{height}"),
-                &format!("--blink-settings={setting}"),
-                "--hide-scrollbars",
-            ];
-            if browse(profile.path(), &arguments, &url(&path)).is_none() {
-                return;
-            }
-            let bytes = std::fs::read(&picture).expect("a picture");
+            let bytes = file_of(&mut browser, "Page.captureScreenshot", json!({"optimizeForSpeed": true}));
+            std::fs::write(&picture, &bytes).expect("written");
             // An image's first chunk begins with its width (PNG, third edition, 11.2.1).
             assert!(bytes.starts_with(b"\x89PNG\r\n\x1a\n"), "{}", picture.display());
             assert_eq!(bytes[16..20], width.to_be_bytes(), "{}", picture.display());

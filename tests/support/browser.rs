@@ -46,6 +46,7 @@ pub(crate) struct Browser {
     last_id: u64,
     size: (u32, u32),
     complaints: Vec<String>,
+    console: Vec<String>,
     folder: TempDir,
 }
 
@@ -68,8 +69,9 @@ impl Browser {
             let mut answers = answers.split(0).map_while(|bytes| serde_json::from_slice(&bytes.ok()?).ok());
             answers.try_for_each(|answer| sender.send(answer))
         });
-        let (session, complaints) = (None, Vec::new());
-        let mut browser = Self { process, messages, session, last_id: 0, size: (0, 0), complaints, folder };
+        let (session, complaints, console) = (None, Vec::new(), Vec::new());
+        let mut browser =
+            Self { process, messages, session, last_id: 0, size: (0, 0), complaints, console, folder };
         let tab = browser.call("Target.createTarget", json!({"url": "about:blank"}));
         let attached =
             browser.call("Target.attachToTarget", json!({"targetId": tab["targetId"], "flatten": true}));
@@ -108,6 +110,9 @@ impl Browser {
             let is_violation = message["params"]["entry"]["source"] == "security";
             if is_violation || message["method"] == "Runtime.exceptionThrown" {
                 self.complaints.push(message["params"].to_string());
+            } else if message["method"] == "Runtime.consoleAPICalled" || message["method"] == "Log.entryAdded"
+            {
+                self.console.push(message["params"].to_string());
             }
         }
     }
@@ -232,6 +237,11 @@ impl Browser {
     /// The uncaught exceptions and the violations of the content security policy so far.
     pub(crate) fn complaints(&self) -> &[String] {
         &self.complaints
+    }
+
+    /// All other lines of the browser's console so far.
+    pub(crate) fn console(&self) -> &[String] {
+        &self.console
     }
 }
 
