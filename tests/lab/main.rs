@@ -53,9 +53,8 @@ use skep::lab;
 
 fn main() -> ExitCode {
     let mut arguments = Arguments::from_args();
-    // A test waits for timers and elections most of the time.
-    let processors = std::thread::available_parallelism().map_or(1, usize::from);
-    arguments.test_threads.get_or_insert((3 * processors).min(12));
+    // The most tests at a time; `admission.rs` decides how many really run.
+    arguments.test_threads.get_or_insert((4 * support::processors()).min(12));
     let left_out = (!arguments.list).then(left_out).flatten();
     if let Some(reason) = &left_out {
         eprintln!("left out: tests on lab nodes: {reason}");

@@ -8,12 +8,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use admission::Admission;
 use libtest_mimic::{Arguments, Trial};
 use serde_json::Value;
 use skep::lab::{self, Arch, Lab, Package, Spec};
 use tempfile::TempDir;
 use timing::Timing;
 
+#[path = "admission.rs"]
+mod admission;
 #[path = "timing.rs"]
 mod timing;
 
@@ -32,10 +35,11 @@ pub(crate) fn run(arguments: &Arguments, tests: Vec<Test>, usual: Duration, left
     let is_selected = |(name, _): &&Test| runs && !arguments.is_filtered_out(&Trial::test(*name, || Ok(())));
     let total = tests.iter().filter(is_selected).count();
     let timing = Arc::new(Timing::begin(total, usual));
+    let admission = Arc::new(Admission::new(2 * processors()));
     let trial = |(name, test): Test| {
-        let timing = Arc::clone(&timing);
+        let (timing, admission) = (Arc::clone(&timing), Arc::clone(&admission));
         let run = move || {
-            timing.measure(name, test);
+            admission.run(|| timing.measure(name, test));
             Ok(())
         };
         Trial::test(name, run).with_ignored_flag(left_out)
@@ -43,6 +47,10 @@ pub(crate) fn run(arguments: &Arguments, tests: Vec<Test>, usual: Duration, left
     let conclusion = libtest_mimic::run(arguments, tests.into_iter().map(trial).collect());
     timing.end();
     conclusion.exit_code()
+}
+
+pub(crate) fn processors() -> usize {
+    thread::available_parallelism().map_or(1, usize::from)
 }
 
 /// Installs what is missing for `what`; why that cannot be.

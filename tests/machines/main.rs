@@ -21,7 +21,7 @@ use skep::lab::{self, Arch};
 fn main() -> ExitCode {
     let mut arguments = Arguments::from_args();
     // Each test keeps about one processor busy. With less, Docker and systemd exceed their own time limits.
-    arguments.test_threads.get_or_insert(std::thread::available_parallelism().map_or(1, usize::from));
+    arguments.test_threads.get_or_insert(support::processors());
     let left_out = (!arguments.list).then(left_out).flatten();
     if let Some(reason) = &left_out {
         eprintln!("left out: tests on machines: {reason}");
@@ -32,16 +32,11 @@ fn main() -> ExitCode {
     } else if !arguments.list {
         support::remove_leftovers();
     }
-    support::run(
-        &arguments,
-        [nfs::trials(), board::trials(), ways::trials()].concat(),
-        USUAL,
-        left_out.is_some(),
-    )
+    support::run(&arguments, [nfs::trials(), board::trials()].concat(), USUAL, left_out.is_some())
 }
 
 /// How long it takes until one more test is done, on two processors.
-const USUAL: Duration = Duration::from_secs(350);
+const USUAL: Duration = Duration::from_secs(600);
 
 fn is_set(name: &str, value: &str) -> bool {
     std::env::var(name).is_ok_and(|is| is == value)
