@@ -3,7 +3,7 @@
 fn main() {
     if std::env::args().len() == 1 {
         eprintln!(
-            "\nThe tests take about 30 minutes on two processors, most of it on lab nodes. Those need root, and show \
+            "\nThe tests take about 40 minutes on two processors, most of it on lab nodes. Those need root, and show \
              their progress.\n`cargo test --lib` takes a minute.\n"
         );
     }

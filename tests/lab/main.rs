@@ -108,7 +108,7 @@ fn main() -> ExitCode {
 }
 
 /// How long it takes until one more test is done, on two processors.
-const USUAL: Duration = Duration::from_secs(14);
+const USUAL: Duration = Duration::from_secs(18);
 
 /// Why no lab can run here, after installing what one needs.
 fn left_out() -> Option<String> {

@@ -36,7 +36,7 @@ fn main() -> ExitCode {
 }
 
 /// How long it takes until one more test is done, on two processors.
-const USUAL: Duration = Duration::from_secs(600);
+const USUAL: Duration = Duration::from_secs(900);
 
 fn is_set(name: &str, value: &str) -> bool {
     std::env::var(name).is_ok_and(|is| is == value)
