@@ -64,13 +64,15 @@ fn show(browser: &mut Browser, page: &str, fragment: &str) {
 }
 
 fn assert_silent(browser: &Browser) {
-    assert!(browser.console().is_empty(), "the page complains: {:#?}", browser.console());
+    assert!(browser.console.is_empty(), "the page complains: {:#?}", browser.console);
     assert!(browser.complaints().is_empty(), "the page complains: {:#?}", browser.complaints());
 }
 
 /// Shows the sample in a window of that width, and returns what `script` returns. The script has the page as `page`.
 fn on_sample(browser: &mut Browser, width: u32, script: &str) -> Value {
     browser.set_size(width, 844);
+    // The page also has to fit beside a scroll bar.
+    browser.call("Emulation.setScrollbarsHidden", json!({"hidden": false}));
     show(browser, &sample(), "");
     let result = browser.evaluate(&format!(
         "const page = document;
@@ -93,10 +95,11 @@ fn on_a_phone_and_on_a_desk_nothing_sticks_out_and_hosts_run_nothing() {
     let Some(mut browser) = browser() else { return };
     for (width, drawing) in [(390, "narrow"), (1280, "wide")] {
         let script = "const root = page.documentElement;
-            return {sticks_out: root.scrollWidth > root.clientWidth, title: page.title, drawing: all('.comb').filter((comb) => comb.getClientRects().length)
+            return {beside_bar: root.clientWidth < innerWidth, sticks_out: root.scrollWidth > root.clientWidth, title: page.title, drawing: all('.comb').filter((comb) => comb.getClientRects().length)
                 .map((comb) => comb.classList[1]).join(), findings: all('.finding').length, rows: all('.matrix .row').length,
                 unreached: one('.unreached').textContent, changes: all('.changes li').length, tiles: seen('.tile')};";
         let seen = on_sample(&mut browser, width, script);
+        assert_eq!(seen["beside_bar"], true, "{width}: {seen}");
         assert_eq!(seen["sticks_out"], false, "{width}: {seen}");
         assert_eq!(seen["title"], "Audit of home, 2026-07-27 10:15 UTC", "a host's script ran");
         assert_eq!((&seen["drawing"], &seen["tiles"]), (&drawing.into(), &5.into()), "{seen}");

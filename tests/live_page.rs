@@ -1,6 +1,5 @@
 //! The live page with made-up looks: what it shows, what its server answers, and how it behaves in a real browser.
 
-#[expect(dead_code, reason = "what other test files need")]
 #[path = "support/browser.rs"]
 mod browser;
 #[path = "live_page/in_browser.rs"]

@@ -1,6 +1,5 @@
 //! The live page in a real browser, and messages, while things break on real nodes.
 
-#[expect(dead_code, reason = "what other test files need")]
 #[path = "../support/browser.rs"]
 mod browser;
 

@@ -46,7 +46,8 @@ pub(crate) struct Browser {
     last_id: u64,
     size: (u32, u32),
     complaints: Vec<String>,
-    console: Vec<String>,
+    /// The lines of the console so far, without the complaints.
+    pub(crate) console: Vec<String>,
     folder: TempDir,
 }
 
@@ -237,11 +238,6 @@ impl Browser {
     /// The uncaught exceptions and the violations of the content security policy so far.
     pub(crate) fn complaints(&self) -> &[String] {
         &self.complaints
-    }
-
-    /// All other lines of the browser's console so far.
-    pub(crate) fn console(&self) -> &[String] {
-        &self.console
     }
 }
 
