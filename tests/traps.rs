@@ -13,7 +13,7 @@ const PAGE: &str = include_str!("../docs/traps.md");
 const PROOFS: &str = include_str!("traps.txt");
 
 /// How many traps there are.
-const TRAPS: usize = 156;
+const TRAPS: usize = 157;
 
 /// A line of `traps.txt`.
 struct Proof {

@@ -10,9 +10,13 @@ pub fn moves_between<'n>(spec: &Value, nodes: &'n [Value]) -> Vec<&'n Value> {
     if !spec["Mode"]["Replicated"].is_object() {
         return Vec::new();
     }
-    let mut between = eligible(spec, nodes);
-    between.retain(|node| node["Spec"]["Availability"] != "drain");
+    let between = may_run_on(spec, nodes);
     if between.len() < 2 { Vec::new() } else { between }
+}
+
+/// The nodes that the constraints of a service allow, without the drained ones.
+pub(super) fn may_run_on<'n>(spec: &Value, nodes: &'n [Value]) -> Vec<&'n Value> {
+    eligible(spec, nodes).into_iter().filter(|node| node["Spec"]["Availability"] != "drain").collect()
 }
 
 /// The volumes of a service whose files are on the node itself. Anonymous volumes are left out.

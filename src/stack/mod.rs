@@ -26,6 +26,7 @@ pub mod plan;
 pub mod plugins;
 pub mod program;
 pub mod pushed;
+pub mod share_users;
 pub mod source;
 pub mod spread;
 pub mod tasks;

@@ -7,6 +7,11 @@ use super::support::Bench;
 
 const PASSWORD: &str = "p,a ss=1#";
 
+/// The user that the share maps all others to.
+const USER: &str = "1000:1000";
+
+const TWO_USERS: &str = "in the share `shared` on n1 may be read-only on other nodes";
+
 /// Longer than a service needs to move, on a computer that does other things too.
 const MOVES: Duration = Duration::from_secs(5 * 60);
 
@@ -29,13 +34,13 @@ pub(crate) fn service_moves(bench: &Bench) {
     bench.skep(&["plan", "--exit-code"]).exits(0);
     assert_eq!(bench.on("n2", "stat -c %a:%u /etc/skep/credentials/films-*"), "600:0\n");
 
-    let stack = |folder: &str, version: &str| {
+    let stack = |folder: &str, version: &str, user: &str| {
         let write = "while :; do echo $$(/usr/bin/busybox cat /greeting) $$(/usr/bin/busybox hostname) | \
             /usr/bin/busybox tee -a /data/log /films/log /bound/log /plugin/log >>/old/old.log; /usr/bin/busybox sleep 5; done";
         let text = format!(
             "networks: {{host: {{external: true}}}}\n\
              services:\n  web:\n    image: box:1\n    networks: [host]\n    command: [/usr/bin/busybox, sh, -c, '{write}']\n    \
-             hostname: '{{{{.Node.Hostname}}}}'\n    \
+             hostname: '{{{{.Node.Hostname}}}}'\n    user: '{user}'\n    \
              volumes: ['data:/data', '/mnt/films:/films', '/mnt/shared:/bound', 'plugin:/plugin', 'old:/old', './greeting:/greeting']\n\
              volumes:\n  data: {{share: {folder}}}\n  plugin: {{driver: shelf}}\n  \
              old: {{driver_opts: {{type: nfs, o: 'addr={server},vers={version}', device: ':/var/shared/folder'}}}}\n"
@@ -51,23 +56,29 @@ pub(crate) fn service_moves(bench: &Bench) {
     }
     let deploy =
         |file: &str| bench.skep(&["stack", "deploy", "ways", "-c", file, "--yes", "--resolve-image=never"]);
-    deploy(&stack("share/web", "4.1")).exits(2).says("did you mean `shared`?");
-    deploy(&stack("shared/web", "4.1")).exits(0).prints("create  folder /var/shared/folder/web on n1");
-    let from =
-        bench.on("n2", "docker service ps ways_web --filter desired-state=running --format '{{.Node}}'");
-    let (from, to) = if from.trim() == "n1" { ("n1", "n2") } else { ("n2", "n1") };
-    bench.skep(&["node", "drain", from, "--yes"]).exits(0);
+    deploy(&stack("share/web", "4.1", USER)).exits(2).says("did you mean `shared`?");
+    root_is_two_users(bench, &stack("shared/web", "4.1", "root"));
+    // The service begins on the server: only there does it write without NFS.
+    bench.on("n2", "docker node update --availability pause n2");
+    let created = deploy(&stack("shared/web", "4.1", USER)).exits(0);
+    created.prints("create  folder /var/shared/folder/web on n1").never(TWO_USERS);
+    // In a volume, root is the share's user on the server too.
+    let by_root = "docker exec -u 0 $(docker ps -qf name=ways_web) /usr/bin/busybox touch /data/by-root
+                   stat -c %u:%g /var/shared/folder/web/by-root";
+    assert_eq!(bench.on("n1", by_root).trim(), USER);
+    bench.on("n2", "docker node update --availability active n2");
+    bench.skep(&["node", "drain", "n1", "--yes"]).exits(0);
     let folder = "/var/shared/folder";
     let logs = ["web/log", "log", "shelf/ways_plugin/log", "old.log"].map(|log| format!("{folder}/{log}"));
     for log in logs.iter().map(String::as_str).chain(["/srv/films/log"]) {
         bench.settles_within(MOVES, "n1", &format!("sort -u {log}"), "hello n1\nhello n2");
         let ends = bench.on("n1", &format!("head -n1 {log}; tail -n1 {log}"));
-        assert_eq!(ends, format!("hello {from}\nhello {to}\n"), "{log}");
+        assert_eq!(ends, "hello n1\nhello n2\n", "{log}");
     }
-    bench.skep(&["node", "activate", from, "--yes"]).exits(0);
+    bench.skep(&["node", "activate", "n1", "--yes"]).exits(0);
     eprintln!("a service moved with its files");
 
-    deploy(&stack("shared/web", "4.2"))
+    deploy(&stack("shared/web", "4.2", USER))
         .exits(0)
         .prints("would keep the old options of the volume `ways_old`");
     bench.skep(&["stack", "recreate-volumes", "ways", "--yes"]).exits(0).prints("drain");
@@ -77,6 +88,15 @@ pub(crate) fn service_moves(bench: &Bench) {
     bench.skep(&["stack", "recreate-volumes", "ways"]).exits(0).prints("Nothing to do");
     bench.skep(&["stack", "rm", "ways", "--yes"]).exits(0);
     failed_remount_stops_no_join(bench);
+}
+
+/// Trap 157: a client cannot change what root has written on the server. The plan of such a service warns.
+fn root_is_two_users(bench: &Bench, stack: &str) {
+    bench.on("n1", "echo n1 >/mnt/shared/by-root");
+    let refused = bench.on("n2", "{ echo n2 >>/mnt/shared/by-root; } 2>&1; rm -f /mnt/shared/by-root");
+    assert!(refused.contains("Permission denied"), "{refused}");
+    let plan = bench.skep(&["stack", "diff", "ways", "-c", stack, "--resolve-image=never"]).exits(0);
+    plan.prints(TWO_USERS).prints(&format!("`user: \"{USER}\"`"));
 }
 
 fn failed_remount_stops_no_join(bench: &Bench) {

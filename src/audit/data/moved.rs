@@ -12,6 +12,7 @@ use crate::inventory::model::NodeName;
 use crate::rules::or_ok;
 use crate::stack::convert::NAMESPACE;
 use crate::stack::local_files::{advice, local_volumes, moves_between, written_paths};
+use crate::stack::share_users::{TwoUsers, two_users};
 use crate::words::list;
 
 pub(in crate::audit) const MOVED: Check = Check {
@@ -23,8 +24,10 @@ pub(in crate::audit) const MOVED: Check = Check {
         old files. That is a warning if the constraints of the service allow more than one node. Drained nodes do \
         not count. Global services are fine, because each node has its own task. So are volumes with network \
         options, paths on shares and other network mounts, `files` that the inventory places on all these nodes, \
-        paths of the system such as /var/run/docker.sock, and whatever is bound read-only. The check asks one \
-        manager for the services, their tasks and the nodes.",
+        paths of the system such as /var/run/docker.sock, and whatever is bound read-only. A path on a share is \
+        a warning if the service may write there on the share's server and on another node, as a user that the \
+        server maps to another one: `all_squash` and `root_squash` do not apply on the server itself. The check asks \
+        one manager for the services, their tasks and the nodes.",
     examine,
 };
 
@@ -35,7 +38,9 @@ fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     match case.services {
         Some(Err(cause)) => vec![Finding::unknown("the services could not be read").seen(SERVICES, cause)],
         Some(Ok(swarm)) if !swarm.services.is_empty() => {
-            let found = swarm.services.iter().filter_map(|service| judge(case, swarm, service));
+            let found = swarm.services.iter().flat_map(|service| {
+                judge(case, swarm, service).into_iter().chain(on_shares(case, swarm, &service["Spec"]))
+            });
             or_ok(found, || Finding::ok("no service leaves files behind when it moves"))
         }
         _ => Vec::new(),
@@ -71,6 +76,18 @@ fn judge(case: &CheckInput<'_>, services: &Services, service: &Value) -> Option<
     }
     let is_known = |name: &NodeName| case.inventory().nodes.iter().any(|node| node.name == *name);
     Some(warning.about(on.into_iter().filter(is_known)))
+}
+
+/// Judges the shares to which a service writes as two users.
+fn on_shares(case: &CheckInput<'_>, services: &Services, spec: &Value) -> Vec<Finding> {
+    let service = spec["Name"].as_str().unwrap_or_default();
+    let warning = |TwoUsers { share, message, help }| {
+        Finding::warning(format!("`{service}`: {message}"))
+            .seen(SERVICES, format!("it may run on {}, where the share's options do not apply", share.server))
+            .remedy(help)
+            .about([share.server.clone()])
+    };
+    two_users(spec, &services.nodes, &case.inventory().shares).into_iter().map(warning).collect()
 }
 
 /// The nodes that have tasks of a service.

@@ -124,6 +124,23 @@ fn shares_and_files_of_the_inventory_are_the_same_everywhere() {
 }
 
 #[test]
+fn a_service_that_writes_to_a_share_as_two_users() {
+    let text = "defaults: {user: root, role: manager}\nnodes: {n1: {address: 192.168.2.1}, n2: {address: 192.168.2.2}}\n\
+                shares:\n  shared: {server: n1, path: /srv/x, clients: [192.168.2.0/24], mount: {at: /mnt/shared},\n    \
+                options: [rw, all_squash, anonuid=1000, anongid=1000]}\n";
+    let path = Path::new("cluster.yml");
+    let shares = inventory::read(path, text, &Surroundings::of(path)).expect("valid").inventory.shares;
+    let audited = cluster().inventory(|inventory| inventory.shares = shares.clone());
+    assert_eq!(
+        moved(audited, services("Global", bind("/mnt/shared"), &[])),
+        [
+            "warning n1: `shop_db`: files that tasks create in the share `shared` on n1 may be read-only on other \
+          nodes, where tasks write as 1000:1000"
+        ]
+    );
+}
+
+#[test]
 fn containers_that_still_see_an_old_file() {
     let said = |from: &str, gone: bool| {
         let replaced = Kept {

@@ -104,7 +104,7 @@ pub(super) fn one_a_directory<'e>(exports: impl IntoIterator<Item = &'e Export>)
 }
 
 /// The user and group that a server maps squashed users to.
-pub(super) fn anonymous(options: &Effective) -> (u32, u32) {
+pub(crate) fn anonymous(options: &Effective) -> (u32, u32) {
     let id = |name: &str| options.get(name).and_then(|id| id.parse().ok()).unwrap_or(65534);
     (id("anonuid"), id("anongid"))
 }

@@ -17,7 +17,7 @@ use crate::stack::convert::Stack;
 use crate::stack::load::Project;
 use crate::stack::login::Logins;
 use crate::stack::plan::{Observed, Options, Planned, Versions, of_stack, plan};
-use crate::stack::{addresses, image_needs, tasks};
+use crate::stack::{addresses, image_needs, share_users, tasks};
 
 /// What a deployment needs.
 pub(crate) struct Prepared<'a> {
@@ -60,6 +60,11 @@ impl<'a> Prepared<'a> {
         let mut planned = plan(wanted, observed, &images, &versions, options);
         planned.shown.labels = labels;
         planned.shown.problems.extend(problems);
+        planned.shown.warnings.extend(share_users::warnings(
+            &planned.work,
+            &observed.nodes,
+            &run.inventory.shares,
+        ));
         if planned.shown.problems.is_empty() {
             hosts::check(run, &mut planned, &observed.nodes, options.detach).await;
             plugins::check(manager, &mut planned, &observed.nodes, &logins).await;
