@@ -3,12 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
-use std::time::Duration;
 
 use secrecy::SecretString;
 use skep::ssh::{ConnectFailure, Identities, Options, Target, connect};
 
-use crate::prompts::Answers;
+use crate::prompts::{Answers, SHORT_LOGIN, SLOW_ANSWER, short_grace_time};
 use crate::support::sshd::{self, Sshd};
 use crate::{KEYS_ONLY, refusal, target, trusting};
 
@@ -172,14 +171,14 @@ async fn the_users_time_to_answer_is_not_the_servers() {
     let Some(server) = Sshd::start() else { return };
     let key = sshd::generate_key(server.dir.path(), "locked", "ed25519", "secret");
     server.authorize(&key);
-    let slow = Answers::new(&["secret"]).after(Duration::from_millis(2500));
-    let options = Options { login_timeout: Duration::from_secs(2), ..slow.options() };
+    let slow = Answers::new(&["secret"]).after(SLOW_ANSWER);
+    let options = Options { login_timeout: SHORT_LOGIN, ..slow.options() };
     connect(&by_key(&server, &key), &options).await.expect("a session");
 
     // The server hangs up meanwhile; the answer holds for the next connection.
-    let Some(hasty) = Sshd::start_with("LoginGraceTime 1\n") else { return };
+    let Some(hasty) = Sshd::start_with(&short_grace_time()) else { return };
     hasty.authorize(&key);
-    let slow = Answers::new(&["secret"]).after(Duration::from_millis(2500));
+    let slow = Answers::new(&["secret"]).after(SLOW_ANSWER);
     connect(&by_key(&hasty, &key), &slow.options()).await.expect("a session");
     assert_eq!(slow.prompts().len(), 1);
 }

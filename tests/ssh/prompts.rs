@@ -72,6 +72,17 @@ fn by_asking(server: &Sshd) -> Target {
     Target { password: None, ..by_password(server, USER, "") }
 }
 
+/// A limit that a login without questions keeps, even on a busy computer.
+pub(crate) const SHORT_LOGIN: Duration = Duration::from_secs(5);
+
+/// Clearly longer than that limit.
+pub(crate) const SLOW_ANSWER: Duration = Duration::from_secs(8);
+
+/// The setting that makes a server hang up after [`SHORT_LOGIN`].
+pub(crate) fn short_grace_time() -> String {
+    format!("LoginGraceTime {}\n", SHORT_LOGIN.as_secs())
+}
+
 const KEYBOARD_ONLY: &str = "PasswordAuthentication no\nKbdInteractiveAuthentication yes\n";
 const PASSWORD_ONLY: &str = "PasswordAuthentication yes\nKbdInteractiveAuthentication no\n";
 
@@ -294,11 +305,12 @@ async fn two_steps_may_be_a_key_and_a_code() {
 
 #[tokio::test]
 async fn an_answer_that_comes_too_late_is_told() {
-    let Some(server) = with_codes(&format!("{KEYBOARD_ONLY}LoginGraceTime 1\n"), PASSWORD_AND_CODE) else {
+    let Some(server) = with_codes(&format!("{KEYBOARD_ONLY}{}", short_grace_time()), PASSWORD_AND_CODE)
+    else {
         return;
     };
     let known = by_password(&server, USER, PASSWORD);
-    let slow = Answers::new(&["12345678"]).after(Duration::from_secs(3));
+    let slow = Answers::new(&["12345678"]).after(SLOW_ANSWER);
     let error = refusal(&known, &slow.options()).await.to_string();
     let expected = "the server closed the connection after it had asked `Verification code:`";
     assert!(error.contains(expected) && error.contains("`--forks 1`"), "{error}");

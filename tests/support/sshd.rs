@@ -198,7 +198,8 @@ fn parents() -> Vec<(Pid, Pid)> {
 pub(crate) fn generate_key(dir: &Path, name: &str, kind: &str, passphrase: &str) -> PathBuf {
     let path = dir.join(name);
     let mut command = Command::new("ssh-keygen");
-    command.args(["-q", "-t", kind, "-N", passphrase, "-C", name, "-f"]).arg(&path);
+    // With the usual rounds, a busy computer needs seconds to open a key that has a passphrase.
+    command.args(["-q", "-a", "1", "-t", kind, "-N", passphrase, "-C", name, "-f"]).arg(&path);
     assert!(command.status().expect("ssh-keygen runs").success());
     path
 }

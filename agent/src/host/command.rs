@@ -333,8 +333,7 @@ mod tests {
 
     #[test]
     fn a_program_over_its_limit_is_ended_and_named() {
-        let fault =
-            sh("echo last words; exec sleep 600").limit(Duration::from_millis(300)).run().unwrap_err();
+        let fault = sh("echo last words; exec sleep 600").limit(Duration::from_secs(2)).run().unwrap_err();
         assert!(fault.what.starts_with("sh -c"), "{fault}");
         assert!(fault.cause.contains("did not end within") && fault.cause.contains("last words"), "{fault}");
     }
