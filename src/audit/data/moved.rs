@@ -25,9 +25,10 @@ pub(in crate::audit) const MOVED: Check = Check {
         not count. Global services are fine, because each node has its own task. So are volumes with network \
         options, paths on shares and other network mounts, `files` that the inventory places on all these nodes, \
         paths of the system such as /var/run/docker.sock, and whatever is bound read-only. A path on a share is \
-        a warning if the service may write there on the share's server and on another node, as a user that the \
-        server maps to another one: `all_squash` and `root_squash` do not apply on the server itself. The check asks \
-        one manager for the services, their tasks and the nodes.",
+        a warning, for global services too, if the service may write there on the share's server and on another \
+        node, as a user that the server maps to another one: `all_squash` and `root_squash` do not apply on the \
+        server itself. Files that the service has created there already keep their owner until you change it. The \
+        check asks one manager for the services, their tasks and the nodes.",
     examine,
 };
 
