@@ -1,11 +1,12 @@
 //! The directory of packed agents that the controller is built with (`SKEP_AGENTS`).
 
 use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+
+use sha2::{Digest, Sha256};
 
 use crate::arch::{self, Arch};
-use crate::build::output;
 use crate::failure::{Failure, Result};
 
 /// The directory of packed agents.
@@ -16,8 +17,9 @@ impl Agents {
     /// Packs the agent at `binary` for embedding. Returns the compressed size in bytes.
     pub(crate) fn pack(&self, arch: &Arch, binary: &Path) -> Result<u64> {
         fs::create_dir_all(&self.0).map_err(Failure::io(self.0.display()))?;
-        let sums = output(Command::new("sha256sum").arg("--").arg(binary), "sha256sum")?;
-        let hash = format!("{}\n", first_word(&sums));
+        let bytes = fs::read(binary).map_err(Failure::io(binary.display()))?;
+        let digits: String = Sha256::digest(&bytes).iter().map(|byte| format!("{byte:02x}")).collect();
+        let hash = format!("{digits}\n");
         let (packed, note) = (self.binary(arch), self.hash(arch));
         // A new modification time would make cargo compile the controller again.
         if fs::read_to_string(&note).is_ok_and(|known| known == hash)
@@ -25,7 +27,7 @@ impl Agents {
         {
             return Ok(there.len());
         }
-        let gzip = compressed(binary)?;
+        let gzip = compressed(&bytes).map_err(Failure::io(binary.display()))?;
         // The old hash is removed first. If this is interrupted, no hash may match an incomplete file.
         if note.exists() {
             fs::remove_file(&note).map_err(Failure::io(note.display()))?;
@@ -57,23 +59,20 @@ impl Agents {
     }
 }
 
-fn first_word(text: &[u8]) -> String {
-    String::from_utf8_lossy(text).split_whitespace().next().unwrap_or_default().to_owned()
-}
-
 /// Packs a binary in gzip's format, but 4 % smaller than gzip does. This is slow, but an agent is sent often.
-fn compressed(binary: &Path) -> Result<Vec<u8>> {
-    let bytes = fs::read(binary).map_err(Failure::io(binary.display()))?;
+fn compressed(binary: &[u8]) -> io::Result<Vec<u8>> {
     let mut packed = Vec::new();
-    zopfli::compress(zopfli::Options::default(), zopfli::Format::Gzip, &bytes[..], &mut packed)
-        .map_err(Failure::io(binary.display()))?;
+    zopfli::compress(zopfli::Options::default(), zopfli::Format::Gzip, binary, &mut packed)?;
     Ok(packed)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::process::Command;
+
     use super::*;
     use crate::arch::{AARCH64, X86_64};
+    use crate::build::output;
 
     fn directory(name: &str) -> PathBuf {
         let directory = std::env::temp_dir().join(format!("xtask-agents-{}-{name}", std::process::id()));

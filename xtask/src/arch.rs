@@ -19,6 +19,9 @@ pub(crate) struct Arch {
     pub(crate) gcc_package: &'static str,
 }
 
+/// Rust's target for Macs with Apple's processors.
+pub(crate) const MAC: &str = "aarch64-apple-darwin";
+
 /// Both architectures that skep knows.
 pub(crate) const ALL: [&Arch; 2] = [&X86_64, &AARCH64];
 

@@ -6,9 +6,10 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use crate::build::{Profile, repository, run, target_dir};
-use crate::dist::{copy, skep};
+use crate::dist::copy;
 use crate::failure::{Failure, Result};
-use crate::python;
+use crate::toolchain::Machine;
+use crate::{programs, python};
 
 /// Prepares the benchmark and replaces this process with `bench.py ARGUMENTS`.
 pub(crate) fn bench(arguments: &[String]) -> Result<()> {
@@ -24,6 +25,13 @@ pub(crate) fn bench(arguments: &[String]) -> Result<()> {
     // Without `-B`, Python would write compiled files into the repository.
     let error = Command::new(&python).arg("-B").arg(scripts.join("bench.py")).args(arguments).exec();
     Err(Failure::io(python.display())(error))
+}
+
+/// Builds `skep` as `cargo setup` does, with the agents that this computer can build.
+fn skep() -> Result<PathBuf> {
+    let machine = Machine::look()?;
+    let agents = programs::agents(&machine)?;
+    Ok(programs::controllers(&[("skep".to_owned(), machine.own())], &agents)?.remove(0))
 }
 
 /// Builds the program of floor B, with the profile of skep.

@@ -1,13 +1,14 @@
 //! One run of `cargo build`.
 
 use std::env;
+use std::ffi::OsStr;
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::failure::{Failure, Result};
-use crate::smallest;
-use crate::toolchain::Toolchain;
+use crate::toolchain::{Linker, Toolchain};
+use crate::{smallest, zig};
 
 /// The compiler flags of the agent. It is one static file for all hosts of its architecture, at a fixed address. It
 /// needs no tables for unwinding, because a panic ends it.
@@ -16,7 +17,7 @@ use crate::toolchain::Toolchain;
 const AGENT: &str = "-C target-feature=+crt-static -C relocation-model=static -C force-unwind-tables=no \
      --cfg sha2_backend=\"soft\" --cfg sha2_backend_soft=\"compact\" --cfg sha1_backend=\"soft\"";
 
-/// The compiler flags of an unoptimised controller for another architecture, which only emulators run in tests. LLVM's
+/// The compiler flags of an unoptimised controller for another computer, which only emulators run in tests. LLVM's
 /// older instruction selector and the missing code for unwinding make the build shorter.
 const FOR_EMULATORS: &str = "-C llvm-args=-global-isel=0 -C panic=abort";
 
@@ -67,11 +68,12 @@ pub(crate) struct Build {
 impl Build {
     /// Runs cargo and returns the path of each target's binary.
     pub(crate) fn run(&self) -> Result<Vec<PathBuf>> {
-        let mut cargo = cargo_build();
+        let mut cargo =
+            if self.toolchains[0].linker == Linker::Zig { zig::cargo_build()? } else { cargo_build() };
         cargo.args(self.arguments()).envs(self.environment());
         // These variables would replace the target's own flags, and the agent would not be static.
         cargo.env_remove("RUSTFLAGS").env_remove("CARGO_ENCODED_RUSTFLAGS");
-        if !self.shares_with_tests() {
+        if !self.is_usual() {
             // Clippy as a wrapper would compile with its own rustc, not with the toolchain's.
             cargo.env_remove("RUSTC_WORKSPACE_WRAPPER");
         }
@@ -83,13 +85,15 @@ impl Build {
         let directory = self.directory();
         let (package, program) = self.program();
         let mut arguments = vec!["--locked", package, "--bin", program, "--profile", self.profile()];
-        if !self.shares_with_tests() {
-            arguments.extend(self.toolchains.iter().flat_map(|toolchain| ["--target", toolchain.target]));
-        }
         if self.toolchains[0].with_std {
             arguments.extend(smallest::ARGUMENTS);
         }
         let mut arguments: Vec<_> = arguments.into_iter().map(str::to_owned).collect();
+        for toolchain in self.toolchains.iter().filter(|_| !self.is_usual()) {
+            let is_zig = toolchain.linker == Linker::Zig;
+            let target = if is_zig { zig::target(toolchain.target) } else { toolchain.target.to_owned() };
+            arguments.extend(["--target".to_owned(), target]);
+        }
         arguments.push(format!("--target-dir={}", directory.display()));
         arguments
     }
@@ -100,7 +104,7 @@ impl Build {
             Product::Agent => environment.extend(self.toolchains.iter().map(agent_flags)),
             Product::Controller { agents, .. } => {
                 environment.push(("SKEP_AGENTS".to_owned(), agents.display().to_string()));
-                let is_emulated = |toolchain: &&Toolchain| self.is_dev() && toolchain.linker.is_some();
+                let is_emulated = |toolchain: &&Toolchain| self.is_dev() && !toolchain.is_usual();
                 let emulated = self.toolchains.iter().filter(is_emulated);
                 environment.extend(emulated.map(|toolchain| flags(toolchain, FOR_EMULATORS.to_owned())));
             }
@@ -110,7 +114,7 @@ impl Build {
 
     fn binaries(&self) -> Vec<PathBuf> {
         let folder = if self.is_dev() { "debug" } else { self.profile() };
-        if self.shares_with_tests() {
+        if self.is_usual() {
             return vec![self.directory().join(folder).join(self.program().1)];
         }
         let binary = |target| self.directory().join(target).join(folder).join(self.program().1);
@@ -121,10 +125,10 @@ impl Build {
         self.target_dir.join(self.toolchains[0].directory())
     }
 
-    /// Whether `cargo test` can reuse the result. Then cargo runs without `--target`, which has a folder of its own.
-    fn shares_with_tests(&self) -> bool {
-        let is_usual = |toolchain: &Toolchain| toolchain.rustc.is_none() && toolchain.linker.is_none();
-        self.is_dev() && self.toolchains.iter().all(is_usual)
+    /// Whether `cargo build` and `cargo test` can reuse the result. Then cargo runs without `--target`, which has a
+    /// folder of its own. The agent needs that option, or its flags would also apply to build scripts.
+    fn is_usual(&self) -> bool {
+        self.product != Product::Agent && self.toolchains.iter().all(Toolchain::is_usual)
     }
 
     fn is_dev(&self) -> bool {
@@ -155,14 +159,18 @@ fn agent_flags(toolchain: &Toolchain) -> (String, String) {
 
 /// The environment variable with which cargo passes these flags to rustc for one target.
 fn flags(toolchain: &Toolchain, flags: String) -> (String, String) {
-    let target = toolchain.target.replace('-', "_").to_uppercase();
-    (format!("CARGO_TARGET_{target}_RUSTFLAGS"), flags)
+    (toolchain.variable("RUSTFLAGS"), flags)
 }
 
 /// `cargo build` in the repository.
 pub(crate) fn cargo_build() -> Command {
-    let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    cargo.current_dir(repository()).arg("build");
+    build_with(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()), "build")
+}
+
+/// A command of a program that takes the arguments of `cargo build`, in the repository.
+pub(crate) fn build_with(program: impl AsRef<OsStr>, command: &str) -> Command {
+    let mut cargo = Command::new(program);
+    cargo.current_dir(repository()).arg(command);
     // `cargo run` sets these variables for this program. `ring` is compiled again whenever they change.
     let is_ours = |name: &String| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
     env::vars_os().filter_map(|(name, _)| name.into_string().ok()).filter(is_ours).for_each(|name| {
@@ -208,7 +216,7 @@ mod tests {
     use crate::arch::{AARCH64, X86_64};
 
     fn build(product: Product, rustc: Option<&'static str>, target: &'static str) -> Build {
-        let toolchain = Toolchain { target, rustc, linker: None, cc: None, with_std: false };
+        let toolchain = Toolchain { target, rustc, linker: Linker::Usual, with_std: false };
         Build { product, toolchains: vec![toolchain], target_dir: PathBuf::from("/src/target") }
     }
 
@@ -256,9 +264,10 @@ mod tests {
     fn the_controller_embeds_the_agents_and_stays_dynamic() {
         let agents = PathBuf::from("/src/target/agents");
         let product = Product::Controller { agents, profile: Profile::Release };
-        let build = build(product, Some("/usr/bin/rustc"), AARCH64.gnu);
+        let mut build = build(product, Some("/usr/bin/rustc"), AARCH64.gnu);
+        build.toolchains[0].linker = Linker::Zig;
         let arguments = "--locked --package=skep --bin skep --profile release \
-                         --target aarch64-unknown-linux-gnu --target-dir=/src/target/cross";
+                         --target aarch64-unknown-linux-gnu.2.28 --target-dir=/src/target/cross";
         assert_eq!(build.arguments().join(" "), arguments);
         let expected = [("RUSTC", "/usr/bin/rustc"), ("SKEP_AGENTS", "/src/target/agents")];
         assert_eq!(build.environment(), expected.map(|(name, value)| (name.to_owned(), value.to_owned())));
@@ -272,9 +281,9 @@ mod tests {
             build.toolchains[0].linker = linker;
             build.environment().into_iter().find(|(name, _)| name.ends_with("_RUSTFLAGS")).map(|(_, all)| all)
         };
-        assert_eq!(flags(Profile::Dev, Some(AARCH64.gcc)).as_deref(), Some(FOR_EMULATORS));
-        assert_eq!(flags(Profile::Release, Some(AARCH64.gcc)), None);
-        assert_eq!(flags(Profile::Dev, None), None);
+        assert_eq!(flags(Profile::Dev, Linker::Zig).as_deref(), Some(FOR_EMULATORS));
+        assert_eq!(flags(Profile::Release, Linker::Zig), None);
+        assert_eq!(flags(Profile::Dev, Linker::Usual), None);
     }
 
     #[test]

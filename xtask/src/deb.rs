@@ -8,7 +8,7 @@ use crate::arch::Arch;
 use crate::build::{Profile, repository, run};
 use crate::dist::copy;
 use crate::failure::{Failure, Result};
-use crate::release::{COMPLETIONS, VERSION, Written, copy_tree, empty};
+use crate::release::{COMPLETIONS, VERSION, Written, add_controllers, copy_tree, empty};
 
 /// The folders where the shells of [`COMPLETIONS`] look for completions, in the same order.
 const COMPLETION_FOLDERS: [&str; 3] = [
@@ -31,6 +31,7 @@ pub(crate) fn package(
         fs::create_dir_all(&path).map(|()| path.clone()).map_err(Failure::io(path.display()))
     };
     copy(binary, &folder("usr/bin")?.join("skep"))?;
+    add_controllers(dist, binary, &root.join("usr"))?;
     let man = folder("usr/share/man/man1")?;
     for page in files(&written.man)? {
         copy_tree(&page, &man)?;

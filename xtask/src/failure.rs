@@ -2,9 +2,8 @@
 
 use std::fmt;
 use std::io;
+use std::path::PathBuf;
 use std::process::ExitStatus;
-
-use crate::arch::Arch;
 
 /// The result of every task.
 pub(crate) type Result<T> = std::result::Result<T, Failure>;
@@ -16,8 +15,20 @@ pub(crate) enum Failure {
     Usage,
     /// skep cannot be built on this computer's architecture.
     UnknownHost(&'static str),
-    /// This computer has no compiler for the architecture.
-    NoToolchain(&'static Arch),
+    /// An option of a task is wrong.
+    Option { problem: String, help: &'static str },
+    /// The task cannot be done on this computer's system.
+    NeedsLinux,
+    /// No compiler here has the standard library of these targets, and none could be installed.
+    NoTargets(Vec<&'static str>),
+    /// The user has not agreed to the commands that install packages.
+    NotInstalled,
+    /// This computer lacks these packages of Debian, and has no apt.
+    Lacks(Vec<String>),
+    /// There is no folder to install skep in.
+    NoRoot,
+    /// skep cannot be installed in this folder.
+    Root { folder: PathBuf, source: io::Error },
     /// A program could not be started, or a file could not be read or written.
     Io { what: String, source: io::Error },
     /// A program failed. It has already printed the reason.
@@ -47,7 +58,28 @@ impl fmt::Display for Failure {
             Self::UnknownHost(name) => {
                 write!(f, "this computer is {name}; skep can only be built on x86_64 and aarch64")
             }
-            Self::NoToolchain(arch) => no_toolchain(f, arch),
+            Self::Option { problem, help } => write!(f, "{problem}\n\n{help}"),
+            Self::NeedsLinux => f.write_str("this task needs Linux; `cargo setup` builds skep for this computer"),
+            Self::NoTargets(targets) => {
+                let (names, targets) = (targets.join(" and "), targets.join(" "));
+                write!(
+                    f,
+                    "this Rust has no standard library for {names}\n  help: install Rust with rustup \
+                     (https://rustup.rs), and see that `rustup target add {targets}` works"
+                )
+            }
+            Self::NotInstalled => f.write_str(
+                "no package was installed, and nothing was built\n  help: add --yes, or run the commands above as root",
+            ),
+            Self::Lacks(packages) => write!(
+                f,
+                "this computer lacks what Debian calls {}\n  help: install it, and run this again",
+                packages.join(", ")
+            ),
+            Self::Root { folder, source } => {
+                write!(f, "cannot write to {}: {source}\n  help: name another folder with --root", folder.display())
+            }
+            Self::NoRoot => f.write_str("HOME is not set\n  help: name a folder with --root"),
             Self::Io { what, source } => write!(f, "{what}: {source}"),
             Self::Program { what, status } => write!(f, "`{what}` failed: {status}"),
             Self::NoTarget { wanted, targets } => {
@@ -69,25 +101,13 @@ impl fmt::Display for Failure {
 }
 
 const USAGE: &str = "usage: cargo xtask TASK
+  setup [--yes] [--root DIR] [--serve ARCH]
+                build skep with agents for x86_64 and aarch64, and install it; see `cargo setup --help`
   demo [ARGS]   build skep with its agent, then run `skep lab demo ARGS`
-  dist          build skep and skep-agent for x86_64 and aarch64 into target/dist: binaries, archives,
-                .deb packages, a bill of materials, checksums
+  dist [--yes]  build skep for Linux (x86_64, aarch64) and macOS into target/dist: binaries, archives,
+                .deb packages, a bill of materials, checksums; --yes installs missing packages without a question
   bench-peers [PART…]
                 compare skep with Ansible, mitogen, pyinfra and the floors; see `--help`
   fuzz [TARGET] [--seconds N]
                 run the fuzz targets, each for a minute or N seconds
   policy        compare every dependency's licence and name with deny.toml";
-
-fn no_toolchain(f: &mut fmt::Formatter<'_>, arch: &Arch) -> fmt::Result {
-    let Arch { name, gnu, debian, gcc, gcc_package, .. } = arch;
-    write!(
-        f,
-        "cannot build skep for {name}: no rustc here has the standard library of {gnu}, or {gcc} is missing.
-Install, with rustup:
-    rustup target add {gnu}
-    apt-get install {gcc_package} libc6-dev-{debian}-cross
-or with Debian's packages only:
-    dpkg --add-architecture {debian} && apt-get update
-    apt-get install rustc-web libstd-rust-web-dev:{debian} {gcc_package} libc6-dev-{debian}-cross"
-    )
-}

@@ -7,14 +7,16 @@ use std::process::Command;
 
 use serde_json::json;
 
-use crate::arch::Arch;
+use crate::arch::{self, Arch};
 use crate::build::{output, run};
 use crate::dist::copy;
 use crate::failure::{Failure, Result};
 use crate::release::{VERSION, empty, pack, tar};
+use crate::toolchain::in_path;
 
-/// The libraries that skep needs, apart from their loader.
-const LIBRARIES: [&str; 3] = ["libc.so.6", "libm.so.6", "libgcc_s.so.1"];
+/// The libraries that skep needs, apart from their loader. A build for old versions of glibc names the last three.
+const LIBRARIES: [&str; 6] =
+    ["libc.so.6", "libm.so.6", "libgcc_s.so.1", "libpthread.so.0", "libdl.so.2", "libutil.so.1"];
 /// Files that have the same path on this computer and in the image.
 const SAME: [&str; 3] = [
     "etc/ssl/certs/ca-certificates.crt",
@@ -23,6 +25,14 @@ const SAME: [&str; 3] = [
 ];
 /// The user `nobody`.
 const USER: u32 = 65534;
+
+/// The packages that this computer lacks for the images. The compilers say where their libraries are.
+pub(crate) fn missing_packages() -> Vec<String> {
+    let missing = arch::ALL.into_iter().filter(|arch| !in_path(arch.gcc));
+    missing
+        .flat_map(|arch| [arch.gcc_package.to_owned(), format!("libc6-dev-{}-cross", arch.debian)])
+        .collect()
+}
 
 pub(crate) fn archive(dist: &Path, arch: &Arch, binary: &Path, date: &str) -> Result<PathBuf> {
     let folder = empty(&dist.join("image"))?;

@@ -10,16 +10,21 @@ mod failure;
 mod fuzz;
 mod image;
 mod policy;
+mod programs;
 mod python;
 mod release;
 mod sbom;
+mod setup;
 mod smallest;
 mod spdx;
 mod toolchain;
+mod tools;
+mod zig;
 
 use std::process::ExitCode;
 
 use failure::{Failure, Result};
+use tools::Consent;
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -37,7 +42,9 @@ fn task(arguments: &[String]) -> Result<()> {
         [task, rest @ ..] if task == "demo" => dist::demo(rest),
         [task, rest @ ..] if task == "bench-peers" => bench::bench(rest),
         [task, rest @ ..] if task == "fuzz" => fuzz::fuzz(rest),
-        [task] if task == "dist" => dist::dist(),
+        [task, rest @ ..] if task == "setup" => setup::setup(rest),
+        [task] if task == "dist" => dist::dist(Consent::Ask),
+        [task, yes] if task == "dist" && yes == "--yes" => dist::dist(Consent::Given),
         [task] if task == "policy" => policy::check(),
         _ => Err(Failure::Usage),
     }

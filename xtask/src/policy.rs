@@ -42,6 +42,7 @@ fn packages() -> Result<BTreeSet<Package>> {
     cargo.args(["tree", "--workspace", "--locked", "--all-features", "--edges=normal,build,dev"]);
     cargo.args(["--prefix=none", "--no-dedupe", "--format={p}|{l}"]);
     cargo.args(arch::ALL.map(|arch| format!("--target={}", arch.gnu)));
+    cargo.arg(format!("--target={}", arch::MAC));
     let tree = output(&mut cargo, "cargo tree")?;
     Ok(String::from_utf8_lossy(&tree).lines().filter_map(package).collect())
 }

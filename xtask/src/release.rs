@@ -9,8 +9,9 @@ use std::process::Command;
 use crate::arch::{self, Arch};
 use crate::build::{Profile, output, repository, run};
 use crate::deb;
-use crate::dist::{copy, human};
+use crate::dist::{FOR_MAC, copy, human};
 use crate::failure::{Failure, Result};
+use crate::setup::LIBRARY;
 use crate::{image, sbom};
 
 /// The version of skep that is built.
@@ -29,9 +30,13 @@ pub(crate) fn publish(dist: &Path, host: &Arch) -> Result<()> {
     let mut published = Vec::new();
     for arch in arch::ALL {
         let binary = dist.join(format!("skep-{}", arch.name));
-        published.push(archive(dist, arch, &binary, &written, &date)?);
+        let system = format!("{}-linux", arch.name);
+        published.push(archive(dist, &system, &binary, &written, &date)?);
         published.push(deb::package(dist, arch, &binary, &written, &date)?);
         published.push(image::archive(dist, arch, &binary, &date)?);
+    }
+    if dist.join(FOR_MAC).exists() {
+        published.push(archive(dist, "aarch64-macos", &dist.join(FOR_MAC), &written, &date)?);
     }
     published.push(sbom::write(dist)?);
     let sums = checksums(dist, &published)?;
@@ -61,10 +66,19 @@ fn manual_and_completions(skep: &Path, dist: &Path) -> Result<Written> {
     Ok(Written { man, completions })
 }
 
-fn archive(dist: &Path, arch: &Arch, binary: &Path, written: &Written, date: &str) -> Result<PathBuf> {
-    let name = format!("skep-{VERSION}-{}-linux", arch.name);
+/// Copies the controllers for Linux below a prefix, except `own`. Managers of their architectures run `serve` with them.
+pub(crate) fn add_controllers(dist: &Path, own: &Path, prefix: &Path) -> Result<()> {
+    let folder = empty(&prefix.join(LIBRARY))?;
+    let names = arch::ALL.map(|arch| format!("skep-{}", arch.name));
+    let mut others = names.iter().filter(|name| dist.join(name) != own);
+    others.try_for_each(|name| copy(&dist.join(name), &folder.join(name)))
+}
+
+fn archive(dist: &Path, system: &str, binary: &Path, written: &Written, date: &str) -> Result<PathBuf> {
+    let name = format!("skep-{VERSION}-{system}");
     let folder = empty(&dist.join(&name))?;
     copy(binary, &folder.join("skep"))?;
+    add_controllers(dist, binary, &folder)?;
     for path in EXTRAS.map(|name| repository().join(name)).iter().chain([&written.man, &written.completions])
     {
         copy_tree(path, &folder)?;

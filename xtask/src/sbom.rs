@@ -18,6 +18,7 @@ pub(crate) fn write(dist: &Path) -> Result<PathBuf> {
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     cargo.current_dir(repository()).args(["metadata", "--locked", "--format-version=1"]);
     cargo.args(arch::ALL.map(|arch| format!("--filter-platform={}", arch.gnu)));
+    cargo.arg(format!("--filter-platform={}", arch::MAC));
     let metadata = output(&mut cargo, "cargo metadata")?;
     let metadata: Value = serde_json::from_slice(&metadata)
         .map_err(|error| Failure::Format { file: "cargo metadata", problem: error.to_string() })?;

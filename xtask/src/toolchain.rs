@@ -1,13 +1,12 @@
-//! Chooses the compiler, target and linker for an architecture from what this computer has.
+//! Chooses the compiler, target and linker for a program from what this computer has.
 //!
-//! There are four ways to build for another architecture:
+//! An agent contains no C code, so there are three ways to build it. The smallest result comes first:
 //!
 //! 1. the source of the standard library, with Debian's musl and cross compiler,
 //! 2. rustup's musl target, with the linker that comes with Rust,
-//! 3. rustup's glibc target, with Debian's cross compiler,
-//! 4. Debian's `rustc-web` and its standard library for the other architecture, with the same cross compiler.
+//! 3. a standard library for glibc, with Debian's cross compiler.
 //!
-//! The first two can only build the agent, because it contains no C code.
+//! A controller for other computers needs a standard library for its target, and [zig](crate::zig).
 
 use std::env;
 use std::path::{Path, PathBuf};
@@ -24,6 +23,9 @@ const DEBIAN_RUSTC: &str = "/usr/bin/rustc";
 /// The compiler for what the default one cannot build: the one in `SKEP_CROSS_RUSTC`, or else Debian's.
 static CROSS_RUSTC: LazyLock<String> =
     LazyLock::new(|| env::var("SKEP_CROSS_RUSTC").unwrap_or_else(|_| DEBIAN_RUSTC.to_owned()));
+
+/// The oldest compiler that builds skep.
+const OLDEST_RUST: &str = env!("CARGO_PKG_RUST_VERSION");
 
 /// What this computer can compile with.
 #[derive(Debug)]
@@ -47,15 +49,27 @@ pub(crate) struct Toolchain {
     pub(crate) target: &'static str,
     /// The rustc, if it is not the default one.
     pub(crate) rustc: Option<&'static str>,
-    /// The linker, if it is not the target's default.
-    pub(crate) linker: Option<&'static str>,
-    /// The compiler of C code, if it is not the target's default.
-    pub(crate) cc: Option<&'static str>,
+    pub(crate) linker: Linker,
     /// Whether the standard library is compiled from source, see [`smallest`].
     pub(crate) with_std: bool,
 }
 
+/// What links a program.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Linker {
+    /// The default of this computer.
+    Usual,
+    Program(&'static str),
+    /// It also compiles the C code.
+    Zig,
+}
+
 impl Toolchain {
+    /// Whether this is what a plain `cargo build` uses.
+    pub(crate) fn is_usual(&self) -> bool {
+        self.rustc.is_none() && self.linker == Linker::Usual
+    }
+
     /// The directory of its builds below `target/`. Two compilers must not share one, because each would rebuild
     /// everything after the other.
     pub(crate) fn directory(&self) -> &'static str {
@@ -64,16 +78,21 @@ impl Toolchain {
 
     /// Whether one run of cargo can build with both toolchains.
     pub(crate) fn shares_a_run(&self, other: &Self) -> bool {
-        self.rustc == other.rustc && self.with_std == other.with_std
+        let kind = |one: &Self| (one.rustc, one.with_std, one.linker == Linker::Zig);
+        kind(self) == kind(other)
+    }
+
+    /// The environment variable for a setting of cargo that applies to this target only.
+    pub(crate) fn variable(&self, setting: &str) -> String {
+        format!("CARGO_TARGET_{}_{setting}", self.target.replace('-', "_").to_uppercase())
     }
 
     /// The environment variables with which cargo uses this toolchain.
     pub(crate) fn environment(&self) -> Vec<(String, String)> {
-        let lower = self.target.replace('-', "_");
-        let linker = format!("CARGO_TARGET_{}_LINKER", lower.to_uppercase());
+        let linker = if let Linker::Program(program) = self.linker { Some(program) } else { None };
         let (bootstrap, value) = smallest::ENVIRONMENT;
         let bootstrap = (bootstrap.to_owned(), self.with_std.then_some(value));
-        [("RUSTC".to_owned(), self.rustc), (linker, self.linker), (format!("CC_{lower}"), self.cc), bootstrap]
+        [("RUSTC".to_owned(), self.rustc), (self.variable("LINKER"), linker), bootstrap]
             .into_iter()
             .filter_map(|(name, value)| Some((name, value?.to_owned())))
             .collect()
@@ -85,7 +104,7 @@ impl Machine {
     pub(crate) fn look() -> Result<Self> {
         let host = arch::named(env::consts::ARCH).ok_or(Failure::UnknownHost(env::consts::ARCH))?;
         let usual = sysroot(&env::var("RUSTC").unwrap_or_else(|_| "rustc".to_owned()))?;
-        let debian = if Path::new(&*CROSS_RUSTC).exists() { Some(sysroot(&CROSS_RUSTC)?) } else { None };
+        let debian = is_new_enough(&CROSS_RUSTC).then(|| sysroot(&CROSS_RUSTC)).transpose()?;
         let source = debian.as_deref().is_some_and(smallest::has_source);
         let debian = debian.filter(|debian| *debian != usual);
         Ok(Self {
@@ -104,33 +123,47 @@ impl Machine {
     /// The toolchain for an agent for `arch`. The one that builds the smallest agent is preferred. None if there is
     /// none.
     pub(crate) fn agent(&self, arch: &'static Arch) -> Option<Toolchain> {
-        let (target, cc) = (arch.musl, None);
+        let target = arch.musl;
         if self.source && [arch.gcc, arch.musl_gcc].iter().all(|gcc| self.compilers.contains(gcc)) {
-            let (rustc, linker) = (Some(CROSS_RUSTC.as_str()), Some(arch.musl_gcc));
-            return Some(Toolchain { target, rustc, linker, cc, with_std: true });
+            let (rustc, linker) = (Some(CROSS_RUSTC.as_str()), Linker::Program(arch.musl_gcc));
+            return Some(Toolchain { target, rustc, linker, with_std: true });
         }
         if self.targets.contains(&target) {
-            return Some(Toolchain { target, rustc: None, linker: Some("rust-lld"), cc, with_std: false });
+            return Some(Toolchain {
+                target,
+                rustc: None,
+                linker: Linker::Program("rust-lld"),
+                with_std: false,
+            });
         }
-        self.controller(arch)
+        if arch == self.host && self.targets.contains(&arch.gnu) && cfg!(target_os = "linux") {
+            return Some(self.own());
+        }
+        self.toolchain(arch.gnu, Linker::Program(arch.gcc)).filter(|_| self.compilers.contains(&arch.gcc))
     }
 
-    /// The toolchain for a controller for `arch`, which links glibc and contains some C code. None if there is none.
-    pub(crate) fn controller(&self, arch: &'static Arch) -> Option<Toolchain> {
-        let target = arch.gnu;
-        let rustc = if self.targets.contains(&target) {
-            None
-        } else if self.cross_targets.contains(&target) {
-            Some(CROSS_RUSTC.as_str())
-        } else {
-            return None;
-        };
-        if arch == self.host {
-            return Some(Toolchain { target, rustc, linker: None, cc: None, with_std: false });
-        }
-        let gcc = self.compilers.iter().copied().find(|gcc| *gcc == arch.gcc)?;
-        Some(Toolchain { target, rustc, linker: Some(gcc), cc: Some(gcc), with_std: false })
+    /// The toolchain for a controller that runs on this computer.
+    pub(crate) fn own(&self) -> Toolchain {
+        Toolchain { target: self.host.gnu, rustc: None, linker: Linker::Usual, with_std: false }
     }
+
+    /// The toolchain for a controller that runs on other computers too. None if no compiler has the target.
+    pub(crate) fn portable(&self, target: &'static str) -> Option<Toolchain> {
+        self.toolchain(target, Linker::Zig)
+    }
+
+    fn toolchain(&self, target: &'static str, linker: Linker) -> Option<Toolchain> {
+        let rustc = (!self.targets.contains(&target)).then(|| CROSS_RUSTC.as_str());
+        let exists = rustc.is_none() || self.cross_targets.contains(&target);
+        exists.then_some(Toolchain { target, rustc, linker, with_std: false })
+    }
+}
+
+/// Whether a compiler exists and can build skep. That of a distribution is often too old.
+fn is_new_enough(rustc: &str) -> bool {
+    let minor = |version: &str| version.split('.').nth(1)?.parse::<u32>().ok();
+    let output = Command::new(rustc).arg("--version").output();
+    output.is_ok_and(|output| minor(&String::from_utf8_lossy(&output.stdout)) >= minor(OLDEST_RUST))
 }
 
 fn sysroot(rustc: &str) -> Result<PathBuf> {
@@ -144,11 +177,21 @@ fn sysroot(rustc: &str) -> Result<PathBuf> {
 
 fn targets(sysroot: &Path) -> Vec<&'static str> {
     let installed = |target: &&str| sysroot.join("lib/rustlib").join(target).join("lib").is_dir();
-    arch::ALL.into_iter().flat_map(|arch| [arch.gnu, arch.musl]).filter(installed).collect()
+    arch::ALL
+        .into_iter()
+        .flat_map(|arch| [arch.gnu, arch.musl])
+        .chain([arch::MAC])
+        .filter(installed)
+        .collect()
 }
 
-fn in_path(program: &str) -> bool {
-    env::var_os("PATH").is_some_and(|path| env::split_paths(&path).any(|dir| dir.join(program).is_file()))
+pub(crate) fn in_path(program: &str) -> bool {
+    path().iter().any(|folder| folder.join(program).is_file())
+}
+
+/// The folders of the `PATH`.
+pub(crate) fn path() -> Vec<PathBuf> {
+    env::split_paths(&env::var_os("PATH").unwrap_or_default()).collect()
 }
 
 #[cfg(test)]
@@ -170,56 +213,51 @@ mod tests {
         }
     }
 
+    fn toolchain(target: &'static str, rustc: Option<&'static str>, linker: Linker) -> Toolchain {
+        Toolchain { target, rustc, linker, with_std: false }
+    }
+
     #[test]
     fn a_plain_rustup_builds_for_the_host_alone() {
         let machine = machine(&[X86_64.gnu], &[], &[AARCH64.gcc]);
-        let host = Toolchain { target: X86_64.gnu, rustc: None, linker: None, cc: None, with_std: false };
-        assert_eq!(machine.agent(&X86_64), Some(host.clone()));
-        assert_eq!(machine.controller(&X86_64), Some(host));
+        let host = toolchain(X86_64.gnu, None, Linker::Usual);
+        assert_eq!(machine.agent(&X86_64), cfg!(target_os = "linux").then(|| host.clone()));
+        assert_eq!(machine.own(), host);
         assert_eq!(machine.agent(&AARCH64), None);
-        assert_eq!(machine.controller(&AARCH64), None);
+        assert_eq!([AARCH64.gnu, arch::MAC].map(|target| machine.portable(target)), [None, None]);
     }
 
     #[test]
     fn debians_rustc_reaches_the_other_architecture_and_leaves_the_host_to_the_usual_one() {
         let machine = machine(&[X86_64.gnu], &[X86_64.gnu, AARCH64.gnu], &[AARCH64.gcc]);
-        let cross = Toolchain {
-            target: AARCH64.gnu,
-            rustc: Some(CROSS_RUSTC.as_str()),
-            linker: Some("aarch64-linux-gnu-gcc"),
-            cc: Some("aarch64-linux-gnu-gcc"),
-            with_std: false,
-        };
-        assert_eq!(machine.agent(&AARCH64), Some(cross.clone()));
-        assert_eq!(machine.controller(&AARCH64), Some(cross));
-        assert_eq!(machine.controller(&X86_64).and_then(|toolchain| toolchain.rustc), None);
+        let cross = |linker| Some(toolchain(AARCH64.gnu, Some(CROSS_RUSTC.as_str()), linker));
+        assert_eq!(machine.agent(&AARCH64), cross(Linker::Program("aarch64-linux-gnu-gcc")));
+        assert_eq!(machine.portable(AARCH64.gnu), cross(Linker::Zig));
+        assert_eq!(machine.portable(X86_64.gnu), Some(toolchain(X86_64.gnu, None, Linker::Zig)));
     }
 
     #[test]
-    fn a_standard_library_without_the_cross_compiler_is_no_way() {
+    fn a_standard_library_without_the_cross_compiler_builds_no_agent() {
         let machine = machine(&[X86_64.gnu], &[X86_64.gnu, AARCH64.gnu], &[X86_64.gcc]);
-        assert_eq!(machine.controller(&AARCH64), None);
+        assert_eq!(machine.agent(&AARCH64), None);
     }
 
     #[test]
     fn rustups_target_is_preferred_to_debians_rustc() {
         let machine = machine(&[X86_64.gnu, AARCH64.gnu], &[AARCH64.gnu], &[AARCH64.gcc]);
-        let controller = machine.controller(&AARCH64).expect("both the library and the compiler are there");
-        assert_eq!((controller.rustc, controller.linker), (None, Some(AARCH64.gcc)));
+        assert_eq!(machine.portable(AARCH64.gnu), Some(toolchain(AARCH64.gnu, None, Linker::Zig)));
     }
 
     #[test]
     fn musl_builds_the_agent_but_never_the_controller() {
         let machine = machine(&[X86_64.gnu, AARCH64.musl], &[], &[]);
-        let agent = Toolchain {
-            target: AARCH64.musl,
-            rustc: None,
-            linker: Some("rust-lld"),
-            cc: None,
-            with_std: false,
-        };
-        assert_eq!(machine.agent(&AARCH64), Some(agent));
-        assert_eq!(machine.controller(&AARCH64), None);
+        assert_eq!(machine.agent(&AARCH64), Some(toolchain(AARCH64.musl, None, Linker::Program("rust-lld"))));
+        assert_eq!(machine.portable(AARCH64.gnu), None);
+    }
+
+    #[test]
+    fn a_compiler_that_is_missing_cannot_build_skep() {
+        assert!(is_new_enough("rustc") && !is_new_enough("/nonexistent/rustc") && !is_new_enough("true"));
     }
 
     #[test]
@@ -229,12 +267,11 @@ mod tests {
         let agent = Toolchain {
             target: AARCH64.musl,
             rustc: Some(CROSS_RUSTC.as_str()),
-            linker: Some("aarch64-linux-musl-gcc"),
-            cc: None,
+            linker: Linker::Program("aarch64-linux-musl-gcc"),
             with_std: true,
         };
         assert_eq!(machine.agent(&AARCH64), Some(agent));
-        assert_eq!(machine.controller(&AARCH64).map(|controller| controller.target), Some(AARCH64.gnu));
+        assert_eq!(machine.portable(AARCH64.gnu).map(|controller| controller.target), Some(AARCH64.gnu));
         // musl's compiler calls the other one.
         let lacking = Machine { compilers: vec![AARCH64.musl_gcc], ..machine };
         assert_eq!(lacking.agent(&AARCH64).map(|agent| agent.with_std), Some(false));
@@ -244,20 +281,13 @@ mod tests {
 
     #[test]
     fn only_what_differs_from_the_default_is_set_in_the_environment() {
-        let host = Toolchain { target: X86_64.gnu, rustc: None, linker: None, cc: None, with_std: false };
+        let host = toolchain(X86_64.gnu, None, Linker::Usual);
         assert_eq!((host.environment(), host.directory()), (vec![], ""));
 
-        let cross = Toolchain {
-            target: AARCH64.gnu,
-            rustc: Some("/usr/bin/rustc"),
-            linker: Some(AARCH64.gcc),
-            cc: Some(AARCH64.gcc),
-            with_std: false,
-        };
+        let cross = toolchain(AARCH64.gnu, Some("/usr/bin/rustc"), Linker::Program(AARCH64.gcc));
         let expected = [
             ("RUSTC", "/usr/bin/rustc"),
             ("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER", "aarch64-linux-gnu-gcc"),
-            ("CC_aarch64_unknown_linux_gnu", "aarch64-linux-gnu-gcc"),
         ];
         assert_eq!(cross.environment(), expected.map(|(name, value)| (name.to_owned(), value.to_owned())));
         assert_eq!(cross.directory(), "cross");
