@@ -1,10 +1,12 @@
 //! Installs and removes `skep serve` on nodes.
 
 mod files;
+mod program;
 
 use std::collections::BTreeMap;
 
 pub use files::FileSources;
+pub(crate) use program::{Glibc, Programs};
 
 use super::Executor;
 use super::script::{Script, filled};

@@ -75,7 +75,8 @@ impl Agents {
                 continue;
             }
             let mut names = vec![format!("skep-agent-{machine}")];
-            if machine == std::env::consts::ARCH {
+            // The agent that a build on a Mac leaves beside skep runs on no host.
+            if cfg!(target_os = "linux") && machine == std::env::consts::ARCH {
                 names.push("skep-agent".to_owned());
             }
             let file = names.iter().map(|name| directory.join(name)).find(|path| path.is_file());
@@ -141,7 +142,10 @@ mod tests {
             agents.iter().map(|(machine, build)| (machine, build.binary.as_slice())).collect();
         let own = std::env::consts::ARCH;
         assert!(found.contains(&("aarch64", b"arm")));
-        assert!(own == "aarch64" || found.contains(&(own, b"own")), "{found:?}");
+        assert!(
+            own == "aarch64" || !cfg!(target_os = "linux") || found.contains(&(own, b"own")),
+            "{found:?}"
+        );
         assert!(agents.get("riscv64").is_none());
     }
 

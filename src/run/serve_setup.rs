@@ -4,15 +4,15 @@ mod instructions;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 
 pub(crate) use instructions::{SecretIs, instructions, page_address};
 
 use super::options::Caller;
 use super::workflow::{DO_THIS, Workflow};
 use crate::apply::Accounts;
-use crate::apply::serve::{FileSources, installed};
-use crate::cluster::membership;
+use crate::apply::serve::{FileSources, Glibc, Programs, installed};
+use crate::cluster::{Finding, membership};
 use crate::event::Command;
 use crate::host::Fault;
 use crate::inventory::model::{Inventory, NodeName};
@@ -29,6 +29,27 @@ struct Setup {
 /// Plans what is missing, or has to go. None if nothing is. `skep serve` never changes itself.
 pub(crate) async fn plan(flow: &Workflow<'_>) -> Option<Plan> {
     Some(Setup::for_up(flow).await.plan).filter(|plan| *plan != Plan::default())
+}
+
+/// The serving nodes for which this computer has no skep. `skep up` installs `skep serve` last, but the user should
+/// know this before the first change.
+pub(super) async fn missing_programs(flow: &Workflow<'_>) -> Vec<Finding> {
+    let Workflow { run, observation, .. } = flow;
+    let mut programs = Programs::new(run.common.agent_dir.as_deref());
+    let missing = libraries(flow, run.inventory).await.into_iter().filter_map(|(node, library)| {
+        let machine = &observation.hosts.get(&node)?.facts.kernel.machine;
+        Some(serve::problem(&node, programs.for_node(&node, machine, library).err()?))
+    });
+    missing.collect()
+}
+
+/// The serving nodes on which this run may install `skep serve`, each with its C library.
+async fn libraries(flow: &Workflow<'_>, inventory: &Inventory) -> Vec<(NodeName, Option<Glibc>)> {
+    let Workflow { run, observation, .. } = flow;
+    let on = inventory.serve.iter().flat_map(|serve| &serve.policy.on);
+    let on = on.filter(|node| run.common.caller == Caller::User && run.choices.includes(node));
+    let sessions = on.filter_map(|node| observation.sessions.get_key_value(node));
+    join_all(sessions.map(async |(node, session)| (node.clone(), Glibc::of(session).await))).await
 }
 
 /// Installs what is missing. Returns whether all is as the inventory wants it.
@@ -109,7 +130,8 @@ impl Setup {
         }
         let looks = observation.sessions.iter().map(async |(name, session)| (name, installed(session).await));
         let (mut installed, mut faults) = (BTreeMap::new(), Vec::new());
-        for (name, look) in join_all(looks).await {
+        let (looks, libraries) = join(join_all(looks), libraries(flow, inventory)).await;
+        for (name, look) in looks {
             match look {
                 Ok(has) => drop(installed.insert(name.clone(), has)),
                 Err(fault) => faults.push((name.clone(), fault)),
@@ -118,6 +140,7 @@ impl Setup {
         let (files, agents) = Default::default();
         let mut input = ServeInput { inventory, installed: &installed, chosen, files, agents };
         if let Some(mut sources) = FileSources::of(inventory, run.common.agent_dir.as_deref()) {
+            sources.libraries.extend(libraries.into_iter().filter_map(|(node, has)| Some((node, has?))));
             for node in installed.keys().filter(|node| inventory.node(node).is_some()) {
                 let added = add_wanted(flow, &mut input, &mut sources, node, others).await;
                 faults.extend(added.err().map(|fault| (node.clone(), fault)));

@@ -56,6 +56,9 @@ fn may_reboot(Workflow { run, observation, .. }: &Workflow<'_>) -> bool {
 /// if a plan is refused or declined.
 async fn converge(flow: &mut Workflow<'_>, stacks: &Stacks) -> Option<Vec<Phase<Vec<Step>>>> {
     let (mut plan, mut last_hooks) = (flow.plan_at_rest().await, Vec::new());
+    if !plan.is_empty() && !flow.run.choices.hosts_only {
+        plan.warn(serve_setup::missing_programs(flow).await);
+    }
     loop {
         let mut done = flow.name_interrupted(plan).await;
         if !flow.agree(DO_THIS, &done) || !flow.write_edit() {

@@ -1,13 +1,13 @@
 //! The files that nodes get for `skep serve` from this computer.
 
 use std::collections::BTreeMap;
-use std::env::consts::ARCH;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use secrecy::ExposeSecret;
 
+use super::program::{Glibc, Programs};
 use crate::encoding;
 use crate::fleet::Agents;
 use crate::host::{Fault, hex};
@@ -31,8 +31,9 @@ pub struct FileSources<'a> {
     serve: &'a Serve,
     /// The folder in which the user keeps programs for other architectures.
     folder: Option<&'a Path>,
-    /// skep itself, by architecture.
-    programs: BTreeMap<String, Content>,
+    programs: Programs<'a>,
+    /// The C library of each serving node that has said it.
+    pub(crate) libraries: BTreeMap<NodeName, Glibc>,
     agents: Option<BTreeMap<String, Content>>,
     shared: Option<Result<WantedFiles, Fault>>,
 }
@@ -40,8 +41,9 @@ pub struct FileSources<'a> {
 impl<'a> FileSources<'a> {
     /// None if the inventory has no `serve`. `folder` has the user's programs for other architectures.
     pub fn of(inventory: &'a Inventory, folder: Option<&'a Path>) -> Option<Self> {
-        let (serve, programs) = (inventory.serve.as_ref()?, BTreeMap::new());
-        Some(Self { inventory, serve, folder, programs, agents: None, shared: None })
+        let (serve, programs, libraries) =
+            (inventory.serve.as_ref()?, Programs::new(folder), BTreeMap::new());
+        Some(Self { inventory, serve, folder, programs, libraries, agents: None, shared: None })
     }
 
     /// What a serving node needs to log in to the others: their list and their host keys.
@@ -67,7 +69,8 @@ impl<'a> FileSources<'a> {
             None => self.shared_files(swarm).await,
         };
         let mut files = self.shared.insert(shared).clone()?;
-        files.insert("skep".to_owned(), Sent(self.program(node, machine)?));
+        let program = self.programs.for_node(node, machine, self.libraries.get(node).copied())?;
+        files.insert("skep".to_owned(), Sent(program));
         files.insert("node".to_owned(), sent(format!("{node}\n")));
         Ok(files)
     }
@@ -107,23 +110,6 @@ impl<'a> FileSources<'a> {
             (format!("skep-agent-{machine}"), if serve.policy.hosts { Sent(agent.clone()) } else { Absent })
         });
         Ok(files.into_iter().map(|(name, file)| (name.to_owned(), file)).chain(agents).collect())
-    }
-
-    /// `skep-ARCH` from the user's folder or from beside skep, else skep itself.
-    fn program(&mut self, node: &NodeName, machine: &str) -> Result<Content, Fault> {
-        if let Some(program) = self.programs.get(machine) {
-            return Ok(program.clone());
-        }
-        let own = std::env::current_exe().map_err(|error| Fault::new("skep", error))?;
-        let folders = self.folder.into_iter().chain(own.parent());
-        let other = folders.map(|folder| folder.join(format!("skep-{machine}"))).find(|path| path.is_file());
-        let path = other.or((machine == ARCH).then_some(own)).ok_or_else(|| {
-            Fault::new(node, format!("it needs skep for {machine} to run `skep serve`")).help(format!(
-                "put that program as `skep-{machine}` beside skep or into `--agent-dir`; `cargo dist` builds it"
-            ))
-        })?;
-        let program = Content::new(fs::read(&path).map_err(|error| Fault::new(path.display(), error))?);
-        Ok(self.programs.entry(machine.to_owned()).or_insert(program).clone())
     }
 }
 
