@@ -68,8 +68,8 @@ pub(crate) struct Build {
 impl Build {
     /// Runs cargo and returns the path of each target's binary.
     pub(crate) fn run(&self) -> Result<Vec<PathBuf>> {
-        let mut cargo =
-            if self.toolchains[0].linker == Linker::Zig { zig::cargo_build()? } else { cargo_build() };
+        let Toolchain { linker, target, .. } = self.toolchains[0];
+        let mut cargo = if linker == Linker::Zig { zig::cargo("zigbuild", target)? } else { cargo_build() };
         cargo.args(self.arguments()).envs(self.environment());
         // These variables would replace the target's own flags, and the agent would not be static.
         cargo.env_remove("RUSTFLAGS").env_remove("CARGO_ENCODED_RUSTFLAGS");

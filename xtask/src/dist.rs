@@ -10,7 +10,7 @@ use crate::arch::{self, MAC};
 use crate::build::{self, Profile};
 use crate::failure::{Failure, Result};
 use crate::tools::{self, Consent};
-use crate::{image, programs, release};
+use crate::{image, programs, release, zig};
 
 /// The name of the controller for macOS in `target/dist`.
 pub(crate) const FOR_MAC: &str = "skep-aarch64-macos";
@@ -51,6 +51,17 @@ pub(crate) fn dist(consent: Consent) -> Result<()> {
         copy(&binary, &directory.join(name))?;
     }
     release::publish(&directory, machine.host)
+}
+
+/// Checks that the controller and its tests compile for macOS, which takes a third of the time of a build.
+pub(crate) fn check_macos() -> Result<()> {
+    let toolchain =
+        tools::provide(&[MAC], &[], Consent::Ask)?.portable(MAC).ok_or(Failure::NoTargets(vec![MAC]))?;
+    let mut cargo = zig::cargo("check", MAC)?;
+    cargo.args(["--locked", "--bins", "--tests", "--target", MAC, "--target-dir"]);
+    cargo.arg(build::target_dir().join(toolchain.directory())).envs(toolchain.environment());
+    cargo.env(toolchain.variable("RUSTFLAGS"), "-D warnings").env_remove("RUSTC_WORKSPACE_WRAPPER");
+    build::run(&mut cargo, "cargo check for macOS")
 }
 
 /// Builds `skep` for this computer, as a plain `cargo build` does, and replaces this process with

@@ -110,4 +110,5 @@ const USAGE: &str = "usage: cargo xtask TASK
                 compare skep with Ansible, mitogen, pyinfra and the floors; see `--help`
   fuzz [TARGET] [--seconds N]
                 run the fuzz targets, each for a minute or N seconds
+  check-macos   check that skep and its tests compile for macOS
   policy        compare every dependency's licence and name with deny.toml";

@@ -45,6 +45,7 @@ fn task(arguments: &[String]) -> Result<()> {
         [task, rest @ ..] if task == "setup" => setup::setup(rest),
         [task] if task == "dist" => dist::dist(Consent::Ask),
         [task, yes] if task == "dist" && yes == "--yes" => dist::dist(Consent::Given),
+        [task] if task == "check-macos" => dist::check_macos(),
         [task] if task == "policy" => policy::check(),
         _ => Err(Failure::Usage),
     }

@@ -78,7 +78,7 @@ impl Toolchain {
 
     /// Whether one run of cargo can build with both toolchains.
     pub(crate) fn shares_a_run(&self, other: &Self) -> bool {
-        let kind = |one: &Self| (one.rustc, one.with_std, one.linker == Linker::Zig);
+        let kind = |one: &Self| (one.rustc, one.with_std, one.linker == Linker::Zig, one.target == arch::MAC);
         kind(self) == kind(other)
     }
 

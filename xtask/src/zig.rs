@@ -7,7 +7,8 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use crate::build::{build_with, output, target_dir};
+use crate::arch::MAC;
+use crate::build::{build_with, output, repository, target_dir};
 use crate::failure::{Failure, Result};
 use crate::python;
 
@@ -15,6 +16,8 @@ const PACKAGES: [&str; 2] = ["cargo-zigbuild==0.24.1", "ziglang==0.17.1"];
 
 /// The version of glibc that controllers need at least. It is older than that of every supported host.
 const GLIBC: &str = "2.28";
+/// The first version of macOS for Apple's processors.
+const MACOS: &str = "11.0";
 
 /// The folder of both tools. All clones share it, because it has 400 MB.
 fn folder() -> PathBuf {
@@ -40,15 +43,19 @@ pub(crate) fn install() -> Result<()> {
     fs::write(record(), PACKAGES.join("\n")).map_err(Failure::io(record().display()))
 }
 
-/// The command that takes the place of `cargo build`.
-pub(crate) fn cargo_build() -> Result<Command> {
+/// What takes the place of a command of cargo for a target. `cargo build` is called `zigbuild` there.
+pub(crate) fn cargo(command: &str, target: &str) -> Result<Command> {
     let programs = folder().join("bin");
     // Through Python, each of the many calls of zig would take longer to start than to run.
     let script = "import os, ziglang; print(os.path.dirname(ziglang.__file__))";
     let package = output(Command::new(programs.join("python")).args(["-c", script]), "python")?;
     let zig = PathBuf::from(String::from_utf8_lossy(&package).trim_end()).join("zig");
-    let mut cargo = build_with(programs.join("cargo-zigbuild"), "zigbuild");
+    let mut cargo = build_with(programs.join("cargo-zigbuild"), command);
     cargo.env("CARGO_ZIGBUILD_ZIG_COMMAND", zig);
+    if target == MAC {
+        // Apple's SDK may only be used on a Mac. The folder lists the few functions of its frameworks that skep calls.
+        cargo.env("SDKROOT", repository().join("xtask/macos")).env("MACOSX_DEPLOYMENT_TARGET", MACOS);
+    }
     Ok(cargo)
 }
 
