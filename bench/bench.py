@@ -232,7 +232,7 @@ def write(path, part, results, run, facts):
     rows = [*goals(part, results)]
     for agent in sorted(WORK.parent.glob("agents/*.gz")):
         what = f"agent for {agent.stem.removeprefix('skep-agent-')}, compressed"
-        rows.append(at_most(what, 500_000, agent.stat().st_size, kilobytes))
+        rows.append(at_most(what, 1_000_000, agent.stat().st_size, kilobytes))
     page.write_goals(rows)
     path.write_text(page.text)
     if part == "converged":

@@ -154,14 +154,14 @@ def goals(part, results):
         memory = medians(samples["skep plan"]).memory
         yield at_most(f"memory of skep with {FLEET} hosts", MOST_MEMORY, memory, megabytes)
     if part == "bare":
-        yield at_most("bare nodes to a swarm, of the bare apt-get", 1.1, time["skep up"] / time[APT])
+        yield at_most("bare nodes to a swarm, of the bare apt-get", 1.05, time["skep up"] / time[APT])
     if part == "stacks":
         faster = time["docker stack deploy"] / time["skep stack deploy"]
         yield at_least("skep stack deploy, nothing to do, faster than docker stack deploy", 5, faster)
         yield at_most("skep stack diff, of a login", 2, time["skep stack diff"] / time[LOGIN])
     if part == "converged":
         for name in ("skep up", "skep plan", AUDIT):
-            yield at_most(f"{name}, of floor B", 1.5, time[name] / time[FLOOR_B])
+            yield at_most(f"{name}, of floor B", 1.3 if name == AUDIT else 1, time[name] / time[FLOOR_B])
             yield at_most(f"{name}, of floor A", 0.55, time[name] / time[FLOOR_A])
             yield at_least(f"{name}, faster than pyinfra", 10, time["pyinfra"] / time[name])
             yield at_least(f"{name}, faster than Ansible", 80, time["Ansible"] / time[name])

@@ -1,10 +1,9 @@
-//! Says at the start of a plain `cargo test` how long it will take.
+//! Says at the start of a plain `cargo test` what it runs.
 
 fn main() {
-    if std::env::args().len() == 1 {
-        eprintln!(
-            "\nThe tests take about 40 minutes on two processors, most of it on lab nodes. Those need root, and show \
-             their progress.\n`cargo test --lib` takes a minute.\n"
-        );
+    if std::env::args().len() == 1 && std::env::var_os("SKEP_TESTS").is_none() {
+        let runs =
+            "`cargo test` runs all tests without nodes, and one journey on lab nodes, which needs root.";
+        eprintln!("\n{runs}\n{}\n", about_the_tests::not_run());
     }
 }

@@ -1,7 +1,7 @@
 //! skep on real nodes: Debian with its own systemd, sshd, apt and Docker, in namespaces of this computer.
 //!
-//! Where this computer can have no lab, each test is told as ignored with the reason; with `SKEP_REQUIRE=all` that is
-//! a failure.
+//! `tests/tiers.txt` says which tests run when. If this computer cannot have a lab, each of them is reported as ignored,
+//! with the reason. With `SKEP_REQUIRE=all`, that is a failure.
 
 mod audit_data;
 mod audit_engine;
@@ -17,10 +17,14 @@ mod deploys;
 mod downloads;
 mod engine;
 mod faults;
+mod first_hour;
 mod first_login;
 mod harmless;
+mod harness;
 mod hooks;
 mod interrupted;
+mod journey;
+mod laptop;
 mod lifecycle;
 mod members;
 mod obstacles;
@@ -48,23 +52,10 @@ mod watch;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use libtest_mimic::Arguments;
+use harness::{Program, Suite};
 use skep::lab;
 
 fn main() -> ExitCode {
-    let mut arguments = Arguments::from_args();
-    // The most tests at a time; `admission.rs` decides how many really run.
-    arguments.test_threads.get_or_insert((4 * support::processors()).min(12));
-    let left_out = (!arguments.list).then(left_out).flatten();
-    if let Some(reason) = &left_out {
-        eprintln!("left out: tests on lab nodes: {reason}");
-        if std::env::var("SKEP_REQUIRE").is_ok_and(|required| required == "all") {
-            eprintln!("SKEP_REQUIRE=all: they should have run");
-            return ExitCode::FAILURE;
-        }
-    } else if !arguments.list {
-        support::remove_leftovers();
-    }
     // The long tests come first, and those that wait take turns with those that install packages.
     let rooms = [
         random::trials(),
@@ -75,6 +66,8 @@ fn main() -> ExitCode {
         serve::trials(),
         members::trials(),
         bare::trials(),
+        first_hour::trials(),
+        journey::trials(),
         lifecycle::trials(),
         engine::trials(),
         rescue::trials(),
@@ -104,16 +97,12 @@ fn main() -> ExitCode {
         obstacles::trials(),
         audit_kernel::trials(),
     ];
-    support::run(&arguments, rooms.concat(), USUAL, left_out.is_some())
-}
-
-/// How long it takes until one more test is done, on two processors.
-const USUAL: Duration = Duration::from_secs(18);
-
-/// Why no lab can run here, after installing what one needs.
-fn left_out() -> Option<String> {
-    if let Some(reason) = lab::unavailable() {
-        return Some(reason);
-    }
-    support::install(&[lab::missing(), watch::missing()].concat(), "these tests need")
+    harness::run(Suite {
+        program: Program::Lab,
+        tests: rooms.concat(),
+        // `admission.rs` decides how many really run.
+        most_at_once: (4 * harness::processors()).min(12),
+        usual: Duration::from_secs(18),
+        missing: || [lab::missing(), watch::missing()].concat(),
+    })
 }

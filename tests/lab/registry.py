@@ -4,6 +4,7 @@
 /run/expired        the login no longer counts for layers, which only a pull needs
 /run/break-once     the next layer breaks off in the middle
 /run/requests       lists the requests that got an answer
+/srv/NAME.tar       is in the images of this name instead of the shell
 """
 import base64, gzip, hashlib, http.client, http.server, io, json, os, subprocess, tarfile
 
@@ -43,9 +44,11 @@ def publish(name, tag, architecture, version):
             entry = tarfile.TarInfo("ballast")
             entry.size = 70 << 20
             archive.addfile(entry, io.BytesIO(bytes(entry.size)))
-    contents = [SHELL, top.getvalue()]
+    is_own = os.path.exists(f"/srv/{name}.tar")
+    contents = [open(f"/srv/{name}.tar", "rb").read() if is_own else SHELL, top.getvalue()]
+    entrypoint = [] if is_own else ["sh", "-c"]
     config = dict(
-        architecture=architecture, os="linux", config=dict(Env=["PATH=/bin"], Entrypoint=["sh", "-c"]),
+        architecture=architecture, os="linux", config=dict(Env=["PATH=/bin"], Entrypoint=entrypoint),
         rootfs=dict(type="layers", diff_ids=list(map(digest, contents))),
     )
     manifest = dict(

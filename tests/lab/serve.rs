@@ -17,7 +17,7 @@ use base64::engine::general_purpose::STANDARD;
 use ring::hmac;
 use skep::host::hex;
 
-use super::support::{Bench, Run, Test};
+use super::support::{Bench, Run, Test, controller};
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
@@ -75,9 +75,9 @@ impl House {
 
     /// Gives a node skep as `/usr/bin/skep`.
     fn put_skep(&self, node: &str) {
-        let skep = std::env::var_os("SKEP_TEST_CONTROLLER").unwrap_or(env!("CARGO_BIN_EXE_skep").into());
-        self.put(skep.as_ref(), node, "/usr/bin/skep");
-        let agent = Path::new(&skep).with_file_name("skep-agent");
+        let skep = controller();
+        self.put(&skep, node, "/usr/bin/skep");
+        let agent = skep.with_file_name("skep-agent");
         if agent.is_file() {
             self.put(&agent, node, "/usr/bin/skep-agent");
         }

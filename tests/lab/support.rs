@@ -2,23 +2,14 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitCode, Output, Stdio};
-use std::sync::Arc;
+use std::process::{Child, Command, Output, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use admission::Admission;
-use libtest_mimic::{Arguments, Trial};
 use serde_json::Value;
-use skep::lab::{self, Arch, Lab, Package, Spec};
+use skep::lab::{self, Arch, Lab, Spec};
 use tempfile::TempDir;
-use timing::Timing;
-
-#[path = "admission.rs"]
-mod admission;
-#[path = "timing.rs"]
-mod timing;
 
 /// Labs of tests are named after the test process, so that those of a killed one can be told.
 const PREFIX: &str = "test-";
@@ -28,39 +19,6 @@ pub(crate) const NEWEST: &str = "forky";
 
 /// A test, by name.
 pub(crate) type Test = (&'static str, fn());
-
-/// Runs tests, of which one is done every `usual` seconds. If they are left out, each is reported as ignored.
-pub(crate) fn run(arguments: &Arguments, tests: Vec<Test>, usual: Duration, left_out: bool) -> ExitCode {
-    let runs = !left_out && !arguments.list;
-    let is_selected = |(name, _): &&Test| runs && !arguments.is_filtered_out(&Trial::test(*name, || Ok(())));
-    let total = tests.iter().filter(is_selected).count();
-    let timing = Arc::new(Timing::begin(total, usual));
-    let admission = Arc::new(Admission::new(2 * processors()));
-    let trial = |(name, test): Test| {
-        let (timing, admission) = (Arc::clone(&timing), Arc::clone(&admission));
-        let run = move || {
-            admission.run(|| timing.measure(name, test));
-            Ok(())
-        };
-        Trial::test(name, run).with_ignored_flag(left_out)
-    };
-    let conclusion = libtest_mimic::run(arguments, tests.into_iter().map(trial).collect());
-    timing.end();
-    conclusion.exit_code()
-}
-
-pub(crate) fn processors() -> usize {
-    thread::available_parallelism().map_or(1, usize::from)
-}
-
-/// Installs what is missing for `what`; why that cannot be.
-pub(crate) fn install(missing: &[Package], what: &str) -> Option<String> {
-    if missing.is_empty() {
-        return None;
-    }
-    eprintln!("installing what {what}: {missing:?}");
-    lab::install(missing, &mut |_| {}).err().map(|error| error.to_string())
-}
 
 /// Labs whose test process is gone: it was killed, and could not remove them.
 pub(crate) fn remove_leftovers() {
@@ -134,7 +92,8 @@ impl Bench {
         self.grow_to(with_registry(nodes, release));
     }
 
-    fn grow_to(&mut self, spec: Spec) {
+    /// Adds the nodes that the lab lacks of `spec`.
+    pub(crate) fn grow_to(&mut self, spec: Spec) {
         let spec = Spec { name: self.lab().name().to_owned(), ..spec };
         self.lab = Some(lab::up(&spec, &mut |_| {}).expect("the lab grows"));
     }
@@ -321,9 +280,12 @@ fn with_registry(nodes: usize, release: Option<&str>) -> Spec {
 }
 
 /// `SKEP_TEST_CONTROLLER` names another build, for example to see that a new test fails with the last release.
+pub(crate) fn controller() -> PathBuf {
+    std::env::var_os("SKEP_TEST_CONTROLLER").unwrap_or_else(|| env!("CARGO_BIN_EXE_skep").into()).into()
+}
+
 fn skep(inventory: &Path, state: &Path) -> Command {
-    let program = std::env::var_os("SKEP_TEST_CONTROLLER");
-    let mut command = Command::new(program.unwrap_or_else(|| env!("CARGO_BIN_EXE_skep").into()));
+    let mut command = Command::new(controller());
     command.arg("--inventory").arg(inventory).env("XDG_STATE_HOME", state);
     command.env("XDG_CACHE_HOME", state.with_file_name("cache"));
     command

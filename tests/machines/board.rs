@@ -29,13 +29,13 @@ printf 'PermitRootLogin yes\nPasswordAuthentication yes\n' >/etc/ssh/sshd_config
 rm -r /root/.ssh; sync; systemctl restart ssh; systemctl start --no-block armbian-firstrun";
 
 /// A binary as it is shipped; without it a part of the test is left out, or fails where none may be.
-fn dist(name: &str) -> Option<PathBuf> {
+pub(crate) fn dist(name: &str) -> Option<PathBuf> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("target/dist").join(name);
     if path.is_file() {
         return Some(path);
     }
     let lacking = format!("{} is missing: `cargo dist` makes it", path.display());
-    assert!(!super::is_set("SKEP_REQUIRE", "all"), "{lacking}");
+    assert!(!super::harness::must_run_all(), "{lacking}");
     eprintln!("left out: {lacking}");
     None
 }

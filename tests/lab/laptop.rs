@@ -1,0 +1,194 @@
+//! The computer of a new user, as a lab node. It has skep and no SSH key, and follows `docs/first-hour.md`. It also
+//! stands for Docker Hub.
+
+use std::io::{Read, Write};
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use regex_lite::Regex;
+use skep::lab::Spec;
+
+use crate::registry;
+use crate::support::Bench;
+
+const PAGE: &str = include_str!("../../docs/first-hour.md");
+
+/// The laptop's name in the lab. The boards follow.
+pub(crate) const NODE: &str = "n1";
+
+/// How each question of the page ends, and what the user types.
+const ANSWERS: [(&str, &str); 4] =
+    [("[y/N] ", "y"), ("passphrase): ", ""), ("passphrase again: ", ""), ("asks for it): ", "1234")];
+
+/// What differs between two runs: times, sizes, versions, fingerprints, IDs, and the name of the swarm.
+const VARIES: &str = r"SHA256:\S+|home-\w{4}|\b[0-9a-z]{25}\b|\b[0-9a-f]{12}\b|\d+(\.\d+)* ?(ms|s|min|[kKMG]i?B|%)\b|\d+(\.\d+)+\S*";
+
+pub(crate) fn spec() -> Spec {
+    Spec { nodes: 1, packages: &["busybox-static", "curl", "docker-registry", "python3"], ..Spec::default() }
+}
+
+pub(crate) struct Laptop<'a> {
+    bench: &'a Bench,
+    boards: &'a [&'a str],
+}
+
+impl<'a> Laptop<'a> {
+    /// Installs these files as paths below `/usr/local`, and makes the boards what freshly flashed ones are.
+    pub(crate) fn new(bench: &'a Bench, files: &[(&Path, &str)], boards: &'a [&'a str]) -> Self {
+        for (from, to) in files {
+            bench.on(NODE, &format!("mkdir -p $(dirname /usr/local/{to})"));
+            bench.copy(from, NODE, &format!("/usr/local/{to}"));
+        }
+        bench.on(NODE, "chmod -R a+rx /usr/local");
+        registry::start(bench, NODE);
+        bench.on(NODE, "sed -i /^auth/d /etc/docker/registry/config.yml; systemctl restart docker-registry");
+        bench.settles_to(NODE, "curl -s localhost:5000/v2/ || true", "{}");
+        let laptop = Self { bench, boards };
+        boards.iter().for_each(|board| laptop.flash(board));
+        laptop
+    }
+
+    /// The lab's key stays, so that the test can look. The laptop does not have it.
+    fn flash(&self, board: &str) {
+        let script = format!(
+            "{}
+             : >/root/.not_logged_in_yet; echo root:1234 | chpasswd; echo board >/etc/hostname; hostname board
+             printf 'PermitRootLogin yes\\nPasswordAuthentication yes\\n' >/etc/ssh/sshd_config.d/50-image.conf
+             mkdir -p /etc/docker; echo '{{\"insecure-registries\": [\"{}\"]}}' >/etc/docker/daemon.json
+             touch /run/go-on; systemctl start armbian-firstrun
+             while systemctl is-active -q armbian-firstrun; do sleep 0.2; done",
+            include_str!("armbian.sh"),
+            self.registry()
+        );
+        self.bench.on(board, &script);
+    }
+
+    fn registry(&self) -> String {
+        format!("{}:5000", self.bench.address(NODE))
+    }
+
+    /// Publishes a version of the page's image, with the busybox of a node that has this architecture.
+    pub(crate) fn publish(&self, from: &str, architecture: &str, version: &str) {
+        let script = "set -e; cd $(mktemp -d); mkdir -m 1777 tmp; mkdir bin; cp /bin/busybox bin
+                      for name in sh httpd hostname; do ln -s busybox bin/$name; done; tar -c bin tmp";
+        let layer = self.bench.lab().enter(from, &["sh", "-c", script]).expect("the node is entered");
+        assert!(layer.status.success(), "{}", String::from_utf8_lossy(&layer.stderr));
+        std::fs::write(self.bench.file("busybox.tar"), layer.stdout).expect("it is written");
+        self.bench.copy(&self.bench.file("busybox.tar"), NODE, "/srv/busybox.tar");
+        registry::publish_for(self.bench, NODE, architecture, "busybox/stable", version);
+    }
+
+    /// Writes the files and runs the commands below a heading of the page. Returns each command's lines on the page,
+    /// with what it has really printed.
+    pub(crate) fn follow(&self, heading: &str) -> Vec<(String, String)> {
+        let section =
+            PAGE.split("\n## ").find(|section| section.starts_with(heading)).expect("the page has it");
+        let mut outputs = Vec::new();
+        for block in section.split("```").skip(1).step_by(2).map(|block| self.in_lab(block)) {
+            match block.split_once('\n').expect("a block has lines") {
+                ("console", session) => {
+                    for step in format!("\n{session}").split("\n$ ").skip(1) {
+                        let (command, shown) = step.split_once('\n').unwrap_or((step, ""));
+                        outputs.push((shown.to_owned(), self.run(command)));
+                    }
+                }
+                ("yaml", text) => {
+                    let (comment, text) = text.split_once('\n').expect("a file has lines");
+                    let file = comment.rsplit(' ').next().expect("the comment ends with the file's name");
+                    self.bench.on(NODE, &format!("runuser -u pi -- tee -a ~pi/{file} <<'END'\n{text}END"));
+                }
+                (kind, _) => panic!("the page has a block that this test does not follow: {kind:?}"),
+            }
+        }
+        assert!(!outputs.is_empty(), "{heading:?} has no commands");
+        outputs
+    }
+
+    /// The same, and asserts that the page shows what the commands print. `…` stands for what it leaves out.
+    pub(crate) fn follow_and_compare(&self, heading: &str) {
+        for (shown, printed) in self.follow(heading) {
+            let all = comparable(&printed);
+            let missing: Vec<_> =
+                shown.split(['\n', '…']).filter(|part| !all.contains(comparable(part).as_str())).collect();
+            assert!(
+                missing.is_empty(),
+                "the page shows {missing:#?}, but the command has printed:\n{printed}"
+            );
+        }
+    }
+
+    /// A text of the page with the addresses and the image of the lab. Boards that the lab lacks are left out.
+    fn in_lab(&self, text: &str) -> String {
+        let mut text = text.replace("192.168.2.0/24", &self.bench.lab().subnet().to_string());
+        for number in 1..=3 {
+            let example = format!("192.168.2.{number}");
+            text = match self.boards.get(number - 1) {
+                Some(board) => text.replace(&example, &self.bench.address(board)),
+                None => text.replace(&format!(" {example}"), ""),
+            };
+        }
+        assert!(!text.contains("192.168.2."), "the example's network must never be contacted: {text}");
+        text.replace("busybox:stable", &format!("{}/busybox:stable", self.registry()))
+            .replace("/home/me", "/home/pi")
+    }
+
+    /// Types a command on a terminal, and answers its questions. It has to succeed. Returns all that was shown.
+    pub(crate) fn run(&self, command: &str) -> String {
+        let words = self.bench.lab().ssh_command(NODE).expect("the laptop is in the lab");
+        // A question that the test does not know would wait for ever.
+        let limited = format!(
+            "stty cols 120; exec timeout --foreground 2400 sh -c '{}'",
+            command.replace('\'', r"'\''")
+        );
+        std::fs::write(self.bench.file("typed"), limited).expect("it is written");
+        self.bench.copy(&self.bench.file("typed"), NODE, "/run/typed");
+        let mut ssh = Command::new(&words[0]);
+        ssh.arg("-tt").args(&words[1..]).arg("cd ~pi; TERM=xterm runuser -u pi -- sh /run/typed");
+        let mut ssh =
+            ssh.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("ssh runs");
+        let (mut keyboard, mut screen) =
+            (ssh.stdin.take().expect("piped"), ssh.stdout.take().expect("piped"));
+        let (mut seen, mut piece) = (Vec::new(), [0; 4096]);
+        while let Ok(length @ 1..) = screen.read(&mut piece) {
+            seen.extend(&piece[..length]);
+            let end = without_colours(&seen[seen.len().saturating_sub(80)..]);
+            if let Some((_, answer)) = ANSWERS.iter().find(|(question, _)| end.ends_with(question)) {
+                writeln!(keyboard, "{answer}").expect("the terminal is open");
+            }
+        }
+        let (status, seen) = (ssh.wait().expect("ssh ends"), as_on_screen(&seen));
+        eprintln!("$ {command}\n{seen}");
+        assert!(status.success(), "`{command}` has ended with {status}");
+        seen
+    }
+
+    /// Asserts that nobody gets into the boards without a key.
+    pub(crate) fn assert_boards_are_closed(&self) {
+        let opens = "perl -e 'my $hash = (getpwnam(q(root)))[1]; exit(crypt(q(1234), $hash) ne $hash)'";
+        for board in self.boards {
+            self.bench.on(
+                board,
+                &format!(
+                    "! {opens} && sshd -T | grep -qx 'passwordauthentication no' && test ! -e /root/.not_logged_in_yet \
+                     && ! grep -rqs autologin /etc/systemd/system/*getty@*.d"
+                ),
+            );
+        }
+    }
+}
+
+fn without_colours(bytes: &[u8]) -> String {
+    console::strip_ansi_codes(&String::from_utf8_lossy(bytes)).into_owned()
+}
+
+/// What stays on a terminal after lines were drawn again and again.
+fn as_on_screen(bytes: &[u8]) -> String {
+    let mut terminal = vt100::Parser::new(1000, 120, 0);
+    terminal.process(bytes);
+    terminal.screen().contents()
+}
+
+fn comparable(text: &str) -> String {
+    let masked = Regex::new(VARIES).expect("it is valid").replace_all(text, "#");
+    masked.split_whitespace().collect::<Vec<_>>().join(" ")
+}

@@ -1,0 +1,76 @@
+//! `docs/first-hour.md` on one aarch64 board, to its end, with an installed skep and nothing else.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use skep::lab::{Arch, Spec};
+
+use super::board::dist;
+use super::laptop::{self, Laptop};
+use super::support::{Bench, Test};
+
+pub(crate) fn trials() -> Vec<Test> {
+    vec![(
+        "on_machines_the_first_hour_makes_an_aarch64_board_a_manager_with_a_share_a_backup_and_serve",
+        first_hour,
+    )]
+}
+
+const BOARD: &str = "n2";
+
+/// skep, and the controller for the board: of `cargo setup --serve aarch64` if `SKEP_TEST_CONTROLLER` names what that
+/// has installed, and else of `cargo dist`.
+fn programs() -> Option<(PathBuf, PathBuf)> {
+    match std::env::var_os("SKEP_TEST_CONTROLLER").map(PathBuf::from) {
+        Some(skep) => Some((skep.clone(), skep.with_file_name("../lib/skep/skep-aarch64"))),
+        None => dist(&format!("skep-{}", std::env::consts::ARCH)).zip(dist("skep-aarch64")),
+    }
+}
+
+fn first_hour() {
+    let Some((skep, for_board)) = programs() else { return };
+    let mut bench = Bench::up("first-hour", laptop::spec());
+    bench.grow_to(Spec { nodes: 1, machines: vec![Arch::Arm64], ..Spec::default() });
+    let files = [(skep.as_path(), "bin/skep"), (&for_board, "lib/skep/skep-aarch64")];
+    let laptop = Laptop::new(&bench, &files, &[BOARD]);
+    laptop.publish(BOARD, "arm64", "1");
+    // The board gets its packages from the laptop, or not at all.
+    bench.on(BOARD, "ip route del default; : >/etc/resolv.conf");
+
+    laptop.follow("Write the inventory");
+    laptop.follow("Make the swarm");
+    laptop.assert_boards_are_closed();
+    assert_eq!(bench.on(BOARD, "uname -m").trim(), "aarch64");
+    bench.settles(BOARD, |members| members == ["n1 Ready Leader"]);
+    let (_, page) = laptop.follow("Run a page").pop().expect("the page is loaded last");
+    assert!(page.contains("Hello from n1"), "{page}");
+    laptop.follow("Add a share");
+    the_share_is_mounted_by_the_kernel(&bench);
+    the_backup_has_the_share(&bench, &laptop);
+    serve_deploys_a_new_image(&bench, &laptop);
+    assert!(laptop.run("skep plan --exit-code").contains("Nothing to do"));
+}
+
+/// The server itself binds the directory, so this mounts it as another node would.
+fn the_share_is_mounted_by_the_kernel(bench: &Bench) {
+    let script = format!(
+        "set -e; mkdir /run/client; mount -t nfs4 {}:/srv/shared /run/client; echo kept >/run/client/note
+         umount /run/client; stat -c %u:%g /mnt/shared/note",
+        bench.address(BOARD)
+    );
+    assert_eq!(bench.on(BOARD, &script), "1000:1000\n");
+}
+
+fn the_backup_has_the_share(bench: &Bench, laptop: &Laptop<'_>) {
+    laptop.run("skep volume backup --yes");
+    bench.on(BOARD, "rm /srv/shared/note");
+    laptop.run("skep volume restore shares/shared");
+    assert_eq!(bench.on(BOARD, "cat /srv/shared/note"), "kept\n");
+}
+
+fn serve_deploys_a_new_image(bench: &Bench, laptop: &Laptop<'_>) {
+    laptop.publish(BOARD, "arm64", "2");
+    laptop.run("skep serve now");
+    let version = "cat /proc/$(pgrep -nx httpd)/root/version 2>/dev/null || true";
+    bench.settles_within(Duration::from_secs(300), BOARD, version, "2");
+}
