@@ -203,7 +203,9 @@ impl<'a> Run<'a> {
             stop,
             begun: Instant::now(),
             downloads,
-            identities: Arc::new(Identities::from_env()),
+            identities: Arc::new(Identities::from_env().with_penalties_in(
+                fleet::this_computer::folder("XDG_CACHE_HOME", ".cache").join("penalties"),
+            )),
             undoes: None,
             file: history::file_state(&common.inventory),
             edit: None,

@@ -9,7 +9,7 @@ use russh::keys::{Algorithm, PublicKey};
 use tokio::time::{Instant, sleep};
 
 use super::ask::{LoginTimer, SecretPrompt};
-use super::auth::{Authentication, LoginEnd};
+use super::auth::{Authentication, Charge, Ending, LoginEnd};
 use super::error::{ConnectError, ConnectFailure, Unreachable};
 use super::handler::{ConnectionState, HandshakeError, Watcher};
 use super::host_key::{AcceptNew, Certificates, HostKeyPolicy, fingerprint};
@@ -83,7 +83,8 @@ async fn connect_once(target: &Target, options: &Options) -> Result<Session, Con
     let way = ReadyRoute::prepare(target, options).await?;
     loop {
         let policy = HostKeyPolicy::read(target, accept.clone(), certificates.clone())?;
-        match handshake(target, options, &way, policy, &mismatches.algorithms).await {
+        let mut charge = options.identities.penalties.admit(target).await;
+        match handshake(target, options, &way, policy, &mismatches.algorithms, &charge).await {
             Ok((handle, seen)) => {
                 tracing::debug!(node, "the host key is accepted; logging in");
                 match (&target.pin_later, seen.new_host_key()) {
@@ -92,10 +93,13 @@ async fn connect_once(target: &Target, options: &Options) -> Result<Session, Con
                     (Some(_), None) => {}
                     (None, _) => record_host_key(target, &seen).await?,
                 }
+                charge.ending = Ending::Refused;
                 if let Some(session) = log_in(target, options, handle, seen).await? {
                     tracing::debug!(node, "logged in");
+                    charge.ending = Ending::LoggedIn;
                     return Ok(session);
                 }
+                charge.ending = Ending::TooLate;
             }
             // The user is asked between two connections, because the answer may take longer than the server waits. The
             // answer applies to this key only, not to any other key that the next connection may see.
@@ -156,6 +160,7 @@ async fn handshake(
     way: &ReadyRoute,
     policy: HostKeyPolicy,
     excluded: &[Algorithm],
+    charge: &Charge<'_>,
 ) -> Result<(Handle<Watcher>, ConnectionState), ConnectFailure> {
     let patience = target.connect_timeout.unwrap_or(options.connect_timeout);
     let limit = TimeLimit { length: patience, end: Instant::now() + patience };
@@ -164,7 +169,7 @@ async fn handshake(
     let config = Arc::new(config(options, patience, policy.algorithms(excluded), policy.certificates()));
     let seen = ConnectionState::default();
     let watcher = Watcher { policy, seen: seen.clone(), acknowledgement };
-    let exchange = client::connect_stream(config, stream, watcher);
+    let exchange = client::connect_stream(config, charge.watch(stream), watcher);
     let failure = match limit.on("the key exchange", exchange).await {
         Ok(Ok(handle)) => return Ok((handle, seen)),
         Ok(Err(error)) => handshake_failure(error, &seen),
@@ -300,7 +305,7 @@ async fn log_in(
     let asker = SecretPrompt { ask: options.ask_secret.as_ref(), patience: &patience };
     let login = Authentication::new(&mut handle, target, &options.identities, asker).run(&seen);
     match patience.limit(login).await {
-        Some(Ok(standing)) => Ok(Some(Session::new(handle, seen, standing))),
+        Some(Ok(admission)) => Ok(Some(Session::new(handle, seen, admission))),
         Some(Err(LoginEnd::Refused(failure))) => Err(failure),
         Some(Err(LoginEnd::TooLate)) => Ok(None),
         None => Err(Unreachable::Timeout { doing: "the login", after: options.login_timeout }.into()),

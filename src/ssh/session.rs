@@ -9,7 +9,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::timeout;
 
-use super::auth::PasswordStanding;
+use super::auth::{Admission, PasswordStanding};
 use super::connect::record_host_key;
 use super::error::ConnectError;
 use super::exec::{Exec, ExitStatus};
@@ -26,7 +26,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 pub struct Session {
     pub(super) handle: Handle<Watcher>,
     seen: ConnectionState,
-    standing: PasswordStanding,
+    admission: Admission,
 }
 
 /// The result of a command that has ended.
@@ -41,13 +41,18 @@ pub struct Output {
 }
 
 impl Session {
-    pub(super) fn new(handle: Handle<Watcher>, seen: ConnectionState, standing: PasswordStanding) -> Self {
-        Self { handle, seen, standing }
+    pub(super) fn new(handle: Handle<Watcher>, seen: ConnectionState, admission: Admission) -> Self {
+        Self { handle, seen, admission }
     }
 
     /// The state of the login's password.
     pub fn password_standing(&self) -> PasswordStanding {
-        self.standing
+        self.admission.standing
+    }
+
+    /// Whether the login needed no password.
+    pub(crate) fn is_opened_by_key(&self) -> bool {
+        self.admission.by_key
     }
 
     /// The host's key, if it is trusted but not recorded yet. In the format of the host's `.pub` file, without the

@@ -6,6 +6,7 @@
 
 mod attempt;
 mod offer;
+mod penalty;
 mod prompts;
 mod refusal;
 mod signing;
@@ -31,6 +32,7 @@ use offer::{Credential, Holdings, PasswordFrom, credentials};
 use refusal::Remedy;
 use signing::Rejection;
 
+pub(super) use penalty::{Charge, Ending, Penalties};
 pub use refusal::Attempt;
 pub(super) use refusal::help;
 
@@ -53,6 +55,14 @@ pub enum PasswordStanding {
     Renewed,
     /// The password must be changed before the server runs any command.
     Expired,
+}
+
+/// How a login succeeded.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Admission {
+    pub(super) standing: PasswordStanding,
+    /// Whether the server accepted nothing but keys.
+    pub(super) by_key: bool,
 }
 
 /// The state of one login.
@@ -142,14 +152,16 @@ impl<'a> Authentication<'a> {
     }
 
     /// Logs in, or returns why that failed.
-    pub(super) async fn run(mut self, seen: &ConnectionState) -> Result<PasswordStanding, LoginEnd> {
+    pub(super) async fn run(mut self, seen: &ConnectionState) -> Result<Admission, LoginEnd> {
         let mut credentials = self.credentials().await;
+        let mut by_key = true;
         for number in 0..MOST_STEPS {
             match self.step(&credentials, number == 0, seen).await? {
-                Round::Done => return self.standing(seen),
-                Round::NeedsMore(used) => {
-                    credentials.remove(used);
+                Round::Done(used) => {
+                    by_key &= credentials[used].is_key();
+                    return Ok(Admission { standing: self.standing(seen)?, by_key });
                 }
+                Round::NeedsMore(used) => by_key &= credentials.remove(used).is_key(),
                 Round::Refused => break,
             }
         }
@@ -180,7 +192,7 @@ impl<'a> Authentication<'a> {
                 None => continue,
             };
             match outcome {
-                Tried::Accepted => return Ok(Round::Done),
+                Tried::Accepted => return Ok(Round::Done(index)),
                 Tried::Partial(methods) => {
                     self.tried.push(Attempt::new(what, "accepted as one step of several"));
                     self.allowed = Some(methods);
@@ -287,7 +299,8 @@ impl<'a> Authentication<'a> {
 
 /// The result of one round through the credentials.
 enum Round {
-    Done,
+    /// The credential with this index was accepted.
+    Done(usize),
     /// The credential with this index was accepted, and the server wants another one.
     NeedsMore(usize),
     Refused,

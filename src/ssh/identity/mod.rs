@@ -17,6 +17,7 @@ use russh::keys::Certificate;
 use secrecy::SecretString;
 
 use super::ask::{Question, SecretPrompt};
+use super::auth::Penalties;
 use super::target::{Target, WhichAgent};
 use crate::host::locked;
 use certificate::{certificate_path, read_certificate};
@@ -37,6 +38,8 @@ pub struct Identities {
     files: Mutex<HashMap<PathBuf, Arc<KeyFile>>>,
     /// Passwords that the user was asked for, by [`Target::password_owner`]. None if the user gave none.
     passwords: tokio::sync::Mutex<HashMap<String, Option<SecretString>>>,
+    /// What this user's failed logins have cost.
+    pub(super) penalties: Penalties,
 }
 
 /// The path of a certificate file, and the certificate or why it cannot be used.
@@ -53,6 +56,11 @@ impl Identities {
         let home = std::env::home_dir().filter(|home| !home.as_os_str().is_empty());
         let socket = std::env::var_os("SSH_AUTH_SOCK").filter(|socket| !socket.is_empty());
         Self::new(home.map(|home| home.join(".ssh")), socket.map(PathBuf::from))
+    }
+
+    /// Counts failed logins in `folder`, so that several runs together stay below the limit of a server.
+    pub(crate) fn with_penalties_in(self, folder: PathBuf) -> Self {
+        Self { penalties: Penalties::shared_in(folder), ..self }
     }
 
     /// The socket of the agent to ask about `target`, if any.
