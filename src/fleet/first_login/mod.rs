@@ -145,27 +145,24 @@ impl FirstLoginRun<'_> {
 
     /// Logs in with a key from an earlier run, with the image's password, or with the password that a killed run left.
     /// Makes sure that the host runs commands.
+    ///
+    /// Servers charge for each connection that fails, so the keys get none of their own: they come before each password.
     async fn log_in(&self) -> Result<LoggedIn, Fault> {
         let left = transition(&self.first.user, &self.image);
         let mut refused = None;
-        let by_key = Target { pin_later: self.target.pin_later.clone(), ..self.by_key() };
-        match self.connect(&by_key).await {
-            Ok(session) => {
-                let logged_in = LoggedIn { session, target: by_key, by_image_password: false };
-                return self.ensure_commands_run(logged_in, &self.image, &left).await;
-            }
-            Err(error) if error.is_refused_login() => {}
-            Err(error) => return Err(error.fault()),
-        }
-        // With presets, root has Armbian's password until the wizard sets theirs. That may happen between two tries.
+        // With presets, root has Armbian's password until the wizard sets theirs. The passwords are tried in the order in
+        // which the host has them, so a change between two tries does no harm.
         let armbian = SecretString::from(ARMBIAN);
-        let passwords = match self.first.user == "root" && self.image.expose_secret() != ARMBIAN {
-            true => vec![&self.image, &armbian, &left, &self.image],
-            false => vec![&self.image, &left],
-        };
+        let has_presets = self.first.user == "root" && self.image.expose_secret() != ARMBIAN;
+        let passwords = has_presets.then_some(&armbian).into_iter().chain([&self.image, &left]);
         for password in passwords {
             let target = self.by_password(password, &left);
             match self.connect(&target).await {
+                Ok(session) if session.is_opened_by_key() => {
+                    let target = Target { pin_later: target.pin_later, ..self.by_key() };
+                    let logged_in = LoggedIn { session, target, by_image_password: false };
+                    return self.ensure_commands_run(logged_in, &self.image, &left).await;
+                }
                 Ok(session) => {
                     let logged_in = LoggedIn { session, target, by_image_password: true };
                     return self.ensure_commands_run(logged_in, password, &left).await;
