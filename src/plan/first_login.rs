@@ -1,5 +1,7 @@
 //! First logins to freshly flashed hosts, and their basic settings.
 
+mod presets;
+
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
@@ -11,6 +13,8 @@ use crate::inventory::model::{Login, Node, NodeName};
 use crate::plan::{Action, PhaseName, Plan, Step};
 use crate::resource::{Key, Observed, Resource, account, basics, file, sshd, wizard};
 use crate::words::list;
+
+pub(super) use presets::{preset_passwords, replace_preset_passwords};
 
 /// The first login to a freshly flashed host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -127,17 +131,6 @@ fn wizard_of(host: &Host) -> Option<&wizard::Observed> {
     }
 }
 
-/// Warns of users who may still have the password of a preset.
-pub(super) fn preset_passwords(view: &View<'_>) -> Vec<Finding> {
-    let wizards = view.hosts.iter().filter_map(|(node, host)| Some((node, wizard_of(host)?)));
-    let users = wizards.flat_map(|(node, wizard)| wizard.preset_users.iter().map(move |user| (node, user)));
-    let finding = |(node, user): (&NodeName, &String)| {
-        let problem = wizard::preset_password(user);
-        Finding::of(node, format!("{node}: {}", problem.message), problem.help)
-    };
-    users.map(finding).collect()
-}
-
 /// The first logins, which `skep up` does before anything else. Empty if there are none.
 pub fn first_logins(view: &View<'_>) -> Plan {
     let steps = steps(view);
@@ -177,7 +170,7 @@ mod tests {
 
     /// Two bare hosts. The first may be freshly flashed; `seen_to` says whether skep has dealt with its image's
     /// password.
-    fn boards(seen_to: bool) -> World {
+    pub(super) fn boards(seen_to: bool) -> World {
         let mut world = World::new("home").manager("n1").worker("n2");
         world.inventory.nodes[0].first_login = Some(wanted_of());
         let mut world = on_bare_hosts(world);

@@ -19,6 +19,7 @@ use crate::words::list;
 const PASSES: &[fn(&View<'_>, &mut Draft)] = &[
     refuse_unfit_hosts,
     host::compare_all,
+    first_login::replace_preset_passwords,
     reboot::arrange,
     in_turn::arrange,
     backup::arrange,

@@ -4,13 +4,15 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use super::wizard::is_preset_user;
 use crate::host::folder::Missing;
 use crate::host::{Fault, Host};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 
 /// A user that should exist. The user may log in with the SSH keys of the image's user. The user has no password, and
 /// so may use sudo without one. A user that exists already keeps the password, groups and keys, and gets the other keys
-/// as well. Undo does not remove the user, because there may be files of theirs by then.
+/// as well. If Armbian's wizard created the user, sudo needs no password either. Undo does not remove the user, because
+/// there may be files of theirs by then.
 #[derive(Debug)]
 pub enum Account {}
 
@@ -28,7 +30,7 @@ pub struct Desired {
 pub struct Observed {
     /// Whether the user exists.
     pub known: bool,
-    /// Whether the user is in the group `sudo` or `wheel`, or skep's own rule for sudo names them.
+    /// Whether skep's own rule for sudo names the user, or the group `sudo` or `wheel` is enough.
     pub sudo: bool,
     /// Whether they have all keys of the other user.
     pub keys: bool,
@@ -167,7 +169,9 @@ fn look(key: &Desired, host: &Host) -> Result<Observed, Fault> {
     let has_rule = host.metadata(sudoers(&key.name))?.is_some();
     let has_sudo = host.metadata("/etc/sudoers.d")?.is_some();
     // A user of the image can use sudo through the group. A user that skep created has no password, and needs the rule.
-    Ok(Observed { sudo: has_rule || (entry.is_some() && in_group), known: entry.is_some(), keys, has_sudo })
+    // So does the wizard's user, whose password skep replaces.
+    let by_group = entry.is_some() && in_group && !is_preset_user(&key.name, host);
+    Ok(Observed { sudo: has_rule || by_group, known: entry.is_some(), keys, has_sudo })
 }
 
 fn allow_sudo(name: &str, host: &Host) -> Result<(), Fault> {
@@ -233,6 +237,22 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
+
+    #[test]
+    fn the_group_is_not_enough_for_the_user_of_armbians_wizard() {
+        let root = tempfile::tempdir().unwrap();
+        let host = Host::at(root.path());
+        for (path, text) in [
+            ("/etc/passwd", "be:x:1000:1000::/home/be:/bin/sh\nbee:x:1001:1001::/home/bee:/bin/sh\n"),
+            ("/etc/group", "sudo:x:27:be,bee\n"),
+            ("/var/lib/skep/preset-users", "bee:$y$hash:\n"),
+        ] {
+            host.write_system_file(path, text).unwrap();
+        }
+        let sudo =
+            |name: &str| look(&Desired { name: name.into(), keys_of: "root".into() }, &host).unwrap().sudo;
+        assert_eq!(["be", "bee"].map(sudo), [true, false]);
+    }
 
     #[test]
     fn a_user_gets_sudo_and_keys_and_is_then_left_alone() {

@@ -20,6 +20,9 @@ const SKIPPED: &str = "/var/lib/skep/wizard-skipped";
 /// A first login lists here the passwords that it could not check or replace, as their lines begin in /etc/shadow.
 const PRESET_USERS: &str = "/var/lib/skep/preset-users";
 
+/// With a user's name after it: the input of `chpasswd -e` that a first login has prepared for one of these users.
+const REPLACEMENT: &str = "/var/lib/skep/replacement-";
+
 /// What the wizard would have done for the system: consoles no longer log anybody in without a password, the network is
 /// waited for at boot, the greeting is shown, the SSH server accepts the language of its clients, and the wizard never
 /// starts. It cannot be undone, because the image lets anybody log in at its console.
@@ -85,6 +88,10 @@ pub struct Change {
     /// Empty host keys that are replaced.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub empty_keys: Vec<PathBuf>,
+    /// Users whose password may come from a preset, and is replaced. Only the plan knows which passwords skep needs, so
+    /// it makes a step of its own for these.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub passwords: Vec<String>,
     /// Whether skep's note of the skipped wizard is removed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skipped: bool,
@@ -113,8 +120,9 @@ impl Kind for Wizard {
             .filter(|_| marker || skipped)
             .and_then(|text| TextChange::between(SSHD_CONFIG, Some(&text), Some(&with_accept_env(&text))));
         let motd = if marker || skipped { silent } else { Vec::new() };
+        let (wait, passwords) = (waits_not, Vec::new());
         let change =
-            Change { autologin, open, wait: waits_not, motd, accept_env, empty_keys, skipped, marker };
+            Change { autologin, open, wait, motd, accept_env, empty_keys, passwords, skipped, marker };
         Ok((observed.armbian && change != Change::default()).then_some(change))
     }
 
@@ -141,6 +149,9 @@ impl Kind for Wizard {
         if !change.empty_keys.is_empty() {
             replace_host_keys(&change.empty_keys, host)?;
         }
+        for user in &change.passwords {
+            replace_password(user, host)?;
+        }
         if change.marker || change.skipped {
             host.remove_file(MARKER)?;
             host.remove_file(SKIPPED)?;
@@ -154,11 +165,22 @@ impl Kind for Wizard {
     }
 
     fn rest(change: &Change, observed: &Observed) -> Remainder<Change> {
+        if !change.passwords.is_empty() {
+            let mut left = change.clone();
+            left.passwords.retain(|user| observed.preset_users.contains(user));
+            return Remainder::of((!left.passwords.is_empty()).then_some(left));
+        }
         let now = Self::diff(&(), observed).ok().flatten();
         Remainder::of(now.filter(|_| *change != Change::default()))
     }
 
     fn describe(change: &Change) -> Description {
+        if !change.passwords.is_empty() {
+            let users = change.passwords.join(" and of ");
+            return Description::line(format!(
+                "replace the password of {users}, which may come from the presets on the card"
+            ));
+        }
         let shown = |paths: &[PathBuf]| {
             paths.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(", ")
         };
@@ -222,6 +244,28 @@ pub(crate) fn preset_users(host: &Host) -> Vec<String> {
     let is_unchanged = |noted: &&str| text(host, "/etc/shadow").lines().any(|line| line.starts_with(noted));
     let user = |noted: &str| Some(noted.split_once(':')?.0.to_owned());
     text(host, PRESET_USERS).lines().filter(is_unchanged).filter_map(user).collect()
+}
+
+/// Whether [`PRESET_USERS`] names the user, whatever the password is now.
+pub(super) fn is_preset_user(name: &str, host: &Host) -> bool {
+    text(host, PRESET_USERS).lines().any(|noted| noted.split(':').next() == Some(name))
+}
+
+/// Replaces the password of a user in [`PRESET_USERS`], unless somebody has changed it since the plan.
+fn replace_password(user: &str, host: &Host) -> Result<(), Fault> {
+    let input = PathBuf::from(format!("{REPLACEMENT}{user}"));
+    if preset_users(host).iter().any(|noted| noted == user) {
+        if host.metadata(&input)?.is_none() {
+            // No password matches `*`. A lock would also refuse keys on SSH servers without PAM.
+            host.write_private(&input, format!("{user}:*\n").as_bytes())?;
+        }
+        // The hash must not be an argument.
+        host.run("sh", &["-c", "chpasswd -e <\"$1\"", "sh", &input.to_string_lossy()])?
+            .expect_success(format!("password of {user}"))
+            .map_err(|fault| fault.help(preset_password(user).help))?;
+        write_out(host);
+    }
+    host.remove_file(&input).map(drop)
 }
 
 /// What plans and audits say about such a user.

@@ -78,10 +78,14 @@ if (%changes) {
     print $chpasswd "$_:$changes{$_}\n" for sort keys %changes;
     close($chpasswd) or die "chpasswd ended with $?\n";
 }
-# Plans and audits name the other accounts that may have the password of a preset, until it changes.
+# Plans and audits name the other accounts that may have the password of a preset, until it changes. A person may have
+# chosen it, so only a step of the plan replaces it. That step gives them the password that root has just got.
 if (!$is_early) {
     my @unsure = grep { !$changes{$_} && (opens($_) || (!$has_presets && -e "$own/root-was-open" && $_ ne $needed)) } @admins;
     my @lines = map { "$_:" . hash_of($_) . ":\n" } grep { hash_of($_) =~ /^\$/ } @unsure;
+    if ($user eq "root" && -e "$own/root-was-open") {
+        write_file("$own/replacement-$_", "$_:" . hash_of("root") . "\n") for grep { $_ ne $needed } map { /^([^:]+)/ } @lines;
+    }
     write_file("$own/preset-users", join "", @lines) if @lines;
 }
 # As a member of this group, skep's account would need its random password. The plan gives it a rule instead.
