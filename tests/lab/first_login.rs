@@ -21,6 +21,8 @@ pub(crate) fn trials() -> Vec<Test> {
         ("no_console_of_a_new_board_stays_open_and_no_known_password_valid", consoles::consoles),
         ("presets_leave_nothing_open_and_nothing_cut_off_on_debian_12", || presets::at_random_moments("12")),
         ("presets_leave_nothing_open_and_nothing_cut_off_on_debian_13", || presets::at_random_moments("13")),
+        ("a_first_login_stays_below_the_penalties_of_sshd", presets::penalties::stay_below),
+        ("a_user_from_presets_that_skep_never_saw_gets_another_password_and_sudo", presets::too_late),
         ("a_board_that_is_gone_in_its_first_boot_has_no_known_password", presets::gone),
     ]
 }
