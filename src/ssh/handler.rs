@@ -21,6 +21,7 @@ struct Inner {
     banner: Option<String>,
     farewell: Option<String>,
     cut: bool,
+    password: Option<secrecy::SecretString>,
     ports: Ports,
 }
 
@@ -35,6 +36,20 @@ impl ConnectionState {
             Some((key, Trust::New)) => Some(key.clone()),
             _ => None,
         }
+    }
+
+    /// The host's key.
+    pub(super) fn host_key(&self) -> Option<PublicKey> {
+        self.lock().host_key.as_ref().map(|(key, _)| key.clone())
+    }
+
+    /// The password that the server has accepted.
+    pub(super) fn password(&self) -> Option<secrecy::SecretString> {
+        self.lock().password.clone()
+    }
+
+    pub(super) fn set_password(&self, password: Option<secrecy::SecretString>) {
+        self.lock().password = password;
     }
 
     /// The server's banner and its last message, on one line.

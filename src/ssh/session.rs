@@ -63,6 +63,18 @@ impl Session {
         key.to_openssh().ok()
     }
 
+    /// The host's key, in the format of [`unpinned`](Self::unpinned).
+    pub(crate) fn host_key(&self) -> Option<String> {
+        let mut key = self.seen.host_key()?;
+        key.set_comment("");
+        key.to_openssh().ok()
+    }
+
+    /// The password that opened this session. None if a key did.
+    pub(crate) fn password(&self) -> Option<secrecy::SecretString> {
+        self.seen.password()
+    }
+
     /// Records the host's key, if [`Target::pin_later`] delayed that.
     ///
     /// # Errors

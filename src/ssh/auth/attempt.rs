@@ -77,12 +77,13 @@ impl Authentication<'_> {
     /// The password from the inventory, or the one that the user types once for all hosts.
     async fn password(&mut self) -> Result<SecretString, Rejection> {
         if let Some(password) = self.known_password() {
-            return Ok(password);
+            return Ok(self.sent.insert(password).clone());
         }
         if self.target.keys_only {
             return Err(no_password(self.target));
         }
         let password = self.identities.ask_password(self.target, self.asker).await;
+        self.sent.clone_from(&password);
         password.ok_or_else(|| match self.asker.ask {
             Some(_) => Rejection::new("none was given"),
             None => no_password(self.target),

@@ -77,6 +77,8 @@ pub(super) struct Authentication<'a> {
     tried: Vec<Attempt>,
     /// Whether the password was changed during the login.
     renewed: bool,
+    /// The password that was last sent.
+    sent: Option<SecretString>,
 }
 
 impl<'a> Authentication<'a> {
@@ -87,7 +89,7 @@ impl<'a> Authentication<'a> {
         asker: SecretPrompt<'a>,
     ) -> Self {
         let (agent, allowed, tried) = (None, None, Vec::new());
-        Self { handle, target, identities, asker, agent, allowed, tried, renewed: false }
+        Self { handle, target, identities, asker, agent, allowed, tried, renewed: false, sent: None }
     }
 
     /// Collects all ways to log in.
@@ -192,7 +194,10 @@ impl<'a> Authentication<'a> {
                 None => continue,
             };
             match outcome {
-                Tried::Accepted => return Ok(Round::Done(index)),
+                Tried::Accepted => {
+                    seen.set_password(self.sent.take().filter(|_| !credential.is_key()));
+                    return Ok(Round::Done(index));
+                }
                 Tried::Partial(methods) => {
                     self.tried.push(Attempt::new(what, "accepted as one step of several"));
                     self.allowed = Some(methods);
