@@ -92,7 +92,11 @@ impl<'a> Watcher<'a> {
         let mut silent = unreachable.clone();
         silent.retain(|name, _| self.answered.contains(name) && !self.nodes.lacks_login(name));
         let (none, owed, history) = (BTreeSet::new(), BTreeMap::new(), Default::default());
+        let blocked = unreachable.keys().filter(|name| self.nodes.lacks_login(name));
+        let obstacles = blocked.map(|name| (name.clone(), crate::cluster::Obstacle::Other)).collect();
         let view = View {
+            obstacles: &obstacles,
+            password_logins: &BTreeMap::new(),
             inventory: self.nodes.inventory(),
             hosts: &hosts,
             fresh: &none,
