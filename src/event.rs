@@ -10,7 +10,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::Finding;
+use crate::cluster::{Finding, Obstacle};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::plan::swarm::SwarmReceipt;
@@ -86,6 +86,9 @@ pub enum Event {
         node: NodeName,
         /// The cause and the fix.
         fault: Fault,
+        /// The kind of cause. None if the node does not answer.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        obstacle: Option<Obstacle>,
     },
     /// The plan is ready.
     Planned {

@@ -1,6 +1,7 @@
 //! Checks of pending reboots, of the first start, and of what happens at each start.
 
 use super::{Check, Family, Finding, InspectedHost, Severity};
+use crate::cluster::{View, open_hosts};
 use crate::facts::inspection::boot::{Boot, FIRST_RUN, REBOOT, RESIZE};
 use crate::resource::wizard::{MARKER, preset_password};
 use crate::rules::{joined_or, on_host, or_ok};
@@ -35,9 +36,10 @@ pub(super) const FIRST_BOOT: Check = Check {
         all images have, and consoles log root in without a password. While armbian-firstrun is enabled, the \
         SSH host keys and the hardware addresses may still change, and with them the IP address of the \
         board. If /run/resize2fs-reboot exists, the file system grows only after another reboot. Each of \
-        these is a warning, and so is a user with sudo who may have the password of a preset. The suggested \
-        commands answer the dialogue or skip it.",
-    examine: |case| case.each(first_boot),
+        these is a warning, and so is a user with sudo who may have the password of a preset, and a \
+        login of skep with the published password of an image. With `first_login` in the inventory, `skep up` \
+        finishes the setup. The other suggested commands answer the dialogue or skip it.",
+    examine: |case| case.each(|subject| first_boot(case.view, subject)),
 };
 
 pub(super) const AUTOLOGIN: Check = Check {
@@ -85,14 +87,29 @@ fn reboot(subject: &InspectedHost<'_>) -> Vec<Finding> {
     })
 }
 
-fn first_boot(subject: &InspectedHost<'_>) -> Vec<Finding> {
-    let boot = &subject.inspection.boot;
+fn first_boot(view: &View<'_>, subject: &InspectedHost<'_>) -> Vec<Finding> {
+    let (boot, name) = (&subject.inspection.boot, &subject.node.name);
+    let open = open_hosts::all(view).into_iter().find(|open| open.node.name == *name);
+    let password = open.iter().filter(|open| open.has_known_password()).map(|open| {
+        Finding::warning("the password of skep's login is the published one of the image")
+            .seen("the login", "the host has accepted that password")
+            .remedy(open.finding(view).help())
+    });
+    let by_skep = match open.as_ref().filter(|open| open.is_fresh()) {
+        Some(open) => Some(format!("or let skep do the first login: {}", open.finding(view).help())),
+        None => subject
+            .node
+            .first_login
+            .as_ref()
+            .map(|_| "or let skep do the first login: run `skep up`".to_owned()),
+    };
     let questions = Finding::warning(
         "Armbian's first questions are not answered: the next login on a terminal will get them",
     )
     .seen(MARKER, "is there")
     .remedy(format!("answer them: `ssh -t root@{}`", subject.node.address))
-    .remedy(format!("or skip them: `passwd root` on the host, then `rm {MARKER}`"));
+    .remedy(format!("or skip them: `passwd root` on the host, then `rm {MARKER}`"))
+    .remedies(by_skep);
     let presets = boot.preset_users.iter().map(|user| {
         let finding = Finding::refused(preset_password(user)).counted_as(Severity::Warning);
         finding.seen("/etc/shadow", format!("the password of {user} is as at the first login"))
@@ -106,7 +123,7 @@ fn first_boot(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let small = Finding::warning("the file system grows to the whole card only after another reboot")
         .seen(RESIZE, "is there")
         .remedy(on_host("systemctl reboot"));
-    let found = boot.first_login.then_some(questions).into_iter().chain(presets);
+    let found = boot.first_login.then_some(questions).into_iter().chain(password).chain(presets);
     let found = found.chain(boot.first_run.then_some(running)).chain(boot.resize.then_some(small));
     match subject.facts().system.armbian_board {
         Some(_) => or_ok(found, || Finding::ok("the first start is finished").seen(MARKER, "is not there")),

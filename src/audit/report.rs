@@ -6,6 +6,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::Obstacle;
 use crate::cluster::{Finding, Severity};
 use crate::facts::engine::docker_data_path_port;
 use crate::facts::port_holders::PortHolders;
@@ -32,6 +33,9 @@ pub struct Report {
     pub nodes: Vec<AuditedNode>,
     /// The nodes that did not answer, and why.
     pub unreachable: BTreeMap<NodeName, Fault>,
+    /// The obstacles of those of them that have one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub obstacles: BTreeMap<NodeName, Obstacle>,
     /// The results of all checks, the worst first.
     pub verdicts: Vec<Finding>,
     /// Which ports and packet sizes work between the nodes. `None` if this was not tried.
@@ -57,7 +61,17 @@ impl Report {
     pub fn new(cluster: String, nodes: Vec<AuditedNode>, verdicts: Vec<Finding>) -> Self {
         let at = jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
         let (version, skep) = (AUDIT_VERSION, env!("CARGO_PKG_VERSION").to_owned());
-        Self { version, skep, cluster, at, nodes, unreachable: BTreeMap::new(), verdicts, reach: None }
+        Self {
+            version,
+            skep,
+            cluster,
+            at,
+            nodes,
+            unreachable: BTreeMap::new(),
+            obstacles: BTreeMap::new(),
+            verdicts,
+            reach: None,
+        }
     }
 
     /// The worst severity, or [`Severity::Ok`] if there are no verdicts.

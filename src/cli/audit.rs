@@ -82,7 +82,12 @@ pub(super) async fn run(common: &Common, command: &Audit) -> Result<u8, Failure>
     };
     let case = CheckInput { deep: deep.as_ref(), ..case };
     let report = Report::new(inventory.name.clone(), nodes(&view), audit::examine(&case));
-    let report = Report { unreachable: unreachable.clone(), reach, ..report };
+    let report = Report {
+        unreachable: unreachable.clone(),
+        obstacles: observation.obstacles.clone(),
+        reach,
+        ..report
+    };
     let kept = files.tell(&run.reporter, run.id(), &report);
     let code = match () {
         () if report.worst() == Severity::Error => exit::FINDINGS,

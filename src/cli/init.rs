@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
+use crate::cluster::open_hosts::FIRST_LOGIN;
+use crate::fleet::first_login::password::ARMBIAN;
 use crate::inventory::{HostArg, scaffold, schema, write_atomically};
 use crate::run::exit;
 use crate::run::failure::Failure;
@@ -31,6 +33,10 @@ pub(super) fn run(common: &Common, arguments: &Init) -> Result<u8, Failure> {
     let schema_path = write(path, &text)?;
     let printer = common.printer();
     printer.note(&format!("wrote {} and {}", path.display(), schema_path.display()));
+    printer.note(&format!(
+        "for freshly flashed Armbian boards, `skep up` offers the first login: root's password is {ARMBIAN}; \
+         without a terminal, add `{FIRST_LOGIN}` to `defaults`"
+    ));
     printer.note("check the inventory, then run `skep plan`");
     Ok(exit::OK)
 }

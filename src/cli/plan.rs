@@ -1,5 +1,7 @@
 //! `skep plan`: shows what `up` would change.
 
+use std::sync::OnceLock;
+
 use clap::Args;
 
 use crate::event::Command;
@@ -9,7 +11,7 @@ use crate::run::inputs::{WholeInventory, choices};
 use crate::run::options::{Changing, Common};
 use crate::run::serve_setup;
 use crate::run::workflow::Workflow;
-use crate::run::{Run, exit, managers, plugins, stack};
+use crate::run::{Run, exit, fresh_boards, managers, plugins, ssh_key, stack};
 
 #[derive(Debug, Default, Args)]
 pub(super) struct Plan {
@@ -27,8 +29,11 @@ pub(super) async fn run(common: &Common, arguments: Plan) -> Result<u8, Failure>
     if let Some(code) = managers::refuse(common, &inventory, &choices, Command::Plan, false)? {
         return Ok(code);
     }
+    ssh_key::offer_if_missing(common, &inventory).await;
+    let changed = OnceLock::new();
     let run = Run::begin(common, &inventory, choices, Command::Plan, false)?;
     let mut flow = Workflow::open(run, false).await?;
+    fresh_boards::offer(&mut flow, &changed).await;
     let plan = flow.name_interrupted(plan::make(&flow.view())).await;
     flow.show(&plan);
     let plugins = plugins::plan(&flow).await.inspect(|plugins| flow.show(plugins));

@@ -49,7 +49,10 @@ pub(super) async fn run(common: &Common, command: &Status) -> Result<u8, Failure
     let run = Run::begin(common, &inventory, choices, Command::Status, false)?;
     let mut watched = Watched::connect(&run).await?;
     let judged = watched.judge(LIMIT).await;
-    run.reporter.status(&judged.status);
+    match common.json {
+        true => run.reporter.status(&judged.status),
+        false => run.reporter.status(&judged.status.without_repetitions()),
+    }
     let deliveries = match notifier {
         Some(mut notifier) => notifier.step(&judged.look).await,
         None => Vec::new(),

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::membership::{CutOff, Membership, NodeStanding, Unknown, role};
 use crate::cluster::quorum::{Managers, quorum, tolerance};
-use crate::cluster::remedy::{other_name, remedy};
+use crate::cluster::remedy::{other_name, remedy_like};
 use crate::cluster::{Finding, View, disk};
 use crate::facts::SwarmNode;
 use crate::inventory::model::{Inventory, Node, NodeName, Role};
@@ -180,11 +180,16 @@ impl Health {
         let (message, help) = match self.member(name) {
             None => (
                 format!("{name} is {}", missing_node(node, membership).why),
-                remedy(&name.0, membership.standing(name), membership),
+                remedy_like(name, &name.0, membership),
             ),
             Some(member) if member.state != "ready" => (
                 format!("{name} is {}, not ready", member.state),
-                format!("check that {name} is on and its engine runs: `systemctl status docker` there"),
+                match membership.obstacles.contains_key(name) {
+                    true => remedy_like(name, &name.0, membership),
+                    false => format!(
+                        "check that {name} is on and its engine runs: `systemctl status docker` there"
+                    ),
+                },
             ),
             Some(member) if member.role != node.role => {
                 (format!("{name} is a {}, not a {}", member.role, node.role), "run `skep up`".to_owned())
@@ -238,7 +243,9 @@ fn missing_node(node: &Node, membership: &Membership) -> Missing {
         NodeStanding::Unplaced { cause, .. } => format!("in a swarm whose managers do not answer ({cause})"),
 
         NodeStanding::Locked => "locked: it waits for its unlock key".to_owned(),
-        NodeStanding::Unknown(Unknown::Unreachable) => "not reached".to_owned(),
+        NodeStanding::Unknown(Unknown::Unreachable) => {
+            membership.obstacles.get(&node.name).map_or("not reached", |obstacle| obstacle.state()).to_owned()
+        }
         NodeStanding::Unknown(Unknown::Absent) => {
             "reachable, but has no engine, only the files of a swarm on its disk".to_owned()
         }
@@ -258,20 +265,19 @@ fn missing_node(node: &Node, membership: &Membership) -> Missing {
 
 /// What to do about the nodes if no manager answers for the swarm. Nodes with the same problem share one sentence.
 fn remedies(inventory: &Inventory, membership: &Membership) -> String {
-    let mut alike: Vec<(&NodeStanding, Vec<&str>)> = Vec::new();
-    let kind = |standing: &NodeStanding| remedy("", standing, membership);
+    let mut alike: Vec<(&NodeName, Vec<&str>)> = Vec::new();
+    let kind = |node: &NodeName| remedy_like(node, "", membership);
     for node in &inventory.nodes {
-        let standing = membership.standing(&node.name);
-        match alike.iter_mut().find(|(other, _)| kind(other) == kind(standing)) {
+        match alike.iter_mut().find(|(other, _)| kind(other) == kind(&node.name)) {
             Some((_, names)) => names.push(&node.name.0),
-            None => alike.push((standing, vec![&node.name.0])),
+            None => alike.push((&node.name, vec![&node.name.0])),
         }
     }
     if alike.len() > 1 {
         // Nodes outside a swarm need no help: `skep up` lets them join when the other nodes work again.
-        alike.retain(|(standing, _)| **standing != NodeStanding::Outside);
+        alike.retain(|(node, _)| *membership.standing(node) != NodeStanding::Outside);
     }
-    let remedies = alike.iter().map(|(standing, names)| remedy(&names.join(", "), standing, membership));
+    let remedies = alike.iter().map(|(node, names)| remedy_like(node, &names.join(", "), membership));
     remedies.collect::<Vec<_>>().join("; ")
 }
 

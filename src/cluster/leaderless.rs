@@ -44,6 +44,9 @@ pub(crate) fn help(membership: &Membership, managers: &BTreeSet<&String>) -> Str
         );
     }
     let known = managers.iter().map(|addr| addr.as_str()).collect::<Vec<_>>().join(", ");
+    if !membership.blocked_managers.is_empty() {
+        return super::obstacle::help(&list(&membership.blocked_managers));
+    }
     if own.is_empty() {
         return format!(
             "switch on its managers ({known}); if one of them is not in the inventory, add it, at least until \
@@ -127,6 +130,8 @@ mod tests {
     fn membership(hosts: &[(&str, OnDisk, NodeStanding)]) -> Membership {
         let named = |name: &str| NodeName::from(name);
         Membership {
+            obstacles: Default::default(),
+            blocked_managers: Vec::new(),
             ours: None,
             others: Vec::new(),
             standings: hosts.iter().map(|(name, _, standing)| (named(name), standing.clone())).collect(),

@@ -16,7 +16,7 @@ use standing::{
 
 use super::quorum::Managers;
 use crate::cluster::on_disk::OnDisk;
-use crate::cluster::{AVAILABILITY_LABEL, Host, SWARM_LABEL, View, labelled_name, leaderless};
+use crate::cluster::{AVAILABILITY_LABEL, Host, Obstacles, SWARM_LABEL, View, labelled_name, leaderless};
 use crate::facts::SwarmNode;
 use crate::facts::engine::Cluster;
 use crate::facts::unmounted::Unmounted;
@@ -39,6 +39,10 @@ pub struct Membership {
     pub(crate) addresses: BTreeMap<NodeName, Vec<String>>,
     /// The hostname of each host that answered. Hosts may share one.
     pub(crate) hostnames: BTreeMap<NodeName, String>,
+    /// The obstacles of the hosts that are [`Unknown::Unreachable`].
+    pub(crate) obstacles: Obstacles,
+    /// The managers of the inventory that have an obstacle.
+    pub(crate) blocked_managers: Vec<NodeName>,
 }
 
 /// Our swarm as one of its managers knows it.
@@ -141,7 +145,7 @@ pub enum CutOff {
 /// Why it is not known whether a node is in a swarm.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Unknown {
-    /// The host was not reached.
+    /// The host was not reached, or has an [`Obstacle`](crate::cluster::Obstacle).
     Unreachable,
     /// It has no engine, but the files of a swarm on its disk.
     Absent,
@@ -240,7 +244,10 @@ impl Membership {
             .iter()
             .map(|(name, host)| (name.clone(), host.facts.system.hostname.clone()))
             .collect();
-        Self { ours, others, standings, on_disk, split, addresses, hostnames }
+        let obstacles = view.obstacles.clone();
+        let managers = inventory.managers().map(|node| node.name.clone());
+        let blocked_managers = managers.filter(|name| obstacles.contains_key(name)).collect();
+        Self { ours, others, standings, on_disk, split, addresses, hostnames, obstacles, blocked_managers }
     }
 
     /// The members of our swarm. Empty if no manager answers.

@@ -15,7 +15,9 @@ mod host;
 pub(crate) mod leaderless;
 mod lost;
 pub mod membership;
+pub(crate) mod obstacle;
 pub mod on_disk;
+pub(crate) mod open_hosts;
 pub mod quorum;
 pub(crate) mod remedy;
 pub mod revisions;
@@ -33,6 +35,8 @@ use crate::inventory::model::NodeName;
 pub use finding::{Evidence, Finding, Severity};
 pub use holdings::Holdings;
 pub use host::Host;
+pub use obstacle::Obstacle;
+pub(crate) use obstacle::Obstacles;
 pub use services::Service;
 pub use view::{Choices, LocalHistory, View};
 

@@ -1,7 +1,16 @@
 //! Advice for hosts that are not working members of our swarm.
 
-use crate::cluster::leaderless;
 use crate::cluster::membership::{Membership, NodeStanding, Other, Unknown};
+use crate::cluster::{leaderless, obstacle};
+use crate::inventory::model::NodeName;
+
+/// What to do about `hosts`, which have the same problem as `node`.
+pub(crate) fn remedy_like(node: &NodeName, hosts: &str, membership: &Membership) -> String {
+    match membership.obstacles.contains_key(node) {
+        true => obstacle::help(hosts),
+        false => remedy(hosts, membership.standing(node), membership),
+    }
+}
 
 /// What to do about `hosts`: one host, or several with the same problem. The advice is never to leave a swarm: skep
 /// cannot know who needs another one, and without a leader, a node may be the last one that knows ours.

@@ -7,7 +7,8 @@ use std::sync::OnceLock;
 use jiff::Timestamp;
 
 use super::membership::Membership;
-use super::{Finding, Host};
+use super::open_hosts::PasswordLogin;
+use super::{Finding, Host, Obstacles};
 use crate::cluster::revisions::FileState;
 use crate::host::Fault;
 use crate::inventory::model::{Inventory, Node, NodeName};
@@ -31,6 +32,10 @@ pub struct View<'a> {
     pub choices: Choices,
     /// The run's ID, which hooks can read.
     pub run: &'a str,
+    /// The obstacles of the nodes that are not in `hosts`.
+    pub(crate) obstacles: &'a Obstacles,
+    /// The nodes that a password has opened, and not a key.
+    pub(crate) password_logins: &'a BTreeMap<NodeName, PasswordLogin>,
     /// Empty at first; see [`View::membership`].
     pub(crate) membership: OnceLock<Membership>,
 }

@@ -25,6 +25,8 @@ pub(crate) struct World {
     pub(crate) fresh: BTreeSet<NodeName>,
     pub(crate) owed: BTreeMap<NodeName, Fault>,
     pub(crate) missed_members: BTreeSet<NodeName>,
+    pub(crate) obstacles: super::Obstacles,
+    pub(crate) password_logins: BTreeMap<NodeName, super::open_hosts::PasswordLogin>,
     pub(crate) choices: Choices,
     pub(crate) history: super::LocalHistory,
 }
@@ -64,6 +66,8 @@ impl World {
             fresh: BTreeSet::new(),
             owed: BTreeMap::new(),
             missed_members: BTreeSet::new(),
+            obstacles: BTreeMap::new(),
+            password_logins: BTreeMap::new(),
             choices: Choices::default(),
             history: Default::default(),
         }
@@ -78,6 +82,8 @@ impl World {
             fresh: &self.fresh,
             owed: &self.owed,
             missed_members: &self.missed_members,
+            obstacles: &self.obstacles,
+            password_logins: &self.password_logins,
             choices: self.choices.clone(),
             history: &self.history,
             run: "r1",

@@ -1,6 +1,7 @@
 //! Connects to all hosts of an inventory, a limited number at a time.
 
 mod here;
+mod missed;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -10,6 +11,9 @@ use std::time::{Duration, Instant};
 use futures_util::{FutureExt, StreamExt, stream};
 use secrecy::SecretString;
 
+pub(crate) use missed::Missed;
+pub use missed::NoSession;
+
 use super::agents::Agents;
 use super::elevation::Elevation;
 use super::failure::Bootstrap;
@@ -17,12 +21,14 @@ use super::first_login::password::ARMBIAN;
 use super::first_login::{
     FirstLoginRun, KnownPasswords, is_interrupted, is_left_halfway, outlast, replace, settle,
 };
+use super::fresh::{image_of, password_login};
 use super::password::{Keyring, Passwords};
 use super::place::PLACES;
 use super::reconnect::{LogIn, Refusal};
 use super::remote::Remote;
 use super::secrets::Secrets;
 use super::session::{HostSession, Privilege};
+use crate::cluster::open_hosts::PasswordLogin;
 use crate::event::{Event, Sink};
 use crate::host::Fault;
 use crate::inventory::model::{FirstLogin, Login, Node, NodeName};
@@ -69,30 +75,6 @@ pub struct Options {
     pub first_logins: BTreeMap<NodeName, bool>,
 }
 
-/// Why there is no session on a host.
-#[derive(Debug, Clone)]
-pub enum NoSession {
-    /// The host does not answer, but may be booting.
-    Away(Fault),
-    /// The host could not be reached for another reason, or skep could not work on it.
-    Failed(Fault),
-    /// The host refuses the login like a freshly flashed one, and the inventory has a `first_login` for it.
-    Fresh(Fault),
-}
-
-impl From<Fault> for NoSession {
-    fn from(fault: Fault) -> Self {
-        Self::Failed(fault)
-    }
-}
-
-impl From<NoSession> for Fault {
-    fn from(none: NoSession) -> Self {
-        let (NoSession::Away(fault) | NoSession::Failed(fault) | NoSession::Fresh(fault)) = none;
-        fault
-    }
-}
-
 /// Connects to all of `nodes` and starts their agents. Calls `work` for each host as soon as the host is connected or
 /// has failed, without waiting for others. Returns the results in the order of `nodes`. Sends `Connecting`, `Retrying`,
 /// `Pushing` and `Connected`.
@@ -104,6 +86,17 @@ pub async fn connect_each<'n, T, W: Future<Output = T>>(
     options: &Options,
     sink: Sink,
     work: impl Fn(&'n Node, Result<HostSession, NoSession>) -> W,
+) -> Result<Vec<T>, std::io::Error> {
+    connect_all(nodes, options, sink, |node, session| work(node, session.map_err(|missed| missed.no_session)))
+        .await
+}
+
+/// Same as [`connect_each`], with the obstacle of each host that has no session.
+pub(crate) async fn connect_all<'n, T, W: Future<Output = T>>(
+    nodes: &'n [Node],
+    options: &Options,
+    sink: Sink,
+    work: impl Fn(&'n Node, Result<HostSession, Missed>) -> W,
 ) -> Result<Vec<T>, std::io::Error> {
     let agents = Arc::new(Agents::find(options.agent_dir.as_deref())?);
     let ssh = ssh_options(options, &sink);
@@ -117,7 +110,7 @@ pub async fn connect_each<'n, T, W: Future<Output = T>>(
             let session = async {
                 let connector = Connector { node, options, secrets, ssh, sink };
                 if node.login.is_this_computer {
-                    return Ok(connector.open_here(keyring, agents).await?);
+                    return connector.open_here(keyring, agents).await;
                 }
                 let target = target(node, options, config, secrets).await?;
                 let passwords = Passwords {
@@ -143,7 +136,9 @@ pub async fn connect_each<'n, T, W: Future<Output = T>>(
 pub async fn log_in(node: &Node, options: &Options, sink: &Sink) -> Result<ssh::Session, Fault> {
     let secrets = Secrets::resolve(std::slice::from_ref(node), &options.first_logins).await;
     let target = target(node, options, &SshConfig::of_user(), &secrets).await?;
-    ssh::connect(&target, &ssh_options(options, sink)).await.map_err(|error| no_session(node, &error).into())
+    ssh::connect(&target, &ssh_options(options, sink))
+        .await
+        .map_err(|error| Missed::of(node, &error).no_session.into())
 }
 
 fn ssh_options(options: &Options, sink: &Sink) -> ssh::Options {
@@ -218,7 +213,7 @@ impl Connector<'_> {
         target: Target,
         mut passwords: Passwords,
         agents: Arc<Agents>,
-    ) -> Result<HostSession, NoSession> {
+    ) -> Result<HostSession, Missed> {
         let Self { node, ssh, sink, .. } = self;
         let begun = Instant::now();
         sink(Event::Connecting { node: node.name.clone() });
@@ -226,7 +221,7 @@ impl Connector<'_> {
         let first_login = first.zip(self.options.first_logins.get(&node.name).copied());
         let (session, target) = match (first_login, first) {
             (Some((first, false)), _) => {
-                let new = self.secrets.of(node, &password_that_stays(node))?;
+                let new = self.new_password(first)?;
                 // From now on, this is what sudo wants, if it wants a password.
                 passwords.login = new.clone().or(passwords.login);
                 passwords.user.clone_from(&first.user);
@@ -234,7 +229,7 @@ impl Connector<'_> {
             }
             (_, Some(_)) => self.connect_unless_fresh(target).await?,
             (_, None) => {
-                (ssh::connect(&target, ssh).await.map_err(|error| no_session(node, &error))?, target)
+                (ssh::connect(&target, ssh).await.map_err(|error| Missed::of(node, &error))?, target)
             }
         };
         let session = match first_login {
@@ -244,12 +239,14 @@ impl Connector<'_> {
         };
         // sudo usually wants the password that was typed for the login.
         passwords.login = passwords.login.or_else(|| ssh.identities.typed_password(&target));
+        let (login, host_key) = (password_login(&session, &target.user), session.host_key());
         let opened = match self.start_agent(Box::new(session), &target.user, passwords, agents).await {
             Ok(opened) => opened,
             Err(error) => {
-                let fresh = is_left_halfway(&error, node, &target, ssh).await;
-                let none = if fresh { NoSession::Fresh } else { NoSession::Failed };
-                return Err(none(error.fault(&node.name)));
+                return Err(match is_left_halfway(&error, node, &target, ssh).await {
+                    true => Missed::fresh(error.fault(&node.name)),
+                    false => Missed::without_agent(node, &error),
+                });
             }
         };
         if let Some((first, has_key)) = first_login {
@@ -261,6 +258,7 @@ impl Connector<'_> {
             }
         }
         self.report_connected(begun);
+        opened.note_login(login, host_key);
         let _ = opened.shared.target.set(target.clone());
         Ok(opened.reopened_by(log_in_again(target, ssh)))
     }
@@ -285,7 +283,7 @@ impl Connector<'_> {
     }
 
     /// Logs in to a host that may be freshly flashed. Its key is only recorded once the host has the one that it keeps.
-    async fn connect_unless_fresh(&self, target: Target) -> Result<(ssh::Session, Target), NoSession> {
+    async fn connect_unless_fresh(&self, target: Target) -> Result<(ssh::Session, Target), Missed> {
         // Does not ask for a password that a first login is about to replace.
         let keys_only = target.password.is_none();
         let target = Target { pin_later: Some(PinLater::default()), keys_only, ..target };
@@ -293,18 +291,18 @@ impl Connector<'_> {
         let session = loop {
             match ssh::connect(&target, self.ssh).await {
                 Ok(session) => break session,
-                Err(error) if error.is_refused_login() => return Err(NoSession::Fresh(error.fault())),
+                Err(error) if error.is_refused_login() => return Err(Missed::fresh(error.fault())),
                 // The first boot removes the server's keys, creates others, and restarts the server.
                 Err(error) if error.is_restart() && begun.elapsed() < restart(&error) => {
                     self.ssh.on_retry.iter().for_each(|tell| tell(&error));
                     tokio::time::sleep(Duration::from_secs(1)).await;
                 }
-                Err(error) => return Err(no_session(self.node, &error)),
+                Err(error) => return Err(Missed::of(self.node, &error)),
             }
         };
         let session = match session.unpinned() {
             Some(_) if is_interrupted(&session).await => {
-                return Err(NoSession::Fresh(Fault::new(&self.node.name, "its first login was interrupted")));
+                return Err(Missed::fresh(Fault::new(&self.node.name, "its first login was interrupted")));
             }
             Some(_) => settle(session, &target, self.ssh, self.sink).await?.0,
             None => session,
@@ -327,10 +325,18 @@ impl Connector<'_> {
     /// Replaces the image's password, if it is still set.
     async fn replace_image_password(&self, first: &FirstLogin, session: &HostSession) -> Result<(), Fault> {
         let image = self.image(first)?;
-        let new = self.secrets.of(self.node, &password_that_stays(self.node))?;
+        let new = self.new_password(first)?;
         let Login { user, password, sudo_password, .. } = &self.node.login;
         let needed = user.as_deref().filter(|_| password.is_some() || sudo_password.is_some());
         replace(session, first, KnownPasswords { image, new, needed }, self.sink).await
+    }
+
+    /// The password that replaces the image's. None stands for a random one. The `password` of the login does not stay
+    /// if it is Armbian's.
+    fn new_password(&self, first: &FirstLogin) -> Result<Option<SecretString>, Fault> {
+        let new = self.secrets.of(self.node, &password_that_stays(self.node))?;
+        let is_chosen = |new: &SecretString| image_of(&first.user, new) != PasswordLogin::Armbian;
+        Ok(new.filter(|new| first.new_password.is_some() || is_chosen(new)))
     }
 
     /// The password of the node's image.
@@ -360,11 +366,6 @@ fn log_in_again(target: Target, ssh: &ssh::Options) -> LogIn {
 pub(super) fn given(node: &Node) -> Given {
     let (address, login) = (node.address.clone(), node.login.clone());
     Given { node: node.name.0.clone(), address, login, ..Given::default() }
-}
-
-fn no_session(node: &Node, error: &ConnectError) -> NoSession {
-    let none = if error.is_transient() { NoSession::Away } else { NoSession::Failed };
-    none(here::explained(node, error.fault()))
 }
 
 #[cfg(test)]

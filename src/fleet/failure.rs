@@ -7,10 +7,18 @@ use super::denied::Denied;
 use super::elevation::Tool;
 use super::place::{UnfitFolder, cause, causes};
 use super::remote::Status;
+use crate::cluster::Obstacle;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::ssh;
 use crate::wire::{LockOwner, PROTOCOL};
+
+/// The architectures that skep supports, as `uname -m` names them.
+const SUPPORTED: [&str; 2] = ["aarch64", "x86_64"];
+
+/// How to get a skep whose agents run on all supported hosts.
+const SETUP: &str = "run `cargo setup` in a clone of skep's source: it installs a skep with static agents for \
+                     aarch64 and x86_64 inside";
 
 /// Why no agent could be started on a host where the login worked.
 #[derive(Debug, Error)]
@@ -49,13 +57,28 @@ impl Bootstrap {
         Fault { help: self.help(), ..Fault::new(node, self) }
     }
 
+    /// None if the connection was lost.
+    pub(super) fn obstacle(&self) -> Option<Obstacle> {
+        match self {
+            Self::Denied(_) => Some(Obstacle::Root),
+            Self::Exec(ssh::ExecError::Lost(_)) => None,
+            Self::Exec(ssh::ExecError::PasswordExpired) => Some(Obstacle::Login),
+            Self::Exec(_) | Self::NoPlace(_) | Self::Other(..) => Some(Obstacle::Agent),
+        }
+    }
+
     /// skep has no agent for this architecture, as `uname -m` names it.
     pub(super) fn unknown_machine(machine: &str, agents: &Agents) -> Self {
+        if !SUPPORTED.contains(&machine) {
+            return Self::new(
+                format!("its architecture is {machine}; skep supports only {}", SUPPORTED.join(" and ")),
+                "no build of skep works there; if the processor is a 64-bit ARM or x86, install a system with a \
+                 64-bit kernel, else remove the node from the inventory",
+            );
+        }
         let have: Vec<_> = agents.iter().map(|(machine, _)| machine).collect();
         let have = if have.is_empty() { "no agents" } else { &format!("agents for {}", have.join(" and ")) };
-        let help = "put a `skep-agent-ARCH` beside skep, or name its directory with --agent-dir; \
-                    `cargo build --bin skep-agent` makes the one for this computer";
-        Self::new(format!("its architecture is {machine}; there are {have}"), help)
+        Self::new(format!("its architecture is {machine}; there are {have}"), SETUP)
     }
 
     fn lacks(program: &str) -> Self {
@@ -73,16 +96,15 @@ impl Bootstrap {
     pub(super) fn other_protocol(protocol: u32, version: &str) -> Self {
         Self::new(
             format!("the agent (version {version}) speaks protocol {protocol}, this skep speaks {PROTOCOL}"),
-            "use agents of the same version as skep: leave out --agent-dir, or build them again with \
-             `cargo dist`",
+            format!("use agents of the same version as skep: leave out --agent-dir, or {SETUP}"),
         )
     }
 
     /// Something else came instead of the agent's hello.
     pub(super) fn silent(words: &str) -> Self {
-        let help = "this agent needs libraries that the host lacks; build a static one with `cargo dist`";
+        let help = || format!("this agent needs a newer glibc or other libraries than the host has; {SETUP}");
         let lacks_library = words.contains("GLIBC") || words.contains("not found");
-        Self::Other(format!("the agent did not start: {words}"), lacks_library.then(|| help.to_owned()))
+        Self::Other(format!("the agent did not start: {words}"), lacks_library.then(help))
     }
 
     /// What a line `skep-fail …` of the script means. `unfit` lists the places that cannot take an agent, and `status`
@@ -275,8 +297,8 @@ mod tests {
             (
                 "machine riscv64",
                 "",
-                "its architecture is riscv64; there are agents for aarch64 and x86_64",
-                "--agent-dir",
+                "its architecture is riscv64; skep supports only aarch64 and x86_64",
+                "no build of skep works there",
             ),
             ("machine", "", "the program uname is missing", "apt-get install coreutils"),
             ("tool gunzip", "", "the program gunzip is missing", "apt-get install gzip"),
@@ -309,6 +331,26 @@ mod tests {
             let failure = Bootstrap::from_line(line, "pi", &unfit, &have, &status);
             assert_eq!(failure.to_string(), expected, "{line}");
             assert!(failure.help().expect("something helps").contains(help), "{line}: {:?}", failure.help());
+        }
+    }
+
+    #[test]
+    fn cargo_setup_is_advised_only_if_it_helps() {
+        let own = Agents::of([("x86_64".to_owned(), crate::fleet::Build::new(Vec::new()))]);
+        let glibc =
+            "agent: /lib/x86_64-linux-gnu/libc.so.6: version `GLIBC_2.34' not found (required by agent)";
+        for (failure, helps) in [
+            (Bootstrap::unknown_machine("aarch64", &own), true),
+            (Bootstrap::unknown_machine("x86_64", &Agents::default()), true),
+            (Bootstrap::silent(glibc), true),
+            (Bootstrap::unknown_machine("armv7l", &own), false),
+            (Bootstrap::unknown_machine("riscv64", &own), false),
+            (Bootstrap::silent("exit code 139"), false),
+        ] {
+            let help = failure.help().unwrap_or_default();
+            assert_eq!(help.contains("`cargo setup`"), helps, "{failure}: {help}");
+            assert_eq!(help.matches("cargo").count(), usize::from(helps), "{failure}: {help}");
+            assert_eq!(failure.obstacle(), Some(Obstacle::Agent));
         }
     }
 

@@ -12,6 +12,7 @@ mod elevation;
 mod failure;
 pub(crate) mod first_login;
 pub(crate) mod frames;
+pub(crate) mod fresh;
 mod link;
 mod local;
 mod password;
@@ -29,6 +30,7 @@ mod transfer;
 mod tunnel;
 
 pub use agents::{Agents, Build};
+pub(crate) use connect::{Missed, connect_all};
 pub use connect::{NoSession, Options, connect_each, log_in};
 pub use denied::{DenialReason, Denied};
 pub use elevation::Elevation;

@@ -18,6 +18,7 @@ use super::bootstrap::{self, OnPush};
 use super::denied::{DenialReason, Denied};
 use super::elevation::{self, Elevation};
 use super::failure::{Bootstrap, SessionError};
+use super::fresh::FirstContact;
 use super::link::Link;
 use super::password::Passwords;
 use super::reconnect::{LinkState, LogIn};
@@ -79,6 +80,8 @@ pub(super) struct SessionState {
     next_step: AtomicU64,
     /// Why the image's password could not be replaced.
     password_fault: OnceLock<Fault>,
+    /// How skep first logged in.
+    pub(super) first_contact: OnceLock<FirstContact>,
 }
 
 /// How many bytes of a program's output are read.
@@ -113,6 +116,7 @@ impl HostSession {
             standing: watch::Sender::new(LinkState::Up),
             next_step: AtomicU64::new(1),
             password_fault: OnceLock::new(),
+            first_contact: OnceLock::new(),
         };
         Ok(Self { shared: Arc::new(shared), keeper: Mutex::default() })
     }

@@ -17,6 +17,7 @@ use super::parse::parse;
 use super::spot::Spot;
 use super::yaml::scalar;
 
+pub(crate) use change::{HostName, add_first_login};
 pub use change::{remove_node, set_host, set_role};
 
 /// A node to add. Missing values come from the inventory's defaults.

@@ -67,6 +67,7 @@ fn defaults(user: Option<&str>) -> String {
     let rest = "\
 #   key: ~/.ssh/id_ed25519            # default: the SSH agent, then ~/.ssh/id_*
 #   password: {env: PI_PASSWORD}      # or {file: PATH}, {command: \"pass show pi\"}; never the password itself
+#   first_login: {}                   # for freshly flashed Armbian boards: installs your key, replaces the password
 ";
     match user {
         Some(user) => format!("defaults:\n  user: {}\n{}\n", scalar(user), rest.replace("#   ", "  # ")),

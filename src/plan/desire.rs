@@ -96,6 +96,8 @@ pub fn keys(inventory: &Inventory, node: &Node, choices: &Choices) -> Vec<Key> {
             keys.push(key);
         }
     }
+    // Shows whether a host without `first_login` is a freshly flashed board.
+    keys.extend(node.first_login.is_none().then_some(Key::Wizard(())));
     keys
 }
 

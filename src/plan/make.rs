@@ -6,7 +6,7 @@ use super::draft::{Draft, keep_to_limit};
 use super::engine::obstacles;
 use super::{backup, clones, first_login, hooks, host, in_turn, reboot, shares, underlay, validate};
 use crate::cluster::twins::Identity;
-use crate::cluster::{Finding, Severity, View};
+use crate::cluster::{Finding, Severity, View, open_hosts};
 use crate::inventory::model::NodeName;
 use crate::plan::swarm::{old_inventory, steps};
 use crate::plan::{Action, PhaseName, Plan, Step};
@@ -40,6 +40,7 @@ const WARNINGS: &[fn(&View<'_>) -> Vec<Finding>] = &[
     clones::cut_short,
     kernel::warnings,
     architecture::warnings,
+    open_hosts::findings,
     first_login::passwords_owed,
     first_login::preset_passwords,
 ];

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::cluster::obstacle::why_unread;
 use crate::cluster::{AVAILABILITY_LABEL, Finding, View, is_labelled, join};
 use crate::facts::SwarmNode;
 use crate::inventory::model::{Inventory, Node, NodeName, Role};
@@ -33,7 +34,10 @@ pub fn shutdown(view: &View<'_>) -> Plan {
     let missed: Vec<NodeName> = off.iter().map(|node| node.name.clone()).collect();
     let mut plan = Plan::new(services.into_iter().chain((0..=2).map(phase)).collect());
     if !missed.is_empty() {
-        let message = format!("{} did not answer, so skep cannot switch it off", join(&missed));
+        let message = format!(
+            "{}, so skep cannot switch it off",
+            why_unread(&missed, view.obstacles, "did not answer")
+        );
         plan.warn([Finding::new(&missed, message, "switch it off by hand if it is still on")]);
     }
     plan.warn(left_to_user(&staying));
@@ -79,8 +83,15 @@ pub fn start(view: &View<'_>) -> Plan {
         Ok((!node_ids.is_empty()).then_some(SwarmAction::ResumeTasks { node_ids }))
     });
     if !off.is_empty() && !plan.is_empty() {
-        let message = format!("the services start without {}, which did not answer", join(&off));
-        plan.warn([Finding::new(&off, message, "once it is on, run `skep start` again")]);
+        let (why, once) = match off.iter().any(|name| view.obstacles.contains_key(name)) {
+            true => (
+                format!("because {}", why_unread(&off, view.obstacles, "did not answer")),
+                "skep can read it",
+            ),
+            false => ("which did not answer".to_owned(), "it is on"),
+        };
+        let message = format!("the services start without {}, {why}", join(&off));
+        plan.warn([Finding::new(&off, message, format!("once {once}, run `skep start` again"))]);
     }
     plan
 }

@@ -17,6 +17,7 @@ use super::errors::commands;
 use super::surface::{Surface, Tone};
 use super::text::{clean, clean_lines, fit, names, pad, wrapped};
 use crate::audit::{Changes, Report};
+use crate::cluster::obstacle::why_unread;
 use crate::cluster::{Evidence, Severity};
 use crate::inventory::model::NodeName;
 use crate::rules::grouped;
@@ -71,8 +72,12 @@ fn headline(report: &Report, surface: &Surface) -> String {
         false => format!("{} on {}", bad.join(", "), count(counts.nodes, "node")),
     });
     parts.push(counted(Severity::Ok, counts.well));
-    if !report.unreachable.is_empty() {
-        let down: Vec<NodeName> = report.unreachable.keys().cloned().collect();
+    let (blocked, down): (Vec<NodeName>, Vec<NodeName>) =
+        report.unreachable.keys().cloned().partition(|node| report.obstacles.contains_key(node));
+    if !blocked.is_empty() {
+        parts.push(surface.paint(Tone::Bad, &clean(&why_unread(&blocked, &report.obstacles, ""))));
+    }
+    if !down.is_empty() {
         let verb = if down.len() == 1 { "is" } else { "are" };
         parts.push(surface.paint(Tone::Bad, &format!("{} {verb} not reached", names(&down, surface))));
     }

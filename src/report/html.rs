@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 use super::audits::{Style, style};
 use super::errors::quoted;
 use super::text::printable;
-use crate::cluster::Severity;
+use crate::cluster::{Obstacle, Severity};
 use crate::mask::masked;
 
 /// Templates that escape every value. They can import `text` and `sign` from `macros`.
@@ -56,6 +56,11 @@ pub(super) struct Sign {
 
 /// The sign of a node that was not reached.
 pub(super) const LOST: Sign = Sign { class: "lost", glyph: "\u{2205}", word: "not reached" };
+
+/// The sign of a node that was not read.
+pub(super) fn lost(obstacle: Option<&Obstacle>) -> Sign {
+    Sign { word: obstacle.map_or(LOST.word, |obstacle| obstacle.label()), ..LOST }
+}
 
 pub(super) fn sign(severity: Severity) -> Sign {
     let Style { word, glyph, .. } = style(severity);

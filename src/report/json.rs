@@ -67,7 +67,11 @@ mod tests {
         let paper = SharedBuffer::default();
         let fault =
             Fault::new("daemon.json", r#"{"http-proxy": "http://bob:hunter2@proxy", "token": "hunter3"}"#);
-        Json::new(Box::new(paper.clone())).event(&Event::Unreachable { node: "n1".into(), fault });
+        Json::new(Box::new(paper.clone())).event(&Event::Unreachable {
+            node: "n1".into(),
+            fault,
+            obstacle: None,
+        });
         let Ok(Event::Unreachable { fault, .. }) = serde_json::from_str(&paper.text()) else {
             panic!("{}", paper.text())
         };

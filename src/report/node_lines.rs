@@ -76,7 +76,7 @@ impl Board {
                 false => State::connecting(old.since(now), "read the facts"),
             }),
             Event::Surveyed { node, .. } => self.set(node, |_| State::Done),
-            Event::Unreachable { node, fault } => {
+            Event::Unreachable { node, fault, .. } => {
                 self.set(node, |_| State::failed("connect", &fault.to_string()))
             }
             Event::Planned { plan } => {

@@ -101,7 +101,7 @@ impl Plain {
             }
             Event::Resumed { node, how } => self.once(node, "connect", &clean(how)),
             Event::Connected { node, ms } => self.step(|plain| plain.done(node, "connect", "", *ms)),
-            Event::Unreachable { node, fault } => {
+            Event::Unreachable { node, fault, .. } => {
                 self.step(|plain| plain.failed(node, "connect", "", &fault.to_string()))
             }
             Event::Planned { plan } => {
@@ -241,7 +241,8 @@ fn finished(
     out: &Surface,
     err: &Surface,
 ) -> Vec<Line> {
-    let table = summary::table(summary, phases, out).map(|table| Line::Out(format!("\n{table}")));
+    let table =
+        summary::table(summary, phases, &nodes.obstacles, out).map(|table| Line::Out(format!("\n{table}")));
     let failures =
         summary::failures(summary, nodes, err).into_iter().map(|failure| Line::Err(format!("\n{failure}")));
     let next = summary::next(summary, err).map(|next| Line::Err(format!("\n{next}")));

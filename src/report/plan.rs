@@ -91,7 +91,12 @@ fn render(sections: &[Section], plan: &Plan, nodes: &Nodes, surface: &Surface) -
         blocks.push(lines.join("\n"));
     }
     blocks.extend(findings(Level::Warning, &plan.warnings, surface));
-    blocks.extend(findings(Level::Error, &plan.problems, surface));
+    let (following, problems): (Vec<_>, Vec<_>) =
+        plan.problems.iter().cloned().partition(|problem| nodes.follows_from_obstacles(problem));
+    if nodes.seen() > 0 {
+        blocks.extend(findings(Level::Warning, &following, surface));
+    }
+    blocks.extend(findings(Level::Error, &problems, surface));
     blocks.extend(findings(Level::Error, &plan.refusals, surface));
     blocks.push(verdict(sections, plan, nodes, surface));
     blocks.join("\n\n")
@@ -198,8 +203,14 @@ fn nothing_to_do(nodes: &Nodes, surface: &Surface) -> String {
         Goal::Inventory => format!("Nothing to do: {seen} {is_as} as the inventory wants."),
         Goal::Command => format!("Nothing to do on {seen}."),
     };
-    let was = if nodes.missed() == 1 { "was" } else { "were" };
-    let missed = format!("{} {was} not reached.", count(nodes.missed(), "node"));
+    let blocked = &nodes.obstacles;
+    let silent = nodes.missed().saturating_sub(blocked.len());
+    let was = if silent == 1 { "was" } else { "were" };
+    let missed = [
+        (silent > 0).then(|| format!("{} {was} not reached.", count(silent, "node"))),
+        (!blocked.is_empty()).then(|| format!("{} could not be read.", count(blocked.len(), "node"))),
+    ];
+    let missed = missed.into_iter().flatten().collect::<Vec<_>>().join(" ");
     match (nodes.seen(), nodes.missed()) {
         (_, 0) => surface.paint(Tone::Good, &well),
         (0, _) => surface.paint(Tone::Bad, &format!("Nothing can be done: {missed}")),

@@ -124,7 +124,7 @@ pub(super) fn eventful_run() -> Vec<Event> {
         Event::Surveyed { node: node("n2"), machine: None },
         Event::Connected { node: node("n3"), ms: 371 },
         Event::Surveyed { node: node("n3"), machine: None },
-        Event::Unreachable { node: node("n4"), fault: no_route() },
+        Event::Unreachable { node: node("n4"), fault: no_route(), obstacle: None },
         Event::Planned { plan: swarm_plan() },
         Event::PhaseStarted { phase: Packages },
         started("n1", Packages, 0, "install docker.io"),

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::cluster::{Finding, Obstacles};
 use crate::event::{Command, Event};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
@@ -18,6 +19,8 @@ pub(super) struct Nodes {
     pub(super) plan_is_result: bool,
     /// Why nodes were not reached.
     unreachable: BTreeMap<NodeName, Fault>,
+    /// The obstacles of those that have one.
+    pub(super) obstacles: Obstacles,
     /// Whether the last thing that happened is a plan with errors.
     is_at_errors: bool,
 }
@@ -60,9 +63,13 @@ impl Nodes {
             }
             Event::Surveyed { node, .. } => {
                 self.unreachable.remove(node);
+                self.obstacles.remove(node);
                 self.seen.insert(node.clone());
             }
-            Event::Unreachable { node, fault } => drop(self.unreachable.insert(node.clone(), fault.clone())),
+            Event::Unreachable { node, fault, obstacle } => {
+                self.unreachable.insert(node.clone(), fault.clone());
+                self.obstacles.extend(obstacle.map(|obstacle| (node.clone(), obstacle)));
+            }
             Event::Planned { plan } => {
                 self.is_at_errors = !plan.refusals.is_empty() || !plan.problems.is_empty()
             }
@@ -76,12 +83,17 @@ impl Nodes {
         self.all.iter().filter(|_| self.is_at_errors).filter_map(|node| self.unreachable.get_key_value(node))
     }
 
+    /// Whether a finding is only about nodes with an obstacle. Their faults are the errors then.
+    pub(super) fn follows_from_obstacles(&self, finding: &Finding) -> bool {
+        !finding.nodes.is_empty() && finding.nodes.iter().all(|node| self.obstacles.contains_key(node))
+    }
+
     /// How many nodes answered.
     pub(super) fn seen(&self) -> usize {
         self.seen.len()
     }
 
-    /// How many nodes did not answer.
+    /// How many nodes were not read.
     pub(super) fn missed(&self) -> usize {
         self.all.iter().filter(|node| !self.seen.contains(*node)).count()
     }

@@ -11,6 +11,7 @@ use super::errors::{Level, findings};
 use super::surface::{Surface, Tone};
 use super::table::{Cell, Table};
 use super::text::clean;
+use crate::cluster::Obstacle;
 use crate::cluster::health::{Health, Missing, NodeHealth, NodeRef};
 use crate::cluster::{Finding, NODE_LABEL};
 use crate::host::Fault;
@@ -32,6 +33,9 @@ pub struct Status {
     pub health: Health,
     /// Hosts of the inventory that could not be reached, and why.
     pub unreachable: BTreeMap<NodeName, Fault>,
+    /// The obstacles of those of them that have one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub obstacles: BTreeMap<NodeName, Obstacle>,
     /// Differences from the inventory. Empty if there are none.
     pub findings: Vec<Finding>,
     /// The services of the swarm.
@@ -51,8 +55,33 @@ pub struct Status {
 impl Status {
     /// A status in the current version of the JSON form.
     pub fn new(health: Health, unreachable: BTreeMap<NodeName, Fault>, findings: Vec<Finding>) -> Self {
-        let (services, addresses, usage, warnings) = Default::default();
-        Self { version: STATUS_VERSION, health, unreachable, findings, services, addresses, usage, warnings }
+        let (obstacles, services, addresses, usage, warnings) = Default::default();
+        Self {
+            version: STATUS_VERSION,
+            health,
+            unreachable,
+            obstacles,
+            findings,
+            services,
+            addresses,
+            usage,
+            warnings,
+        }
+    }
+
+    /// The status without the findings that only repeat the fault of a host with an obstacle.
+    pub(crate) fn without_repetitions(&self) -> Self {
+        let is_blocked = |node: &NodeName| self.obstacles.contains_key(node);
+        let is_nothing_known =
+            self.health.cluster.is_none() && self.health.missing.iter().all(|node| is_blocked(&node.name));
+        let repeats = |finding: &Finding| match finding.nodes.as_slice() {
+            [] => is_nothing_known && !self.obstacles.is_empty(),
+            nodes => nodes.iter().all(|node| is_blocked(node) && self.health.member(node).is_none()),
+        };
+        Self {
+            findings: self.findings.iter().filter(|finding| !repeats(finding)).cloned().collect(),
+            ..self.clone()
+        }
     }
 }
 

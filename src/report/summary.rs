@@ -5,6 +5,7 @@ use super::seen::Nodes;
 use super::surface::{Surface, Tone};
 use super::table::{Cell, Table};
 use super::text::{clean, duration};
+use crate::cluster::Obstacles;
 use crate::event::{NodeSummary, Outcome, Summary};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
@@ -16,12 +17,17 @@ const QUIET_NODES: usize = 10;
 
 /// The table of the nodes, a line that sums it up, and the time of each phase. None if no node was changed, stopped or
 /// failed, such as after `skep plan`.
-pub(super) fn table(summary: &Summary, phases: &[(PhaseName, u64)], surface: &Surface) -> Option<String> {
+pub(super) fn table(
+    summary: &Summary,
+    phases: &[(PhaseName, u64)],
+    obstacles: &Obstacles,
+    surface: &Surface,
+) -> Option<String> {
     summary.nodes.iter().any(worth_telling).then(|| {
         let (shown, hidden) = shown(summary);
         let mut table = Table::new(&["node", "", "outcome", "changed>", "time>"]);
         for node in shown {
-            table.row(row(node, surface));
+            table.row(row(node, obstacles, surface));
         }
         let mut lines = vec![table.render(surface)];
         if hidden > 0 {
@@ -31,7 +37,7 @@ pub(super) fn table(summary: &Summary, phases: &[(PhaseName, u64)], surface: &Su
         }
         let times = times(phases)
             .map_or_else(String::new, |times| "\n".to_owned() + &surface.paint(Tone::Dim, &times));
-        format!("{}\n\n{}{times}", lines.join("\n"), verdict(summary, surface))
+        format!("{}\n\n{}{times}", lines.join("\n"), verdict(summary, obstacles, surface))
     })
 }
 
@@ -60,7 +66,7 @@ fn shown(summary: &Summary) -> (Vec<&NodeSummary>, usize) {
     (shown, hidden)
 }
 
-fn row(node: &NodeSummary, surface: &Surface) -> Vec<Cell> {
+fn row(node: &NodeSummary, obstacles: &Obstacles, surface: &Surface) -> Vec<Cell> {
     let symbols = surface.symbols();
     let (sign, tone, outcome) = match node.outcome {
         Outcome::Ok => (symbols.done, Tone::Good, "nothing to do"),
@@ -68,7 +74,9 @@ fn row(node: &NodeSummary, surface: &Surface) -> Vec<Cell> {
         Outcome::Skipped => (symbols.skipped, Tone::Dim, "skipped"),
         Outcome::Stopped => (symbols.skipped, Tone::Warn, "stopped"),
         Outcome::Failed { .. } => (symbols.failed, Tone::Bad, "failed"),
-        Outcome::Unreachable { .. } => (symbols.failed, Tone::Bad, "unreachable"),
+        Outcome::Unreachable { .. } => {
+            (symbols.failed, Tone::Bad, obstacles.get(&node.node).map_or("unreachable", |it| it.label()))
+        }
     };
     let number = |shown: bool, text: String| {
         if shown { Cell::from(text) } else { Cell::new(symbols.skipped, Tone::Dim) }
@@ -82,7 +90,7 @@ fn row(node: &NodeSummary, surface: &Surface) -> Vec<Cell> {
     ]
 }
 
-fn verdict(summary: &Summary, surface: &Surface) -> String {
+fn verdict(summary: &Summary, obstacles: &Obstacles, surface: &Surface) -> String {
     let changed: usize = summary.nodes.iter().map(|node| node.changed).sum();
     let number =
         |wanted: fn(&Outcome) -> bool| summary.nodes.iter().filter(|node| wanted(&node.outcome)).count();
@@ -97,7 +105,14 @@ fn verdict(summary: &Summary, surface: &Surface) -> String {
     let touched = summary.nodes.iter().filter(|node| node.changed > 0 && node.node.0 != CONTROLLER).count();
     let mut line =
         format!("{}: {} on {}", surface.paint(tone, word), count(changed, "change"), count(touched, "node"));
-    for (number, what) in [(failed, "failed"), (unreachable, "unreachable"), (stopped, "stopped")] {
+    let is_blocked = |node: &&NodeSummary| {
+        matches!(node.outcome, Outcome::Unreachable { .. }) && obstacles.contains_key(&node.node)
+    };
+    let blocked = summary.nodes.iter().filter(is_blocked).count();
+    let unreachable = unreachable - blocked;
+    for (number, what) in
+        [(failed, "failed"), (unreachable, "unreachable"), (blocked, "not read"), (stopped, "stopped")]
+    {
         if number > 0 {
             line.push_str(&format!(", {number} {what}"));
         }
@@ -157,7 +172,9 @@ mod tests {
     #[test]
     fn a_run_with_failures() {
         let summary = eventful_summary();
-        insta::assert_snapshot!(table(&summary, &[], &Surface::PLAIN).expect("something happened"));
+        insta::assert_snapshot!(
+            table(&summary, &[], &Obstacles::new(), &Surface::PLAIN).expect("something happened")
+        );
         insta::assert_snapshot!(
             "the_failures_of_a_run",
             failures(&summary, &Nodes::default(), &Surface::PLAIN).join("\n")
@@ -173,10 +190,13 @@ mod tests {
             ended("n3", Outcome::Skipped, 0, 0),
         ];
         let summary = summary(0, nodes);
-        insta::assert_snapshot!(table(&summary, &[], &Surface::PLAIN).expect("something happened"));
+        insta::assert_snapshot!(
+            table(&summary, &[], &Obstacles::new(), &Surface::PLAIN).expect("something happened")
+        );
         insta::assert_snapshot!(
             "a_run_that_went_well_ascii",
-            table(&summary, &[], &Surface { unicode: false, ..Surface::PLAIN }).expect("something happened")
+            table(&summary, &[], &Obstacles::new(), &Surface { unicode: false, ..Surface::PLAIN })
+                .expect("something happened")
         );
         assert!(failures(&summary, &Nodes::default(), &Surface::PLAIN).is_empty());
         assert_eq!(next(&summary, &Surface::PLAIN), None);
@@ -188,6 +208,7 @@ mod tests {
             table(
                 &summary(0, vec![ended("n1", Outcome::Ok, 0, 0), ended("n2", Outcome::Skipped, 0, 0)]),
                 &[],
+                &Obstacles::new(),
                 &Surface::PLAIN
             ),
             None
@@ -196,6 +217,7 @@ mod tests {
             table(
                 &summary(5, vec![ended("n4", Outcome::Unreachable { fault: no_route() }, 0, 0)]),
                 &[],
+                &Obstacles::new(),
                 &Surface::PLAIN
             ),
             None
@@ -206,7 +228,9 @@ mod tests {
     fn of_many_nodes_the_idle_ones_are_only_counted() {
         let mut all: Vec<_> = nodes(100).iter().map(|node| ended(&node.0, Outcome::Ok, 0, 0)).collect();
         all[6] = ended("n7", Outcome::Changed, 1, 250);
-        insta::assert_snapshot!(table(&summary(0, all), &[], &Surface::PLAIN).expect("something happened"));
+        insta::assert_snapshot!(
+            table(&summary(0, all), &[], &Obstacles::new(), &Surface::PLAIN).expect("something happened")
+        );
     }
 
     #[test]

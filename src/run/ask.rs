@@ -40,7 +40,12 @@ pub(crate) fn reboots(run: &Run<'_>, nodes: &[String]) -> bool {
         "{} must be rebooted before memory limits work there. Plan the reboots too, one node after another?",
         nodes.join(", ")
     );
-    !run.common.yes && can_ask(run.common) && confirm(&run.reporter, &question)
+    may_offer(run.common) && confirm(&run.reporter, &question)
+}
+
+/// Whether skep may offer something that the user has not asked for. Not with `--yes`, which confirms only the plan.
+pub(crate) fn may_offer(common: &Common) -> bool {
+    !common.yes && can_ask(common)
 }
 
 /// Asks for confirmation in a command that shows no live lines.
@@ -52,7 +57,7 @@ pub(crate) fn plainly(common: &Common, question: &str) -> Result<bool, Failure> 
 }
 
 /// Reads a whole line, so that its Enter does not answer the next question. Without an answer, returns false.
-fn prompt(question: &str) -> bool {
+pub(super) fn prompt(question: &str) -> bool {
     let mut shown = format!("{question} [y/N] ");
     while let Ok(Some(answer)) = read_line(&std::io::stdin(), &mut std::io::stderr(), &shown, true) {
         match answer.expose_secret().trim().to_lowercase().as_str() {
@@ -70,7 +75,7 @@ fn nobody() -> Failure {
 }
 
 /// Asks while the live lines are paused.
-fn confirm(reporter: &SharedReporter, question: &str) -> bool {
+pub(super) fn confirm(reporter: &SharedReporter, question: &str) -> bool {
     reporter.pause(|| prompt(question)).unwrap_or(false)
 }
 

@@ -7,6 +7,7 @@ use futures_util::future::join_all;
 use serde_json::json;
 
 use crate::cluster::Finding;
+use crate::cluster::obstacle::why_unread;
 use crate::download::bundle::{self, Contents};
 use crate::download::{Registries, clean_up};
 use crate::event::Command;
@@ -108,12 +109,14 @@ async fn packages<'f>(flow: &'f Workflow<'_>) -> Result<(BTreeSet<&'f str>, Vec<
         |line| advice(format!("the bundle lacks a package list: {line}"), "check the node's package sources");
     let mut warnings: Vec<_> = complaints.iter().map(lacks).collect();
     if !absent.is_empty() {
-        let absent = list(&absent.iter().map(|node| &node.name).collect::<Vec<_>>());
-        let message = format!(
-            "{absent} did not answer; the bundle fits only nodes with the same system as {}",
-            list(&names)
-        );
-        warnings.push(advice(message, "if they differ, make the bundle again when one of each kind answers"));
+        let absent = Vec::from_iter(absent.iter().map(|node| node.name.clone()));
+        let absent = why_unread(&absent, view.obstacles, "did not answer");
+        let message =
+            format!("{absent}; the bundle fits only nodes with the same system as {}", list(&names));
+        warnings.push(advice(
+            message,
+            "if they differ, make the bundle again when skep can read one of each kind",
+        ));
     }
     Ok((
         names.iter().map(|name| observation.hosts[*name].facts.system.architecture.as_str()).collect(),

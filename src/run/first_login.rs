@@ -8,18 +8,27 @@ use std::time::Instant;
 use crate::apply::{Account, Accounts, millis};
 use crate::event::Event;
 use crate::fleet;
+use crate::inventory::model::NodeName;
 use crate::plan::{self, Action, PhaseName, Plan, Step};
 use crate::run::workflow::Workflow;
 use crate::run::{Observation, Run, exit};
 
 /// Shows which hosts need a first login, asks for confirmation, and does the first logins. If one fails, skep reports
-/// the host and leaves it out of the rest of the run. Returns whether the run continues.
-pub(super) async fn take_in(flow: &mut Workflow<'_>) -> bool {
+/// the host and leaves it out of the rest of the run. The user has already `agreed` to those of some
+/// nodes. Returns whether the run continues.
+pub(super) async fn take_in(flow: &mut Workflow<'_>, agreed: &[NodeName]) -> bool {
     let plan = plan::first_logins(&flow.view());
     if plan.is_empty() {
         return true;
     }
-    if flow.agree("Do the first logins?", &plan) && flow.write_edit() {
+    let is_agreed = if plan.steps().all(|(_, step)| agreed.contains(&step.node)) && !flow.run.stop.is_asked()
+    {
+        flow.show(&plan);
+        true
+    } else {
+        flow.agree("Do the first logins?", &plan)
+    };
+    if is_agreed && flow.write_edit() {
         match carry_out(&flow.run, &plan, &mut flow.observation).await {
             Ok(accounts) if accounts.is_empty() => {}
             Ok(accounts) => {
@@ -53,17 +62,19 @@ async fn carry_out(run: &Run<'_>, plan: &Plan, observation: &mut Observation) ->
     let (nodes, begun) = (run.nodes(|name| places.contains_key(name)), Instant::now());
     let see = |node, session| run.see(node, session, true);
     let mut accounts = Accounts::new();
-    for (node, seen, at) in fleet::connect_each(&nodes, &options, Arc::clone(&run.sink), see).await? {
+    for (node, seen, at) in fleet::connect_all(&nodes, &options, Arc::clone(&run.sink), see).await? {
         let (step, time) = (places[&node], at.saturating_duration_since(begun));
         let fault = match seen {
             Ok((session, host)) => {
                 let owed = session.password_fault().cloned();
-                observation.sessions.insert(node.clone(), session);
-                observation.hosts.insert(node.clone(), host);
+                observation.add(&node, session, host);
                 observation.owed.extend(owed.clone().map(|fault| (node.clone(), fault)));
                 owed
             }
-            Err(missed) => Some(missed.fault(&node)),
+            Err(missed) => {
+                observation.miss(&node, missed.obstacle());
+                Some(missed.fault(&node))
+            }
         };
         // A host whose password stays takes part in the rest of the run.
         if !observation.owed.contains_key(&node) {

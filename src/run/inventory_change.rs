@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use nix::unistd::{AccessFlags, access};
+
 use crate::cluster::revisions::FileState;
 use crate::cluster::{Finding, quorum};
 use crate::event::Command;
@@ -10,7 +12,7 @@ use crate::inventory::{self, Inventory, Surroundings, write_atomically};
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::workflow::Workflow;
-use crate::run::{exit, history};
+use crate::run::{Run, exit, history};
 
 /// A change of the inventory file that is not written yet.
 pub(crate) struct InventoryChange<'a> {
@@ -50,6 +52,29 @@ impl<'a> InventoryChange<'a> {
     /// The same change by `command`, which prints `note` once it is written.
     pub(crate) fn by(self, command: Command, note: String) -> Self {
         Self { command, note, ..self }
+    }
+
+    /// A change that follows the pending change of a run, if it has one, and is written together with it. Fails if the
+    /// file is read-only, or is not the one that the run has read.
+    pub(super) fn during(
+        run: &Run<'a>,
+        edit: impl Fn(&Path, &str) -> Result<String, EditError>,
+    ) -> Result<Self, Failure> {
+        let change =
+            Self::prepare(run.common, |path, text| edit(path, run.edit.map_or(text, |first| &first.text)))?;
+        let path = change.path;
+        if run.file.as_ref().is_none_or(|read| read.sum != history::sum(&change.before)) {
+            return Err(Failure::failed(format!("{} was changed while skep ran", path.display())));
+        }
+        let real = std::fs::canonicalize(path).map_err(|error| failed(path, &error))?;
+        let is_writable = |path: &Path| {
+            access(path, AccessFlags::W_OK).is_ok()
+                && path.metadata().is_ok_and(|it| !it.permissions().readonly())
+        };
+        if !real.ancestors().take(2).all(is_writable) {
+            return Err(Failure::failed(format!("{} is read-only", path.display())));
+        }
+        Ok(Self { note: run.edit.map(|first| first.note.clone()).unwrap_or_default(), ..change })
     }
 
     /// The state that the file will have.

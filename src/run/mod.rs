@@ -13,6 +13,7 @@ pub(crate) mod end;
 pub(crate) mod exit;
 pub(crate) mod failure;
 mod first_login;
+pub(crate) mod fresh_boards;
 mod hidden_input;
 mod history;
 pub(crate) mod image;
@@ -31,6 +32,7 @@ mod read_hosts;
 pub(crate) mod serve_setup;
 mod settle;
 pub(crate) mod shared_reporter;
+pub(crate) mod ssh_key;
 pub(crate) mod stack;
 pub(crate) mod swarm_keys;
 pub(crate) mod terminal;
@@ -55,7 +57,7 @@ use crate::cluster::revisions::FileState;
 use crate::cluster::{Choices, Host, View};
 use crate::download::Downloads;
 use crate::event::{Command, Event, Sink};
-use crate::fleet::{self, HostSession, NoSession};
+use crate::fleet::{self, HostSession, Missed};
 use crate::inventory::Surroundings;
 use crate::inventory::model::{Inventory, Node, NodeName};
 use crate::plan::undo::PastRun;
@@ -249,15 +251,13 @@ impl<'a> Run<'a> {
     pub(crate) async fn see(
         &self,
         node: &Node,
-        session: Result<HostSession, NoSession>,
+        session: Result<HostSession, Missed>,
         lock: bool,
     ) -> (NodeName, Result<(HostSession, Host), Unobserved>, Instant) {
         let name = node.name.clone();
         let seen = match session {
             Ok(session) => self.first_survey(&name, &session, lock).await.map(|host| (session, host)),
-            Err(NoSession::Fresh(fault)) => Err(Unobserved::Fresh(fault)),
-            Err(NoSession::Away(fault)) => Err(Unobserved::Away(fault)),
-            Err(NoSession::Failed(fault)) => Err(Unobserved::Failed(fault)),
+            Err(missed) => Err(missed.into()),
         };
         (name, seen, Instant::now())
     }
@@ -306,6 +306,8 @@ impl<'a> Run<'a> {
             fresh: &observation.fresh,
             owed: &observation.owed,
             missed_members: &observation.missed_members,
+            obstacles: &observation.obstacles,
+            password_logins: &observation.password_logins,
             choices: self.choices.clone(),
             history: &observation.history,
             run: &self.id,

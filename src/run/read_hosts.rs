@@ -8,6 +8,7 @@ use futures_util::future::join_all;
 
 use crate::audit;
 use crate::cluster::Host;
+use crate::cluster::open_hosts::needs_keys;
 use crate::event::{Command, Event};
 use crate::fleet::{self, HostSession, Locked, SessionError};
 use crate::host::Fault;
@@ -36,8 +37,8 @@ impl<'a> Run<'a> {
         let Look { mut observation, looked_at, missed } = look;
         for (name, why) in missed {
             observation.busy |= matches!(why, Unobserved::Busy(_));
-            let fault = why.fault(&name);
-            (self.sink)(Event::Unreachable { node: name.clone(), fault: fault.clone() });
+            let (obstacle, fault) = (why.obstacle(), why.fault(&name));
+            (self.sink)(Event::Unreachable { node: name.clone(), fault: fault.clone(), obstacle });
             observation.unreachable.insert(name, fault);
         }
         let outdated = outdated_hosts(&observation.hosts, &looked_at, Instant::now());
@@ -95,20 +96,23 @@ impl<'a> Run<'a> {
         look: &mut Look,
     ) -> Result<Vec<(NodeName, LockOwner)>, Failure> {
         let survey = |node, session| self.see(node, session, lock);
-        let surveys = fleet::connect_each(nodes, options, Arc::clone(&self.sink), survey).await;
+        let surveys = fleet::connect_all(nodes, options, Arc::clone(&self.sink), survey).await;
         let mut busy = Vec::new();
         for (name, seen, at) in surveys.map_err(Failure::usage)? {
+            if let Err(why) = &seen {
+                look.observation.miss(&name, why.obstacle());
+            }
+            let may_be_set_up = self.command.follows_inventory() && self.choices.includes(&name);
             match seen {
                 Ok((session, host)) => {
-                    look.observation.sessions.insert(name.clone(), session);
-                    look.observation.hosts.insert(name.clone(), host);
-                    look.looked_at.insert(name, at);
+                    look.observation.add(&name, session, host);
+                    if may_be_set_up && needs_keys(&self.view(&look.observation), &name) {
+                        look.observation.add_fresh(&name).await;
+                    } else {
+                        look.looked_at.insert(name, at);
+                    }
                 }
-                Err(Unobserved::Fresh(_))
-                    if self.command.follows_inventory() && self.choices.includes(&name) =>
-                {
-                    look.observation.fresh.insert(name);
-                }
+                Err(Unobserved::Fresh(_)) if may_be_set_up => look.observation.add_fresh(&name).await,
                 Err(Unobserved::Busy(owner)) => busy.push((name, owner)),
                 Err(why) => drop(look.missed.insert(name, why)),
             }
@@ -269,10 +273,11 @@ fn take_up(observation: &mut Observation, seen: Vec<(NodeName, Result<Host, Unob
     for (name, host) in seen {
         match host {
             Ok(host) => {
+                observation.obstacles.remove(&name);
                 observation.hosts.insert(name, host);
             }
             Err(missed) => {
-                observation.hosts.remove(&name);
+                observation.miss(&name, missed.obstacle());
                 observation.unreachable.insert(name.clone(), missed.fault(&name));
             }
         }

@@ -1,8 +1,10 @@
 //! `skep up`: changes the hosts until they are as the inventory says.
 
+use std::sync::OnceLock;
+
 use crate::apply;
 use crate::cluster::health::Health;
-use crate::cluster::{Choices, Finding, membership};
+use crate::cluster::{Choices, Finding, membership, open_hosts};
 use crate::event::Command;
 use crate::inventory::model::{NodeName, RebootPolicy};
 use crate::plan::{self, Phase, Plan, Step};
@@ -14,7 +16,9 @@ use crate::run::serve_setup;
 use crate::run::settle::Differences;
 use crate::run::stack::{self, Stacks};
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{Run, ask, backup, exit, first_login, joined, managers, plugins, volume};
+use crate::run::{
+    Run, ask, backup, exit, first_login, fresh_boards, joined, managers, plugins, ssh_key, volume,
+};
 
 /// Does everything: connects, observes, plans, asks, applies and verifies. `edit` is written when the changes begin.
 pub(crate) async fn bring_up(
@@ -28,9 +32,13 @@ pub(crate) async fn bring_up(
     if let Some(code) = managers::refuse(common, inventory, &choices, command.clone(), true)? {
         return Ok(code);
     }
+    ssh_key::offer_if_missing(common, inventory).await;
+    let changed = OnceLock::new();
     let run = Run { edit, ..Run::begin(common, inventory, choices, command, true)? };
     let mut flow = Workflow::open(run, true).await?;
-    if flow.code.is_none() && first_login::take_in(&mut flow).await && repair_clones(&mut flow).await {
+    let agreed = Box::pin(fresh_boards::offer(&mut flow, &changed)).await;
+    if flow.code.is_none() && first_login::take_in(&mut flow, &agreed).await && repair_clones(&mut flow).await
+    {
         flow.run.choices.reboot |= may_reboot(&flow);
         if let Some(last_hooks) = converge(&mut flow, &stacks).await {
             if !flow.run.choices.hosts_only {
@@ -85,7 +93,9 @@ async fn converge(flow: &mut Workflow<'_>, stacks: &Stacks) -> Option<Vec<Phase<
 async fn complete(flow: &mut Workflow<'_>, stacks: &Stacks) {
     flow.verify(differences).await;
     flow.run.remember(&flow.observation, flow.run.inventory, flow.run.file.as_ref()).await;
-    if !flow.findings.is_empty() || !flow.is_well() {
+    // An open host fails the run, but the swarm works.
+    let open = open_hosts::findings(&flow.view());
+    if flow.findings.iter().any(|finding| !open.contains(finding)) || !flow.is_well() {
         return;
     }
     if let Some(swarm) = membership::ours(&flow.view()) {
@@ -157,6 +167,6 @@ fn differences(flow: &Workflow<'_>) -> Differences {
     let lasting = left.problems.iter().chain(&left.refusals).cloned();
     let passing =
         undone.chain(health).filter(|finding| !is_expected(finding) && !left.problems.contains(finding));
-    let lasting = lasting.chain(plan::passwords_owed(&view));
+    let lasting = open_hosts::findings(&view).into_iter().chain(lasting).chain(plan::passwords_owed(&view));
     Differences { lasting: lasting.collect(), passing: passing.collect() }
 }

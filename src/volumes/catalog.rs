@@ -112,7 +112,7 @@ impl Catalog {
             true => Err(Finding::of(node, format!("the backups are not set up on {node}"), "run `skep up`")),
             false => Err(Finding::of(
                 node,
-                format!("{node} or its engine does not answer"),
+                format!("skep cannot read {node} or its engine"),
                 "look at `skep status`",
             )),
         }

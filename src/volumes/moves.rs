@@ -133,7 +133,9 @@ fn source(catalog: &Catalog, Move { volume, of, to, .. }: &Move) -> Result<NodeN
         None if catalog.volumes.contains_key(&from) => {
             Err(Finding::of(&from, format!("{from} has no {volume}"), restore))
         }
-        None => Err(Finding::of(&from, format!("{from} has {volume}, but does not answer"), restore)),
+        None => {
+            Err(Finding::of(&from, format!("{from} has {volume}, but skep cannot read that node"), restore))
+        }
     }
 }
 

@@ -68,10 +68,10 @@ pub fn routes(catalog: &Catalog, wanted: &Restore) -> Vec<Result<Route, Finding>
         for (volume, _) in lost {
             let on = wanted.on.as_ref().filter(|_| !answers || wanted.of.is_some()).or(answers.then_some(of));
             let help = format!(
-                "switch it on, run `skep node replace {of} HOST`, or choose another node with `--on`"
+                "bring it back (`skep status` shows the cause), run `skep node replace {of} HOST`, or choose another node with `--on`"
             );
             let off =
-                || Finding::of(of, format!("{of} does not answer, so its volumes are not restored"), help);
+                || Finding::of(of, format!("skep cannot read {of}, so its volumes are not restored"), help);
             routes.push(
                 on.map(|on| Route { volume: volume.clone(), of: of.clone(), on: on.clone() }).ok_or_else(off),
             );
@@ -96,8 +96,12 @@ fn route(catalog: &Catalog, wanted: &Restore, volume: &str) -> Result<Route, Fin
     let of = source(catalog, wanted, volume, on.as_ref())?;
     let on = on.unwrap_or_else(|| of.clone());
     if !catalog.volumes.contains_key(&on) {
-        let message = format!("{on} does not answer, so it cannot get {volume}");
-        return Err(Finding::of(&on, message, "switch it on, or choose another node with `--on`"));
+        let message = format!("skep cannot read {on}, so that node cannot get {volume}");
+        return Err(Finding::of(
+            &on,
+            message,
+            "bring it back (`skep status` shows the cause), or choose another node with `--on`",
+        ));
     }
     Ok(Route { volume: volume.to_owned(), of, on })
 }

@@ -11,6 +11,8 @@ use board::{BOARDS, IMAGE, NEW, inventory, shadow};
 mod board;
 mod consoles;
 mod presets;
+mod refusals;
+mod unannounced;
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
@@ -24,6 +26,9 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_first_login_stays_below_the_penalties_of_sshd", presets::penalties::stay_below),
         ("a_user_from_presets_that_skep_never_saw_gets_another_password_and_sudo", presets::too_late),
         ("a_board_that_is_gone_in_its_first_boot_has_no_known_password", presets::gone),
+        ("init_and_up_close_a_fresh_board_for_a_user_without_a_key", unannounced::by_the_readme),
+        ("a_fresh_board_is_recognised_by_its_marker_or_its_password_alone", unannounced::by_one_sign),
+        ("a_host_that_answers_is_never_to_be_switched_on", refusals::each_obstacle),
     ]
 }
 

@@ -29,6 +29,7 @@ fn report(verdicts: &[(&str, &[&str], Severity, &str)], down: &[&str]) -> Report
         cluster: "home".to_owned(),
         at: "2026-07-27T10:15:00Z".to_owned(),
         nodes: ["n1", "n2"].map(node).to_vec(),
+        obstacles: Default::default(),
         unreachable: down.iter().map(|name| ((*name).into(), Fault::new("ssh", "off"))).collect(),
         verdicts: verdicts.iter().map(verdict).collect(),
         reach: None,

@@ -110,7 +110,7 @@ fn of_share(
     if *answer == Answer::Refused && !is_mounted && is_bare {
         return Finding::note(format!("{name} does not serve NFS yet")).remedy(SKEP_UP);
     }
-    let off = case.unreachable.contains_key(name);
+    let off = case.unreachable.contains_key(name) && !case.view.obstacles.contains_key(name);
     let cause = if off { format!("{cause}; {name} does not answer skep either") } else { cause };
     let on = match answer {
         Answer::Unresolved(_) => format!("on {node}: `{help} {}`", server.address),

@@ -78,7 +78,7 @@ fn text(lines: &[StatusLine], surface: &Surface) -> String {
 
 fn about_instance(node: &str, instance: &Result<Instance, Fault>, ledger: Option<&Ledger>) -> StatusLine {
     let last = match instance {
-        Err(fault) => return line(node, Tone::Bad, format!("cannot be reached: {}", fault.cause)),
+        Err(fault) => return line(node, Tone::Bad, format!("cannot be asked: {}", fault.cause)),
         Ok(Instance { runs: false, .. }) => {
             return line(node, Tone::Bad, "does not run; `skep up` starts it");
         }

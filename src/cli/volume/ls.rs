@@ -4,8 +4,8 @@ use jiff::tz::TimeZone;
 use serde_json::json;
 
 use crate::apply::backup::listed_snapshots;
-use crate::cluster::Finding;
 use crate::cluster::volume_backups::age;
+use crate::cluster::{Finding, Obstacle};
 use crate::event::Command;
 use crate::inventory::model::NodeName;
 use crate::report::{Cell, Level, Table, Tone, finding};
@@ -69,7 +69,10 @@ fn volumes(flow: &Workflow<'_>, catalog: &Catalog) {
             .map(|bytes| if bytes < 1 << 20 { format!("{} KiB", bytes.div_ceil(1024)) } else { size(bytes) });
         let cells =
             [&row.node.0, &name, &row.services.join(", "), &bytes.unwrap_or_default()].map(Cell::from);
-        table.row([&cells[..], &[backup(row, catalog.now), note(row)]].concat());
+        table.row(
+            [&cells[..], &[backup(row, catalog.now), note(row, flow.observation.obstacles.get(&row.node))]]
+                .concat(),
+        );
     }
     printer.result(&table.render(printer.stdout()));
     if flow.run.inventory.backup.is_none() {
@@ -88,7 +91,7 @@ fn backup(row: &Row, now: u64) -> Cell {
     }
 }
 
-fn note(row: &Row) -> Cell {
+fn note(row: &Row, obstacle: Option<&Obstacle>) -> Cell {
     let warning = |text: String| Cell::new(text, Tone::Warn);
     match (&row.unfinished, &row.failure, row.state) {
         (Some(command), ..) => warning(format!("not finished: `{command}`")),
@@ -97,7 +100,10 @@ fn note(row: &Row) -> Cell {
             warning(format!("old copy; the current one is on {}", list(&row.current_on)))
         }
         (_, Some(cause), _) => warning(format!("the last backup failed: {}", shortened(cause, 60))),
-        (.., RowState::NodeOff) => warning("its node does not answer".to_owned()),
+        (.., RowState::NodeOff) => warning(match obstacle {
+            Some(obstacle) => format!("its node is {}", obstacle.state()),
+            None => "its node does not answer".to_owned(),
+        }),
         (.., RowState::SetAside) => "left by a restore; `docker volume rm` frees it".into(),
         (.., RowState::Anonymous) => "anonymous: not copied, and lost with its task".into(),
         (.., RowState::Elsewhere) => "on a server or in a plugin: not copied".into(),

@@ -6,7 +6,7 @@ use std::time::Instant;
 use futures_util::FutureExt;
 use futures_util::future::ready;
 
-use super::Connector;
+use super::{Connector, Missed};
 use crate::event::Event;
 use crate::fleet::{Agents, HostSession, Keyring, Local, Passwords, Remote};
 use crate::host::Fault;
@@ -17,7 +17,7 @@ impl Connector<'_> {
         self,
         keyring: Arc<Keyring>,
         agents: Arc<Agents>,
-    ) -> Result<HostSession, Fault> {
+    ) -> Result<HostSession, Missed> {
         let (Self { node, secrets, .. }, local, begun) = (&self, Local::of_process(), Instant::now());
         (self.sink)(Event::Connecting { node: node.name.clone() });
         let is_own_login = node.login.user.as_ref().is_none_or(|user| *user == local.user);
@@ -27,7 +27,7 @@ impl Connector<'_> {
             ..Passwords::of(&node.name.0, &local.user, keyring)
         };
         let opened = self.start_agent(Box::new(local.clone()), &local.user, passwords, agents).await;
-        let opened = opened.map_err(|error| error.fault(&node.name))?;
+        let opened = opened.map_err(|error| Missed::without_agent(node, &error))?;
         self.report_connected(begun);
         Ok(opened
             .reopened_by(Arc::new(move || ready(Ok(Box::new(local.clone()) as Box<dyn Remote>)).boxed())))

@@ -6,7 +6,7 @@ use std::path::Path;
 use super::outline::{Outline, WrittenNode, outline};
 use super::{EditError, before, confirm, deeper_comments, indent_at, line_end_of, load, next_line};
 use crate::inventory::HostArg;
-use crate::inventory::file::File;
+use crate::inventory::file::{File, FirstLogin};
 use crate::inventory::model::Role;
 use crate::inventory::spot::Spot;
 use crate::inventory::yaml::scalar;
@@ -61,6 +61,35 @@ pub fn set_host(path: &Path, text: &str, name: &str, host: &HostArg) -> Result<S
         new = new.and_then(with);
     }
     confirm(path, new, &file, || by_hand(format!("write `address: {}` there", host.host)))
+}
+
+/// What a first login does with the host name.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum HostName {
+    /// It becomes the node's name.
+    OfNode,
+    Keep,
+}
+
+/// Returns the text with the key `first_login` for the node `name`, which must not have it yet.
+pub(crate) fn add_first_login(
+    path: &Path,
+    text: &str,
+    name: &str,
+    host_name: HostName,
+) -> Result<String, EditError> {
+    let (mut file, place) = find(path, text, name)?;
+    let node = &mut file.nodes.as_mut().expect("the node was found there").value.0[place].1;
+    let (hostname, value) = match host_name {
+        HostName::OfNode => (None, "{}"),
+        HostName::Keep => (Some(Spot::new("keep".to_owned(), 0..0)), "{hostname: keep}"),
+    };
+    (node.first_login, node.only_address) = (Some(FirstLogin { hostname, ..FirstLogin::default() }), false);
+    let new =
+        outline(text).and_then(|outline| with_value(text, outline.entries.get(place)?, "first_login", value));
+    let by_hand =
+        || EditError::ByHand { name: name.to_owned(), change: format!("write `first_login: {value}` there") };
+    confirm(path, new, &file, by_hand)
 }
 
 /// Returns the text without the node `name`. `path` is for messages.

@@ -239,3 +239,20 @@ proptest! {
         prop_assert!(!names.contains(&free));
     }
 }
+
+#[test]
+fn a_first_login_is_added_in_the_style_of_the_node() {
+    for (old, host_name, new) in [
+        (
+            "{address: a, role: manager} # mine",
+            HostName::OfNode,
+            "{address: a, role: manager, first_login: {}} # mine",
+        ),
+        ("a", HostName::Keep, "{address: a, first_login: {hostname: keep}}"),
+        ("\n    address: a # mine", HostName::OfNode, "\n    address: a # mine\n    first_login: {}"),
+    ] {
+        let text = |node: &str| format!("name: home\ndefaults: {{role: manager}}\nnodes:\n  n1: {node}\n");
+        let changed = add_first_login(Path::new("cluster.yml"), &text(old), "n1", host_name);
+        assert_eq!(changed.unwrap_or_else(|error| panic!("{old}: {error}")), text(new));
+    }
+}

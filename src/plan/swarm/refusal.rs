@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::cluster::membership::{Membership, NodeStanding, Other, Unknown, is_manager};
+use crate::cluster::obstacle::{self, why_unread};
 use crate::cluster::quorum::{Managers, Shift, quorum};
 use crate::cluster::remedy::{of_foreign, remedy};
 use crate::cluster::twins::{Duplicates, Identity};
@@ -167,7 +168,8 @@ fn cannot_work(name: &NodeName, standing: &NodeStanding, membership: &Membership
 pub(super) fn missed_members(view: &View<'_>) -> Option<Finding> {
     let is_missed =
         |name: &&NodeName| !view.hosts.contains_key(*name) && !view.choices.assume_new.contains(*name);
-    let nodes: Vec<NodeName> = view.missed_members.iter().filter(is_missed).cloned().collect();
+    let missed = view.missed_members.iter().filter(is_missed);
+    let nodes: Vec<NodeName> = missed.filter(|name| !view.obstacles.contains_key(*name)).cloned().collect();
     if nodes.is_empty() {
         return None;
     }
@@ -186,7 +188,9 @@ pub(super) fn missed_members(view: &View<'_>) -> Option<Finding> {
 /// Reports hosts that were not reached and may be in a swarm.
 pub(super) fn unreachable(membership: &Membership, choices: &Choices) -> Option<Finding> {
     let nodes = nodes_that(membership, |name, standing| {
-        *standing == NodeStanding::Unknown(Unknown::Unreachable) && !choices.assume_new.contains(name)
+        *standing == NodeStanding::Unknown(Unknown::Unreachable)
+            && !membership.obstacles.contains_key(name)
+            && !choices.assume_new.contains(name)
     });
     let flags: String = nodes.iter().map(|name| format!(" --assume-new {name}")).collect();
     let (names, were) = (join(&nodes), if nodes.len() == 1 { "was" } else { "were" });
@@ -197,6 +201,24 @@ pub(super) fn unreachable(membership: &Membership, choices: &Choices) -> Option<
     let help = format!(
         "switch it on, remove it from the inventory, or confirm that it is not in a swarm with `skep up{flags}`"
     );
+    (!nodes.is_empty()).then(|| Finding::new(&nodes, message, help))
+}
+
+/// Reports hosts that may be in a swarm, and that skep cannot read because of an obstacle.
+pub(super) fn blocked(view: &View<'_>) -> Option<Finding> {
+    let nodes = view.obstacles.keys().filter(|name| !view.choices.assume_new.contains(*name));
+    let nodes: Vec<NodeName> = nodes.cloned().collect();
+    let message = format!(
+        "skep makes no swarm while {}: a host that it cannot read may already be in one",
+        why_unread(&nodes, view.obstacles, "")
+    );
+    let mut help = obstacle::help(&join(&nodes));
+    let is_swarm_known = nodes.iter().any(|name| view.missed_members.contains(name))
+        || !without_manager(view.membership()).is_empty();
+    if !is_swarm_known {
+        let flags: String = nodes.iter().map(|name| format!(" --assume-new {name}")).collect();
+        help += &format!(", or confirm that there is no swarm with `skep up{flags}`");
+    }
     (!nodes.is_empty()).then(|| Finding::new(&nodes, message, help))
 }
 

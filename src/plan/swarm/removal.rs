@@ -1,6 +1,7 @@
 //! Plans how nodes leave the swarm for good.
 
 use crate::cluster::membership::{Membership, NodeStanding, Unknown, is_manager, kept};
+use crate::cluster::obstacle::{self, why_unread};
 use crate::cluster::quorum::{Managers, Shift};
 use crate::cluster::remedy::remedy;
 use crate::cluster::{Finding, View, is_labelled};
@@ -70,6 +71,14 @@ fn leave(membership: &Membership, managers: &mut Managers, name: &NodeName) -> R
             lose(record, Shift::Forget)?;
             let (node_id, labels) = (record.id.clone(), kept(record).0);
             Ok(Some(Step::swarm(&roster.via, SwarmAction::Remove { node_id, name: name.0.clone(), labels })))
+        }
+        (NodeStanding::Unknown(_), Some(_), _) if membership.obstacles.contains_key(name) => {
+            let why = why_unread(std::slice::from_ref(name), &membership.obstacles, "");
+            let help = format!(
+                "{}, or switch it off and wait until `skep status` shows that it is down",
+                obstacle::help(&name.0)
+            );
+            Err(Finding::of(name, format!("{name} still works in the swarm, but {why}"), help))
         }
         (NodeStanding::Unknown(_), Some(_), _) => {
             let help =

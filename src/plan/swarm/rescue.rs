@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use crate::cluster::backup::Manifest;
 use crate::cluster::health::Health;
 use crate::cluster::membership::{Membership, NodeStanding, Unknown};
+use crate::cluster::obstacle::{self, why_unread};
 use crate::cluster::on_disk::{OnDisk, ip};
 use crate::cluster::quorum::quorum;
 use crate::cluster::{Finding, Host, View, disk, join, leaderless};
@@ -57,11 +58,14 @@ pub fn restore(view: &View<'_>, backup: &Manifest, locked: bool, node: &NodeName
         ));
     }
     let Some(host) = view.hosts.get(node) else {
-        refusals.push(Finding::of(
-            node,
-            format!("{node}, which the backup comes from, does not answer"),
-            "choose another node with `--node`; it needs the address of the old one",
-        ));
+        let (state, help) = match view.obstacles.get(node) {
+            Some(obstacle) => (format!("is {}", obstacle.state()), obstacle::help(&node.0)),
+            None => (
+                "does not answer".to_owned(),
+                "choose another node with `--node`; it needs the address of the old one".to_owned(),
+            ),
+        };
+        refusals.push(Finding::of(node, format!("{node}, which the backup comes from, {state}"), help));
         return Plan::refused(refusals);
     };
     refusals.extend(disk::too_full_for_new_manager(view, node));
@@ -92,9 +96,16 @@ pub fn restore(view: &View<'_>, backup: &Manifest, locked: bool, node: &NodeName
     let mut plan = alone(view, membership, node, revive);
     let unreached: Vec<NodeName> = unreached(view, membership);
     if !unreached.is_empty() {
-        let message =
-            format!("{} did not answer: no manager of the old swarm may come back on", join(&unreached));
-        plan.warn([Finding::new(&unreached, message, "run `skep up` after you have switched them on")]);
+        let why = why_unread(&unreached, view.obstacles, "did not answer");
+        let help = match unreached.iter().any(|name| view.obstacles.contains_key(name)) {
+            true => "run `skep up` once skep can read them",
+            false => "run `skep up` after you have switched them on",
+        };
+        plan.warn([Finding::new(
+            &unreached,
+            format!("{why}: no manager of the old swarm may come back on"),
+            help,
+        )]);
     }
     plan
 }
@@ -133,8 +144,12 @@ fn recovery(view: &View<'_>, lost: &BTreeSet<NodeName>) -> Result<Plan, Finding>
         let names = join(&unsure);
         let message =
             format!("{names} may still be running the swarm: starting it here would make a second one");
-        let help =
-            format!("if they are off for good: `skep swarm recover --lost {}`", names.replace(", ", ","));
+        let help = match unsure.iter().any(|name| view.obstacles.contains_key(name)) {
+            true => obstacle::help(&names),
+            false => {
+                format!("if they are off for good: `skep swarm recover --lost {}`", names.replace(", ", ","))
+            }
+        };
         return Err(Finding::new(&unsure, message, help));
     }
     disk::too_full_for_new_manager(view, best).map_or(Ok(()), Err)?;

@@ -11,7 +11,7 @@ use ipnet::IpNet;
 use crate::cluster::advertise::{self, Address};
 use crate::cluster::membership::{Membership, NodeStanding, OurSwarm};
 use crate::cluster::quorum::{Managers, check_inventory};
-use crate::cluster::{Finding, View, disk, leaderless};
+use crate::cluster::{Finding, View, disk, join, leaderless, obstacle};
 use crate::inventory::model::{Inventory, Node, NodeName, Role};
 use crate::plan::Step;
 use crate::plan::swarm::{SwarmAction, labels, outsiders, refusal};
@@ -154,11 +154,15 @@ impl<'a> Planner<'a> {
         plan.warnings.extend(membership.unused_backup(view));
         // These findings are problems and not refusals, so that the other steps are done: they may start the engine of
         // the missing manager.
-        plan.problems.extend(refusal::without_manager(membership));
+        // The other members seem to have no manager while skep cannot read one.
+        if membership.blocked_managers.iter().all(|name| view.choices.assume_new.contains(name)) {
+            plan.problems.extend(refusal::without_manager(membership));
+        }
         if is_clear(plan) {
             let missed = refusal::missed_members(view);
             plan.problems.extend(missed.or_else(|| refusal::unreachable(membership, &view.choices)));
         }
+        plan.problems.extend(refusal::blocked(view));
         plan.problems.extend(refusal::unasked(membership));
         if first.is_none() && is_clear(plan) {
             plan.refusals.push(refusal::no_manager(view));
@@ -239,7 +243,13 @@ impl<'a> Planner<'a> {
             let message =
                 format!("the swarm will have {total} managers, not {desired}: {}", even_managers(total));
             let help = "switch the missing ones on and run `skep up` again, or add the other managers to the inventory";
-            self.plan.problems.push(Finding::new(&[], message, help));
+            let blocked = &self.membership.blocked_managers;
+            let mut finding = [match blocked.is_empty() {
+                true => Finding::new(&[], message, help),
+                false => Finding::new(blocked, message, obstacle::help(&join(blocked))),
+            }];
+            for_all_nodes(self.view, &mut finding);
+            self.plan.problems.extend(finding);
         }
     }
 }

@@ -65,7 +65,7 @@ fn of_finding(change: &Change) -> (Tone, String) {
 /// How a node changed, in words.
 fn of_node(change: NodeChange) -> (Tone, &'static str) {
     match change {
-        NodeChange::Lost => (Tone::Bad, "does not answer any more"),
+        NodeChange::Lost => (Tone::Bad, "cannot be audited any more"),
         NodeChange::Answers => (Tone::Good, "answers again"),
         NodeChange::Added => (Tone::Accent, "is new in the inventory"),
         NodeChange::Removed => (Tone::Accent, "is no longer in the inventory"),

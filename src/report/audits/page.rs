@@ -150,7 +150,8 @@ fn headline(report: &Report) -> String {
         Severity::Unknown => "Nothing is wrong, but skep could not check everything.",
         Severity::Note | Severity::Ok => "Nothing is wrong.",
     };
-    format!("{what} {seen} of {} answered.", count(report.nodes.len(), "node"))
+    let verb = if report.obstacles.is_empty() { "answered" } else { "could be read" };
+    format!("{what} {seen} of {} {verb}.", count(report.nodes.len(), "node"))
 }
 
 fn tally(report: &Report) -> Vec<Count> {
@@ -159,7 +160,8 @@ fn tally(report: &Report) -> Vec<Count> {
     let kinds = [Severity::Error, Severity::Warning, Severity::Unknown, Severity::Note];
     let found =
         kinds.map(|severity| count(severity, counts.findings.get(&severity).copied().unwrap_or_default()));
-    let lost = Count { sign: LOST, number: report.unreachable.len(), word: LOST.word };
+    let word = if report.obstacles.is_empty() { LOST.word } else { "not read" };
+    let lost = Count { sign: Sign { word, ..LOST }, number: report.unreachable.len(), word };
     found
         .into_iter()
         .chain([count(Severity::Ok, counts.well)])

@@ -6,7 +6,7 @@ use super::problems::{current, worst};
 use crate::cluster::Severity;
 use crate::cluster::health::{Missing, NodeHealth};
 use crate::inventory::model::{NodeName, Role};
-use crate::report::html::{LOST, Sign, sign};
+use crate::report::html::{Sign, lost, sign};
 use crate::report::status::{display_name, prospect, state};
 use crate::report::{Overview, Tone};
 use crate::watch::details::TaskDetails;
@@ -33,7 +33,7 @@ fn all(overview: &Overview) -> Vec<Node<'_>> {
         id: format!("missing-{name}"),
         name: name.0.clone(),
         member: None,
-        sign: LOST,
+        sign: lost(overview.status.obstacles.get(name)),
         state: why.clone(),
     });
     health.nodes.iter().map(|node| member(overview, node)).chain(missing).collect()
@@ -107,6 +107,7 @@ fn card(overview: &Overview, node: &Node<'_>) -> Value {
         "is_stranger": node.member.is_some_and(|member| member.name.is_none()),
         "facts": facts,
         "fault": overview.status.unreachable.get(&node.key).map(ToString::to_string),
+        "why_unread": lost(overview.status.obstacles.get(&node.key)).word,
         "gauges": usage.map(|usage| gauges(overview, &node.key, usage)),
         "heat": usage.and_then(|usage| usage.heat),
         "under_voltage": usage.is_some_and(|usage| usage.under_voltage),

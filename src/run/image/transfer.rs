@@ -68,8 +68,9 @@ pub(crate) async fn plan(
         let silent = planner.nodes(&name, &need, None);
         if need.only_from_skep && !silent.is_empty() {
             let (image, silent) = (Image::read(&name).short(), list(&silent));
-            let message = format!("skep cannot give the image {image} to {silent}, which cannot be reached");
-            shown.warnings.push(advice(message, "run this command again when they answer"));
+            let message =
+                format!("skep cannot give the image {image} to {silent}, whose images it cannot read");
+            shown.warnings.push(advice(message, "`skep status` shows why; then run this command again"));
         }
         transfers.extend(planner.transfer(name, need).await);
     }

@@ -39,7 +39,9 @@ pub(crate) async fn connect(run: &Run<'_>) -> Result<(HostSession, Manager, Obse
         Some(fault) => Failure::new(exit::UNREACHABLE, format!("no manager can be asked: {fault}")),
         None => Failure::usage("the inventory names no manager"),
     };
-    Err(failure.help("`skep status` shows the swarm; `skep up` makes it"))
+    let help = faults.first().and_then(|fault| fault.help.as_deref());
+    let general = "`skep status` shows the swarm; `skep up` makes it";
+    Err(failure.help(help.map_or(general.to_owned(), |help| format!("{help}. {general}"))))
 }
 
 /// The manager that answers for the swarm, of those that a run has reached.

@@ -83,6 +83,7 @@ impl Monitor {
         });
         let observed = running.and_then(Result::ok).map(Arc::new);
         let mut status = status(health, unreachable, &look, observed.as_deref());
+        status.obstacles = view.obstacles.clone();
         status.usage = view
             .hosts
             .keys()

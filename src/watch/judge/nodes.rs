@@ -42,6 +42,9 @@ pub(super) fn problems(input: &LookInput<'_>, name: &NodeName) -> Vec<Problem> {
 
 /// The engine of a node that hangs may still send its heartbeats.
 fn frozen(input: &LookInput<'_>, name: &NodeName) -> Option<Finding> {
+    if input.view.obstacles.contains_key(name) {
+        return None;
+    }
     let fault =
         input.silent.get(name).filter(|_| input.health.member(name).is_some_and(|node| node.is_up()))?;
     let message = format!("{name} does not answer, although the swarm has it as ready: {}", fault.cause);

@@ -9,7 +9,7 @@ use crate::audit::{Check, Report};
 use crate::cluster::Severity;
 use crate::inventory::model::NodeName;
 use crate::report::audits::findings::Grouped;
-use crate::report::html::{LOST, Sign, sign};
+use crate::report::html::{Sign, lost, sign};
 use crate::rules::grouped;
 
 /// If there are more columns than this, their headings are vertical.
@@ -27,6 +27,8 @@ pub(super) struct Matrix {
 struct MatrixColumn {
     whom: Subject,
     lost: bool,
+    #[serde(skip)]
+    why_lost: &'static str,
 }
 
 #[derive(Debug, Serialize)]
@@ -90,6 +92,7 @@ impl Matrix {
 fn column(report: &Report, name: Option<&NodeName>) -> MatrixColumn {
     MatrixColumn {
         whom: whom(report, name),
+        why_lost: lost(name.and_then(|name| report.obstacles.get(name))).word,
         lost: name.is_some_and(|name| report.unreachable.contains_key(name)),
     }
 }
@@ -99,7 +102,7 @@ fn cell(column: &MatrixColumn, id: &str, numbers: &[usize], found: &[Grouped<'_>
     let name = &column.whom.name;
     let told = match worst {
         Some(worst) => format!("{name}, {id}: {}", found[worst].message),
-        None if column.lost => format!("{name}: {}", LOST.word),
+        None if column.lost => format!("{name}: {}", column.why_lost),
         None => format!("{name}, {id}: does not apply"),
     };
     MatrixCell {

@@ -6,12 +6,12 @@ use crate::audit::{Check, Report};
 use crate::cluster::{Evidence, Severity};
 use crate::inventory::model::NodeName;
 use crate::report::audits::findings::{Detail, Grouped};
-use crate::report::html::{LOST, Sign, Span, sign, spans};
+use crate::report::html::{Sign, Span, lost, sign, spans};
 
 /// The sign of the worst finding about a node.
 pub(super) fn of_node(report: &Report, name: &NodeName) -> Sign {
     if report.unreachable.contains_key(name) {
-        return LOST;
+        return lost(report.obstacles.get(name));
     }
     let about = report.verdicts.iter().filter(|verdict| verdict.nodes.contains(name));
     sign(about.map(|verdict| verdict.severity).min().unwrap_or(Severity::Ok))
