@@ -1,5 +1,8 @@
 //! The agent as the program that it is, over its standard streams.
 
+// This computer plays the host.
+#![cfg(target_os = "linux")]
+
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::fs::PermissionsExt;

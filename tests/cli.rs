@@ -105,6 +105,17 @@ fn completions_ask_skep_itself() {
     }
 }
 
+#[cfg(not(target_os = "linux"))]
+#[test]
+fn labs_and_the_daemon_say_that_they_need_linux() {
+    for words in [&["lab", "up"][..], &["lab", "demo"], &["lab", "down"], &["serve"]] {
+        let output = Command::new(env!("CARGO_BIN_EXE_skep")).args(words).output().unwrap();
+        assert_eq!(output.status.code(), Some(1));
+        assert!(String::from_utf8_lossy(&output.stderr).contains("needs Linux"), "{words:?}");
+    }
+}
+
+#[cfg(target_os = "linux")]
 #[test]
 fn a_lab_that_is_not_there_is_a_usage_error() {
     let folder = folder();
@@ -392,6 +403,7 @@ fn a_defconfig_is_refused_with_the_files_to_take_instead() {
     }
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn neither_program_can_dump_its_memory() {
     let folder = folder();

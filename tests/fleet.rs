@@ -1,5 +1,8 @@
 //! Agents over real SSH: brought to an OpenSSH server on loopback, spoken with, lost, and found again.
 
+// This computer plays the host.
+#![cfg(target_os = "linux")]
+
 #[expect(dead_code, reason = "shared with other test files, which use the rest")]
 mod support;
 

@@ -1,6 +1,9 @@
 //! Changes made on a host below a temporary directory, whose programs are played by scripts: what the kinds make of
 //! success, of failure, and of being run again.
 
+// This computer plays the host.
+#![cfg(target_os = "linux")]
+
 use std::io::{Read, Write};
 use std::os::unix::fs::symlink;
 use std::os::unix::net::UnixListener;

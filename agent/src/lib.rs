@@ -1,6 +1,9 @@
 //! What runs on a host and what the controller shares with it: the agent's requests ([`wire`]), the facts of a host
 //! ([`facts`]), and the resources that skep manages there ([`resource`]). No async runtime and no code in C.
 
+// In the unit tests, this computer plays the host.
+#![cfg(any(target_os = "linux", not(test)))]
+
 pub mod backup;
 pub mod facts;
 pub mod host;

@@ -64,6 +64,7 @@ fn script<'a>(name: &'a str, text: &'a str, values: &'a [(&'a str, &'a str)]) ->
     Script { name, text, values, limit: LIMIT, help }
 }
 
+#[cfg(target_os = "linux")]
 #[cfg(test)]
 mod tests {
     use std::fs;

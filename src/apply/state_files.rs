@@ -94,6 +94,7 @@ pub async fn fetch_state(session: &HostSession, most: u64) -> Result<Vec<u8>, Fa
     session.output_of(&format!("cat {ARCHIVE}"), most).await
 }
 
+#[cfg(target_os = "linux")]
 #[cfg(test)]
 mod tests {
     use std::fs;

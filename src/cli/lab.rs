@@ -80,6 +80,7 @@ pub(super) struct WhichLab {
 }
 
 pub(super) async fn run(common: &Common, command: Arguments) -> Result<u8, Failure> {
+    super::require_linux("`skep lab`", "run it in a virtual machine with Debian or Ubuntu")?;
     let common = common.clone();
     if let Arguments::Demo { name, nodes } = command {
         return demo::run(&common, &name, nodes).await;

@@ -33,13 +33,16 @@ use std::process::ExitCode;
 use args::{Arguments, Command};
 use clap::parser::ValueSource;
 use clap::{CommandFactory, FromArgMatches};
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
 
+use crate::fleet::this_computer::IS_LINUX;
 use crate::run::failure::Failure;
 use crate::run::{exit, log, power};
 
 /// Parses the command line, runs the command, and prints at most one error.
 pub fn main() -> ExitCode {
     crate::host::forbid_core_dumps();
+    allow_open_files();
     complete::answer();
     // clap's own exit code for usage errors is the same as [`exit::USAGE`].
     let arguments = arguments();
@@ -57,6 +60,19 @@ pub fn main() -> ExitCode {
     ExitCode::from(
         ended.inspect_err(|failure| failure.print(&printer)).unwrap_or_else(|failure| failure.code),
     )
+}
+
+/// Raises the limit of open files to the usual one of Linux. With the 256 of macOS, a scan would miss hosts.
+fn allow_open_files() {
+    const USUAL: u64 = 1024;
+    if let Ok((..USUAL, hard)) = getrlimit(Resource::RLIMIT_NOFILE) {
+        let _ = setrlimit(Resource::RLIMIT_NOFILE, USUAL.min(hard), hard);
+    }
+}
+
+/// Fails on macOS. `what` is the subject of the message.
+fn require_linux(what: &str, help: &str) -> Result<(), Failure> {
+    if IS_LINUX { Ok(()) } else { Err(Failure::failed(format!("{what} needs Linux")).help(help)) }
 }
 
 /// Parses the command line. Commands that read an inventory look for it in the folders above too.

@@ -92,7 +92,11 @@ pub(super) async fn run(common: &Common, serve: Serve) -> Result<u8, Failure> {
         (None, Some(file)) => {
             return forward::run(&serve.forward, file, serve.port, &state_dir().join("forward")).await;
         }
-        (None, None) => return daemon::run().await,
+        (None, None) => {
+            let help = "add `serve:` to the inventory, and `skep up` starts it on a manager";
+            super::require_linux("the daemon of `skep serve`", help)?;
+            return daemon::run().await;
+        }
         (Some(ServeCommand::Look(scope)), _) => return look::run(common, scope).await,
         (Some(command), _) => command,
     };

@@ -25,6 +25,7 @@ pub(super) fn detour(port: u16, secret: &str, order: Order) -> Detour {
     Detour { method: method.replace("@LOCK@", lock::PATH), options, order }
 }
 
+#[cfg(target_os = "linux")]
 #[cfg(test)]
 mod tests {
     use std::io::{Read, Write};

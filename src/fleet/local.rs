@@ -133,6 +133,7 @@ impl Exit for Running {
     }
 }
 
+#[cfg(target_os = "linux")]
 #[cfg(test)]
 mod tests {
     use tokio::io::AsyncWriteExt;

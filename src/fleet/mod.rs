@@ -23,6 +23,7 @@ mod run_lock;
 mod script;
 mod secrets;
 mod session;
+#[cfg(target_os = "linux")]
 #[cfg(test)]
 mod tests;
 pub mod this_computer;

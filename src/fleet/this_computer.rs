@@ -7,8 +7,14 @@ use std::path::PathBuf;
 use crate::facts::network::{self, Interface};
 use crate::inventory::model::{Connection, Inventory, Jump, Node};
 
-/// Marks the node that is this computer. Until then, skep uses SSH for all nodes.
+/// Whether this computer runs Linux, as nodes, labs and the daemon of `skep serve` need.
+pub(crate) const IS_LINUX: bool = cfg!(target_os = "linux");
+
+/// Marks the node that is this computer. Until then, skep uses SSH for all nodes. A Mac is never a node.
 pub fn recognise(inventory: &mut Inventory) {
+    if !IS_LINUX {
+        return;
+    }
     for node in inventory.nodes.iter_mut().filter(|node| node.login.connection == Some(Connection::Local)) {
         let host_name = nix::unistd::gethostname().unwrap_or_default();
         let found = (node.address.as_str(), 0).to_socket_addrs().into_iter().flatten();

@@ -4,8 +4,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use nix::sys::statfs::{OVERLAYFS_SUPER_MAGIC, statfs};
-
 use super::arch::Arch;
 use super::command::{checked, run, short, tool};
 use super::error::LabError;
@@ -136,14 +134,24 @@ fn has_overlay() -> Result<(), String> {
     refuse(!known(), "this kernel has no overlayfs (CONFIG_OVERLAY_FS), which lab nodes need")?;
     let root = state::root();
     let existing = root.ancestors().find(|path| path.exists()).unwrap_or(Path::new("/"));
-    let stacked = statfs(existing).is_ok_and(|found| found.filesystem_type() == OVERLAYFS_SUPER_MAGIC);
     refuse(
-        stacked,
+        is_on_overlay(existing),
         &format!(
             "{} is on overlayfs, which cannot hold another one: set SKEP_LAB_DIR to a folder on a real disk",
             root.display()
         ),
     )
+}
+
+#[cfg(target_os = "linux")]
+fn is_on_overlay(path: &Path) -> bool {
+    use nix::sys::statfs::{OVERLAYFS_SUPER_MAGIC, statfs};
+    statfs(path).is_ok_and(|found| found.filesystem_type() == OVERLAYFS_SUPER_MAGIC)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn is_on_overlay(_: &Path) -> bool {
+    false
 }
 
 fn lists_overlay(filesystems: &str) -> bool {

@@ -129,6 +129,7 @@ fn parse_status(status: &str) -> Option<(u32, u32)> {
     Some((parent, inner))
 }
 
+#[cfg(target_os = "linux")]
 #[cfg(test)]
 mod tests {
     use std::process::{Child, Command, Stdio};

@@ -56,7 +56,7 @@ pub async fn scan(addresses: &[IpAddr], port: u16, limit: Duration) -> Vec<Found
     let looks = stream::iter(addresses.iter().copied().map(look)).buffer_unordered(AT_ONCE);
     let answers: Vec<_> = looks.filter_map(std::future::ready).collect().await;
     // Read the table afterwards: then it contains every host that answered.
-    let mut macs = neighbours::read();
+    let mut macs = neighbours::read().await;
     let mut found: Vec<Found> = answers
         .into_iter()
         .map(|(address, name, HostPreview { identification, key })| Found {

@@ -4,8 +4,24 @@ use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr};
 
 /// Reads the kernel's table of IPv4 neighbours. It contains all hosts that this computer has just talked to.
-pub(super) fn read() -> HashMap<IpAddr, String> {
-    parse(&std::fs::read_to_string("/proc/net/arp").unwrap_or_default())
+pub(super) async fn read() -> HashMap<IpAddr, String> {
+    if cfg!(target_os = "linux") {
+        return parse(&std::fs::read_to_string("/proc/net/arp").unwrap_or_default());
+    }
+    let listed = tokio::process::Command::new("/usr/sbin/arp").arg("-an").output().await;
+    listed.map(|listed| parse_macos(&String::from_utf8_lossy(&listed.stdout))).unwrap_or_default()
+}
+
+/// Reads lines of arp(8): `? (ADDRESS) at MAC on DEVICE`. The bytes of the hardware address have no leading zeros.
+fn parse_macos(table: &str) -> HashMap<IpAddr, String> {
+    let entry = |line: &str| {
+        let [_, address, _, mac, ..] = line.split_whitespace().collect::<Vec<_>>()[..] else { return None };
+        let address = address.trim_matches(['(', ')']).parse::<Ipv4Addr>().ok()?;
+        let padded = |byte| u8::from_str_radix(byte, 16).ok().map(|byte| format!("{byte:02x}"));
+        let bytes: Vec<_> = mac.split(':').map(padded).collect::<Option<_>>()?;
+        (bytes.len() == 6).then(|| (address.into(), bytes.join(":")))
+    };
+    table.lines().filter_map(entry).collect()
 }
 
 /// Reads lines as in proc_net(5): address, type, flags, hardware address, mask, device. The hardware address is zero if
@@ -23,6 +39,17 @@ fn parse(table: &str) -> HashMap<IpAddr, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn addresses_from_macos_get_their_leading_zeros() {
+        let table = parse_macos(
+            "? (192.168.2.7) at dc:a6:32:1:0:b on en0 ifscope [ethernet]\n\
+             ? (192.168.2.8) at (incomplete) on en0 ifscope [ethernet]\n\
+             ? (192.168.2.9) at dc:a6 on en0\n\
+             broken\n",
+        );
+        assert_eq!(table, HashMap::from([("192.168.2.7".parse().unwrap(), "dc:a6:32:01:00:0b".to_owned())]));
+    }
 
     #[test]
     fn neighbours_that_answered_are_listed() {

@@ -54,6 +54,8 @@ impl AsyncRead for QuickAckReader {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         if self.acknowledgement.is_due() {
+            // macOS has no such option.
+            #[cfg(target_os = "linux")]
             let _ = self.stream.as_ref().set_quickack(true);
         }
         Pin::new(&mut self.stream).poll_read(context, buffer)

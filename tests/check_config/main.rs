@@ -4,6 +4,9 @@
 //! Debian's kernels, and made-up ones. Every difference there may be is in [`differences`], with its reason in
 //! `docs/audit.md`.
 
+// The script needs GNU tools, and its package needs apt.
+#![cfg(target_os = "linux")]
+
 mod differences;
 mod fetched;
 mod script;

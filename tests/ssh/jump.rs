@@ -251,6 +251,7 @@ fn by_command(server: &Sshd, command: &str) -> Home {
     Home::with(&(section("pi", server) + &format!("  ProxyCommand {command}\n")))
 }
 
+#[cfg(target_os = "linux")]
 #[tokio::test]
 async fn a_command_leads_to_the_host_and_ends_with_the_session() {
     let Some(server) = Sshd::start() else { return };

@@ -1,5 +1,8 @@
 //! skep itself on a terminal: who is asked, how often, and what is seen of the answer.
 
+// This computer plays the host.
+#![cfg(target_os = "linux")]
+
 use std::fs::File;
 use std::io::{Read, Write};
 use std::process::{Child, Command, Stdio};

@@ -183,6 +183,18 @@ impl Drop for Sshd {
 }
 
 /// Each process with its parent.
+#[cfg(not(target_os = "linux"))]
+fn parents() -> Vec<(Pid, Pid)> {
+    let listing = Command::new("ps").args(["-A", "-o", "pid=", "-o", "ppid="]).output().expect("ps runs");
+    let relation = |line: &str| {
+        let mut ids = line.split_whitespace().map(|id| id.parse().ok().map(Pid::from_raw));
+        ids.next()?.zip(ids.next()?)
+    };
+    String::from_utf8_lossy(&listing.stdout).lines().filter_map(relation).collect()
+}
+
+/// Each process with its parent.
+#[cfg(target_os = "linux")]
 fn parents() -> Vec<(Pid, Pid)> {
     let processes = std::fs::read_dir("/proc").expect("/proc").flatten();
     let relation = |entry: std::fs::DirEntry| {

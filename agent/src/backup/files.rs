@@ -4,9 +4,9 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use nix::sys::statvfs::statvfs;
-
 use crate::host::Fault;
+use crate::host::platform::sync_file_system;
+use crate::host::space::Space;
 
 /// What a restore leaves free, so that the engine and the swarm keep working.
 const RESERVE: u64 = 200 << 20;
@@ -33,8 +33,8 @@ pub(super) fn count_files(folder: &Path, enough: u64) -> u64 {
 
 /// Fails unless the disk of a folder has room for so many bytes.
 pub(super) fn check_room(folder: &Path, bytes: u64) -> Result<(), Fault> {
-    let disk = statvfs(folder).map_err(|error| Fault::new(folder.display(), error))?;
-    let (free, needed) = (disk.blocks_available().saturating_mul(disk.fragment_size()), bytes + RESERVE);
+    let disk = Space::of(folder).map_err(|error| Fault::new(folder.display(), error))?;
+    let (free, needed) = (disk.available, bytes + RESERVE);
     if free >= needed {
         return Ok(());
     }
@@ -61,7 +61,7 @@ pub(super) fn rename(from: &Path, to: &Path) -> Result<(), Fault> {
 
 /// Writes all that waits in memory to the disk of a folder.
 pub(super) fn sync_disk(folder: &Path) -> Result<(), Fault> {
-    let synced = File::open(folder).and_then(|folder| Ok(nix::unistd::syncfs(folder)?));
+    let synced = File::open(folder).and_then(sync_file_system);
     synced.map_err(|error| Fault::new(folder.display(), error))
 }
 

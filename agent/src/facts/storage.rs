@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 
-use nix::sys::statvfs::{FsFlags, Statvfs, statvfs};
 use serde::{Deserialize, Serialize};
 
 use crate::host::Host;
+use crate::host::space::Space;
 
 /// The directories that skep and dpkg write to: settings, programs, and the state of packages and of the engine.
 const DIRECTORIES: [&str; 3] = ["/etc", "/usr", "/var/lib"];
@@ -27,18 +27,17 @@ pub struct Storage {
 
 /// Reads the file systems that skep and dpkg write to. Directories that cannot be read are left out.
 pub fn read(host: &Host) -> Vec<Storage> {
-    let of = |directory: &str| Some(storage(directory, &statvfs(&host.path(directory)).ok()?));
+    let of = |directory: &str| Some(storage(directory, &Space::of(&host.path(directory)).ok()?));
     DIRECTORIES.into_iter().filter_map(of).collect()
 }
 
-pub(super) fn storage(directory: &str, stat: &Statvfs) -> Storage {
-    let is = |flag| stat.flags().contains(flag);
+pub(super) fn storage(directory: &str, space: &Space) -> Storage {
     Storage {
         directory: directory.into(),
-        read_only: is(FsFlags::ST_RDONLY),
-        noexec: is(FsFlags::ST_NOEXEC),
-        free: stat.blocks_free().saturating_mul(stat.fragment_size()),
-        free_files: (stat.files() > 0).then(|| stat.files_free()),
+        read_only: space.read_only,
+        noexec: space.noexec,
+        free: space.free,
+        free_files: (space.files > 0).then_some(space.free_files),
     }
 }
 
@@ -58,7 +57,7 @@ mod tests {
 
     #[test]
     fn a_read_only_file_system_is_told() {
-        let sys = statvfs("/proc").expect("every Linux has it");
+        let sys = Space::of("/proc".as_ref()).expect("every Linux has it");
         assert_eq!(storage("/proc", &sys).free_files, None, "proc counts no files");
     }
 }

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::inspection::space_and_memory::kib;
 use crate::facts::read::value;
 use crate::host::dpkg::Status;
+use crate::host::space::Space;
 use crate::host::{Host, text};
 
 /// Distribution, architecture, identity.
@@ -172,8 +173,7 @@ fn processors(list: &str) -> u32 {
 fn free_disk(host: &Host) -> u64 {
     let directory = host.path("/var/lib");
     let directory = if fs::exists(&directory).unwrap_or(false) { directory } else { host.path("/") };
-    nix::sys::statvfs::statvfs(&directory)
-        .map_or(0, |stat| stat.blocks_available().saturating_mul(stat.fragment_size()))
+    Space::of(&directory).map_or(0, |space| space.available)
 }
 
 #[cfg(test)]

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use nix::sys::statvfs::statvfs;
 use serde::{Deserialize, Serialize};
 
 use super::read::{mount_table, names_in, value};
+use crate::host::space::Space;
 use crate::host::{Host, mounts, text};
 
 /// File systems on a disk of the host itself. Asking any other may hang while its server is gone.
@@ -77,13 +77,12 @@ fn disks(host: &Host, engine: &Path) -> Vec<(PathBuf, [u64; 4])> {
     for row in needed.chain(others.filter(|row| !row.at.starts_with(engine))) {
         if !seen.contains(&&row.device)
             && !row.info.options.iter().any(|option| option == "ro")
-            && let Ok(stat) = statvfs(&host.path(&row.at))
+            && let Ok(space) = Space::of(&host.path(&row.at))
         {
             seen.push(&row.device);
-            let bytes = |blocks: u64| blocks.saturating_mul(stat.fragment_size());
-            let (used, free) = (stat.blocks().saturating_sub(stat.blocks_free()), stat.blocks_available());
-            let inodes = stat.files().saturating_sub(stat.files_free());
-            disks.push((row.at.clone(), [bytes(used), bytes(free), inodes, stat.files_free()]));
+            let used = space.size.saturating_sub(space.free);
+            let inodes = space.files.saturating_sub(space.free_files);
+            disks.push((row.at.clone(), [used, space.available, inodes, space.free_files]));
         }
     }
     disks

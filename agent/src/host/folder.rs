@@ -15,6 +15,7 @@ use nix::fcntl::{OFlag, openat, readlinkat, renameat};
 use nix::sys::stat::{Mode, mkdirat};
 use nix::unistd::{UnlinkatFlags, unlinkat};
 
+use crate::host::platform::ONLY_METADATA;
 use crate::host::{Host, kind_of};
 
 /// How many links a path may lead through. The kernel has the same limit.
@@ -90,7 +91,7 @@ impl Folder {
 
     /// The metadata of what has this name, of the link itself if it is one. None if there is nothing.
     pub(crate) fn metadata(&self, name: &OsStr) -> io::Result<Option<Metadata>> {
-        match self.open_at(name, OFlag::O_PATH) {
+        match openat(&self.0, name, ONLY_METADATA | OFlag::O_CLOEXEC, Mode::empty()).map(File::from) {
             Err(Errno::ENOENT) => Ok(None),
             there => there?.metadata().map(Some),
         }

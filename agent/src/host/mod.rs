@@ -17,7 +17,9 @@ pub(crate) mod http;
 pub(crate) mod lines;
 mod look;
 pub mod mounts;
+pub(crate) mod platform;
 pub(crate) mod processes;
+pub(crate) mod space;
 pub(crate) mod stanza;
 mod support;
 pub(crate) mod system_error;
@@ -112,9 +114,9 @@ impl Host {
 /// Keeps the memory of this process, which holds keys and passwords, out of core dumps.
 pub fn forbid_core_dumps() {
     use nix::sys::resource::{Resource, getrlimit, setrlimit};
-    // Child processes inherit the limit. A program that collects dumps may ignore it, but not the second setting.
+    // Child processes inherit the limit.
     let _ = getrlimit(Resource::RLIMIT_CORE).and_then(|(_, hard)| setrlimit(Resource::RLIMIT_CORE, 0, hard));
-    let _ = nix::sys::prctl::set_dumpable(false);
+    platform::hide_memory();
 }
 
 /// Milliseconds since 1970.

@@ -9,6 +9,7 @@ use nix::sys::time::TimeSpec;
 use nix::time::{ClockId, clock_gettime, clock_settime};
 use serde::{Deserialize, Serialize};
 
+use crate::host::platform::BOOT_CLOCK;
 use crate::host::{Fault, Host};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 
@@ -36,7 +37,7 @@ impl Moment {
     /// # Errors
     /// Fails if the system cannot read a clock.
     pub fn now() -> nix::Result<Self> {
-        let boot_ms = milliseconds(clock_gettime(ClockId::CLOCK_BOOTTIME)?);
+        let boot_ms = milliseconds(clock_gettime(BOOT_CLOCK)?);
         Ok(Self { boot_ms, unix_ms: milliseconds(clock_gettime(ClockId::CLOCK_REALTIME)?) })
     }
 

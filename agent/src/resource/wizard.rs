@@ -305,7 +305,7 @@ fn replace_host_keys(empty: &[PathBuf], host: &Host) -> Result<(), Fault> {
 fn write_out(host: &Host) {
     if let Ok(root) = File::open(host.path("/")) {
         // Only makes a power cut harmless, so an error does not matter.
-        let _ = nix::unistd::syncfs(root);
+        let _ = crate::host::platform::sync_file_system(root);
     }
 }
 

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Once};
 use std::time::{Duration, SystemTime};
 
-use nix::sys::statvfs::statvfs;
+use nix::sys::statvfs::{Statvfs, statvfs};
 use tempfile::{NamedTempFile, TempPath};
 
 use crate::download::content::Content;
@@ -53,12 +53,9 @@ impl Folder {
     pub(in crate::download) fn create(&self, length: u64) -> io::Result<NamedTempFile> {
         let create = || {
             DirBuilder::new().recursive(true).mode(0o700).create(&self.path)?;
-            let space = |blocks: fn(&nix::sys::statvfs::Statvfs) -> u64| {
-                statvfs(&self.path).map(|disk| blocks(&disk).saturating_mul(disk.fragment_size()))
-            };
-            let most = MOST_BYTES.min(space(|disk| disk.blocks())? / 10);
+            let most = MOST_BYTES.min(self.space(Statvfs::blocks)? / 10);
             self.trimmed.call_once(|| self.trim(most));
-            match space(|disk| disk.blocks_available())? {
+            match self.space(Statvfs::blocks_available)? {
                 free if free < length.saturating_add(RESERVE) => {
                     Err(io::Error::other(format!("only {} are free", size(free))))
                 }
@@ -71,6 +68,11 @@ impl Folder {
                 "cannot write to {folder}: {error}; XDG_CACHE_HOME names another folder"
             ))
         })
+    }
+
+    /// These blocks of the folder's disk, in bytes. Their count has 32 bits on macOS.
+    fn space<Count: Into<u64>>(&self, blocks: fn(&Statvfs) -> Count) -> nix::Result<u64> {
+        statvfs(&self.path).map(|disk| blocks(&disk).into().saturating_mul(disk.fragment_size()))
     }
 
     /// Gives a whole file its name.

@@ -8,6 +8,7 @@ use futures_util::future::ready;
 
 use super::{Connector, Missed};
 use crate::event::Event;
+use crate::fleet::this_computer::IS_LINUX;
 use crate::fleet::{Agents, HostSession, Keyring, Local, Passwords, Remote};
 use crate::host::Fault;
 use crate::inventory::model::{Connection, Node};
@@ -39,11 +40,14 @@ pub(super) fn explained(node: &Node, fault: Fault) -> Fault {
     if node.login.connection != Some(Connection::Local) {
         return fault;
     }
-    let why = format!(
-        "skep uses SSH, because it does not recognise this computer as {}: compare `ip address` with its `address` \
-         and `mac`; behind a jump host, it needs a `mac`",
-        node.name
-    );
+    let why = match IS_LINUX {
+        true => format!(
+            "skep uses SSH, because it does not recognise this computer as {}: compare `ip address` with its \
+             `address` and `mac`; behind a jump host, it needs a `mac`",
+            node.name
+        ),
+        false => "skep uses SSH, because `connection: local` needs Linux".to_owned(),
+    };
     let help = fault.help.iter().chain([&why]).map(String::as_str).collect::<Vec<_>>().join(". Here, ");
     fault.help(help)
 }

@@ -93,6 +93,7 @@ fn program(
     SecretString::from(format!("{PROGRAM}{}\n", lines.join("\n")))
 }
 
+#[cfg(target_os = "linux")]
 #[cfg(test)]
 mod tests {
     use std::io::Write;

@@ -152,6 +152,7 @@ pub(in crate::fleet) async fn is_interrupted(session: &Session) -> bool {
         .is_ok_and(|output| output.status.success())
 }
 
+#[cfg(target_os = "linux")]
 #[cfg(test)]
 mod tests {
     use super::*;

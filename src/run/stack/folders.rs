@@ -46,6 +46,7 @@ fn script<'p>(paths: impl Iterator<Item = &'p Path>) -> String {
     paths.map(call).fold(MAKE.to_owned(), |script, call| script + &call)
 }
 
+#[cfg(target_os = "linux")]
 #[cfg(test)]
 mod tests {
     use std::fs;

@@ -56,11 +56,15 @@ pub(crate) async fn show(watched: &mut Watched<'_>, port: u16) -> Result<(), Fai
 /// Other users can read the arguments of a browser, so it gets a private file that leads to the page. Does nothing
 /// without a desktop, or in a script.
 fn open_browser(printer: &Printer, redirect: &str) -> Option<NamedTempFile> {
-    let has_desktop = ["DISPLAY", "WAYLAND_DISPLAY"].iter().any(|name| std::env::var_os(name).is_some());
+    let is_set = |name| std::env::var_os(name).is_some();
+    let (program, has_desktop) = match cfg!(target_os = "macos") {
+        true => ("open", !is_set("SSH_CONNECTION")),
+        false => ("xdg-open", is_set("DISPLAY") || is_set("WAYLAND_DISPLAY")),
+    };
     (has_desktop && printer.live()).then_some(())?;
     let mut file = tempfile::Builder::new().prefix("skep-").suffix(".html").tempfile().ok()?;
     file.write_all(redirect.as_bytes()).ok()?;
-    let mut opener = tokio::process::Command::new("xdg-open");
+    let mut opener = tokio::process::Command::new(program);
     // In a group of its own, the browser outlives Ctrl-C.
     opener.arg(file.path()).process_group(0).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     opener.spawn().ok().map(|_| file)

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::log::{self, LogEnd};
 use crate::facts::engine::{Engine, SwarmState};
+use crate::host::space::Space;
 use crate::host::{Host, engine_data, text};
 use crate::resource::file::sha256;
 
@@ -91,9 +92,8 @@ impl SwarmFiles {
 
 /// Free bytes for root on the disk that has, or will have, the state of the swarm.
 fn free(host: &Host, root: &Path) -> Option<u64> {
-    let disk =
-        root.join("swarm").ancestors().find_map(|path| nix::sys::statvfs::statvfs(&host.path(path)).ok())?;
-    Some(disk.blocks_free().saturating_mul(disk.fragment_size()))
+    let disk = root.join("swarm").ancestors().find_map(|path| Space::of(&host.path(path)).ok())?;
+    Some(disk.free)
 }
 
 fn inside(state: &Path, file: &str) -> String {

@@ -2,13 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
-use nix::sys::statvfs::statvfs;
 use serde::{Deserialize, Serialize};
 
 use super::path::{self, End};
 use crate::facts::read::mount_table;
 use crate::facts::{Storage, storage};
 use crate::host::mounts::{self, Row, covering};
+use crate::host::space::Space;
 use crate::host::{Host, engine_data, text};
 
 /// Directories that need space, apart from the engine's data.
@@ -94,14 +94,14 @@ fn row_of<'m>(host: &Host, mounts: &'m [Row], directory: &Path) -> Option<&'m Ro
 }
 
 fn disk(host: &Host, row: &Row, directory: PathBuf) -> Option<Disk> {
-    let stat = statvfs(&host.path(&row.at)).ok()?;
+    let space = Space::of(&host.path(&row.at)).ok()?;
     Some(Disk {
         holds: vec![directory],
         kind: row.info.fstype.clone(),
         source: row.info.source.clone(),
-        size: stat.blocks().saturating_mul(stat.fragment_size()),
-        files: (stat.files() > 0).then(|| stat.files()),
-        storage: storage::storage(&row.at.to_string_lossy(), &stat),
+        size: space.size,
+        files: (space.files > 0).then_some(space.files),
+        storage: storage::storage(&row.at.to_string_lossy(), &space),
     })
 }
 

@@ -6,12 +6,12 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use nix::sys::statvfs::statvfs;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::engine;
 use crate::host::engine_data::{DEFAULT_DATA_ROOT, is_remapped};
+use crate::host::space::Space;
 use crate::host::{Fault, Host, systemd};
 use crate::resource::{Problem, Progress};
 
@@ -134,8 +134,7 @@ impl Relocation {
         let counted = host.command("du").args(["-sxk", "--", &from]).limit(TIME_LIMIT).run()?;
         let kilobytes = counted.stdout.split_whitespace().next().and_then(|count| count.parse::<u64>().ok());
         let size = kilobytes.ok_or_else(|| Fault::new("du", counted.last_words()))? << 10;
-        let stat = statvfs(to).map_err(|error| self.fault(error))?;
-        let free = stat.blocks_available().saturating_mul(stat.fragment_size());
+        let free = Space::of(to).map_err(|error| self.fault(error))?.available;
         if free > size + size / 20 {
             return Ok(size);
         }

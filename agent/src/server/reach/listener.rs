@@ -11,13 +11,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::net::sockopt::set_socket_recv_buffer_size_force;
-use rustix::net::{
-    AddressFamily, Protocol, RecvFlags, SocketFlags, SocketType, ipproto, recvfrom, socket_with,
-};
+use rustix::net::{AddressFamily, Protocol, RecvFlags, SocketType, ipproto, recvfrom};
 
 use super::sender;
-use crate::host::locked;
+use crate::host::{locked, platform};
 use crate::wire::reach::{Datagram, Heard, Knock};
 
 /// Listening ends after this time, even if the controller forgets to end it.
@@ -103,10 +100,9 @@ impl Drop for Listener {
 }
 
 fn raw(family: AddressFamily, protocol: Protocol) -> io::Result<OwnedFd> {
-    let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
-    let socket = socket_with(family, SocketType::RAW, flags, Some(protocol))?;
+    let socket = platform::socket(family, SocketType::RAW, protocol)?;
     // Only root of the whole computer may exceed the limit. The default size is enough for a few hosts.
-    let _ = set_socket_recv_buffer_size_force(&socket, BUFFER);
+    let _ = platform::force_receive_buffer(&socket, BUFFER);
     Ok(socket)
 }
 

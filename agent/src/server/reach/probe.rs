@@ -7,15 +7,13 @@ use std::{io, thread};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
-use rustix::net::sockopt::{
-    Ipv4PathMtuDiscovery, Ipv6PathMtuDiscovery, set_ip_mtu_discover, set_ipv6_mtu_discover, socket_error,
-};
-use rustix::net::{AddressFamily, SocketFlags, SocketType, connect, ipproto, socket_with};
+use rustix::net::sockopt::socket_error;
+use rustix::net::{AddressFamily, SocketType, connect, ipproto};
 
 use super::{MARK, mark};
 use crate::facts::network::{Interface, read};
-use crate::host::Host;
 use crate::host::system_error::in_words;
+use crate::host::{Host, platform};
 use crate::wire::reach::{Connection, Leads, Packets, Peer, Probe, Sent};
 
 /// How long to wait for connections. The kernel repeats the first packet after a second (RFC 6298).
@@ -63,7 +61,7 @@ impl<'p> DatagramSender<'p> {
         let udp: Vec<_> = peer.udp.iter().map(|port| open((peer.address, *port).into())).collect();
         let packets = peer.packets.as_ref().and_then(|packets| {
             let socket = open((peer.address, packets.port).into()).ok()?;
-            whole(&socket, peer.address).ok()?;
+            platform::forbid_fragments(&socket, peer.address).ok()?;
             Some((socket, packets))
         });
         // The route is the same for each port.
@@ -116,15 +114,6 @@ fn open(to: SocketAddr) -> io::Result<UdpSocket> {
     Ok(socket)
 }
 
-/// Makes the kernel send packets in one piece or not at all, whatever path MTU it knows (ip(7), IP_PMTUDISC_PROBE).
-fn whole(socket: &UdpSocket, to: IpAddr) -> io::Result<()> {
-    match to {
-        IpAddr::V4(_) => set_ip_mtu_discover(socket, Ipv4PathMtuDiscovery::PROBE)?,
-        IpAddr::V6(_) => set_ipv6_mtu_discover(socket, Ipv6PathMtuDiscovery::PROBE)?,
-    }
-    Ok(())
-}
-
 /// The payload for a packet of this size. None if the mark does not fit.
 fn datagram(mark: &[u8; MARK], size: u32, to: IpAddr) -> Option<Vec<u8>> {
     let headers = if to.is_ipv4() { 20 + 8 } else { 40 + 8 };
@@ -170,10 +159,9 @@ fn connect_all(peers: &[Peer]) -> Vec<Vec<Connection>> {
 
 fn begin(to: SocketAddr) -> Attempt {
     let family = if to.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
-    let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
-    let socket = match socket_with(family, SocketType::STREAM, flags, Some(ipproto::TCP)) {
+    let socket = match platform::socket(family, SocketType::STREAM, ipproto::TCP) {
         Ok(socket) => socket,
-        Err(error) => return Attempt::Done(Connection::Refused(in_words(&error.into()))),
+        Err(error) => return Attempt::Done(Connection::Refused(in_words(&error))),
     };
     match connect(&socket, &to) {
         Err(Errno::INPROGRESS) => Attempt::Waiting(socket),
