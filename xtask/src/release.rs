@@ -39,6 +39,7 @@ pub(crate) fn publish(dist: &Path, host: &Arch) -> Result<()> {
         published.push(archive(dist, "aarch64-macos", &dist.join(FOR_MAC), &written, &date)?);
     }
     published.push(sbom::write(dist)?);
+    published.extend(crate::publish::installers(dist)?);
     let sums = checksums(dist, &published)?;
     for path in published.iter().chain([&sums]) {
         let size = fs::metadata(path).map_err(Failure::io(path.display()))?.len();
