@@ -2,11 +2,13 @@
 
 use std::fs;
 use std::io;
+use std::num::NonZero;
 use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 
 use crate::arch::{self, Arch};
+use crate::build::Profile;
 use crate::failure::{Failure, Result};
 
 /// The directory of packed agents.
@@ -62,7 +64,12 @@ impl Agents {
 /// Packs a binary in gzip's format, but 4 % smaller than gzip does. This is slow, but an agent is sent often.
 fn compressed(binary: &[u8]) -> io::Result<Vec<u8>> {
     let mut packed = Vec::new();
-    zopfli::compress(zopfli::Options::default(), zopfli::Format::Gzip, binary, &mut packed)?;
+    let mut options = zopfli::Options::default();
+    // The other rounds take most of the time, and gain little.
+    if Profile::asked() == Profile::Dev {
+        options.iteration_count = NonZero::<u64>::MIN;
+    }
+    zopfli::compress(options, zopfli::Format::Gzip, binary, &mut packed)?;
     Ok(packed)
 }
 
