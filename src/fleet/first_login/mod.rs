@@ -26,7 +26,7 @@ use crate::resource::Progress;
 use crate::ssh::{self, ConnectError, ExecError, PasswordStanding, Session, Target};
 
 pub(super) use halfway::is_left_halfway;
-#[cfg(test)]
+#[cfg(all(test, target_os = "linux"))]
 pub(super) use halfway::sudo_takes;
 pub(super) use replace::{KnownPasswords, replace};
 pub(super) use settle::{is_interrupted, settle};
