@@ -20,12 +20,13 @@ const OTHER_IMAGES: [(&str, &str); 6] = [
     ("ubuntu", "ubuntu"),
 ];
 
-/// Waits up to five minutes for the service that replaces the image's host keys, then prints the public keys.
+/// Waits up to five minutes for the service that replaces the image's host keys, then prints the public keys. A power cut
+/// leaves empty private keys, which a first login replaces; their public keys are left out.
 const OWN_KEYS: &str = r#"for (1 .. 300) {
     last if system("systemctl -q is-enabled armbian-firstrun 2>/dev/null && ! systemctl -q is-failed armbian-firstrun");
     sleep 1;
 }
-exec "cut -d' ' -f1,2 /etc/ssh/ssh_host_*_key.pub";
+system("cut", "-d ", "-f1,2", "$_.pub") for grep { -s } glob("/etc/ssh/ssh_host_*_key");
 __END__
 "#;
 
@@ -71,10 +72,13 @@ impl HostSession {
             return Ok(());
         };
         let (_, printed) = self.perl(&OWN_KEYS.into()).await.map_err(|error| error.fault(self.node()))?;
-        let own: Vec<String> = printed.lines().filter(|line| line.contains(' ')).map(str::to_owned).collect();
+        let mut own: Vec<String> =
+            printed.lines().filter(|line| line.contains(' ')).map(str::to_owned).collect();
         if own.is_empty() || own.iter().any(|key| key == shown.trim()) {
             return Ok(());
         }
+        // Later logins ask for the kind of key that is recorded first.
+        own.sort_by_key(|key| key.split(' ').next() != shown.split(' ').next());
         self.replace_host_keys(own, vec![shown.to_owned()]).await
     }
 }
