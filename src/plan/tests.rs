@@ -70,9 +70,7 @@ pub(super) fn bare(key: &Key) -> Observed {
         Key::Sshd(_) => Observed::Sshd(sshd::Observed { text: None, included: true, stale: false }),
         Key::Networkd(()) => Observed::Networkd(networkd::Observed::default()),
         Key::Tree(_) => Observed::Tree(tree::Observed::default()),
-        Key::Wizard(()) => {
-            Observed::Wizard(wizard::Observed { armbian: true, marker: true, ..Default::default() })
-        }
+        Key::Wizard(()) => Observed::Wizard(wizard::Observed::default()),
     }
 }
 
@@ -177,6 +175,10 @@ pub(super) fn on_bare_hosts(mut world: World) -> World {
         let host = world.hosts.get_mut(&node.name).unwrap();
         host.facts.engine = Engine::Absent { swarm: false };
         see(host, desire::keys(&world.inventory, node, &world.choices), bare);
+        if node.first_login.is_some() {
+            let flashed = wizard::Observed { armbian: true, marker: true, ..Default::default() };
+            host.observed.insert(Key::Wizard(()), Ok(Observed::Wizard(flashed)));
+        }
     }
     world
 }

@@ -17,8 +17,7 @@ pub fn new_tokens(view: &View<'_>) -> Plan {
 pub fn new_root(view: &View<'_>) -> Plan {
     through_manager(view, |membership, roster| {
         let off = named(membership, roster, |record| record.state != "ready");
-        let is_on = |name| view.hosts.contains_key(name) || view.obstacles.contains_key(name);
-        let (state, help) = match off.iter().all(is_on) {
+        let (state, help) = match off.iter().all(|name| view.obstacles.contains_key(name)) {
             true => ("is not ready", "`skep status` shows why"),
             false => {
                 ("does not answer", "switch it on; only if it is lost for good, run `skep node rm` for it")
