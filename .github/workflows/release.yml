@@ -32,6 +32,8 @@ jobs:
           fi
       - run: cargo dist --yes
         env:
+          # The archive for macOS must not be left out.
+          SKEP_REQUIRE: all
           SKEP_REPOSITORY: ${{ github.server_url }}/${{ github.repository }}
       - name: Collect the files that SHA256SUMS lists
         working-directory: target/dist
