@@ -2,10 +2,10 @@
 //! stands for Docker Hub.
 
 use std::io::{Read, Write};
+use std::num::NonZero;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use regex_lite::Regex;
 use skep::lab::Spec;
 
 use crate::registry;
@@ -19,9 +19,6 @@ pub(crate) const NODE: &str = "n1";
 /// How each question of the page ends, and what the user types.
 const ANSWERS: [(&str, &str); 4] =
     [("[y/N] ", "y"), ("passphrase): ", ""), ("passphrase again: ", ""), ("asks for it): ", "1234")];
-
-/// What differs between two runs: times, sizes, versions, fingerprints, IDs, and the name of the swarm.
-const VARIES: &str = r"SHA256:\S+|home-\w{4}|\b[0-9a-z]{25}\b|\b[0-9a-f]{12}\b|\d+(\.\d+)* ?(ms|s|min|[kKMG]i?B|%)\b|\d+(\.\d+)+\S*";
 
 pub(crate) fn spec() -> Spec {
     Spec { nodes: 1, packages: &["busybox-static", "curl", "docker-registry", "python3"], ..Spec::default() }
@@ -104,19 +101,6 @@ impl<'a> Laptop<'a> {
         outputs
     }
 
-    /// The same, and asserts that the page shows what the commands print. `…` stands for what it leaves out.
-    pub(crate) fn follow_and_compare(&self, heading: &str) {
-        for (shown, printed) in self.follow(heading) {
-            let all = comparable(&printed);
-            let missing: Vec<_> =
-                shown.split(['\n', '…']).filter(|part| !all.contains(comparable(part).as_str())).collect();
-            assert!(
-                missing.is_empty(),
-                "the page shows {missing:#?}, but the command has printed:\n{printed}"
-            );
-        }
-    }
-
     /// A text of the page with the addresses and the image of the lab. Boards that the lab lacks are left out.
     fn in_lab(&self, text: &str) -> String {
         let mut text = text.replace("192.168.2.0/24", &self.bench.lab().subnet().to_string());
@@ -183,12 +167,8 @@ fn without_colours(bytes: &[u8]) -> String {
 
 /// What stays on a terminal after lines were drawn again and again.
 fn as_on_screen(bytes: &[u8]) -> String {
-    let mut terminal = vt100::Parser::new(1000, 120, 0);
+    let [rows, columns] = [1000, 120].map(|size| NonZero::new(size).expect("it is not 0"));
+    let mut terminal = vt100::Parser::new(rows, columns, 0);
     terminal.process(bytes);
     terminal.screen().contents()
-}
-
-fn comparable(text: &str) -> String {
-    let masked = Regex::new(VARIES).expect("it is valid").replace_all(text, "#");
-    masked.split_whitespace().collect::<Vec<_>>().join(" ")
 }
