@@ -1,6 +1,7 @@
 //! The computer of a new user, as a lab node. It has skep and no SSH key, and follows `docs/first-hour.md`. It also
 //! stands for Docker Hub.
 
+use std::fs::{self, OpenOptions};
 use std::io::{Read, Write};
 use std::num::NonZero;
 use std::path::Path;
@@ -53,11 +54,14 @@ impl<'a> Laptop<'a> {
              printf 'PermitRootLogin yes\\nPasswordAuthentication yes\\n' >/etc/ssh/sshd_config.d/50-image.conf
              mkdir -p /etc/docker; echo '{{\"insecure-registries\": [\"{}\"]}}' >/etc/docker/daemon.json
              touch /run/go-on; systemctl start armbian-firstrun
-             while systemctl is-active -q armbian-firstrun; do sleep 0.2; done",
+             while systemctl is-active -q armbian-firstrun; do sleep 0.2; done; cat /etc/ssh/ssh_host_ed25519_key.pub",
             include_str!("armbian.sh"),
             self.registry()
         );
-        self.bench.on(board, &script);
+        // The first boot has replaced the host key that the lab knows.
+        let line = format!("{} {}", self.bench.address(board), self.bench.on(board, &script));
+        let known = OpenOptions::new().append(true).open(self.bench.lab().known_hosts());
+        known.and_then(|mut file| file.write_all(line.as_bytes())).expect("the new key is recorded");
     }
 
     fn registry(&self) -> String {
@@ -70,7 +74,7 @@ impl<'a> Laptop<'a> {
                       for name in sh httpd hostname; do ln -s busybox bin/$name; done; tar -c bin tmp";
         let layer = self.bench.lab().enter(from, &["sh", "-c", script]).expect("the node is entered");
         assert!(layer.status.success(), "{}", String::from_utf8_lossy(&layer.stderr));
-        std::fs::write(self.bench.file("busybox.tar"), layer.stdout).expect("it is written");
+        fs::write(self.bench.file("busybox.tar"), layer.stdout).expect("it is written");
         self.bench.copy(&self.bench.file("busybox.tar"), NODE, "/srv/busybox.tar");
         registry::publish_for(self.bench, NODE, architecture, "busybox/stable", version);
     }
@@ -124,7 +128,7 @@ impl<'a> Laptop<'a> {
             "stty cols 120; exec timeout --foreground 2400 sh -c '{}'",
             command.replace('\'', r"'\''")
         );
-        std::fs::write(self.bench.file("typed"), limited).expect("it is written");
+        fs::write(self.bench.file("typed"), limited).expect("it is written");
         self.bench.copy(&self.bench.file("typed"), NODE, "/run/typed");
         let mut ssh = Command::new(&words[0]);
         ssh.arg("-tt").args(&words[1..]).arg("cd ~pi; TERM=xterm runuser -u pi -- sh /run/typed");

@@ -155,10 +155,10 @@ mod tests {
         let needs = Glibc::needed_by(find(None, &[&own]).unwrap().bytes()).unwrap();
         // Rust's standard library needs at least this one.
         assert!(needs >= Glibc(2, 17), "{needs}");
-        let older = Some(Glibc(needs.0, needs.1 - 1));
+        let older = Glibc(needs.0, needs.1 - 1);
         assert!(find(Some(needs), &[&own, other.path()]).unwrap().bytes().starts_with(b"\x7fELF"));
-        assert_eq!(find(older, &[&own, other.path()]).unwrap().bytes(), b"needs no library");
-        let cause = find(older, &[&own]).unwrap_err().cause;
-        assert!(cause.ends_with(&format!("it has {}, and {} needs {needs}", older.unwrap(), own.display())));
+        assert_eq!(find(Some(older), &[&own, other.path()]).unwrap().bytes(), b"needs no library");
+        let cause = find(Some(older), &[&own]).unwrap_err().cause;
+        assert!(cause.ends_with(&format!("it has {older}, and {} needs {needs}", own.display())));
     }
 }
