@@ -58,6 +58,21 @@ fn an_inventory_in_utf_16_is_read_but_not_changed() {
 }
 
 #[test]
+fn a_host_that_cannot_be_read_gets_into_the_inventory_only_with_yes() {
+    let folder = folder();
+    let text = "defaults: {port: 9}\nnodes:\n  n1: {address: 127.0.0.1, role: manager}\n";
+    let path = folder.path().join("a.yml");
+    fs::write(&path, text).unwrap();
+    for command in [&["add", "127.0.0.2"][..], &["replace", "n1", "127.0.0.2"]] {
+        let ran = skep(&folder, &[&["-i", "a.yml", "node"], command].concat());
+        assert!(ran.code != 0 && ran.stderr.contains("a.yml is not changed"), "{}{}", ran.stdout, ran.stderr);
+        assert_eq!(fs::read_to_string(&path).unwrap(), text);
+    }
+    skep(&folder, &["-i", "a.yml", "node", "add", "127.0.0.2", "--yes"]);
+    assert!(fs::read_to_string(&path).unwrap().contains("n2: {address: 127.0.0.2"));
+}
+
+#[test]
 fn a_missing_inventory_says_how_to_make_one() {
     for command in ["plan", "up", "status"] {
         let ran = skep(&folder(), &[command]);

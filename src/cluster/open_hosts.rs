@@ -127,6 +127,7 @@ impl<'a> OpenHost<'a> {
 mod tests {
     use super::PasswordLogin::{Armbian, Chosen, OtherImage};
     use super::*;
+    use crate::cluster::twins::Identity;
     use crate::cluster::world::World;
     use crate::inventory::SecretSource;
 
@@ -162,6 +163,18 @@ mod tests {
             );
             assert_eq!(all(&view).iter().any(OpenHost::is_fresh), help == add, "{case}");
         }
+    }
+
+    #[test]
+    fn fresh_boards_with_one_name_are_not_called_clones() {
+        let mut world = World::new("home").manager("n1").worker("n2");
+        let help = |world: &World| Identity::Hostname.findings(&world.view()).next().unwrap().help();
+        for node in ["n1", "n2"] {
+            world.facts_mut(node).system.hostname = "nanopi".to_owned();
+        }
+        assert!(help(&world).contains("--repair-clones"));
+        world.password_logins.extend(["n1", "n2"].map(|node| (node.into(), Armbian)));
+        assert!(help(&world).starts_with("the first login gives each its name"));
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::cluster::open_hosts::{self, FIRST_LOGIN};
 use crate::cluster::{Finding, Host, View};
 use crate::facts;
 use crate::inventory::model::{Node, NodeName};
@@ -134,7 +135,14 @@ impl Identity {
 
     /// A finding for each value that nodes will still share.
     pub(crate) fn findings(self, view: &View<'_>) -> impl Iterator<Item = Finding> {
-        self.lasting(view).into_iter().map(move |Duplicates { value, nodes, help }| {
+        let fresh = open_hosts::all(view).into_iter().filter(|open| open.is_fresh() && !open.keeps_name);
+        let fresh: Vec<NodeName> = fresh.map(|open| open.node.name.clone()).collect();
+        self.lasting(view).into_iter().map(move |Duplicates { value, nodes, mut help }| {
+            if self == Self::Hostname && nodes.iter().all(|node| fresh.contains(node)) {
+                help = format!(
+                    "the first login gives each its name: add `{FIRST_LOGIN}` to them in the inventory"
+                );
+            }
             Finding::new(&nodes, format!("{} have the same {}, {value}", list(&nodes), self.name()), help)
         })
     }

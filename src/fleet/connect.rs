@@ -291,7 +291,9 @@ impl Connector<'_> {
         let session = loop {
             match ssh::connect(&target, self.ssh).await {
                 Ok(session) => break session,
-                Err(error) if error.is_refused_login() => return Err(Missed::fresh(error.fault())),
+                Err(error) if missed::may_be_fresh(self.node, &error) => {
+                    return Err(Missed::fresh(error.fault()));
+                }
                 // The first boot removes the server's keys, creates others, and restarts the server.
                 Err(error) if error.is_restart() && begun.elapsed() < restart(&error) => {
                     self.ssh.on_retry.iter().for_each(|tell| tell(&error));

@@ -1,12 +1,13 @@
 //! Asks the user questions. This needs a terminal.
 
+use std::collections::BTreeSet;
 use std::io::IsTerminal;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use secrecy::ExposeSecret;
 
 use crate::event::Event;
-use crate::host::Fault;
+use crate::host::{Fault, locked};
 use crate::run::Run;
 use crate::run::failure::Failure;
 use crate::run::hidden_input::read_line;
@@ -17,6 +18,11 @@ use crate::ssh::{AskHostKey, AskSecret, Question, UnknownKey};
 /// Asks for confirmation. With `--yes`, the answer is yes without a question. Prints a message if the answer is no, or
 /// if skep cannot ask.
 pub(crate) fn go_ahead(run: &Run<'_>, question: &str) -> bool {
+    go_ahead_or(run, question, "nothing was changed")
+}
+
+/// The same, with another message for the answer no.
+pub(super) fn go_ahead_or(run: &Run<'_>, question: &str, declined: &str) -> bool {
     if run.common.yes {
         return true;
     }
@@ -25,7 +31,7 @@ pub(crate) fn go_ahead(run: &Run<'_>, question: &str) -> bool {
         return true;
     }
     if can_ask {
-        printer.note("nothing was changed")
+        printer.note(declined)
     } else {
         nobody().print(&printer)
     }
@@ -91,10 +97,20 @@ pub(crate) fn host_key(common: &Common, reporter: &SharedReporter) -> Option<Ask
     let reporter = reporter.clone();
     let ask: AskHostKey = Arc::new(move |key: UnknownKey| {
         let reporter = reporter.clone();
-        let asked = tokio::task::spawn_blocking(move || confirm(&reporter, &question(&key)));
+        let asked = tokio::task::spawn_blocking(move || trusts(&reporter, &key));
         Box::pin(async move { asked.await.unwrap_or(false) })
     });
     can_ask(common).then_some(ask)
+}
+
+/// Asks once for each key. The key of a new board is recorded only after its first boot, so it comes up again.
+fn trusts(reporter: &SharedReporter, key: &UnknownKey) -> bool {
+    static TRUSTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    let shown = format!("{} {} {}", key.node, key.host, key.fingerprint);
+    let is_known = locked(&TRUSTED).contains(&shown);
+    let trusts = is_known || confirm(reporter, &question(key));
+    locked(&TRUSTED).extend(trusts.then_some(shown));
+    trusts
 }
 
 /// Returns a function that asks for passphrases, passwords and codes. None if skep cannot ask.

@@ -1,6 +1,8 @@
 //! Offers the first login for freshly flashed boards that have no `first_login`, and writes that key into the inventory.
 
+use std::pin::pin;
 use std::sync::OnceLock;
+use std::time::Duration;
 
 use futures_util::future::join_all;
 
@@ -120,5 +122,10 @@ async fn record_own_host_keys(Workflow { run, observation, .. }: &Workflow<'_>, 
             (run.sink)(Event::Retrying { node: node.clone(), cause: fault.cause });
         }
     });
-    join_all(record).await;
+    let mut record = pin!(join_all(record));
+    // The lines of these nodes have ended, so they show no progress.
+    if tokio::time::timeout(Duration::from_secs(2), &mut record).await.is_err() {
+        run.note("waiting up to five minutes for the end of the first boot, which makes new host keys");
+        record.await;
+    }
 }

@@ -69,7 +69,7 @@ async fn converge(flow: &mut Workflow<'_>, stacks: &Stacks) -> Option<Vec<Phase<
     }
     loop {
         let mut done = flow.name_interrupted(plan).await;
-        if !flow.agree(DO_THIS, &done) || !flow.write_edit() {
+        if !flow.agree(DO_THIS, &done) || keeps_inventory(flow, &done) || !flow.write_edit() {
             return None;
         }
         if !stacks.is_empty() || !flow.run.inventory.plugins.is_empty() {
@@ -87,6 +87,21 @@ async fn converge(flow: &mut Workflow<'_>, stacks: &Stacks) -> Option<Vec<Phase<
             return Some(last_hooks);
         }
     }
+}
+
+/// Whether a change of the inventory stays unwritten, because the user has not agreed to it. An empty plan asks no
+/// question, and the plan for a host that skep cannot read is empty.
+fn keeps_inventory(flow: &Workflow<'_>, plan: &Plan) -> bool {
+    let Workflow { run, observation, .. } = flow;
+    let is_unread = flow.view().chosen().any(|node| !observation.hosts.contains_key(&node.name));
+    let keeps = run.edit.is_some() && plan.is_empty() && is_unread && !run.common.yes;
+    if keeps {
+        let file = run.common.inventory.display();
+        run.note(&format!(
+            "{file} is not changed; with `--yes`, skep changes it for hosts that it cannot read too"
+        ));
+    }
+    keeps
 }
 
 /// Verifies the changes. If the swarm is whole, installs plugins, deploys stacks and installs `skep serve`.

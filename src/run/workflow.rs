@@ -104,7 +104,11 @@ impl<'a> Workflow<'a> {
     /// Shows a plan and asks. Returns whether it may be executed.
     pub(crate) fn agree(&mut self, question: &str, plan: &Plan) -> bool {
         self.show(plan);
-        let may = || !self.run.stop.is_asked() && (plan.is_empty() || ask::go_ahead(&self.run, question));
+        let declined =
+            if self.accounts.is_empty() { "nothing was changed" } else { "nothing more was changed" };
+        let may = || {
+            !self.run.stop.is_asked() && (plan.is_empty() || ask::go_ahead_or(&self.run, question, declined))
+        };
         self.code = self.code.or_else(|| (!may()).then_some(exit::FAILED));
         self.code.is_none()
     }

@@ -195,7 +195,7 @@ async fn a_password_that_nobody_knows_is_told_with_each_way_out() {
     let Some(server) = Sshd::start_with(PASSWORD_ONLY) else { return };
     let told = |tried: &str, help: &str| {
         format!(
-            "n1: cannot log in as {USER} on 127.0.0.1 port {}: the host refuses the login (it accepts publickey, password); tried: keys: there is none to offer; {tried}; make one (`ssh-keygen -t ed25519`), or name yours as `key` in the inventory{help}",
+            "n1: cannot log in as {USER} on 127.0.0.1 port {}: the host refuses the login (it accepts publickey, password); tried: keys: there is none to offer; {tried}; make a key (`ssh-keygen -t ed25519`), or name yours as `key` in the inventory{help}",
             server.port
         )
     };

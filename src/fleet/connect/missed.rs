@@ -59,17 +59,42 @@ impl Missed {
 
     /// SSH has no connection to the host.
     pub(super) fn of(node: &Node, error: &ConnectError) -> Self {
-        let mut fault = error.fault();
-        if error.is_refused_login() && node.first_login.is_none() {
-            fault = fault.help(format!(
+        let help = match (&node.first_login, &*error.cause) {
+            (None, _) if error.is_refused_login() => format!(
                 "{}. If it is a freshly flashed Armbian board, add `{FIRST_LOGIN}` to the node in the inventory \
                  and run `skep up`, which logs in with the image's password and installs your key",
                 error.help()
-            ));
-        }
+            ),
+            (Some(_), _) if takes_only_keys(error) => format!(
+                "the host takes no passwords: use the key of its first login (`ssh-add FILE`, or `key` in the \
+                 inventory), or add your public key to ~{}/.ssh/authorized_keys on its card",
+                error.target.user
+            ),
+            (Some(_), ConnectFailure::HostKeyChanged { .. }) => {
+                format!(
+                    "{}. The same applies if you trusted the key before its first boot was over",
+                    error.help()
+                )
+            }
+            _ => error.help(),
+        };
+        let fault = error.fault().help(help);
         let no_session = if error.is_transient() { NoSession::Away } else { NoSession::Failed };
         Self { no_session: no_session(here::explained(node, fault)), obstacle: obstacle(error) }
     }
+}
+
+/// Whether a first login could open a host that has refused this login. It has the same keys, so it needs a password or
+/// another user.
+pub(super) fn may_be_fresh(node: &Node, error: &ConnectError) -> bool {
+    let is_same_user = node.first_login.as_ref().is_some_and(|first| first.user == error.target.user);
+    error.is_refused_login() && !(is_same_user && takes_only_keys(error))
+}
+
+fn takes_only_keys(error: &ConnectError) -> bool {
+    let is_for_keys =
+        matches!(&*error.cause, ConnectFailure::AuthFailed { offered, .. } if *offered == ["publickey"]);
+    error.is_refused_login() && is_for_keys
 }
 
 fn obstacle(error: &ConnectError) -> Option<Obstacle> {

@@ -351,6 +351,6 @@ fn refused(what: String, credential: &Credential, target: &Target) -> Attempt {
 }
 
 fn no_key() -> Attempt {
-    let make = "make one (`ssh-keygen -t ed25519`), or name yours as `key` in the inventory";
+    let make = "make a key (`ssh-keygen -t ed25519`), or name yours as `key` in the inventory";
     Attempt::new("keys", "there is none to offer").remedy(Remedy::say(make))
 }

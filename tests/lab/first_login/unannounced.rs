@@ -149,6 +149,19 @@ pub(super) fn by_the_readme() {
     bench.on("n1", "sshd -T | grep -iqx 'passwordauthentication no'");
     assert_eq!(bench.members("n1"), ["n1 Ready Leader"]);
     ask(&["up"], &[]).exits(0).prints("Nothing to do").never("[y/N]");
+
+    // As on a new laptop: the member is not taken for a fresh board.
+    bench.on("n1", "mv /root/.ssh /root/away");
+    let refused = without_terminal(&bench, &["up", "--yes"]).exits(1).says("the host takes no passwords");
+    refused.never("not reached").never("flash").never("ssh-copy-id");
+    bench.on("n1", "mv /root/away /root/.ssh");
+
+    // Without a recorded host key, the question comes once.
+    fs::remove_file(bench.file("known_hosts")).unwrap();
+    bench.on("n1", "rm -r /root/.ssh /var/lib/skep/first-login-root /etc/ssh/sshd_config.d/00-skep.conf");
+    bench.on("n1", "echo root:1234 | chpasswd; systemctl restart ssh");
+    let again = ask(&["up"], &[("Trust it", "y"), ("Do the first logins?", "y"), ("Do this?", "n")]).exits(1);
+    assert_eq!(again.prints("nothing more was changed").stdout.matches("Trust it").count(), 1);
 }
 
 /// A key opens n1, which has the marker. n2 has no marker and no key, and the inventory has its password.
