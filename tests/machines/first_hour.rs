@@ -44,6 +44,7 @@ fn first_hour() {
     bench.settles(BOARD, |members| members == ["n1 Ready Leader"]);
     let (_, page) = laptop.follow("Run a page").pop().expect("the page is loaded last");
     assert!(page.contains("Hello from n1"), "{page}");
+    bench.on(BOARD, "mkdir /mnt/usb; mount -t tmpfs usb /mnt/usb");
     laptop.follow("Add a share");
     the_share_is_mounted_by_the_kernel(&bench);
     the_backup_has_the_share(&bench, &laptop);
@@ -64,7 +65,7 @@ fn the_share_is_mounted_by_the_kernel(bench: &Bench) {
 fn the_backup_has_the_share(bench: &Bench, laptop: &Laptop<'_>) {
     laptop.run("skep volume backup --yes");
     bench.on(BOARD, "rm /srv/shared/note");
-    laptop.run("skep volume restore shares/shared");
+    laptop.run("skep volume restore shares/shared --yes");
     assert_eq!(bench.on(BOARD, "cat /srv/shared/note"), "kept\n");
 }
 
