@@ -181,7 +181,7 @@ async fn a_host_may_have_its_own_agent_or_none() {
     connect(&its(at(&mine.socket)), &empty.options()).await.expect("a session by the host's own agent");
     for agent in [at(&empty.socket), WhichAgent::None] {
         let error = refusal(&its(agent), &mine.options()).await;
-        assert!(error.to_string().contains("tried: keys: there is none to offer; make one"), "{error}");
+        assert!(error.to_string().contains("tried: keys: there is none to offer; make a key"), "{error}");
     }
     let dead = server.path("dead.sock");
     let error = refusal(&its(at(&dead)), &mine.options()).await;

@@ -183,7 +183,7 @@ async fn a_password_is_asked_for_once_for_all_hosts() {
     connect(&by_key, &silent.options()).await.expect("a session by key");
     let Some(server) = Sshd::start_with(KEYS_ONLY) else { return };
     let error = refusal(&by_asking(&server), &silent.options()).await;
-    assert!(error.to_string().contains("tried: keys: there is none to offer; make one"), "{error}");
+    assert!(error.to_string().contains("tried: keys: there is none to offer; make a key"), "{error}");
     assert_eq!(silent.prompts(), Vec::<String>::new());
 }
 
