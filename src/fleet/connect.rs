@@ -238,7 +238,7 @@ impl Connector<'_> {
             None => session,
         };
         // sudo usually wants the password that was typed for the login.
-        passwords.login = passwords.login.or_else(|| ssh.identities.typed_password(&target));
+        passwords.login = passwords.login.or_else(|| ssh.identities.passwords.known(&target));
         let (login, host_key) = (password_login(&session, &target.user), session.host_key());
         let opened = match self.start_agent(Box::new(session), &target.user, passwords, agents).await {
             Ok(opened) => opened,

@@ -188,6 +188,31 @@ async fn a_password_is_asked_for_once_for_all_hosts() {
 }
 
 #[tokio::test]
+async fn a_mistyped_password_is_asked_for_again_once_for_all_hosts() {
+    if !sshd::is_root() {
+        return support::left_out("root, without whom sshd knows no throwaway logins");
+    }
+    let (Some(one), Some(other)) = (Sshd::start_with(PASSWORD_ONLY), Sshd::start_with(KEYBOARD_ONLY)) else {
+        return;
+    };
+    let targets = [by_asking(&one), Target { node: "n2".into(), ..by_asking(&other) }];
+    let answers = Answers::new(&["mistyped", PASSWORD]);
+    let options = answers.options();
+    for session in
+        futures_util::future::join_all(targets.iter().map(|target| connect(target, &options))).await
+    {
+        session.unwrap_or_else(|error| panic!("{error}"));
+    }
+    let prompts = answers.prompts();
+    let again = format!("does not accept that. Password of {USER}: ");
+    assert!(prompts.len() == 2 && prompts[1].ends_with(&again), "{prompts:?}");
+
+    let never_right = Answers::new(&["one", "two", "three", PASSWORD]);
+    refusal(&targets[0], &never_right.options()).await;
+    assert_eq!(never_right.prompts().len(), 3);
+}
+
+#[tokio::test]
 async fn a_password_that_nobody_knows_is_told_with_each_way_out() {
     if !sshd::is_root() {
         return support::left_out("root, without whom sshd knows no throwaway logins");

@@ -82,7 +82,7 @@ impl Authentication<'_> {
         if self.target.keys_only {
             return Err(no_password(self.target));
         }
-        let password = self.identities.ask_password(self.target, self.asker).await;
+        let password = self.identities.passwords.ask(self.target, self.asker).await;
         self.sent.clone_from(&password);
         password.ok_or_else(|| match self.asker.ask {
             Some(_) => Rejection::new("none was given"),

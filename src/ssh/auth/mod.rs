@@ -79,6 +79,8 @@ pub(super) struct Authentication<'a> {
     renewed: bool,
     /// The password that was last sent.
     sent: Option<SecretString>,
+    /// The password that the server has last refused.
+    refused: Option<SecretString>,
 }
 
 impl<'a> Authentication<'a> {
@@ -89,7 +91,18 @@ impl<'a> Authentication<'a> {
         asker: SecretPrompt<'a>,
     ) -> Self {
         let (agent, allowed, tried) = (None, None, Vec::new());
-        Self { handle, target, identities, asker, agent, allowed, tried, renewed: false, sent: None }
+        Self {
+            handle,
+            target,
+            identities,
+            asker,
+            agent,
+            allowed,
+            tried,
+            renewed: false,
+            sent: None,
+            refused: None,
+        }
     }
 
     /// Collects all ways to log in.
@@ -124,7 +137,7 @@ impl<'a> Authentication<'a> {
     }
 
     fn known_password(&self) -> Option<SecretString> {
-        let typed = || self.identities.typed_password(self.target).filter(|_| !self.target.keys_only);
+        let typed = || self.identities.passwords.known(self.target).filter(|_| !self.target.keys_only);
         self.target.password.clone().or_else(typed)
     }
 
@@ -158,7 +171,11 @@ impl<'a> Authentication<'a> {
         let mut credentials = self.credentials().await;
         let mut by_key = true;
         for number in 0..MOST_STEPS {
-            match self.step(&credentials, number == 0, seen).await? {
+            let mut round = self.step(&credentials, number == 0, seen).await?;
+            while matches!(round, Round::Refused) && self.retype(&mut credentials).await? {
+                round = self.step(&credentials, false, seen).await?;
+            }
+            match round {
                 Round::Done(used) => {
                     by_key &= credentials[used].is_key();
                     return Ok(Admission { standing: self.standing(seen)?, by_key });
@@ -170,6 +187,25 @@ impl<'a> Authentication<'a> {
         let offered = self.allowed.iter().flat_map(|set| set.iter()).map(String::from).collect();
         let (tried, server_said, cut) = (self.tried, seen.server_said(), seen.cut());
         Err(LoginEnd::Refused(ConnectFailure::AuthFailed { tried, offered, server_said, cut }))
+    }
+
+    /// Asks for the password again if the server has refused a typed one. Returns whether there is one to try. Then one
+    /// credential is left, because the server counts each try.
+    async fn retype(&mut self, credentials: &mut Vec<Credential>) -> Result<bool, LoginEnd> {
+        let is_typed = self.target.password.is_none() && !self.handle.is_closed();
+        let method = credentials.iter().position(|it| !it.is_key() && self.is_allowed(it.method()));
+        let Some((refused, method)) = self.refused.take().filter(|_| is_typed).zip(method) else {
+            return Ok(false);
+        };
+        if !self.identities.passwords.retype(self.target, &refused, self.asker).await {
+            return Ok(false);
+        }
+        if self.handle.is_closed() {
+            return Err(LoginEnd::TooLate);
+        }
+        *credentials = vec![credentials.swap_remove(method)];
+        self.tried.pop();
+        Ok(true)
     }
 
     /// Tries one credential after the other until the server accepts one.
@@ -195,20 +231,26 @@ impl<'a> Authentication<'a> {
             };
             match outcome {
                 Tried::Accepted => {
-                    seen.set_password(self.sent.take().filter(|_| !credential.is_key()));
+                    let password = self.sent.take().filter(|_| !credential.is_key());
+                    if let Some(typed) = password.clone().filter(|_| self.target.password.is_none()) {
+                        self.identities.passwords.accept(self.target, typed);
+                    }
+                    seen.set_password(password);
                     return Ok(Round::Done(index));
                 }
                 Tried::Partial(methods) => {
                     self.tried.push(Attempt::new(what, "accepted as one step of several"));
-                    self.allowed = Some(methods);
+                    (self.allowed, self.sent, self.refused) = (Some(methods), None, None);
                     return Ok(Round::NeedsMore(index));
                 }
                 Tried::Rejected(methods, why) => {
                     self.allowed = methods.or(self.allowed.take());
+                    self.refused = self.sent.take().or(self.refused.take());
                     self.note(credential, what, why);
                 }
                 Tried::Abandoned(why) => {
                     self.note(credential, what, Some(why));
+                    self.refused = None;
                     return Ok(Round::Refused);
                 }
                 Tried::HungUp => return self.hung_up(&credentials[index..], seen).await,
@@ -275,7 +317,7 @@ impl<'a> Authentication<'a> {
             }
         }
         if self.password_could_do(left)
-            && self.identities.ask_password(self.target, self.asker).await.is_some()
+            && self.identities.passwords.ask(self.target, self.asker).await.is_some()
         {
             return Err(LoginEnd::TooLate);
         }

@@ -8,19 +8,19 @@ mod short_scalar;
 mod signing_key;
 #[cfg(test)]
 mod tests;
+mod typed_passwords;
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use russh::keys::Certificate;
-use secrecy::SecretString;
 
-use super::ask::{Question, SecretPrompt};
 use super::auth::Penalties;
 use super::target::{Target, WhichAgent};
 use crate::host::locked;
 use certificate::{certificate_path, read_certificate};
+use typed_passwords::TypedPasswords;
 
 pub(crate) use certificate::objection;
 pub(crate) use key_file::{KeyFile, Locked, Refused};
@@ -36,8 +36,7 @@ pub struct Identities {
     ssh_dir: Option<PathBuf>,
     agent_socket: Option<PathBuf>,
     files: Mutex<HashMap<PathBuf, Arc<KeyFile>>>,
-    /// Passwords that the user was asked for, by [`Target::password_owner`]. None if the user gave none.
-    passwords: tokio::sync::Mutex<HashMap<String, Option<SecretString>>>,
+    pub(crate) passwords: TypedPasswords,
     /// What this user's failed logins have cost.
     pub(super) penalties: Penalties,
 }
@@ -96,33 +95,6 @@ impl Identities {
             }
         }
         paths.into_iter().map(|path| (path.clone(), read_certificate(&path))).collect()
-    }
-
-    /// The password for `target`, if the user has already typed it.
-    pub(crate) fn typed_password(&self, target: &Target) -> Option<SecretString> {
-        self.passwords.try_lock().ok()?.get(&target.password_owner()).cloned().flatten()
-    }
-
-    /// The password for `target`. The user is asked once for all hosts with the same user name.
-    pub(crate) async fn ask_password(
-        &self,
-        target: &Target,
-        asker: SecretPrompt<'_>,
-    ) -> Option<SecretString> {
-        asker.ask?;
-        let mut passwords = asker.lock(&self.passwords).await;
-        let owner = target.password_owner();
-        if let Some(password) = passwords.get(&owner) {
-            return password.clone();
-        }
-        let Target { user, node, .. } = target;
-        let prompt = match target.jump_host {
-            true => format!("Password of {user} on {node}: "),
-            false => format!("Password of {user} (for {node} and each host that asks for it): "),
-        };
-        let password = asker.ask(Question { prompt, echo: false }).await;
-        passwords.insert(owner, password.clone());
-        password
     }
 
     fn usual_files(&self) -> Vec<PathBuf> {

@@ -9,7 +9,7 @@ use russh::keys::load_public_key;
 use secrecy::SecretString;
 
 use super::*;
-use crate::ssh::ask::{AskSecret, LoginTimer};
+use crate::ssh::ask::{AskSecret, LoginTimer, SecretPrompt};
 
 /// Makes a key pair with OpenSSH's own tool; the format is its own, or PEM or PKCS8.
 fn generate(path: &Path, kind: &str, bits: &str, passphrase: &str, format: Option<&str>) {
