@@ -7,6 +7,7 @@ use crate::cluster::health::Health;
 use crate::cluster::{Choices, Finding, membership, open_hosts};
 use crate::event::Command;
 use crate::inventory::model::{NodeName, RebootPolicy};
+use crate::plan::swarm::replacement;
 use crate::plan::{self, Phase, Plan, Step};
 use crate::run::failure::Failure;
 use crate::run::inputs::WholeInventory;
@@ -36,6 +37,7 @@ pub(crate) async fn bring_up(
     let changed = OnceLock::new();
     let run = Run { edit, ..Run::begin(common, inventory, choices, command, true)? };
     let mut flow = Workflow::open(run, true).await?;
+    refuse_early(&mut flow);
     let agreed = Box::pin(fresh_boards::offer(&mut flow, &changed)).await;
     if flow.code.is_none() && first_login::take_in(&mut flow, &agreed).await && repair_clones(&mut flow).await
     {
@@ -48,6 +50,16 @@ pub(crate) async fn bring_up(
         }
     }
     Ok(flow.end_for_all().await)
+}
+
+/// Refuses `skep node replace` if it cannot work. A first login would come before the plan that says so.
+fn refuse_early(flow: &mut Workflow<'_>) {
+    if flow.code.is_none() && flow.run.command == Command::NodeReplace {
+        let refusals = replacement::refusals(&flow.view());
+        if !refusals.is_empty() {
+            flow.show(&Plan { refusals, ..Plan::default() });
+        }
+    }
 }
 
 /// Asks whether to reboot nodes that need it, if the inventory says so. This comes before the plan, which depends on

@@ -75,6 +75,10 @@ fn old_copy() {
     bench.skep(&["up", "--yes", "--trust-inventory"]).exits(0);
     assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready"]);
     bench.skep_elsewhere(&old, &up).exits(0).prints("Nothing to do").never("older");
+
+    let (before, host) = (inventory(&bench), format!("root@{}", bench.address("n3")));
+    bench.skep(&["node", "replace", "n1", &host, "--yes"]).exits(6).prints("n1 is the only manager");
+    assert_eq!(inventory(&bench), before);
 }
 
 fn replaced() {
@@ -84,6 +88,10 @@ fn replaced() {
     let (before, host) = (inventory(&bench), format!("root@{}", bench.address("n4")));
     let replace = ["node", "replace", "n3", &host, "--yes"];
     bench.skep(&replace).exits(6).prints("another machine has the name n3");
+    // The same for a host that skep cannot read yet, such as a freshly flashed board.
+    bench.on("n4", "mv /root/.ssh /root/away");
+    bench.skep(&replace).exits(6).prints("another machine has the name n3");
+    bench.on("n4", "mv /root/away /root/.ssh");
     assert_eq!(inventory(&bench), before);
     assert_eq!(bench.members("n1"), THREE);
 

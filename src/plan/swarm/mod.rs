@@ -8,6 +8,7 @@ pub(crate) mod old_inventory;
 pub(crate) mod outsiders;
 pub(crate) mod refusal;
 pub mod removal;
+pub(crate) mod replacement;
 pub mod rescue;
 mod roles;
 pub mod secrets;

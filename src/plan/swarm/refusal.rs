@@ -83,7 +83,7 @@ pub(crate) fn rivals(membership: &Membership) -> Vec<Finding> {
     membership.standings.keys().flat_map(rivals).collect()
 }
 
-fn rival(name: &NodeName, record: &SwarmNode) -> Finding {
+pub(super) fn rival(name: &NodeName, record: &SwarmNode) -> Finding {
     let SwarmNode { id, hostname, addr, state, .. } = record;
     Finding::of(
         name,
