@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::membership::NodeStanding;
 use crate::cluster::{Finding, Host, View};
 use crate::host::Fault;
 use crate::inventory::SecretSource;
@@ -109,6 +110,23 @@ pub fn passwords_owed(view: &View<'_>) -> Vec<Finding> {
     view.owed.iter().map(finding).collect()
 }
 
+/// Warns of members that get another host name.
+pub(super) fn renamed_members(view: &View<'_>) -> Vec<Finding> {
+    let warning = |node: &Node| {
+        let (name, new) = (&node.name, node.first_login.as_ref()?.hostname.as_ref()?);
+        let old = &view.hosts.get(name)?.facts.system.hostname;
+        let is_member = matches!(view.membership().standing(name), NodeStanding::Member { .. });
+        (is_member && old != new).then(|| {
+            let message = format!(
+                "{name} gets the host name {new}, so tasks with the constraint `node.hostname == {old}` stop there"
+            );
+            let help = format!("to keep the host name, add `hostname: keep` to the `first_login` of {name}");
+            Finding::of(name, message, help)
+        })
+    };
+    view.chosen().filter_map(warning).collect()
+}
+
 /// Whether a login with a key works, but the image's password was not dealt with yet. False if this run has already
 /// tried.
 fn is_begun(view: &View<'_>, node: &Node) -> bool {
@@ -150,7 +168,7 @@ pub(super) fn more_later(steps: &[Step]) -> Finding {
 mod tests {
     use super::*;
     use crate::cluster::world::World;
-    use crate::inventory::model::FirstLogin as Wanted;
+    use crate::inventory::model::{FirstLogin as Wanted, Role};
     use crate::plan::make;
     use crate::plan::tests::{on_bare_hosts, titles};
 
@@ -313,6 +331,19 @@ mod tests {
         assert!(make(&world.view()).refusals.is_empty());
         world.inventory.nodes[0].first_login = None;
         assert!(make(&world.view()).refusals.iter().any(|refusal| refusal.message.contains("hostname")));
+    }
+
+    #[test]
+    fn a_member_gets_another_host_name_only_after_a_warning() {
+        assert_eq!(renamed_members(&boards(true).view()), [], "it is in no swarm");
+        let mut world = World::new("home").manager("n1").swarm("c", Some("home"), &[("n1", Role::Manager)]);
+        world.inventory.nodes[0].first_login = Some(wanted_of());
+        for (hostname, warnings) in [("n1", 0), ("old", 1)] {
+            world.facts_mut("n1").system.hostname = hostname.to_owned();
+            let found = renamed_members(&world.view());
+            assert_eq!(found.len(), warnings, "{hostname}");
+            assert!(found.iter().all(|it| it.message.contains("`node.hostname == old`")), "{found:?}");
+        }
     }
 
     #[test]

@@ -43,6 +43,7 @@ const WARNINGS: &[fn(&View<'_>) -> Vec<Finding>] = &[
     open_hosts::findings,
     first_login::passwords_owed,
     first_login::preset_passwords,
+    first_login::renamed_members,
 ];
 
 /// Makes the plan that brings hosts and swarm from their present state to what the inventory wants.
