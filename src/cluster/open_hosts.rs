@@ -37,6 +37,13 @@ pub(crate) struct OpenHost<'a> {
 
 /// The open hosts that the plan does not close, among those that may be changed.
 pub(crate) fn all<'a>(view: &View<'a>) -> Vec<OpenHost<'a>> {
+    // With `first_login`, the plan has the steps that close the consoles and remove the marker.
+    let stays_open = |open: &OpenHost<'_>| open.node.first_login.is_none() || open.has_known_password();
+    now(view).into_iter().filter(stays_open).collect()
+}
+
+/// The hosts that are open now, among those that may be changed.
+pub(crate) fn now<'a>(view: &View<'a>) -> Vec<OpenHost<'a>> {
     let chosen = view.seen().filter(|(node, _)| view.choices.includes(&node.name));
     chosen.filter_map(|(node, host)| OpenHost::of(view, node, host)).collect()
 }
@@ -57,8 +64,7 @@ pub(crate) fn needs_keys(view: &View<'_>, node: &NodeName) -> bool {
 impl<'a> OpenHost<'a> {
     fn of(view: &View<'_>, node: &'a Node, host: &Host) -> Option<Self> {
         let wizard: Option<&wizard::Observed> = match host.observed.get(&Key::Wizard(())) {
-            // With `first_login`, the plan has the steps that close the consoles and remove the marker.
-            Some(Ok(Observed::Wizard(wizard))) if node.first_login.is_none() => Some(wizard),
+            Some(Ok(Observed::Wizard(wizard))) => Some(wizard),
             _ => None,
         };
         let open = Self {
@@ -114,6 +120,8 @@ impl<'a> OpenHost<'a> {
             format!("{add}run `skep up`: it installs your key, replaces the password and closes the consoles")
         } else if self.has_known_password() {
             format!("set another password with `passwd` on {name}")
+        } else if self.node.first_login.is_some() {
+            "run `skep up`: it closes the consoles and ends the first login".to_owned()
         } else if self.marker {
             format!("log in to {name} as root on a terminal, and answer Armbian's questions")
         } else {

@@ -12,7 +12,7 @@ pub(crate) use nodes::certificate;
 use super::{Busy, Look, Meter, Problem, ProblemKind, Subject};
 use crate::apply::ledger::Ledger;
 use crate::cluster::health::Health;
-use crate::cluster::{BACKUP_LABEL, Finding, View, disk, volume_labels};
+use crate::cluster::{BACKUP_LABEL, Finding, Severity, View, disk, open_hosts, volume_labels};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::stack::health::Condition;
@@ -48,6 +48,10 @@ pub(crate) fn judge(input: &LookInput<'_>) -> Look {
     problems.extend(troubles.iter().flat_map(|troubles| services::problems(troubles, input.at)));
     problems.extend(services::of_serve(view, input.ledger));
     problems.extend(old_backup(view, input.at));
+    problems.extend(open_hosts::now(view).iter().map(|open| {
+        let finding = open.finding(view).counted_as(Severity::Warning);
+        Problem::new(ProblemKind::Differs, Subject::Node(open.node.name.clone()), finding)
+    }));
     let busy = busy(view, &troubles);
     let unfinished = volume_labels::unfinished(view).into_iter().filter(|_| busy.nodes.is_empty());
     problems.extend(unfinished.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));

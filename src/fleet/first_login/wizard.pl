@@ -64,7 +64,7 @@ sub is_called { text("/proc/$_[0]/comm") eq "$_[1]\n" }
 sub root_is_logged_in { grep { is_called((fields($_))[1] // 0, "login") && text("/proc/$_/status") =~ /^Uid:\t0\t/m } pids() }
 sub seconds_since_boot { (split " ", text("/proc/uptime"))[0] - (fields(1))[19] / 100 }
 
-exit unless -e $wizard;
+exit unless -e $wizard || -e $marker;
 umask 077;
 mkdir $own;
 # The marker goes, and skep has to know the passwords that were in force.
@@ -74,7 +74,7 @@ if (has_presets($marker) && text($marker) ne text("$own/presets")) {
 exit if @ARGV;
 works() if `systemctl is-active $unit` =~ /^activ/;
 # Consoles log root in soon after the boot, and this starts the wizard.
-works() if processes() ? !asks() : has_presets($marker) && autologins() && seconds_since_boot() < 120;
+works() if processes() ? !asks() : -e $wizard && has_presets($marker) && autologins() && seconds_since_boot() < 120;
 
 my @asking = processes();
 works() if @asking && !grep { waits_for($_) eq "terminal" } @asking;

@@ -139,9 +139,13 @@ pub(super) fn by_the_readme() {
     let first_boot = |question: &str| {
         if question == OFFER {
             bench.on("n1", "touch /run/go-on");
+        } else if question == "Do this?" {
+            assert_closed(&bench, "n1");
         }
     };
-    on_terminal(skep(&bench, &["up"]), &[password, (OFFER, "y"), ("Do this?", "y")], first_boot)
+    let answers =
+        [("Password of root", "1243"), ("does not accept", "1234"), (OFFER, "y"), ("Do this?", "y")];
+    on_terminal(skep(&bench, &["up"]), &answers, first_boot)
         .exits(0)
         .prints("verified: all is as the inventory wants");
     assert_eq!(fs::read_to_string(&path).unwrap(), first.replace("manager}", "manager, first_login: {}}"));
@@ -186,6 +190,7 @@ pub(super) fn by_one_sign() {
         .prints("n2 is open to anybody: its password is the published one")
         .never("verified");
     assert_eq!(bench.members("n1"), ["old-n1 Ready Leader", "old-n2 Ready"]);
+    without_terminal(&bench, &["status"]).exits(0).prints(OPEN);
     let run = without_terminal(&bench, &["up", "--yes", "--json"]).exits(1).never("\"verified\"");
     let finished = run.events().pop().unwrap();
     for node in finished["summary"]["nodes"].as_array().unwrap() {
@@ -206,4 +211,10 @@ pub(super) fn by_one_sign() {
     assert_closed(&bench, "n2");
     assert_eq!(bench.members("n1"), ["old-n1 Ready Leader", "old-n2 Ready"]);
     without_terminal(&bench, &["plan", "--exit-code"]).exits(0).never("open to anybody");
+
+    // With `first_login` too, a status is about now.
+    bench.on("n1", "touch /root/.not_logged_in_yet");
+    without_terminal(&bench, &["status"]).exits(0).prints(OPEN).prints("run `skep up`");
+    without_terminal(&bench, &["up", "--yes"]).exits(0);
+    without_terminal(&bench, &["status"]).exits(0).never(OPEN);
 }
