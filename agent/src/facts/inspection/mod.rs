@@ -64,8 +64,8 @@ pub struct Inspection {
 }
 
 impl Inspection {
-    /// Reads everything. What may have to wait for sshd or a file server is read in threads of its own. More threads
-    /// would cost a host with few processors more time than they save.
+    /// Reads everything. What may have to wait for sshd, a file server or a mirror is read in threads of its own. More
+    /// threads would cost a host with few processors more time than they save.
     ///
     /// # Panics
     /// If a reader panics, which is a bug.
@@ -74,6 +74,7 @@ impl Inspection {
         std::thread::scope(|scope| {
             let access = scope.spawn(|| Access::read(host));
             let nfs = scope.spawn(|| Nfs::read(host, &wanted.nfs));
+            let packages = scope.spawn(|| Packages::read(host));
             Self {
                 boot: Boot::read(host),
                 time: Time::read(host),
@@ -81,7 +82,7 @@ impl Inspection {
                 network: Network::read(host),
                 kernel: Kernel::read(host, &wanted.kernel_options),
                 engine: Engine::read(host),
-                packages: Packages::read(host),
+                packages: packages.join().expect(DONE),
                 access: access.join().expect(DONE),
                 nfs: nfs.join().expect(DONE),
             }

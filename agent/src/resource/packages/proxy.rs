@@ -19,7 +19,8 @@ impl Proxies {
     /// Reads the proxies from apt's configuration, and from the environment if that has none. None if a program chooses
     /// a proxy for each URI.
     pub(super) fn read(host: &Host) -> Option<Self> {
-        let configuration = host.run("apt-config", &["dump"]).ok()?.stdout;
+        // Without a list of architectures, apt starts dpkg to get one.
+        let configuration = host.run("apt-config", &["-o", "APT::Architectures::=all", "dump"]).ok()?.stdout;
         Self::parse(&configuration, |name| std::env::var(name).ok())
     }
 
