@@ -11,6 +11,7 @@ use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 
+use super::this_computer::IS_LINUX;
 use crate::resource::file::sha256;
 
 /// Architecture, SHA-256 of the binary, and the binary compressed by gzip.
@@ -76,7 +77,7 @@ impl Agents {
             }
             let mut names = vec![format!("skep-agent-{machine}")];
             // The agent that a build on a Mac leaves beside skep runs on no host.
-            if cfg!(target_os = "linux") && machine == std::env::consts::ARCH {
+            if IS_LINUX && machine == std::env::consts::ARCH {
                 names.push("skep-agent".to_owned());
             }
             let file = names.iter().map(|name| directory.join(name)).find(|path| path.is_file());
@@ -142,10 +143,7 @@ mod tests {
             agents.iter().map(|(machine, build)| (machine, build.binary.as_slice())).collect();
         let own = std::env::consts::ARCH;
         assert!(found.contains(&("aarch64", b"arm")));
-        assert!(
-            own == "aarch64" || !cfg!(target_os = "linux") || found.contains(&(own, b"own")),
-            "{found:?}"
-        );
+        assert!(own == "aarch64" || !IS_LINUX || found.contains(&(own, b"own")), "{found:?}");
         assert!(agents.get("riscv64").is_none());
     }
 

@@ -44,12 +44,28 @@ fn first_hour() {
     bench.settles(BOARD, |members| members == ["n1 Ready Leader"]);
     let (_, page) = laptop.follow("Run a page").pop().expect("the page is loaded last");
     assert!(page.contains("Hello from n1"), "{page}");
+    a_missing_controller_is_named_before_any_change(&bench, &laptop);
     bench.on(BOARD, "mkdir /mnt/usb; mount -t tmpfs usb /mnt/usb");
     laptop.follow("Add a share");
     the_share_is_mounted_by_the_kernel(&bench);
     the_backup_has_the_share(&bench, &laptop);
     serve_deploys_a_new_image(&bench, &laptop);
     assert!(laptop.run("skep plan --exit-code").contains("Nothing to do"));
+}
+
+fn a_missing_controller_is_named_before_any_change(bench: &Bench, laptop: &Laptop<'_>) {
+    if std::env::consts::ARCH == "aarch64" {
+        return eprintln!("left out: a missing controller, because this skep runs on the board");
+    }
+    bench.on(laptop::NODE, "mv /usr/local/lib/skep /usr/local/lib/away");
+    let shown = laptop.run(
+        "sed 's/log-driver: local/debug: true/' inventory/cluster.yml >inventory/try.yml
+         echo 'serve: {on: n1, images: {hello/*: update}}' >>inventory/try.yml
+         ! skep -i inventory/try.yml up </dev/null",
+    );
+    let (warning, end) = (shown.find("`cargo setup --serve aarch64`"), shown.find("nothing was changed"));
+    assert!(warning.is_some() && warning < end, "{shown}");
+    bench.on(laptop::NODE, "mv /usr/local/lib/away /usr/local/lib/skep");
 }
 
 /// The server itself binds the directory, so this mounts it as another node would.

@@ -11,6 +11,7 @@ use elf::abi::VER_FLG_WEAK;
 use elf::endian::AnyEndian;
 
 use crate::fleet::HostSession;
+use crate::fleet::this_computer::IS_LINUX;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::plan::serve::Content;
@@ -112,7 +113,7 @@ fn places(folder: Option<&Path>, own: &Path, machine: &str) -> Vec<PathBuf> {
     let installed = beside.parent().unwrap_or(beside).join("lib/skep");
     let folders = [installed, beside.join("lib/skep"), beside.to_owned()];
     let folders = folder.map(Path::to_owned).into_iter().chain(folders);
-    let is_alike = cfg!(target_os = "linux") && machine == ARCH;
+    let is_alike = IS_LINUX && machine == ARCH;
     folders.map(|folder| folder.join(format!("skep-{machine}"))).chain(is_alike.then(|| own.into())).collect()
 }
 
@@ -133,7 +134,7 @@ mod tests {
         let folders = ["/mine", "/usr/lib/skep", "/usr/bin/lib/skep", "/usr/bin"];
         assert_eq!(found, folders.map(|folder| Path::new(folder).join("skep-riscv64")));
         let own = places(None, Path::new("/usr/bin/skep"), ARCH);
-        assert_eq!(own.contains(&"/usr/bin/skep".into()), cfg!(target_os = "linux"));
+        assert_eq!(own.contains(&"/usr/bin/skep".into()), IS_LINUX);
     }
 
     #[test]
