@@ -1,11 +1,10 @@
 //! `cargo bench-peers`: puts everything that is measured into `target/bench`, and runs `bench/bench.py`.
 
-use std::env;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::Command;
 
-use crate::build::{Profile, repository, run, target_dir};
+use crate::build::{Profile, cargo_build, repository, run, target_dir};
 use crate::dist::copy;
 use crate::failure::{Failure, Result};
 use crate::toolchain::Machine;
@@ -40,9 +39,9 @@ fn floor() -> Result<PathBuf> {
         Profile::Release => ("release", "release"),
         Profile::Dev => ("dev", "debug"),
     };
-    let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    cargo.current_dir(repository());
-    cargo.args(["build", "--locked", "--quiet", "--package=floor", "--profile", profile]);
+    let mut cargo = cargo_build();
+    // With both packages, cargo takes the libraries that it has compiled for skep.
+    cargo.args(["--locked", "--package=floor", "--package=skep", "--bin=floor", "--profile", profile]);
     run(&mut cargo, "cargo build --package=floor")?;
     Ok(target_dir().join(folder).join("floor"))
 }
