@@ -27,7 +27,9 @@ pub fn fault(nodes: &[NodeName], fault: &Fault, surface: &Surface) -> String {
 }
 
 pub(super) fn fault_as(level: Level, nodes: &[NodeName], fault: &Fault, surface: &Surface) -> String {
-    render(level, &names(nodes, surface), &fault.to_string(), fault.help.as_deref(), surface)
+    let is_named = fault.cause.strip_prefix(&fault.what).is_some_and(|rest| rest.starts_with(' '));
+    let message = if is_named { fault.cause.clone() } else { fault.to_string() };
+    render(level, &names(nodes, surface), &message, fault.help.as_deref(), surface)
 }
 
 /// A finding of a plan or of a check.
@@ -108,6 +110,13 @@ mod tests {
 
     fn nodes(names: &[&str]) -> Vec<NodeName> {
         names.iter().map(|name| NodeName::from(*name)).collect()
+    }
+
+    #[test]
+    fn a_cause_that_begins_with_its_subject_does_not_repeat_it() {
+        let text = |cause| fault(&nodes(&["n3"]), &Fault::new("n3", cause), &Surface::PLAIN);
+        assert_eq!(text("n3 is open to anybody"), "error: n3 is open to anybody");
+        assert_eq!(text("n30 has its name"), "error: n3: n30 has its name");
     }
 
     #[test]

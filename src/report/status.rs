@@ -88,9 +88,8 @@ impl Status {
 /// The drawing, the table of all members, and the findings. The reason why a host was not reached is in the run's
 /// summary, as for every command.
 pub fn status(status: &Status, surface: &Surface) -> String {
-    let health = &status.health;
-    let mut blocks = vec![headline(health, surface)];
-    blocks.extend(boxes::draw(&groups(health, surface), surface));
+    let mut blocks = vec![headline(status, surface)];
+    blocks.extend(boxes::draw(&groups(&status.health, surface), surface));
     blocks.push(table(status).render(surface));
     blocks.extend((!status.services.is_empty()).then(|| services(status).render(surface)));
     blocks.extend(findings(Level::Error, &status.findings, surface));
@@ -99,13 +98,16 @@ pub fn status(status: &Status, surface: &Surface) -> String {
     blocks.join("\n\n")
 }
 
-fn headline(health: &Health, surface: &Surface) -> String {
+fn headline(Status { health, obstacles, .. }: &Status, surface: &Surface) -> String {
     let title = surface.paint(Tone::Strong, &format!("swarm {}", clean(&health.name)));
     let mut parts = vec![title];
     if health.cluster.is_some() {
         parts.push(managers(health, surface));
     }
-    let (tone, prospect) = prospect(health);
+    let (tone, prospect) = match health.cluster.is_none() && !obstacles.is_empty() {
+        true => (Tone::Bad, "no manager could be read".to_owned()),
+        false => prospect(health),
+    };
     parts.push(surface.paint(tone, &prospect));
     parts.join(&format!("  {}  ", surface.paint(Tone::Dim, surface.symbols().dot)))
 }
@@ -146,6 +148,8 @@ fn groups(health: &Health, surface: &Surface) -> Vec<(String, Vec<Item>)> {
         name: clean(&name.0),
         note: String::new(),
     });
+    // Only a manager knows who is a member.
+    let others = if health.cluster.is_some() { "not in the swarm" } else { "nodes" };
     let quorum = match health.quorum {
         0 => "managers".to_owned(),
         quorum => format!(
@@ -156,7 +160,7 @@ fn groups(health: &Health, surface: &Surface) -> Vec<(String, Vec<Item>)> {
     vec![
         (quorum, of(Role::Manager).collect()),
         ("workers".to_owned(), of(Role::Worker).collect()),
-        ("not in the swarm".to_owned(), missing.collect()),
+        (others.to_owned(), missing.collect()),
     ]
 }
 

@@ -107,7 +107,7 @@ fn the_headline_tells_how_many_losses_are_survived() {
         for lost in nodes.iter_mut().rev().take(lost) {
             *lost = down(lost.clone());
         }
-        headline(&health(nodes), &Surface::PLAIN)
+        headline(&Status::new(health(nodes), BTreeMap::new(), vec![]), &Surface::PLAIN)
     };
     let cases = [
         (1, 0, "swarm home  ·  1 manager, leader n1  ·  losing this manager means losing the swarm"),
@@ -138,7 +138,14 @@ fn without_a_swarm_each_host_is_told() {
             Missing { name: "n2".into(), why: "not reached".to_owned() },
         ],
     };
-    insta::assert_snapshot!(show(nowhere, &Surface::PLAIN));
+    insta::assert_snapshot!(show(nowhere.clone(), &Surface::PLAIN));
+
+    let missing = vec![Missing { name: "n1".into(), why: Obstacle::Login.state().to_owned() }];
+    let mut refused = Status::new(Health { missing, ..nowhere }, [("n1".into(), no_route())].into(), vec![]);
+    refused.obstacles.insert("n1".into(), Obstacle::Login);
+    let text = status(&refused, &Surface::PLAIN);
+    assert!(text.contains("no manager could be read"), "{text}");
+    assert!(!text.contains("not in the swarm"), "{text}");
 }
 
 #[test]
