@@ -211,8 +211,8 @@ async fn an_agent_full_of_keys_leaves_room_for_what_is_wanted() {
     ] {
         assert!(error.contains(part), "{error}");
     }
-    if !sshd::is_root() {
-        return support::left_out("root, without whom sshd knows no throwaway logins");
+    if !sshd::has_passwords() {
+        return;
     }
     let password = crate::prompts::by_password(&server, sshd::USER, sshd::PASSWORD);
     connect(&password, &agent.options()).await.expect("a session by password");

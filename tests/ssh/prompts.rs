@@ -88,8 +88,8 @@ const PASSWORD_ONLY: &str = "PasswordAuthentication yes\nKbdInteractiveAuthentic
 
 #[tokio::test]
 async fn the_password_logs_in_by_either_method() {
-    if !sshd::is_root() {
-        return support::left_out("root, without whom sshd knows no throwaway logins");
+    if !sshd::has_passwords() {
+        return;
     }
     for config in [PASSWORD_ONLY, KEYBOARD_ONLY] {
         let Some(server) = Sshd::start_with(config) else { return };
@@ -102,8 +102,8 @@ async fn the_password_logs_in_by_either_method() {
 
 #[tokio::test]
 async fn a_wrong_password_is_refused_and_never_shown() {
-    if !sshd::is_root() {
-        return support::left_out("root, without whom sshd knows no throwaway logins");
+    if !sshd::has_passwords() {
+        return;
     }
     let Some(server) = Sshd::start_with(PASSWORD_ONLY) else { return };
     let target = by_password(&server, USER, "wrong-secret");
@@ -116,23 +116,25 @@ async fn a_wrong_password_is_refused_and_never_shown() {
 
 #[tokio::test]
 async fn two_step_logins_take_key_and_password() {
-    if !sshd::is_root() {
-        return support::left_out("root, without whom sshd knows no throwaway logins");
+    if !sshd::has_passwords() {
+        return;
     }
     for order in ["publickey,password", "password,publickey"] {
         let config = format!("{PASSWORD_ONLY}AuthenticationMethods {order}\n");
         let Some(server) = Sshd::start_with(&config) else { return };
         let both = Target { keys: vec![server.path("client")], ..by_password(&server, USER, PASSWORD) };
         connect(&both, &trusting()).await.unwrap_or_else(|error| panic!("{order}: {error}"));
-        let error = refusal(&Target { password: None, ..both }, &trusting()).await;
+        let (typed, answers) = (Target { password: None, ..both }, Answers::new(&["mistyped", PASSWORD]));
+        connect(&typed, &answers.options()).await.unwrap_or_else(|error| panic!("{order}: {error}"));
+        let error = refusal(&typed, &trusting()).await;
         assert!(matches!(*error.cause, ConnectFailure::AuthFailed { .. }), "{error}");
     }
 }
 
 #[tokio::test]
 async fn an_expired_password_is_told_whichever_way_one_logs_in() {
-    if !sshd::is_root() {
-        return support::left_out("root, without whom sshd knows no throwaway logins");
+    if !sshd::has_passwords() {
+        return;
     }
     for config in [PASSWORD_ONLY, KEYBOARD_ONLY] {
         let Some(server) = Sshd::start_with(config) else { return };
@@ -159,8 +161,8 @@ async fn a_host_that_is_still_booting_is_worth_another_try() {
 
 #[tokio::test]
 async fn a_password_is_asked_for_once_for_all_hosts() {
-    if !sshd::is_root() {
-        return support::left_out("root, without whom sshd knows no throwaway logins");
+    if !sshd::has_passwords() {
+        return;
     }
     let mut servers = Vec::new();
     for config in [PASSWORD_ONLY, KEYBOARD_ONLY, PASSWORD_ONLY] {
@@ -189,8 +191,8 @@ async fn a_password_is_asked_for_once_for_all_hosts() {
 
 #[tokio::test]
 async fn a_mistyped_password_is_asked_for_again_once_for_all_hosts() {
-    if !sshd::is_root() {
-        return support::left_out("root, without whom sshd knows no throwaway logins");
+    if !sshd::has_passwords() {
+        return;
     }
     let (Some(one), Some(other)) = (Sshd::start_with(PASSWORD_ONLY), Sshd::start_with(KEYBOARD_ONLY)) else {
         return;
@@ -214,8 +216,8 @@ async fn a_mistyped_password_is_asked_for_again_once_for_all_hosts() {
 
 #[tokio::test]
 async fn a_password_that_nobody_knows_is_told_with_each_way_out() {
-    if !sshd::is_root() {
-        return support::left_out("root, without whom sshd knows no throwaway logins");
+    if !sshd::has_passwords() {
+        return;
     }
     let Some(server) = Sshd::start_with(PASSWORD_ONLY) else { return };
     let told = |tried: &str, help: &str| {
@@ -258,8 +260,7 @@ session required pam_permit.so
 /// A server whose logins go through this PAM configuration, and that takes each of two codes once.
 fn with_codes(config: &str, pam: &str) -> Option<Sshd> {
     const MODULE: &str = "security/pam_google_authenticator.so";
-    if !sshd::is_root() {
-        support::left_out("root, without whom sshd knows no throwaway logins");
+    if !sshd::has_passwords() {
         return None;
     }
     if !["/lib", "/lib/x86_64-linux-gnu", "/lib/aarch64-linux-gnu"]

@@ -34,6 +34,14 @@ pub(crate) fn is_root() -> bool {
     nix::unistd::geteuid().is_root()
 }
 
+/// Whether servers have logins with passwords. If not, reports that the test is left out.
+pub(crate) fn has_passwords() -> bool {
+    if !is_root() {
+        super::left_out("root, which sshd needs for logins with passwords");
+    }
+    is_root()
+}
+
 /// The login that runs the tests.
 pub(crate) fn this_user() -> String {
     let user = nix::unistd::User::from_uid(nix::unistd::geteuid());

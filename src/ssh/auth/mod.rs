@@ -172,8 +172,12 @@ impl<'a> Authentication<'a> {
         let mut by_key = true;
         for number in 0..MOST_STEPS {
             let mut round = self.step(&credentials, number == 0, seen).await?;
-            while matches!(round, Round::Refused) && self.retype(&mut credentials).await? {
-                round = self.step(&credentials, false, seen).await?;
+            while matches!(round, Round::Refused)
+                && let Some(method) = self.retype(&credentials).await?
+            {
+                // The server counts each try, so the other credentials are not offered again in this step.
+                credentials[..=method].rotate_right(1);
+                round = self.step(&credentials[..1], false, seen).await?;
             }
             match round {
                 Round::Done(used) => {
@@ -189,23 +193,22 @@ impl<'a> Authentication<'a> {
         Err(LoginEnd::Refused(ConnectFailure::AuthFailed { tried, offered, server_said, cut }))
     }
 
-    /// Asks for the password again if the server has refused a typed one. Returns whether there is one to try. Then one
-    /// credential is left, because the server counts each try.
-    async fn retype(&mut self, credentials: &mut Vec<Credential>) -> Result<bool, LoginEnd> {
+    /// Asks for the password again if the server has refused a typed one. Returns the index of the credential that sends
+    /// it. None if there is no password to try.
+    async fn retype(&mut self, credentials: &[Credential]) -> Result<Option<usize>, LoginEnd> {
         let is_typed = self.target.password.is_none() && !self.handle.is_closed();
         let method = credentials.iter().position(|it| !it.is_key() && self.is_allowed(it.method()));
         let Some((refused, method)) = self.refused.take().filter(|_| is_typed).zip(method) else {
-            return Ok(false);
+            return Ok(None);
         };
         if !self.identities.passwords.retype(self.target, &refused, self.asker).await {
-            return Ok(false);
+            return Ok(None);
         }
         if self.handle.is_closed() {
             return Err(LoginEnd::TooLate);
         }
-        *credentials = vec![credentials.swap_remove(method)];
         self.tried.pop();
-        Ok(true)
+        Ok(Some(method))
     }
 
     /// Tries one credential after the other until the server accepts one.
