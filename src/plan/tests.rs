@@ -67,7 +67,9 @@ pub(super) fn bare(key: &Key) -> Observed {
         Key::Basics(()) => {
             Observed::Basics(basics::Observed { running: "board".into(), ..Default::default() })
         }
-        Key::Sshd(_) => Observed::Sshd(sshd::Observed { text: None, included: true, stale: false }),
+        Key::Sshd(_) => {
+            Observed::Sshd(sshd::Observed { text: None, included: true, stale: false, overridden: None })
+        }
         Key::Networkd(()) => Observed::Networkd(networkd::Observed::default()),
         Key::Tree(_) => Observed::Tree(tree::Observed::default()),
         Key::Wizard(()) => Observed::Wizard(wizard::Observed::default()),

@@ -42,6 +42,9 @@ pub struct Observed {
     pub included: bool,
     /// Whether the file was written after the running server had read its settings.
     pub stale: bool,
+    /// The file and line that give one of its settings another value, and that the server reads first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub overridden: Option<String>,
 }
 
 /// A file that is written or, by undo, removed. The server then reads its settings again.
@@ -71,7 +74,12 @@ impl Kind for Sshd {
                 let written = modified(host, &path(name))?;
                 let read = modified(host, &PathBuf::from(PID_FILE))?;
                 let stale = written.zip(read).is_some_and(|(written, read)| read < written);
-                Ok(Observed { text: host.read_text(path(name))?, included, stale })
+                let text = host.read_text(path(name))?;
+                let mut overridden = None;
+                for setting in settings(text.as_deref().unwrap_or_default()) {
+                    overridden = overridden.or(winner(setting, &path(name), host)?);
+                }
+                Ok(Observed { text, included, stale, overridden })
             })
             .collect()
     }
@@ -81,6 +89,15 @@ impl Kind for Sshd {
             return Err(Problem {
                 message: format!("the SSH server reads no settings from {FOLDER}"),
                 help: format!("make `Include {FOLDER}/*.conf` the first line of /etc/ssh/sshd_config there"),
+            });
+        }
+        if let Some(winner) = &observed.overridden {
+            let own = path(&desired.name);
+            return Err(Problem {
+                message: format!("the SSH server reads {winner} first, which overrides {}", own.display()),
+                help: "remove that line and run `systemctl reload ssh` there; to allow passwords, add `keys_only: \
+                       false` to `first_login`"
+                    .to_owned(),
             });
         }
         let file = TextChange::between(path(&desired.name), observed.text.as_deref(), Some(&desired.text));
@@ -151,29 +168,34 @@ fn check(own: &Path, host: &Host) -> Result<(), Fault> {
         return Ok(());
     }
     let text = host.read_text(own)?.unwrap_or_default();
-    let mut settings = text.lines().filter(|line| !line.starts_with('#'));
-    let lost = settings.find(|wanted| !in_force.lines().any(|line| line.eq_ignore_ascii_case(wanted)));
+    let lost = settings(&text).find(|wanted| !in_force.lines().any(|line| line.eq_ignore_ascii_case(wanted)));
     let Some(lost) = lost else { return Ok(()) };
     let winner = winner(lost, own, host)?.unwrap_or_else(|| CONFIG.to_owned());
     let cause = format!("the SSH server reads this first, so `{lost}` of {} does not count", own.display());
     Err(Fault::new(winner, cause).help("remove that line on the host, then run the same command again"))
 }
 
-/// The file and line of a setting that the server reads before the drop-in `own`.
+fn settings(text: &str) -> impl Iterator<Item = &str> {
+    text.lines().filter(|line| !line.starts_with('#') && !line.is_empty())
+}
+
+/// The file and line that the server reads before the drop-in `own`, and that give a setting another value.
 fn winner(setting: &str, own: &Path, host: &Host) -> Result<Option<String>, Fault> {
-    let name = |line: &str| {
-        line.split([' ', '\t', '=']).find(|word| !word.is_empty()).unwrap_or_default().to_lowercase()
+    let name_and_value = |line: &str| {
+        let mut words = line.split([' ', '\t', '=', '"']).filter(|word| !word.is_empty());
+        [words.next(), words.next()].map(|word| word.unwrap_or_default().to_lowercase())
     };
-    let drop_ins = host.names(FOLDER)?.into_iter().filter(|file| file.ends_with(".conf"));
-    for file in
-        [PathBuf::from(CONFIG)].into_iter().chain(drop_ins.map(|file| path(&file))).filter(|file| file != own)
-    {
+    let [name, value] = name_and_value(setting);
+    let mut earlier: Vec<_> = host.names(FOLDER)?.iter().map(|file| path(file)).collect();
+    earlier.retain(|file| file.extension().is_some_and(|end| end == "conf") && file.as_path() < own);
+    earlier.sort();
+    for file in [PathBuf::from(CONFIG)].into_iter().chain(earlier) {
         let text = host.read_text(&file)?.unwrap_or_default();
-        // Lines after the one that includes the directory come too late.
-        let line =
-            text.lines().take_while(|line| !includes(line)).position(|line| name(line) == name(setting));
-        if let Some(line) = line {
-            return Ok(Some(format!("{}, line {}", file.display(), line + 1)));
+        // Lines after the one that includes the directory come too late. Those after `Match` are about some logins only.
+        let lines = text.lines().take_while(|line| !includes(line)).map(name_and_value);
+        let first = lines.take_while(|[name, _]| name != "match").enumerate().find(|(_, it)| it[0] == name);
+        if let Some((line, [_, other])) = first {
+            return Ok((other != value).then(|| format!("{}, line {}", file.display(), line + 1)));
         }
     }
     Ok(None)
@@ -243,6 +265,26 @@ mod tests {
             change.file.as_ref().unwrap().make(&host).unwrap();
             let again = Sshd::apply(&Change { file: None, ..change }, &host, &mut |_| ());
             assert_eq!(again.is_err(), winner.is_some());
+        }
+    }
+
+    #[test]
+    fn a_file_that_overrides_ours_later_on_is_a_problem() {
+        let desired =
+            Desired { name: "00-skep.conf".to_owned(), text: "PasswordAuthentication no\n".to_owned() };
+        for (name, text, is_problem) in [
+            ("00-image.conf", "passwordauthentication=YES\n", true),
+            ("00-image.conf", "PasswordAuthentication No\n", false),
+            ("00-image.conf", "Match User backup\n  PasswordAuthentication yes\n", false),
+            ("50-cloud-init.conf", "PasswordAuthentication yes\n", false),
+        ] {
+            let root = tempfile::tempdir().unwrap();
+            let (own, other) = (format!("{FOLDER}/{}", desired.name), format!("{FOLDER}/{name}"));
+            let host = host(root.path(), "no", &[(CONFIG, MAIN), (&own, &desired.text), (&other, text)]);
+            let observed = Sshd::observe(&[Sshd::key(&desired)], &host).unwrap();
+            let problem = Sshd::diff(&desired, &observed[0]).err().map(|problem| problem.message);
+            assert_eq!(problem.is_some(), is_problem, "{name}: {text}");
+            assert!(problem.is_none_or(|message| message.contains(&format!("{other}, line 1"))));
         }
     }
 }
