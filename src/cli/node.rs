@@ -131,8 +131,9 @@ async fn add(common: &Common, hosts: Vec<HostArg>, name: Option<String>, role: R
 /// Gives a node the address of another machine, then sets that machine up. The swarm still has the record of the old one,
 /// which must be down, and from which the new one gets its labels.
 async fn replace(common: &Common, node: NodeName, host: HostArg, changing: &Changing) -> Result<u8, Failure> {
-    load_without_files(common)?;
+    let old = load_without_files(common)?;
     let change = InventoryChange::prepare(common, |path, text| set_host(path, text, &node.0, &host))?;
+    members::check_only_node_is_off(common, &old, &host.host).await?;
     let note = format!("{node} is {} now, in {}", host.host, common.inventory.display());
     bring_up(common, vec![node], &change.by(Command::NodeReplace, note), changing).await
 }

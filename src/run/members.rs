@@ -1,9 +1,11 @@
-//! `skep node rm`, `drain` and `activate`, and `skep swarm leave`.
+//! `skep node rm`, `drain` and `activate`, `skep swarm leave`, and a check of `skep node replace`.
+
+use std::time::Duration;
 
 use crate::cluster::{View, join};
 use crate::event::Command;
 use crate::inventory::edit::remove_node;
-use crate::inventory::model::NodeName;
+use crate::inventory::model::{Inventory, NodeName};
 use crate::plan::backup;
 use crate::plan::swarm::removal::{availability, removal};
 use crate::run::failure::Failure;
@@ -12,7 +14,7 @@ use crate::run::inventory_change::InventoryChange;
 use crate::run::options::Common;
 use crate::run::undo::purge;
 use crate::run::workflow::{DO_THIS, Workflow, one_plan};
-use crate::run::{exit, serve_setup};
+use crate::run::{Run, exit, serve_setup};
 use crate::words::count;
 
 /// What stays on a host that leaves the inventory.
@@ -62,6 +64,30 @@ pub(crate) async fn remove(common: &Common, nodes: &[NodeName], remains: Remains
     edit.write()?;
     common.printer().note(&format!("removed {} from {}; {left}", join(nodes), common.inventory.display()));
     Ok(code)
+}
+
+/// Fails if the only node of an inventory still has its swarm, and is to be replaced by the machine at `new`. No other
+/// node can report that, and the new machine would make a second swarm.
+pub(crate) async fn check_only_node_is_off(
+    common: &Common,
+    old: &Inventory,
+    new: &str,
+) -> Result<(), Failure> {
+    let [node] = old.nodes.as_slice() else { return Ok(()) };
+    if node.address == new {
+        return Ok(());
+    }
+    let common = Common { wait: Some(Duration::ZERO), ..common.clone() };
+    let run = Run::quietly(&common, old, Default::default(), Command::Status)?;
+    let observation = run.observe(false).await?;
+    run.leave(&observation.sessions).await;
+    if observation.hosts.values().all(|host| host.facts.swarm_files.certificate.is_empty()) {
+        return Ok(());
+    }
+    let (name, address) = (&node.name, &node.address);
+    let help = "to move the swarm, run `skep swarm backup`, switch the old machine off, give the new one its address, \
+                and run `skep swarm restore FILE`";
+    Err(Failure::new(exit::REFUSED, format!("{name} is still on at {address}, and has the swarm")).help(help))
 }
 
 /// Lets nodes leave the swarm. They stay in the inventory.

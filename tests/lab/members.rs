@@ -205,6 +205,7 @@ fn by_name() {
     node(&["rm", "n1", "n2"]).exits(0).says("removed n1, n2");
     assert_eq!(bench.members("n3"), ["n3 Ready Leader"]);
     node(&["rm", "n3"]).exits(2);
+    node(&["replace", "n3", &bench.address("n4")]).exits(6).says("n3 is still on");
     node(&["add", &format!("root@{}", bench.address("n5")), "--name", "n5"]).exits(0);
     bench.on("n3", "docker node update --label-add disk=ssd n5");
     bench.lab().stop_node("n5").expect("it goes off");
