@@ -89,7 +89,7 @@ fn reboot(subject: &InspectedHost<'_>) -> Vec<Finding> {
 
 fn first_boot(view: &View<'_>, subject: &InspectedHost<'_>) -> Vec<Finding> {
     let (boot, name) = (&subject.inspection.boot, &subject.node.name);
-    let open = open_hosts::all(view).into_iter().find(|open| open.node.name == *name);
+    let open = open_hosts::left_open(view).into_iter().find(|open| open.node.name == *name);
     let password = open.iter().filter(|open| open.has_known_password()).map(|open| {
         Finding::warning("the password of skep's login is the published one of the image")
             .seen("the login", "the host has accepted that password")

@@ -36,7 +36,7 @@ pub(crate) struct OpenHost<'a> {
 }
 
 /// The open hosts that the plan does not close, among those that may be changed.
-pub(crate) fn all<'a>(view: &View<'a>) -> Vec<OpenHost<'a>> {
+pub(crate) fn left_open<'a>(view: &View<'a>) -> Vec<OpenHost<'a>> {
     // With `first_login`, the plan has the steps that close the consoles and remove the marker.
     let stays_open = |open: &OpenHost<'_>| open.node.first_login.is_none() || open.has_known_password();
     now(view).into_iter().filter(stays_open).collect()
@@ -48,9 +48,9 @@ pub(crate) fn now<'a>(view: &View<'a>) -> Vec<OpenHost<'a>> {
     chosen.filter_map(|(node, host)| OpenHost::of(view, node, host)).collect()
 }
 
-/// An error for each of [`all`].
+/// An error for each of [`left_open`].
 pub(crate) fn findings(view: &View<'_>) -> Vec<Finding> {
-    all(view).iter().map(|open| open.finding(view)).collect()
+    left_open(view).iter().map(|open| open.finding(view)).collect()
 }
 
 /// Whether a node with `first_login` was opened by Armbian's password. Then it has no key of the user yet, and only the
@@ -169,7 +169,7 @@ mod tests {
                 found.iter().zip(help).all(|(it, help)| it.help().starts_with(help)),
                 "{case}: {found:?}"
             );
-            assert_eq!(all(&view).iter().any(OpenHost::is_fresh), help == add, "{case}");
+            assert_eq!(left_open(&view).iter().any(OpenHost::is_fresh), help == add, "{case}");
         }
     }
 
@@ -187,7 +187,8 @@ mod tests {
 
     #[test]
     fn the_inventory_and_the_swarm_decide_what_is_offered() {
-        let offered = |world: &World| all(&world.view()).iter().find(|it| it.is_fresh()).map(OpenHost::line);
+        let offered =
+            |world: &World| left_open(&world.view()).iter().find(|it| it.is_fresh()).map(OpenHost::line);
         let mut world = board(Some(Chosen), true, false);
         world.inventory.nodes[0].login.password = Some(SecretSource::Env("ROOT".to_owned()));
         assert_eq!(offered(&world), Some("first_login: {}"));

@@ -17,6 +17,9 @@ pub(crate) fn remedy_like(node: &NodeName, hosts: &str, membership: &Membership)
 pub(crate) fn remedy(hosts: &str, standing: &NodeStanding, membership: &Membership) -> String {
     let has_leader = membership.ours.is_some();
     match standing {
+        NodeStanding::Outside if membership.standings.iter().all(|(_, other)| other == standing) => {
+            "run `skep up`, which makes the swarm".to_owned()
+        }
         NodeStanding::Outside => format!("run `skep up`, which lets {hosts} join"),
         // A member is a problem only if two hosts have the same node ID.
         NodeStanding::Member { .. } => {

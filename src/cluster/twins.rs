@@ -135,7 +135,8 @@ impl Identity {
 
     /// A finding for each value that nodes will still share.
     pub(crate) fn findings(self, view: &View<'_>) -> impl Iterator<Item = Finding> {
-        let fresh = open_hosts::all(view).into_iter().filter(|open| open.is_fresh() && !open.keeps_name);
+        let fresh =
+            open_hosts::left_open(view).into_iter().filter(|open| open.is_fresh() && !open.keeps_name);
         let fresh: Vec<NodeName> = fresh.map(|open| open.node.name.clone()).collect();
         self.lasting(view).into_iter().map(move |Duplicates { value, nodes, mut help }| {
             if self == Self::Hostname && nodes.iter().all(|node| fresh.contains(node)) {

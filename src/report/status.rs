@@ -98,16 +98,14 @@ pub fn status(status: &Status, surface: &Surface) -> String {
     blocks.join("\n\n")
 }
 
-fn headline(Status { health, obstacles, .. }: &Status, surface: &Surface) -> String {
+fn headline(status: &Status, surface: &Surface) -> String {
+    let health = &status.health;
     let title = surface.paint(Tone::Strong, &format!("swarm {}", clean(&health.name)));
     let mut parts = vec![title];
     if health.cluster.is_some() {
         parts.push(managers(health, surface));
     }
-    let (tone, prospect) = match health.cluster.is_none() && !obstacles.is_empty() {
-        true => (Tone::Bad, "no manager could be read".to_owned()),
-        false => prospect(health),
-    };
+    let (tone, prospect) = prospect(status);
     parts.push(surface.paint(tone, &prospect));
     parts.join(&format!("  {}  ", surface.paint(Tone::Dim, surface.symbols().dot)))
 }
@@ -121,10 +119,11 @@ fn managers(health: &Health, surface: &Surface) -> String {
 }
 
 /// How many managers the swarm can lose, in words.
-pub(super) fn prospect(health: &Health) -> (Tone, String) {
+pub(super) fn prospect(Status { health, obstacles, .. }: &Status) -> (Tone, String) {
     let (total, reachable) = (health.managers.total, health.managers.reachable);
     if health.cluster.is_none() {
-        return (Tone::Bad, "no manager answers".to_owned());
+        let why = if obstacles.is_empty() { "no manager answers" } else { "no manager could be read" };
+        return (Tone::Bad, why.to_owned());
     }
     if health.leader.is_none() || reachable < health.quorum {
         let needed = health.quorum;
@@ -148,8 +147,6 @@ fn groups(health: &Health, surface: &Surface) -> Vec<(String, Vec<Item>)> {
         name: clean(&name.0),
         note: String::new(),
     });
-    // Only a manager knows who is a member.
-    let others = if health.cluster.is_some() { "not in the swarm" } else { "nodes" };
     let quorum = match health.quorum {
         0 => "managers".to_owned(),
         quorum => format!(
@@ -160,8 +157,13 @@ fn groups(health: &Health, surface: &Surface) -> Vec<(String, Vec<Item>)> {
     vec![
         (quorum, of(Role::Manager).collect()),
         ("workers".to_owned(), of(Role::Worker).collect()),
-        (others.to_owned(), missing.collect()),
+        (title_of_missing(health).to_owned(), missing.collect()),
     ]
+}
+
+/// The title above the nodes that are not known as members. Only a manager knows who is one.
+pub(super) fn title_of_missing(health: &Health) -> &'static str {
+    if health.cluster.is_some() { "not in the swarm" } else { "nodes" }
 }
 
 fn member(node: &NodeHealth, surface: &Surface) -> Item {

@@ -129,7 +129,7 @@ fn each_node_that_is_no_member_is_told_what_helps_it() {
 fn without_a_manager_those_that_stand_alike_are_told_as_one() {
     use crate::facts::Engine;
     let help = |world: World| Health::of(&world.view()).findings(&world.view())[0].help().clone();
-    assert_eq!(help(three_managers()), "run `skep up`, which lets n1, n2, n3, n4 join");
+    assert_eq!(help(three_managers()), "run `skep up`, which makes the swarm");
     let stopped = Engine::Stopped { swarm: true };
     let mixed = three_managers().off("n2").engine("n3", stopped.clone()).engine("n4", stopped);
     assert_eq!(

@@ -7,7 +7,7 @@ use crate::cluster::Severity;
 use crate::cluster::health::{Missing, NodeHealth};
 use crate::inventory::model::{NodeName, Role};
 use crate::report::html::{Sign, lost, sign};
-use crate::report::status::{display_name, prospect, state};
+use crate::report::status::{display_name, prospect, state, title_of_missing};
 use crate::report::{Overview, Tone};
 use crate::watch::details::TaskDetails;
 use crate::watch::usage::{Disk, NodeUsage, Portion};
@@ -61,7 +61,7 @@ impl Node<'_> {
 
 pub(super) fn swarm(overview: &Overview) -> Value {
     let (health, nodes) = (&overview.status.health, all(overview));
-    let (severity, prospect) = match prospect(health) {
+    let (severity, prospect) = match prospect(&overview.status) {
         (Tone::Bad, words) => (Severity::Error, words),
         _ if overview.outdated.is_some() => (Severity::Unknown, "no manager answers".to_owned()),
         (Tone::Warn, words) => (Severity::Warning, words),
@@ -81,7 +81,7 @@ pub(super) fn swarm(overview: &Overview) -> Value {
         "groups": [
             {"title": "managers", "note": quorum, "tiles": tiles(Some(Role::Manager))},
             {"title": "workers", "note": null, "tiles": tiles(Some(Role::Worker))},
-            {"title": "not in the swarm", "note": null, "tiles": tiles(None)},
+            {"title": title_of_missing(health), "note": null, "tiles": tiles(None)},
         ],
     })
 }
