@@ -140,8 +140,16 @@ impl Health {
             let message = format!("the swarm is called {name}, but the inventory calls it {}", self.name);
             Finding::new(&[], message, other_name(name, &roster.cluster.id))
         }));
-        findings.extend(inventory.nodes.iter().filter_map(|node| self.node_finding(node, membership)));
-        findings.extend(inventory.managers().filter_map(|node| disk::too_full_for_manager(view, &node.name)));
+        for node in &inventory.nodes {
+            let role = self.member(&node.name).filter(|member| member.is_up()).map(|member| member.role);
+            // The full disk is why `skep up` does not promote it.
+            let is_held_back = role == Some(Role::Worker) && node.role == Role::Manager;
+            let held_back = disk::too_full_for_new_manager(view, &node.name).filter(|_| is_held_back);
+            findings.extend(held_back.or_else(|| self.node_finding(node, membership)));
+        }
+        let managers = self.nodes.iter().filter(|member| member.role == Role::Manager);
+        findings
+            .extend(managers.filter_map(|member| disk::too_full_for_manager(view, member.name.as_ref()?)));
         findings
     }
 

@@ -37,9 +37,13 @@ impl Engine {
         self.await_no_tasks(node_id).await
     }
 
-    /// Waits until no task runs on a drained member.
+    /// Waits until no task runs on a drained member, or until it is down. A member that is down reports nothing, so its
+    /// tasks keep their last state.
     pub(super) async fn await_no_tasks(&self, node_id: &str) -> Result<(), Error> {
-        let have_ended = async || Ok((self.tasks_at_work(node_id).await? == 0).then_some(()));
+        let is_down =
+            async || Ok::<_, Error>(self.record(node_id).await?.is_none_or(|record| record.state == "down"));
+        let have_ended =
+            async || Ok((self.tasks_at_work(node_id).await? == 0 || is_down().await?).then_some(()));
         self.limits.drained("end the node's tasks", have_ended).await
     }
 
@@ -231,5 +235,13 @@ mod tests {
         let fake = swarm(&[true], "active", json!({}));
         let error = fake.connect(limits).await.unwrap().drain("m0").await.unwrap_err();
         assert!(error.to_string().contains("end the node's tasks"), "{error}");
+    }
+
+    #[tokio::test]
+    async fn nobody_waits_for_the_tasks_of_a_node_that_is_down() {
+        let limits = super::super::TimeLimits { drain: std::time::Duration::ZERO, ..EAGER };
+        let fake = swarm(&[false, true, true], "active", json!({}));
+        let engine = fake.connect(limits).await.unwrap();
+        assert_eq!(engine.set_availability("m0", "drain").await, Ok(()));
     }
 }

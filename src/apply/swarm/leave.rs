@@ -1,7 +1,7 @@
 //! Takes members out of the swarm.
 
 use super::{Attempt, StepError};
-use crate::cluster::membership::{is_manager, kept, role};
+use crate::cluster::membership::{is_manager, is_ready, kept, role};
 use crate::engine::{Engine, Error, Local};
 use crate::facts::{SwarmNode, SwarmState};
 use crate::host::Fault;
@@ -62,7 +62,8 @@ impl Attempt<'_> {
 
 /// Takes its tasks and its vote from a member.
 async fn retire(manager: &Engine, record: &SwarmNode) -> Result<(), Error> {
-    if record.state != "down" {
+    // After an election, a member that is off is `unknown` at first.
+    if is_ready(record) {
         manager.take_work_off(&record.id).await?;
     }
     if is_manager(record) {

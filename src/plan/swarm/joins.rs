@@ -12,7 +12,10 @@ use crate::plan::swarm::steps::Planner;
 impl Planner<'_> {
     /// Joins the newcomers that should have this role.
     pub(super) fn join(&mut self, newcomers: &[&Node], role: Role) {
-        for node in newcomers.iter().filter(|node| node.role == role) {
+        for node in newcomers {
+            if self.parity.role(node) != role {
+                continue;
+            }
             // A newcomer without an address was refused already.
             let Some(advertise) = self.addresses.get(&node.name).map(|own| own.addr()) else { continue };
             self.add(&node.name, |planner| {
@@ -67,10 +70,11 @@ impl Planner<'_> {
     pub(super) fn rejoin(&mut self, node: &Node, id: &str, why: &str) -> Result<SwarmAction, Finding> {
         let (name, membership, mut after) = (&node.name, self.membership, self.managers);
         self.check_disk(node)?;
+        let role = self.parity.role(node);
         let advertise = advertise::choose(node, &self.view.hosts[name].facts.network)?.addr();
         let manager = membership.by_id(id).filter(|record| is_manager(record));
         let gives_up = manager.map(|record| Shift::loss(membership.answers(record)));
-        for shift in gives_up.into_iter().chain((node.role == Role::Manager).then_some(Shift::Gain)) {
+        for shift in gives_up.into_iter().chain((role == Role::Manager).then_some(Shift::Gain)) {
             after =
                 after.after(shift).ok_or_else(|| self.managers.too_few("renew the membership of", name))?;
         }
@@ -85,7 +89,7 @@ impl Planner<'_> {
             format!("{name} leaves the swarm and joins again: {why}"),
             help,
         ));
-        Ok(SwarmAction::Rejoin { node_id: id.to_owned(), role: node.role, advertise })
+        Ok(SwarmAction::Rejoin { node_id: id.to_owned(), role, advertise })
     }
 
     /// Restarts the engines of members that are down for the managers, although they believe that they are members. An

@@ -6,6 +6,7 @@ mod joins;
 mod labels;
 pub(crate) mod old_inventory;
 pub(crate) mod outsiders;
+mod parity;
 pub(crate) mod refusal;
 pub mod removal;
 pub(crate) mod replacement;

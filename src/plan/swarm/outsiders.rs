@@ -42,16 +42,19 @@ impl Planner<'_> {
         for record in
             strangers(membership, roster).filter(leaves).filter(|it| membership.answers(it) == alive)
         {
-            self.add(&roster.via, |planner| planner.remove(record, alive));
+            let name = NodeName(labelled_name(record).unwrap_or(&record.hostname).clone());
+            if !self.parity.keeps(&name) {
+                self.add(&roster.via, |planner| planner.remove(name, record, alive));
+            }
         }
     }
 
-    fn remove(&mut self, record: &SwarmNode, alive: bool) -> Result<SwarmAction, Finding> {
-        let name = NodeName(labelled_name(record).unwrap_or(&record.hostname).clone());
+    fn remove(&mut self, name: NodeName, record: &SwarmNode, alive: bool) -> Result<SwarmAction, Finding> {
         if is_manager(record) {
             self.managers.shift(Shift::loss(alive), "remove", &name)?;
         }
         if alive {
+            self.parity.lost = Some(name.clone());
             let message =
                 format!("{name} is not in the inventory: it leaves the swarm, and its volumes stay on it");
             self.plan.warnings.push(Finding::new(&[], message, "to keep it, add it to the inventory"));
@@ -148,6 +151,15 @@ mod tests {
             planned(world, nodes),
             (vec!["promote to manager".to_owned(), "remove old".to_owned()], 0)
         );
+    }
+
+    #[test]
+    fn a_living_manager_stays_while_its_successor_cannot_come() {
+        let roles = [("n1", Role::Manager), ("n2", Role::Manager), ("n4", Role::Worker)];
+        let (world, nodes) = with(|old| old, &roles);
+        let plan = steps(&world.roster("c1", Some("home"), nodes).off("n3").view());
+        assert_eq!(plan.steps, []);
+        assert!(plan.problems.iter().any(|it| it.message.starts_with("n9 is a manager for now")), "{plan:?}");
     }
 
     #[test]

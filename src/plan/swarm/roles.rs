@@ -67,6 +67,7 @@ impl<'a> Planner<'a> {
         for (node, record) in demoted {
             self.add(&node.name, |planner| {
                 planner.managers.shift(Shift::loss(is_reachable(record)), "demote", &node.name)?;
+                planner.parity.lost = Some(node.name.clone());
                 Ok(SwarmAction::Demote { node_id: record.id.clone() })
             });
         }
@@ -74,7 +75,8 @@ impl<'a> Planner<'a> {
 
     /// Members that should have this role and have the other one, in the order of the inventory.
     fn members_that_lack(&self, wanted: Role) -> Vec<(&'a Node, &'a SwarmNode)> {
-        let nodes = self.view.chosen().filter(|node| node.role == wanted && !self.role_differs(node));
+        let nodes =
+            self.view.chosen().filter(|node| self.parity.role(node) == wanted && !self.role_differs(node));
         let members = nodes.filter_map(|node| Some((node, self.membership.record(&node.name)?)));
         members.filter(|(_, record)| role(record) != wanted).collect()
     }

@@ -11,11 +11,11 @@ use ipnet::IpNet;
 use crate::cluster::advertise::{self, Address};
 use crate::cluster::membership::{Membership, NodeStanding, OurSwarm};
 use crate::cluster::quorum::{Managers, check_inventory};
-use crate::cluster::{Finding, View, disk, join, leaderless, obstacle};
+use crate::cluster::{Finding, View, disk, leaderless};
 use crate::inventory::model::{Inventory, Node, NodeName, Role};
 use crate::plan::Step;
+use crate::plan::swarm::parity::Parity;
 use crate::plan::swarm::{SwarmAction, labels, outsiders, refusal};
-use crate::words::even_managers;
 
 /// The steps of the swarm, and the findings.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -40,11 +40,20 @@ pub(super) struct Planner<'a> {
     pub(super) addresses: BTreeMap<NodeName, Address>,
     /// The managers after the steps so far.
     pub(super) managers: Managers,
+    pub(super) parity: Parity,
     pub(super) plan: SwarmPlan,
 }
 
 /// Plans how the swarm becomes what the inventory wants.
 pub fn steps(view: &View<'_>) -> SwarmPlan {
+    match steps_with(view, Parity::default()) {
+        (_, Some(odd)) => steps_with(view, odd).0,
+        (plan, None) => plan,
+    }
+}
+
+/// If the plan ends with an even number of managers, also returns how the next one can avoid that.
+fn steps_with(view: &View<'_>, parity: Parity) -> (SwarmPlan, Option<Parity>) {
     let (membership, mut plan) = (view.membership(), SwarmPlan::default());
     match check_inventory(view.inventory) {
         Ok(warning) => plan.warnings.extend(warning),
@@ -55,21 +64,31 @@ pub fn steps(view: &View<'_>) -> SwarmPlan {
     plan.refusals.extend(refusal::split(membership));
     plan.refusals.extend(refusal::clones(view));
     plan.refusals.extend(refusal::rivals(membership));
-    let mut planner =
-        Planner { view, membership, addresses: BTreeMap::new(), managers: membership.managers(), plan };
+    let mut planner = Planner {
+        view,
+        membership,
+        addresses: BTreeMap::new(),
+        managers: membership.managers(),
+        parity,
+        plan,
+    };
     planner.choose_addresses();
     match &membership.ours {
         Some(roster) => planner.converge(roster),
         None => planner.make_swarm(),
     }
-    let mut plan = planner.plan;
+    let (odd, mut plan) = (planner.avoiding_even(), planner.plan);
     // If the plan changes the swarm, all refusals stay: a problem with the swarm, or with a host that could be in it,
     // concerns all nodes.
     if plan.steps.iter().chain(&plan.labels).any(|step| view.choices.includes(&step.node)) {
         for_all_nodes(view, &mut plan.refusals);
     }
     plan.refusals.retain(|finding| view.choices.concerns(finding));
-    if plan.refusals.is_empty() { plan } else { SwarmPlan { steps: vec![], labels: vec![], ..plan } }
+    if plan.refusals.is_empty() {
+        (plan, odd)
+    } else {
+        (SwarmPlan { steps: vec![], labels: vec![], ..plan }, None)
+    }
 }
 
 impl<'a> Planner<'a> {
@@ -79,8 +98,14 @@ impl<'a> Planner<'a> {
         node: &NodeName,
         action: impl FnOnce(&mut Self) -> Result<SwarmAction, Finding>,
     ) {
+        let before = self.managers.total;
         match action(self) {
-            Ok(action) => self.plan.steps.push(Step::swarm(node, action)),
+            Ok(action) => {
+                if self.managers.total > before {
+                    self.parity.gained = Some(node.clone());
+                }
+                self.plan.steps.push(Step::swarm(node, action));
+            }
             Err(problem) => self.plan.problems.push(problem),
         }
     }
@@ -138,7 +163,7 @@ impl<'a> Planner<'a> {
         let rest: Vec<&Node> = newcomers.iter().filter(|node| node.name != *first).copied().collect();
         self.join(&rest, Role::Manager);
         self.join(&rest, Role::Worker);
-        self.refuse_even();
+        self.report_even();
         self.plan.labels = newcomers.iter().map(|node| labels::first(node, &[])).collect();
     }
 
@@ -201,7 +226,7 @@ impl<'a> Planner<'a> {
                 "keep more nodes as managers if you do not want that",
             ));
         }
-        self.refuse_even();
+        self.report_even();
         self.plan.labels = self.labels();
     }
 
@@ -234,28 +259,10 @@ impl<'a> Planner<'a> {
             fixed("subnet size", format!("/{}", cluster.subnet_size), format!("/{size}"));
         }
     }
-
-    /// Reports an even number of managers, which members outside of the inventory or nodes that are off can cause. The
-    /// run then ends with a non-zero exit code.
-    fn refuse_even(&mut self) {
-        let (total, desired) = (self.managers.total, self.view.inventory.managers().count());
-        if total.is_multiple_of(2) && total > 0 && desired % 2 == 1 {
-            let message =
-                format!("the swarm will have {total} managers, not {desired}: {}", even_managers(total));
-            let help = "switch the missing ones on and run `skep up` again, or add the other managers to the inventory";
-            let blocked = &self.membership.blocked_managers;
-            let mut finding = [match blocked.is_empty() {
-                true => Finding::new(&[], message, help),
-                false => Finding::new(blocked, message, obstacle::help(&join(blocked))),
-            }];
-            for_all_nodes(self.view, &mut finding);
-            self.plan.problems.extend(finding);
-        }
-    }
 }
 
 /// Makes findings concern all nodes, so that `--limit` does not hide them.
-fn for_all_nodes(view: &View<'_>, findings: &mut [Finding]) {
+pub(super) fn for_all_nodes(view: &View<'_>, findings: &mut [Finding]) {
     if view.choices.limit.is_some() {
         findings.iter_mut().for_each(|finding| finding.nodes.clear());
     }

@@ -255,11 +255,11 @@ fn no_swarm_is_made_while_one_may_be_there() {
 fn the_user_may_vouch_for_hosts_that_cannot_be_asked() {
     let vouch = |vouched: &[&str]| Choices { assume_new: names(vouched), ..Choices::default() };
     let off = plan_with(&three().off("n1"), vouch(&["n1"]));
-    assert_eq!(short(&off.steps), ["n2 init", "n3 join manager", "n4 join worker"]);
+    assert_eq!(short(&off.steps), ["n2 init", "n3 join worker", "n4 join worker"]);
     assert_findings(
-        "two managers for now",
+        "one manager for now",
         &off.problems,
-        &["2 managers, not 3: 2 managers tolerate no failure, like 1"],
+        &["n3 is a worker for now, because 2 managers tolerate no failure, like 1 | switch on n1"],
     );
 
     let silent = Engine::Silent { cause: "refused".to_owned() };
@@ -346,6 +346,34 @@ fn a_worker_that_is_not_ready_is_not_promoted() {
         &plan.problems,
         &["n3 is not ready, so it is not promoted", "will have 2 managers, not 3"],
     );
+}
+
+#[test]
+fn roles_that_would_end_with_an_even_number_stay() {
+    let with = |world: World, roles: &[(&str, Role)]| {
+        let nodes = records(&world, roles);
+        world.roster("c1", Some("home"), nodes)
+    };
+    let mut full = with(three(), &[("n1", M), ("n2", W), ("n3", W), ("n4", W)]);
+    let only = |name| Choices { limit: Some(names(&[name])), ..Choices::default() };
+    let limited = plan_with(&full, only("n2"));
+    assert_eq!(short(&limited.steps), [""; 0]);
+    assert_findings("limit", &limited.problems, &["like 1 | change the role of n3 in the same run"]);
+
+    full.facts_mut("n2").swarm_files.free = Some(0);
+    let planned = plan(&full);
+    assert_eq!(short(&planned.steps), [""; 0]);
+    assert_findings("disk", &planned.problems, &["n2 does not become a manager", "| fix the error about n2"]);
+
+    let mut swapped = with(three(), &[("n1", M), ("n2", W), ("n3", M), ("n4", M)]);
+    swapped.facts_mut("n2").swarm_files.free = Some(0);
+    let planned = plan(&swapped);
+    assert_eq!(short(&planned.steps), [""; 0]);
+    assert_findings("swap", &planned.problems, &["n2 does not become", "n4 is a manager for now"]);
+
+    let mut five = with(three().manager("n5").manager("n6"), &[("n1", M), ("n4", W)]);
+    five.facts_mut("n2").swarm_files.free = Some(0);
+    assert_eq!(short(&plan(&five).steps), ["n3 join manager", "n5 join manager", "n6 join worker"]);
 }
 
 #[test]
