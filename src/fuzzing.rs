@@ -156,6 +156,12 @@ pub fn inventory(bytes: &[u8]) {
     }
 }
 
+/// The first document of a text, with the places of its keys and values.
+pub fn tree(text: &str) -> Option<crate::inventory::yaml::Yaml> {
+    use crate::inventory::yaml::{Dialect, documents};
+    documents(text, Dialect::Edited).ok()?.into_iter().next()
+}
+
 /// What an inventory means, as text: without its path, and without the lines and columns of its parts.
 pub fn meaning(mut inventory: Inventory) -> String {
     let nowhere = Position::default();

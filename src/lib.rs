@@ -5,6 +5,7 @@
 //! [`report`] shows. [`audit`] finds problems on hosts and changes nothing. The agent that runs on hosts is a crate of
 //! its own, `skep_agent`.
 
+use skep_agent::mask;
 pub use skep_agent::{backup, facts, host, resource, wire};
 
 pub mod apply;
@@ -13,6 +14,7 @@ pub mod audit;
 pub mod cli;
 pub mod cluster;
 pub mod download;
+mod duration;
 mod encoding;
 pub mod engine;
 pub mod event;
@@ -21,7 +23,6 @@ pub mod fleet;
 pub mod fuzzing;
 pub mod inventory;
 pub mod lab;
-mod mask;
 pub mod notify;
 pub mod plan;
 mod registry;
@@ -33,6 +34,7 @@ mod serve;
 pub mod ssh;
 pub mod stack;
 mod subnets;
+mod user_file;
 pub mod volumes;
 pub mod watch;
 pub mod web;

@@ -12,7 +12,7 @@ mod sources;
 const PAGE: &str = include_str!("../docs/contributing.md");
 
 /// Small files that every room may use. They use no room themselves.
-const TOOLS: &[&str] = &["atomic", "encoding", "mask", "subnets", "words"];
+const TOOLS: &[&str] = &["atomic", "duration", "encoding", "mask", "subnets", "user_file", "words"];
 
 /// The programs, and what the fuzz targets call: these may use everything.
 const ENTRANCES: &[&str] = &["lib", "main", "bin", "fuzzing"];

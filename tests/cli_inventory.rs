@@ -281,3 +281,99 @@ fn a_failed_connection_comes_before_what_follows_from_it() {
     let errors: Vec<&str> = ran.stderr.lines().filter(|line| line.starts_with("error:")).collect();
     assert!(matches!(errors[..], [cause, _] if cause.contains("127.0.0.1")), "{}", ran.stderr);
 }
+
+/// `skep inventory check` for an inventory with these sections, beside these files.
+fn check_with(sections: &str, files: &[(&str, &str)]) -> Ran {
+    let folder = tempfile::tempdir().unwrap();
+    let inventory = format!("{GOOD}{sections}\n");
+    for (name, text) in files.iter().chain(&[("cluster.yml", &*inventory)]) {
+        fs::write(folder.path().join(name), text).unwrap();
+    }
+    skep(folder.path(), &["inventory", "check", "cluster.yml"])
+}
+
+#[test]
+fn check_reads_the_files_that_the_inventory_names() {
+    let serve = |key| format!("serve: {{on: n1, repository: 'https://git.lan/a/b', {key}: f}}");
+    let (notify, heartbeat) = ("notify: {file: f}".to_owned(), "heartbeat: {file: f}".to_owned());
+    let s3 = "backup: {to: 's3:s3.lan/b', password: {env: A}, credentials: f}".to_owned();
+    for (sections, text, code, said) in [
+        (serve("age_key"), "# mine\nSOPS_AGE_KEY='AGE-SECRET-KEY-1hunter2'\n", 0, ""),
+        (serve("age_key"), "age1hunter2\n", 0, "only a public key"),
+        (serve("registry_logins"), r#"{"auths": {"r.lan": {"auth": "hunter2"}}}"#, 0, ""),
+        (
+            serve("registry_logins"),
+            r#"{"auths": {"r.lan": {}}, "credsStore": "desktop"}"#,
+            0,
+            "in a store of this computer",
+        ),
+        (serve("git_credentials"), "https://a:b@other.lan\nhttps://me:hunter2@git.lan\n", 0, ""),
+        (serve("git_credentials"), "https://me:hunter2@other.lan\n", 2, "no line `https://"),
+        (notify.clone(), "# phone\nURL=\"https://ntfy.sh/hunter2\"\ngotify+https://g.lan/hunter2\n", 0, ""),
+        (notify.clone(), "https://ntfy.lan/hunter2\n", 0, "put `ntfy+` before it"),
+        (notify, "smtp://me:hunter2@mail.lan\n", 2, "`{command: COMMAND}`"),
+        (heartbeat, "https://a.lan/hunter2\nhttps://b.lan/hunter2\n", 0, "only its first address"),
+        (
+            s3.clone(),
+            "AWS_ACCESS_KEY_ID=a\nAWS_SECRET_ACCESS_KEY=hunter2\nAWS_SESSION_TOKEN=hunter2",
+            0,
+            "expires",
+        ),
+        (s3, "AWS_ACCESS_KEY_ID=hunter2", 2, "it needs a line"),
+    ] {
+        let ran = check_with(&sections, &[("f", text)]);
+        let is_said = ran.stderr.contains(said) && ran.stderr.is_empty() == said.is_empty();
+        assert!(
+            ran.code == code && is_said && !ran.stderr.contains("hunter2"),
+            "{text}: {}\n{}",
+            ran.code,
+            ran.stderr
+        );
+        assert_eq!(check_with(&sections, &[]).stderr, "", "the file is on another computer");
+    }
+}
+
+#[test]
+fn check_names_rules_that_match_nothing() {
+    let stack = "services: {db: {image: 'localhost/db:1', volumes: ['data:/db']}}\nvolumes: {data: }\n";
+    let check = |pattern, volume| {
+        let rules = format!(
+            "stacks: {{web: {{files: [web.yml]}}}}\nserve: {{on: n1, images: {{{pattern}: update}}}}\n\
+             backup: {{to: /mnt/nas, password: {{env: A}}, volumes: {{{volume}: skip}}}}"
+        );
+        check_with(&rules, &[("web.yml", stack)]).stderr
+    };
+    assert_eq!([check("web/db", "web_data"), check("web_db", "shares/s")], ["", ""]);
+    let said = check("db", "data");
+    assert!(said.contains("did you mean `web/db`?") && said.contains("did you mean `web_data`?"), "{said}");
+}
+
+#[test]
+fn an_endless_inventory_is_refused() {
+    let ran = skep(Path::new("/"), &["inventory", "check", "/dev/zero"]);
+    assert!(ran.code == 2 && ran.stderr.contains("larger than"), "{}", ran.stderr);
+}
+
+#[test]
+fn show_hides_all_that_looks_secret() {
+    let folder = tempfile::tempdir().unwrap();
+    let text = "nodes: {n1: {address: 192.168.2.1, role: manager, labels: {api_key: hunter2}}}\n\
+        engine: {options: {labels: [DB_PASS=hunter2, API_KEY=hunter2, AWS_SECRET_ACCESS_KEY=hunter2, 'password: hunter2']}}\n\
+        backup: {to: /mnt/nas, password: {env: A}, volumes: {db: {before: SECRET_KEY=hunter2 dump}}}\n";
+    fs::write(folder.path().join("a.yml"), text).unwrap();
+    let ran = skep(folder.path(), &["-i", "a.yml", "inventory", "show"]);
+    assert!(
+        ran.code == 0 && ran.stdout.contains("API_KEY=***") && !ran.stdout.contains("hunter2"),
+        "{}",
+        ran.stdout
+    );
+}
+
+#[test]
+fn stack_check_warns_of_two_writers() {
+    let ran = skep(
+        Path::new(env!("CARGO_MANIFEST_DIR")),
+        &["stack", "check", "-c", "tests/fixtures/two_writers.yml"],
+    );
+    assert!(ran.code == 0 && ran.stderr.contains("two tasks can write to `fixtures_data`"), "{}", ran.stderr);
+}

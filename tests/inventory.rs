@@ -1,11 +1,13 @@
 //! Inventories from files: every kind of mistake as its user sees it, and the examples.
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use proptest::prelude::*;
 use skep::fuzzing::meaning;
 use skep::inventory::model::{Jump, Node, Role, Sudo};
-use skep::inventory::{Diagnostics, HostArg, Loaded, SecretSource, Surroundings, load, read};
+use skep::inventory::yaml::{Value, Yaml};
+use skep::inventory::{Diagnostic, Diagnostics, HostArg, Loaded, SecretSource, Surroundings, load, read};
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -268,7 +270,83 @@ fn other_forms_mean_the_same() {
     ] {
         assert_eq!(meaning(&login(typed)), meaning(&login(meant)), "{typed}");
     }
+    let backup = |keys: &str| format!("backup: {{to: /mnt/nas, password: {{env: A}}, {keys}}}");
+    for (typed, meant) in [
+        (&*backup("longest_freeze: 10m"), &*backup("longest_freeze: 600")),
+        (&backup("keep: {yearly: unlimited}"), &backup("keep: {yearly: 65535}")),
+        (
+            "hooks: [{when: after, phase: all, run: a, timeout: 1h}]",
+            "hooks: [{when: after, phase: all, run: a, timeout: 3600}]",
+        ),
+        ("serve: {on: n1, every: 1d, window: always}", "serve: {on: n1, every: 1d}"),
+        (
+            "serve: {on: n1, repository: 'git@git.lan:a'}",
+            "serve: {on: n1, repository: {url: 'git@git.lan:a'}}",
+        ),
+        ("quiet_hours: never", ""),
+    ] {
+        assert_eq!(meaning(&format!("{two}{typed}")), meaning(&format!("{two}{meant}")), "{typed}");
+    }
     assert!(read_as_me("x.yml", &login("key: 1.50")).is_err(), "`1.5` is another file");
+}
+
+/// The inventories in the manual, and its sections of one, each followed by another line.
+fn examples_of_the_manual() -> Vec<String> {
+    let nodes =
+        (1..=5).map(|n| format!("  n{n}: {{address: 192.168.2.{n}, role: manager}}\n")).collect::<String>();
+    let pages =
+        std::fs::read_dir(root().join("docs")).expect("the manual").map(|page| page.expect("a page").path());
+    let pages: Vec<_> = pages.filter_map(|page| std::fs::read_to_string(page).ok()).collect();
+    let blocks = pages.iter().flat_map(|page| page.split("\n```yaml\n").skip(1)).collect::<Vec<_>>();
+    let whole = |block: &str| {
+        let block = block.split("```").next()?;
+        let texts = [format!("{block}x-end: 1\n"), format!("{block}nodes:\n{nodes}")];
+        texts.into_iter().find(|text| read_as_me("x.yml", text).is_ok())
+    };
+    let files = files("inventory").into_iter().map(|path| std::fs::read_to_string(path).expect("an example"));
+    blocks.into_iter().filter_map(whole).chain(files).collect()
+}
+
+/// The places of the keys in a tree, and of its single values.
+fn places(yaml: &Yaml, keys: &mut Vec<Range<usize>>, values: &mut Vec<Range<usize>>) {
+    for pair in yaml.entries() {
+        keys.push(pair.place.span.clone());
+        places(&pair.value, keys, values);
+    }
+    yaml.items().iter().for_each(|item| places(item, keys, values));
+    values.extend(matches!(yaml.value, Value::Plain(_) | Value::Text(_)).then(|| yaml.place.span.clone()));
+}
+
+#[test]
+fn one_wrong_key_or_value_in_an_example_is_reported_at_its_place() {
+    let (examples, mut misplaced, mut refused) = (examples_of_the_manual(), Vec::new(), 0);
+    assert!(examples.len() > 15, "only {} examples", examples.len());
+    for text in &examples {
+        let (mut keys, mut values) = (Vec::new(), Vec::new());
+        places(&skep::fuzzing::tree(text).expect("YAML"), &mut keys, &mut values);
+        let keys = keys.into_iter().map(|place| (place, "z z"));
+        for (place, wrong) in
+            keys.chain(values.into_iter().flat_map(|place| [(place.clone(), "z z"), (place, "[[z]]")]))
+        {
+            let changed = format!("{}{wrong}{}", &text[..place.start], &text[place.end..]);
+            let Err(found) = read_as_me("x.yml", &changed) else { continue };
+            let line = text[..place.start].matches('\n').count() + 1;
+            let is_guess = |one: &Diagnostic| one.message.contains("needs quotes");
+            if found.iter().any(is_guess) || !found.iter().any(|one| one.line == line) {
+                misplaced.push(format!(
+                    "line {line}, {}\n{found}",
+                    changed.lines().nth(line - 1).unwrap_or_default()
+                ));
+            }
+            refused += 1;
+        }
+    }
+    assert!(
+        misplaced.is_empty() && refused > 1000,
+        "{} of {refused}:\n{}",
+        misplaced.len(),
+        misplaced.join("\n\n")
+    );
 }
 
 #[test]

@@ -7,6 +7,8 @@
 pub mod backup;
 pub mod facts;
 pub mod host;
+#[doc(hidden)]
+pub mod mask;
 pub mod resource;
 pub mod server;
 pub mod wire;

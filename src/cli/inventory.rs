@@ -9,17 +9,19 @@ use serde_json::json;
 
 use crate::cli::init;
 use crate::inventory::import::{self, Format, Imported};
-use crate::inventory::model::{Inventory, NodeName};
+use crate::inventory::model::{Inventory, NodeName, Stack};
 use crate::inventory::show::{self, some_nodes};
 use crate::inventory::{Diagnostics, Loaded, Surroundings};
 use crate::run::failure::Failure;
 use crate::run::options::{Common, node_name};
+use crate::run::stack::project::{converted, request};
 use crate::run::{candidates, exit, inputs, managers, stack};
+use crate::stack::unmatched;
 use crate::words::count;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Arguments {
-    /// Check the inventory for errors; connects to no host
+    /// Check the inventory and the files that it names; connects to no host
     #[command(
         after_help = "Examples:\n  skep inventory check && skep plan\n  skep inventory check inventory/prod.yml"
     )]
@@ -77,8 +79,9 @@ pub(super) fn run(common: &Common, command: Arguments) -> Result<u8, Failure> {
 
 fn check(common: &Common) -> Result<u8, Failure> {
     let printer = common.printer();
-    let (good, found, code) = match inputs::read_all(&common.inventory) {
+    let (good, found, code) = match inputs::read_all(&common.inventory).map(with_named_files) {
         Ok(loaded) => match managers::refusal(&loaded.inventory) {
+            _ if loaded.warnings.has_errors() => (None, loaded.warnings, exit::USAGE),
             Some((refusal, node)) => {
                 (None, loaded.error_at(node, refusal.message.clone(), refusal.help()), exit::REFUSED)
             }
@@ -98,6 +101,21 @@ fn check(common: &Common) -> Result<u8, Failure> {
         printer.error(&found.render(printer.stderr().colour));
     }
     Ok(code)
+}
+
+/// Adds what only the inventory's other files show. Errors in the files of stacks are reported later.
+fn with_named_files(mut loaded: Loaded) -> Loaded {
+    loaded.check_named_files();
+    let inventory = Some(&loaded.inventory);
+    let read = |named: &Stack| {
+        let (project, stack) =
+            converted(&request(inventory, Some(&named.name), &Default::default()).ok()?, inventory);
+        project.is_usable().then_some(stack)
+    };
+    let stacks: Option<Vec<_>> = loaded.inventory.stacks.iter().map(read).collect();
+    let unmatched = unmatched::rules(&loaded.file, &stacks.unwrap_or_default());
+    loaded.add(unmatched);
+    loaded
 }
 
 /// The result of the check, in one line.

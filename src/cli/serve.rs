@@ -210,11 +210,17 @@ async fn pause(run: &Run<'_>, services: Vec<String>) -> Result<u8, Failure> {
 
 async fn resume(run: &Run<'_>, sessions: &Sessions, services: &[String]) -> Result<u8, Failure> {
     let (session, manager, _) = manager::connect(run).await?;
-    let remove = |ledger: &mut Ledger| match services.iter().find(|pattern| !ledger.paused.contains(*pattern))
+    let is_in = |pattern: &String, all: &mut dyn Iterator<Item = &String>| {
+        let pattern = pattern.replace('/', "_");
+        all.map(|other| other.replace('/', "_")).any(|other| other == pattern)
+    };
+    let remove = |ledger: &mut Ledger| match services
+        .iter()
+        .find(|pattern| !is_in(pattern, &mut ledger.paused.iter()))
     {
         Some(other) => Err((other, Vec::from_iter(ledger.paused.clone()))),
         None => {
-            ledger.paused.retain(|pattern| !services.is_empty() && !services.contains(pattern));
+            ledger.paused.retain(|pattern| !services.is_empty() && !is_in(pattern, &mut services.iter()));
             Ok(())
         }
     };

@@ -61,6 +61,12 @@ pub(super) fn address_trouble(address: &str) -> Option<(&'static str, &'static s
         .then_some(("is neither an IP address nor a host name", WANTED))
 }
 
+/// Splits `2222/backup` or `2222:/backup`, which follows `HOST:` if somebody has put a port into the short form of scp.
+pub(super) fn leading_port(path: &str) -> Option<(u16, &str)> {
+    let (port, rest) = path.split_once(['/', ':'])?;
+    Some((port.parse().ok()?, rest.trim_start_matches('/')))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -87,7 +87,8 @@ pub(super) fn attach(inventory: &mut Inventory) -> Result<(), Diagnostic> {
         let help =
             format!("check it with `gpg --show-keys {}`, or correct `key` in the inventory", path.display());
         let cannot = |cause| format!("cannot read the key of `engine.repository`: {cause}");
-        let key = fs::read(path).map_err(|cause| Diagnostic::about_file(path, cannot(cause), help))?;
+        let key = crate::user_file::read(path)
+            .map_err(|cause| Diagnostic::about_file(path, cannot(cause), help))?;
         repository.key = RepositoryKey::Text(crate::resource::repository::armored(key));
     }
     Ok(())

@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub(super) use secrets::credentials;
 pub(crate) use secrets::s3_login;
 pub use secrets::{Secrets, UnreadSecret};
 pub use target::BackupTarget;
@@ -35,25 +36,34 @@ pub struct BackupKeys {
     pub at: Option<Spot<String>>,
     /// How many backups of each volume stay. All backups of the last two days stay too.
     pub keep: Option<Spot<Keep>>,
-    /// Seconds after which frozen containers run again, even if that fails their backup. Default: 600.
-    #[schemars(range(min = 1, max = 86400))]
+    /// After this time, frozen containers run again, even if that fails their backup. Default: `10m`.
+    #[serde(default, deserialize_with = "super::forms::seconds")]
+    #[schemars(schema_with = "super::forms::seconds_schema")]
     pub longest_freeze: Option<Spot<u64>>,
     /// Volumes that are not copied as usual, by their names in the engine, such as `web_cache`. A share is `shares/NAME`.
     #[serde(default)]
     pub volumes: Entries<Spot<VolumeRule>>,
 }
 
-/// How many backups of each volume stay.
+/// How many backups of each volume stay. Each key takes a number or `unlimited`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Keep {
     /// The last one of so many days. Default: 7.
+    #[serde(deserialize_with = "super::forms::count")]
+    #[schemars(schema_with = "super::forms::count_schema")]
     pub daily: u16,
     /// The last one of so many weeks. Default: 4.
+    #[serde(deserialize_with = "super::forms::count")]
+    #[schemars(schema_with = "super::forms::count_schema")]
     pub weekly: u16,
     /// The last one of so many months. Default: 6.
+    #[serde(deserialize_with = "super::forms::count")]
+    #[schemars(schema_with = "super::forms::count_schema")]
     pub monthly: u16,
     /// The last one of so many years. Default: 0.
+    #[serde(deserialize_with = "super::forms::count")]
+    #[schemars(schema_with = "super::forms::count_schema")]
     pub yearly: u16,
 }
 

@@ -71,7 +71,7 @@ pub struct File {
     pub notify: Option<super::notify::TargetKeys>,
     /// A URL that is called every five minutes while the cluster is watched, so that its server notices if that stops.
     pub heartbeat: Option<Spot<super::notify::AddressKey>>,
-    /// When warnings wait, in the time zone of the machine that sends them: `"22:00-07:00"`. Default: never.
+    /// When warnings wait, in the time zone of the machine that sends them: `"22:00-07:00"`. Default: `never`.
     pub quiet_hours: Option<Spot<String>>,
     /// The most messages of one day. Later ones wait for a summary on the next day. Default: 30.
     #[schemars(range(min = 1))]
@@ -285,7 +285,8 @@ pub struct Hook {
     /// Instead of `run`: a script file, relative to the inventory's folder. It is run by the program in its `#!` line,
     /// else by `sh`.
     pub script: Option<Spot<PathBuf>>,
-    /// Seconds after which skep stops the hook. Default: 600.
-    #[schemars(range(min = 1, max = 86400))]
+    /// After this time, skep stops the hook. Default: `10m`.
+    #[serde(default, deserialize_with = "super::forms::seconds")]
+    #[schemars(schema_with = "super::forms::seconds_schema")]
     pub timeout: Option<Spot<u64>>,
 }

@@ -1,6 +1,8 @@
 //! Other ways to write the same thing: `nodes` as a list, a node as only its address, one path in the place of a list.
 //! They all become the types of [`super::file`], so that no other code knows them.
 
+mod numbers;
+
 use std::borrow::Cow;
 use std::fmt;
 use std::path::PathBuf;
@@ -12,6 +14,7 @@ use serde::de::{
     Unexpected, Visitor,
 };
 
+pub(super) use self::numbers::{count, count_schema, seconds, seconds_schema};
 use super::file::{File, NodeKeys};
 use super::spot::{Entries, Spot};
 

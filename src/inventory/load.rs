@@ -10,7 +10,7 @@ use super::diagnostic::{Diagnostic, Diagnostics};
 use super::file::File;
 use super::model::Inventory;
 use super::parse::{MAX_BYTES, parse};
-use super::typing::lookalikes;
+use super::typing::{bare_keys, lookalikes};
 use crate::encoding;
 
 /// The inventory that skep reads if the user names none.
@@ -115,7 +115,7 @@ pub(super) fn read_text(path: &Path, what: &str) -> Result<String, Diagnostic> {
         let help = format!("an inventory has at most {MAX_BYTES} bytes; is this the right file?");
         return Err(about(format!("the file has {length} bytes"), &help));
     }
-    let text = String::from_utf8(std::fs::read(path).map_err(cannot)?);
+    let text = String::from_utf8(crate::user_file::read(path).map_err(cannot)?);
     text.or_else(|other| encoding::decode(other.into_bytes())).map_err(|at| {
         about(format!("the file is not UTF-8 text (from byte {at} on)"), "save it as UTF-8 in your editor")
     })
@@ -134,7 +134,7 @@ pub fn read(path: &Path, text: &str, surroundings: &Surroundings) -> Result<Load
     }
     let file = parse(text).map_err(|problem| diagnostics(vec![problem]))?;
     let (inventory, mut problems) = check(&file, path, surroundings);
-    problems.extend(copied);
+    problems.extend(copied.into_iter().chain(bare_keys(text)));
     if problems.iter().any(Diagnostic::is_error) {
         return Err(diagnostics(problems));
     }

@@ -8,13 +8,12 @@ mod addresses;
 use std::ops::Range;
 
 use self::addresses::message_secrets;
-use crate::mask::{assigned_secrets, userinfos};
+use crate::mask::{assigned_secrets, is_secret_name, userinfos};
 
 /// Whether the value of this key may be a secret. Misspelt keys (`passwrod`) count too.
 pub(super) fn is_secret_key(key: &str) -> bool {
-    let key = key.to_ascii_lowercase();
-    ["pass", "secret", "token"].iter().any(|part| key.contains(part))
-        || !similar::get_close_matches(key.as_str(), &["password"], 1, 0.7).is_empty()
+    is_secret_name(key)
+        || !similar::get_close_matches(&*key.to_ascii_lowercase(), &["password"], 1, 0.7).is_empty()
 }
 
 /// Blacks out the values of secret keys, users and passwords in URLs, the addresses of messages, and the range `hidden`.

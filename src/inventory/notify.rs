@@ -16,6 +16,7 @@ pub use self::keys::{AddressKey, TargetKey, TargetKeys};
 use super::serve::{is_within, window};
 use super::{SecretError, SecretSource};
 use crate::host::Fault;
+use crate::user_file;
 
 /// The default of `messages_per_day`.
 pub const MESSAGES_PER_DAY: u32 = 30;
@@ -94,16 +95,20 @@ impl Notify {
     pub async fn resolve(&self) -> Result<NotifySettings, Unresolved> {
         let mut targets = Vec::new();
         for target in &self.targets {
-            let target = match target {
-                Target::Url(source) => Target::Url(source.resolve("`notify`", Address::read).await?),
-                Target::Command(command) => Target::Command(command.clone()),
+            let found = match target {
+                Target::Url(source) => {
+                    source.resolve("`notify`", Address::read).await?.into_iter().map(Target::Url).collect()
+                }
+                Target::Command(command) => vec![Target::Command(command.clone())],
             };
-            if !targets.contains(&target) {
-                targets.push(target);
+            for target in found {
+                if !targets.contains(&target) {
+                    targets.push(target);
+                }
             }
         }
         let heartbeat = match &self.heartbeat {
-            Some(url) => Some(url.resolve("`heartbeat`", Address::read_plain).await?),
+            Some(url) => url.resolve("`heartbeat`", Address::read_plain).await?.into_iter().next(),
             None => None,
         };
         Ok(NotifySettings {
@@ -119,17 +124,22 @@ impl Notify {
 pub(super) type AddressReader = fn(&str) -> Result<Address, &'static str>;
 
 impl AddressSource {
-    async fn resolve(&self, key: &str, read: AddressReader) -> Result<Address, Unresolved> {
+    /// At least one address. A file may have more, and notes below the first one.
+    async fn resolve(&self, key: &str, read: AddressReader) -> Result<Vec<Address>, Unresolved> {
         let source = match self {
-            Self::Written(address) => return Ok(address.clone()),
+            Self::Written(address) => return Ok(vec![address.clone()]),
             Self::Secret(source) => source,
         };
         let unread =
             |error: SecretError| Unresolved { is_missing: error.is_missing(), fault: Fault::new(key, error) };
-        read(source.resolve().await.map_err(unread)?.expose_secret()).map_err(|help| {
-            let fault = Fault::new(key, format!("cannot use the address from {source}")).help(help);
-            Unresolved { fault, is_missing: false }
-        })
+        let text = source.whole().await.map_err(unread)?;
+        let mut addresses = user_file::values(text.expose_secret()).map(|(_, line)| read(line));
+        let first =
+            addresses.next().ok_or_else(|| unread(SecretError::Empty(source.clone())))?.map_err(|help| {
+                let fault = Fault::new(key, format!("cannot use the address from {source}")).help(help);
+                Unresolved { fault, is_missing: false }
+            })?;
+        Ok([first].into_iter().chain(addresses.flatten()).collect())
     }
 }
 

@@ -7,7 +7,6 @@ use serde_saphyr::{Error, Location};
 use super::diagnostic::Diagnostic;
 use super::file::File;
 use super::forms::Whole;
-use super::mask::is_secret_key;
 use super::spot::byte_range;
 use super::typing::slip;
 use super::yaml;
@@ -188,7 +187,7 @@ fn listed(words: &[&str]) -> String {
 }
 
 /// Words that other tools use for the same thing.
-const SYNONYMS: [(&str, &str); 17] = [
+const SYNONYMS: [(&str, &str); 21] = [
     ("hosts", "nodes"),
     ("machines", "nodes"),
     ("servers", "nodes"),
@@ -199,6 +198,10 @@ const SYNONYMS: [(&str, &str); 17] = [
     ("identity_file", "key"),
     ("ssh_key", "key"),
     ("passphrase", "key_passphrase"),
+    ("pass", "password"),
+    ("secret", "password"),
+    ("token", "password"),
+    ("ssh_pass", "password"),
     ("docker", "engine"),
     ("nfs", "shares"),
     ("exports", "shares"),
@@ -216,9 +219,8 @@ pub(crate) fn did_you_mean(word: &str, known: &[&str]) -> Option<String> {
 /// The word in `known` that the user likely meant.
 pub(crate) fn suggestion<'a>(word: &str, known: &[&'a str]) -> Option<&'a str> {
     let synonym = SYNONYMS.iter().find(|(other, _)| *other == word).map(|(_, ours)| *ours);
-    let meant = synonym.or_else(|| is_secret_key(word).then_some("password"));
     let closest = || similar::get_close_matches(word, known, 1, 0.6).first().copied();
-    meant.filter(|meant| known.contains(meant)).or_else(closest)
+    synonym.filter(|meant| known.contains(meant)).or_else(closest)
 }
 
 #[cfg(test)]

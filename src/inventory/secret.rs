@@ -91,12 +91,19 @@ impl SecretSource {
             Self::Env(name) => {
                 std::env::var(name).map_err(|_| SecretError::NoVariable(name.clone()))?.into_bytes()
             }
-            Self::File(path) => tokio::fs::read(path)
-                .await
+            Self::File(path) => crate::user_file::read(path)
                 .map_err(|cause| SecretError::NoFile { path: path.clone(), cause })?,
             Self::Command(command) => output_of(command).await?,
         };
         first_line(bytes).ok_or_else(|| SecretError::Empty(self.clone()))
+    }
+
+    /// The same, but all lines of a file.
+    pub(super) async fn whole(&self) -> Result<SecretString, SecretError> {
+        let Self::File(path) = self else { return self.resolve().await };
+        let bytes = crate::user_file::read(path)
+            .map_err(|cause| SecretError::NoFile { path: path.clone(), cause })?;
+        crate::encoding::decode(bytes).map(SecretString::from).map_err(|_| SecretError::Empty(self.clone()))
     }
 }
 
@@ -120,7 +127,7 @@ async fn output_of(command: &str) -> Result<Vec<u8>, SecretError> {
 }
 
 /// The first line without a byte-order mark and its line end. None if it is empty or not UTF-8. The rest is wiped from memory.
-fn first_line(bytes: Vec<u8>) -> Option<SecretString> {
+pub(super) fn first_line(bytes: Vec<u8>) -> Option<SecretString> {
     let whole = secrecy::SecretSlice::from(bytes);
     let bytes = secrecy::ExposeSecret::expose_secret(&whole);
     let line = bytes.split(|byte| *byte == b'\n').next()?;

@@ -1,6 +1,8 @@
 //! Section `serve`: the manager that follows a repository and new images by itself.
 
+pub(crate) mod keys;
 mod page;
+mod repository;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -15,6 +17,7 @@ pub use page::{PAGE_PORT, PageForm, PageKeys, PagePolicy, PageProxyKeys};
 use super::forms::Paths;
 use super::model::NodeName;
 use super::{Entries, SecretSource, Spot};
+use crate::duration;
 
 /// Lets a manager deploy each push to a repository and new images, and watch the cluster. `skep up` installs `skep serve` there.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize, JsonSchema)]
@@ -24,14 +27,16 @@ pub struct ServeKeys {
     /// The manager that runs it. In a list, the later ones stand by.
     #[schemars(required)]
     pub on: Option<Paths>,
-    /// The git repository with this inventory and its stacks.
+    /// The git repository with this inventory and its stacks: its address, or keys.
+    #[serde(default, deserialize_with = "repository::read")]
+    #[schemars(schema_with = "repository::schema")]
     pub repository: Option<Spot<RepositoryKeys>>,
     /// How often it looks without a webhook, such as `30s`, `5m` or `1h`. Default: `5m`.
     pub every: Option<Spot<String>>,
     /// What to do with a new image of a tag, by `STACK/SERVICE`. `*` stands for any characters. The longest pattern wins.
     #[serde(default)]
     pub images: Entries<ImageRule>,
-    /// When images may be updated, in the manager's time zone: `"02:00-05:00"`. Default: always.
+    /// When images may be updated, in the manager's time zone: `"02:00-05:00"`. Default: `always`.
     pub window: Option<Spot<String>>,
     /// TCP port for webhooks. Default: 9327.
     #[schemars(range(min = 1024))]
@@ -134,7 +139,7 @@ pub const PORT: u16 = 9327;
 impl ServePolicy {
     /// The time between two looks without a webhook.
     pub fn interval(&self) -> Duration {
-        interval(&self.every).unwrap_or(Duration::from_secs(300))
+        duration::read(&self.every).unwrap_or(Duration::from_secs(300))
     }
 
     /// Whether it may bring the hosts to this inventory.
@@ -155,19 +160,16 @@ impl ServePolicy {
     }
 }
 
-/// Whether a pattern names a service. A pattern without `/` names all services of its stacks.
+/// Whether a pattern names a service. `web_app` is the same as `web/app`. A pattern without `/` also names all services
+/// of its stacks.
 pub fn names_service(pattern: &str, stack: &str, service: &str) -> bool {
     let (stacks, services) = pattern.split_once('/').unwrap_or((pattern, "*"));
     let fits = |pattern: &str, name: &str| {
         let pattern = format!("^{}$", regex_lite::escape(pattern).replace(r"\*", ".*"));
         regex_lite::Regex::new(&pattern).is_ok_and(|pattern| pattern.is_match(name))
     };
-    fits(stacks, stack) && fits(services, service)
-}
-
-/// Reads a time such as `5m` or `1h 30m`.
-pub(super) fn interval(text: &str) -> Option<Duration> {
-    text.to_lowercase().parse::<jiff::SignedDuration>().ok()?.try_into().ok()
+    (fits(stacks, stack) && fits(services, service))
+        || (pattern.contains('_') && fits(pattern, &format!("{stack}_{service}")))
 }
 
 /// Reads `02:00-05:00`.
@@ -288,6 +290,11 @@ pub(crate) mod tests {
         let rules = [("web", "app"), ("web", "db2"), ("webby", "app"), ("aXb", "c")];
         assert_eq!(rules.map(|(stack, service)| policy.rule(stack, service)), [Update, Ignore, Tell, Tell]);
         assert_eq!(self::policy().rule("db", "main"), Ignore);
+        let patterns = ["web_app", "web/app", "web_*", "*_app", "*app", "web_db"];
+        assert_eq!(
+            patterns.map(|pattern| names_service(pattern, "web", "app")),
+            [true, true, true, true, false, false]
+        );
     }
 
     #[test]

@@ -14,7 +14,7 @@ use super::model::{Engine, Hook, Inventory, Node, Placed, Share};
 use super::notify::{AddressSource, Notify, Target};
 use super::sharing;
 use super::yaml::{Comment, Value, Yaml};
-use crate::mask::masked;
+use crate::mask::masked_output;
 
 /// What applies if a key is not set. Other such keys are not shown.
 type Notes = &'static [(&'static str, &'static str)];
@@ -125,6 +125,7 @@ pub fn some_nodes<'n>(shown: &Yaml, names: impl Iterator<Item = &'n str>) -> Yam
 
 fn node(node: &Node, written: &file::NodeKeys, file: &File) -> Yaml {
     let mut shown = Yaml::of(node);
+    shown.set("labels", without_secrets(&node.labels));
     if let Some(first) = shown.get_mut("first_login").filter(|first| first.nearest("hostname").is_null()) {
         first.set("hostname", Yaml::of(&KEEP));
     }
@@ -144,7 +145,8 @@ fn node(node: &Node, written: &file::NodeKeys, file: &File) -> Yaml {
 }
 
 fn backup(backup: &super::backup::Backup) -> Yaml {
-    let mut shown = without_secrets(backup);
+    let mut shown = Yaml::of(backup);
+    shown.set("volumes", without_secrets(&backup.volumes));
     shown.set("at", Yaml::of(&backup.at.as_deref().unwrap_or("never")));
     shown.without_unset(&[])
 }
@@ -236,7 +238,7 @@ fn hook(hook: &Hook, written: &file::Hook) -> Yaml {
         ("when", Yaml::of(&hook.when)),
         ("phase", Yaml::of(&hook.phase)),
         ("script", Yaml::of(&hook.script)),
-        ("run", Yaml::of(&written.run.as_ref().map(|command| masked(command)))),
+        ("run", Yaml::of(&written.run.as_ref().map(|command| masked_output(command)))),
         ("timeout", Yaml::of(&hook.limit.as_secs())),
     ];
     Yaml::mapping(keys).without_unset(&[])
@@ -244,7 +246,7 @@ fn hook(hook: &Hook, written: &file::Hook) -> Yaml {
 
 /// Masked JSON is still JSON.
 fn without_secrets(value: &impl Serialize) -> Yaml {
-    Yaml::of_json(&masked(&serde_json::to_string(value).unwrap_or_default()))
+    Yaml::of_json(&masked_output(&serde_json::to_string(value).unwrap_or_default()))
 }
 
 /// Explains the keys of an inner mapping that are not set.

@@ -4,7 +4,7 @@ use similar::{Change, ChangeTag, DiffableStr, TextDiff};
 
 use super::surface::{Surface, Tone};
 use super::text::{clean, printable};
-use crate::mask::masked;
+use crate::mask::masked_output;
 use crate::resource::TextChange;
 use crate::words::count;
 
@@ -42,7 +42,7 @@ fn body(change: &TextChange, origin: &[String], surface: &Surface) -> Vec<String
     let diff = TextDiff::from_lines(before, after);
     // Compare the original texts, so that a changed secret counts as a change, but show the masked ones. Mask each text
     // as a whole, because a secret may be on another line than its name.
-    let (before, after) = (masked(before), masked(after));
+    let (before, after) = (masked_output(before), masked_output(after));
     let (before, after) = (before.tokenize_lines(), after.tokenize_lines());
     let shown = |change: &Change<&str>| {
         let old = change.old_index().and_then(|index| before.get(index));

@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 use super::Overview;
 use super::html::{self, hash};
 use super::text::printable;
-use crate::mask::masked;
+use crate::mask::masked_output;
 use crate::watch::details::LogLine;
 use crate::words::shortened;
 
@@ -162,7 +162,7 @@ pub fn log_line(line: &LogLine) -> Value {
 pub fn log_text(text: &str) -> String {
     // Colours go first: loggers put them between a name and its value, which would hide a secret from the mask.
     let plain = printable(&text.trim_end().replace('\t', "    ").replace(['\r', '\n'], " "));
-    shortened(&masked(&plain.chars().take(MASKED_LINE).collect::<String>()), LONGEST_LINE)
+    shortened(&masked_output(&plain.chars().take(MASKED_LINE).collect::<String>()), LONGEST_LINE)
 }
 
 fn render(name: &str, data: &Value) -> String {

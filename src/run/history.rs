@@ -61,7 +61,7 @@ impl Run<'_> {
 /// The state of an inventory file now. None if it is not a plain file.
 pub(super) fn file_state(path: &Path) -> Option<FileState> {
     let saved = fs::metadata(path).ok().filter(fs::Metadata::is_file)?.modified().ok()?;
-    let text = crate::encoding::decode(fs::read(path).ok()?).ok()?;
+    let text = crate::encoding::decode(crate::user_file::read(path).ok()?).ok()?;
     Some(FileState {
         computer: super::computer(),
         path: real(path)?,

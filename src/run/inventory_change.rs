@@ -36,7 +36,7 @@ impl<'a> InventoryChange<'a> {
         edit: impl Fn(&Path, &str) -> Result<String, EditError>,
     ) -> Result<Self, Failure> {
         let path = common.inventory.as_path();
-        let before = String::from_utf8(std::fs::read(path).map_err(|error| failed(path, &error))?);
+        let before = String::from_utf8(crate::user_file::read(path).map_err(|error| failed(path, &error))?);
         let before = before.map_err(|_| {
             Failure::usage(format!("{}: skep only changes inventories in UTF-8", path.display()))
                 .help("save the file as UTF-8 in your editor, then run this command again")

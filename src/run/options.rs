@@ -122,6 +122,6 @@ pub(crate) fn node_name(text: &str) -> Result<NodeName, std::convert::Infallible
     Ok(NodeName::from(text))
 }
 
-pub(crate) fn seconds(text: &str) -> Result<Duration, std::num::ParseIntError> {
-    Ok(Duration::from_secs(text.parse()?))
+pub(crate) fn seconds(text: &str) -> Result<Duration, &'static str> {
+    crate::duration::read(text).ok_or("write seconds, or a time such as `5m`")
 }

@@ -11,6 +11,7 @@ use crate::fleet::HostSession;
 use crate::inventory::model::{NodeName, PluginKind};
 use crate::plan::Plan;
 use crate::plan::volumes::{self, VolumeAction};
+use crate::registry::engine_help;
 use crate::run::Run;
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::stack::kept_plugins::{InstalledPlugins, missing};
@@ -110,8 +111,7 @@ async fn add_rights(session: &HostSession, changes: &mut Vec<(NodeName, VolumeAc
             let found =
                 super::stack::plugins::rights(&manager, image, &logins).await.unwrap_or_else(|cause| {
                     let message = format!("the plugin {name} cannot be installed: {cause}");
-                    let help = "check its `image`, and run `docker login` if its registry needs a login";
-                    plan.problems.push(Finding::new(&[], message, help));
+                    plan.problems.push(Finding::new(&[], message, engine_help(&cause)));
                     Value::Null
                 });
             known.insert(image.clone(), found);

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use crate::cluster::NODE_LABEL;
+use crate::registry::{Asker, Cause};
 
 /// The text of a value. Empty if it has none.
 pub fn text(value: &Value) -> &str {
@@ -108,11 +109,7 @@ pub fn cause(task: &Value) -> String {
 /// What to do about a message of an engine or a program, if skep knows it.
 pub fn hint(message: &str) -> Option<&'static str> {
     const NO_NFS: &str = "the node's kernel lacks this file system; `skep audit` names the module";
-    const HINTS: [(&str, &str); 5] = [
-        (
-            "HTTP response to HTTPS client",
-            "add the registry to `insecure-registries` under `engine.options` in the inventory",
-        ),
+    const HINTS: [(&str, &str); 4] = [
         ("No such image", "check its name, and that the nodes can pull it"),
         ("unknown filesystem type", NO_NFS),
         (": no such device", NO_NFS),
@@ -121,7 +118,12 @@ pub fn hint(message: &str) -> Option<&'static str> {
             "this version of Traefik does not know the option; version 3 needs `--providers.swarm`",
         ),
     ];
-    HINTS.iter().find(|(part, _)| message.contains(part)).map(|(_, hint)| *hint)
+    // The message may be of any program, so only causes with signs of their own count.
+    let of_registry = || match Cause::of_engine(message) {
+        cause @ (Cause::NoTls | Cause::Compression) => cause.help(Asker::Engine),
+        _ => None,
+    };
+    HINTS.iter().find(|(part, _)| message.contains(part)).map(|(_, hint)| *hint).or_else(of_registry)
 }
 
 /// Replaces the values after `password=`, `passwd=` and `pass=` with `***`.

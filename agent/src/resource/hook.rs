@@ -10,6 +10,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::host::{CommandOutput, Fault, Host, last_lines};
+use crate::mask::masked_output;
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 
 /// A command that a host should have run. skep does not know what it did, so only the user can undo it.
@@ -229,7 +230,9 @@ pub fn run(
     let output = command.run_streaming(&mut |line| {
         count += 1;
         match count {
-            ..=MOST_LINES => progress(Progress::text(line.chars().take(LONGEST_LINE).collect::<String>())),
+            ..=MOST_LINES => {
+                progress(Progress::text(masked_output(line).chars().take(LONGEST_LINE).collect::<String>()))
+            }
             _ if count == MOST_LINES + 1 => progress(Progress::text("the rest of the output is not shown")),
             _ => {}
         }
@@ -237,7 +240,7 @@ pub fn run(
     let help = "raise its `timeout`, or make it shorter";
     let CommandOutput { status, stdout, .. } =
         output.map_err(|fault| Fault { what: title(&change.id), ..fault }.help(help))?;
-    Ok(Receipt { status, output: stdout })
+    Ok(Receipt { status, output: masked_output(&stdout) })
 }
 
 /// Like [`run`], but fails if the exit code is not 0.
@@ -401,5 +404,14 @@ mod tests {
         let sample = r#"{"version":1,"run":"r1","end":{"status":0,"output":"done"}}"#;
         host.write_system_file(note_file(&hook.id), sample).unwrap();
         assert_eq!(apply(&hook, &host).0.unwrap().output, "done");
+    }
+
+    #[test]
+    fn secrets_in_the_output_are_not_shown_or_stored() {
+        let (_root, host) = host();
+        let (result, told) = apply(&change("echo API_KEY=hunter2; echo password: hunter2; exit 1"), &host);
+        let note = host.read_text(note_file(&change("").id)).unwrap();
+        let all = format!("{result:?} {told:?} {note:?}");
+        assert!(all.contains("password: ***") && !all.contains("hunter2"), "{all}");
     }
 }

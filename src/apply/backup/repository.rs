@@ -54,7 +54,6 @@ async fn read(
     reader.output_of(&script, most).await.map_err(|fault| {
         let cause = fault.cause.split("\nIs there a repo").next().unwrap_or_default().replace('\n', " ");
         let cause = cause.split_once("Fatal: ").map_or(&*cause, |(_, cause)| cause);
-        Fault::new(format!("the backups of {of}"), cause)
-            .help(format!("check that the target is on, and that {} reaches it", reader.node()))
+        crate::backup::restic_fault(format!("the backups of {of}"), cause)
     })
 }

@@ -1,7 +1,6 @@
 //! The files that nodes get for `skep serve` from this computer.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -11,10 +10,11 @@ use super::program::{Glibc, Programs};
 use crate::encoding;
 use crate::fleet::Agents;
 use crate::host::{Fault, hex};
+use crate::inventory::SecretSource;
 use crate::inventory::model::{Inventory, NodeName};
 use crate::inventory::notify::Unresolved;
 use crate::inventory::serve::Serve;
-use crate::inventory::{SecretSource, elsewhere};
+use crate::inventory::serve::keys::{age_keys, git_login};
 use crate::plan::serve::WantedFile::{self, Absent, Kept, NotHere, Sent};
 use crate::plan::serve::{
     Content, HOST_KEYS, Installed, KnownNode, NODES_FILE, NOTIFY_FILE, PAGE_PASSWORD, PAGE_PROXY_SECRET,
@@ -98,8 +98,8 @@ impl<'a> FileSources<'a> {
         let files = [
             (UNIT, sent(unit_text())),
             ("settings.json", sent(format!("{settings:#}\n"))),
-            ("git-credentials", key(&serve.git_credentials, |bytes| elsewhere::credentials(&text(bytes)?))?),
-            ("age-key", key(&serve.age_key, text)?),
+            ("git-credentials", key(&serve.git_credentials, |bytes| git_login(&text(bytes)?, serve))?),
+            ("age-key", key(&serve.age_key, |bytes| Ok(age_keys(&text(bytes)?)))?),
             ("git-crypt-key", key(&serve.git_crypt_key, Ok)?),
             ("config.json", key(&serve.registry_logins, text)?),
             (NOTIFY_FILE, targets(inventory).await?),
@@ -124,7 +124,7 @@ fn key<T: Into<Vec<u8>>>(
 ) -> Result<WantedFile, Fault> {
     let Some(path) = path else { return Ok(Absent) };
     let fault = |cause: String| Fault::new(path.display(), cause);
-    match fs::read(path) {
+    match crate::user_file::read(path) {
         Ok(bytes) => convert(bytes).map(sent).map_err(fault),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             Ok(NotHere(fault("there is no such file".to_owned()).help("correct it in `serve`")))

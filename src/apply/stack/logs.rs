@@ -99,8 +99,13 @@ fn take(buffer: &mut Vec<u8>, at_end: bool) -> Option<Line> {
     Some(Line { labels, text: text.to_owned(), is_error, time })
 }
 
+/// Colours go first: loggers put them between a name and its value, which would hide a secret from the mask.
+fn masked_line(text: &str) -> String {
+    crate::mask::masked_output(&console::strip_ansi_codes(text))
+}
+
 impl Manager {
-    /// The last lines of a task. Empty if they do not arrive in time.
+    /// The last lines of a task, with masked secrets. Empty if they do not arrive in time.
     pub(super) async fn last_lines(&self, task: &str) -> Vec<String> {
         let path = format!("/tasks/{task}/logs?stdout=1&stderr=1&timestamps=1&tail={LAST}");
         let api = self.more.last().unwrap_or(&self.api);
@@ -109,7 +114,7 @@ impl Manager {
             let mut logs = Logs { body, buffer: Vec::new() };
             let mut lines = Vec::new();
             while let Some(line) = logs.next().await {
-                lines.push(line.text);
+                lines.push(masked_line(&line.text));
             }
             Some(lines)
         };

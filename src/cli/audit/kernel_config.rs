@@ -1,6 +1,5 @@
 //! `skep audit --kernel-config FILE`: checks a kernel's configuration, for example before the kernel is built.
 
-use std::fs;
 use std::io::Read;
 use std::path::Path;
 
@@ -39,7 +38,7 @@ pub(super) fn run(common: &Common, command: &Audit, path: &Path) -> Result<u8, F
 
 /// The text of a file, which may be compressed like /proc/config.gz.
 fn read(path: &Path) -> std::io::Result<String> {
-    let mut bytes = fs::read(path)?;
+    let mut bytes = crate::user_file::read(path)?;
     if bytes.starts_with(&[0x1f, 0x8b]) {
         MultiGzDecoder::new(std::mem::take(&mut bytes).as_slice()).read_to_end(&mut bytes)?;
     }

@@ -7,13 +7,14 @@ use crate::inventory::Diagnostic;
 use crate::inventory::{Inventory, Severity};
 use crate::run::exit;
 use crate::run::failure::Failure;
-use crate::run::inputs::load_without_files;
+use crate::run::inputs::{self, load_without_files};
 use crate::run::options::Common;
 use crate::run::stack::options::Sources;
 use crate::run::stack::project::{converted, request, told};
 use crate::stack::config::config;
 use crate::stack::convert::convert;
 use crate::stack::load::load;
+use crate::stack::writers;
 use crate::words::count;
 
 #[derive(Debug, Args)]
@@ -68,8 +69,11 @@ pub(super) fn print(common: &Common, arguments: &Config) -> Result<u8, Failure> 
 
 pub(super) fn check(common: &Common, files: &Check) -> Result<u8, Failure> {
     let (inventory, printer) = (files.inventory(common)?, common.printer());
-    let (project, stack) =
+    let (mut project, stack) =
         converted(&request(inventory.as_ref(), files.stack.as_deref(), &files.sources)?, inventory.as_ref());
+    let nearby = || inputs::read(&common.inventory).ok().map(|loaded| loaded.inventory);
+    let shares = inventory.or_else(nearby).map(|inventory| inventory.shares).unwrap_or_default();
+    project.problems.extend(writers::diagnostics(&project, &stack, &shares));
     if printer.json() {
         let found: Vec<_> =
             project.problems.iter().map(|problem| project.sources.diagnostic(problem)).collect();

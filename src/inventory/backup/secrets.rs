@@ -65,9 +65,9 @@ impl Backup {
     }
 }
 
-fn credentials(path: &Path, target: &BackupTarget) -> Result<String, UnreadSecret> {
+pub(in crate::inventory) fn credentials(path: &Path, target: &BackupTarget) -> Result<String, UnreadSecret> {
     let fault = |cause: String| Fault::new(path.display(), cause).help("correct it, or `backup.credentials`");
-    let bytes = std::fs::read(path).map_err(|error| match error.kind() {
+    let bytes = crate::user_file::read(path).map_err(|error| match error.kind() {
         ErrorKind::NotFound => UnreadSecret::Missing(fault("the file does not exist".to_owned())),
         _ => UnreadSecret::Wrong(fault(format!("cannot read it: {error}"))),
     })?;
@@ -82,11 +82,12 @@ fn lines(text: &str) -> impl Iterator<Item = &str> {
 
 /// Turns a file of variables, or a credentials file of AWS with one profile, into the file that restic reads.
 pub(crate) fn s3_login(text: &str) -> Result<String, String> {
-    let [mut key, mut secret, mut region] = [None; 3];
+    let [mut key, mut secret, mut token, mut region] = [None; 4];
     for (name, value) in lines(text).filter_map(|line| line.split_once('=')) {
         let place = match name.trim_start_matches("export ").trim().to_ascii_lowercase().as_str() {
             "aws_access_key_id" => &mut key,
             "aws_secret_access_key" => &mut secret,
+            "aws_session_token" => &mut token,
             "aws_default_region" | "aws_region" | "region" => &mut region,
             _ => continue,
         };
@@ -99,8 +100,9 @@ pub(crate) fn s3_login(text: &str) -> Result<String, String> {
     else {
         return Err("it needs a line `AWS_ACCESS_KEY_ID=` and a line `AWS_SECRET_ACCESS_KEY=`".to_owned());
     };
+    let token = token.map(|token| format!("aws_session_token = {token}\n")).unwrap_or_default();
     let region = region.map(|region| format!("region = {region}\n")).unwrap_or_default();
-    Ok(format!("[default]\naws_access_key_id = {key}\naws_secret_access_key = {secret}\n{region}"))
+    Ok(format!("[default]\naws_access_key_id = {key}\naws_secret_access_key = {secret}\n{token}{region}"))
 }
 
 /// ssh refuses a key with other line ends, or without the last one.
@@ -135,6 +137,9 @@ mod tests {
         ] {
             assert_eq!(s3_login(text).as_deref(), Ok(meant), "{text}");
         }
+        assert!(
+            s3_login(&format!("{meant}AWS_SESSION_TOKEN=t")).unwrap().ends_with("aws_session_token = t\n")
+        );
         assert!(s3_login(&format!("{meant}AWS_REGION=garage")).unwrap().ends_with("region = garage\n"));
         assert!(
             s3_login("AWS_ACCESS_KEY_ID=AK\nAWS_SECRET_ACCESS_KEY=").unwrap_err().contains("needs a line")

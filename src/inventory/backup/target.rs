@@ -5,6 +5,8 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 
+use crate::inventory::address::leading_port;
+
 /// The place that has one repository for each node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(into = "String")]
@@ -36,9 +38,43 @@ impl BackupTarget {
             _ if text.starts_with("//") => Err("is a share, which must be mounted first"),
             _ if text.starts_with('/') && text.ends_with("/.") => Self::read(text.trim_end_matches("/.")),
             _ if text.starts_with('/') => Ok(Self::Folder(PathBuf::from(text).components().collect())),
+            "sftp" | "ssh" if sftp(rest).is_none() && sftp(&format!("{rest}/a")).is_some() => {
+                Err("names a server, but no folder on it")
+            }
             "sftp" | "ssh" => sftp(rest).ok_or("does not name a server and a folder"),
             "s3" => s3(rest).ok_or("does not name a server and a bucket, or contains a login"),
             _ => Err("is not a full path, an SFTP server or an S3 bucket"),
+        }
+    }
+
+    /// What is surprising about the meaning of `text`, from which this was read, and the spelling that was likely meant.
+    pub(crate) fn doubt(&self, text: &str) -> Option<(String, String)> {
+        let is_url = text.split_once(':')?.1.starts_with("//");
+        match self {
+            Self::S3(address) if is_url => {
+                let path = address.strip_prefix("https://")?;
+                let server = path.split('/').next().filter(|server| !server.contains(['.', ':']))?;
+                let help = format!(
+                    "for a bucket of Amazon, write `s3:https://s3.amazonaws.com/{path}`; for that server, `{self}`"
+                );
+                Some((format!("`{server}` is read as the server, not as the bucket"), help))
+            }
+            Self::Sftp { path, .. } if path.starts_with('/') || text.contains("~/") => None,
+            Self::Sftp { login, port, path } if is_url => {
+                let server = port.map_or(login.clone(), |port| format!("{login}:{port}"));
+                let help = format!(
+                    "for /{path}, write `sftp://{server}//{path}`; for the home folder, `sftp://{server}/~/{path}`"
+                );
+                Some((format!("`{path}` is read as a folder below the user's home"), help))
+            }
+            Self::Sftp { login, path, .. } => {
+                let (port, folder) = leading_port(path)?;
+                let help = format!(
+                    "write `sftp://{login}:{port}//{folder}`; for such a folder, `sftp:{login}:~/{path}`"
+                );
+                Some((format!("`{port}` is read as a folder, not as the port"), help))
+            }
+            _ => None,
         }
     }
 

@@ -22,7 +22,7 @@ impl Checker<'_> {
         }
         if let Some(limit) = keys.longest_freeze.as_ref().filter(|limit| !(1..=86_400).contains(&limit.value))
         {
-            self.error(limit, "this is not a time from a second to a day", "write seconds, such as `600`");
+            self.error(limit, "this is not a time from a second to a day", "write `90s`, `10m` or `1h`");
         }
         let (to, password) = (self.backup_target(keys, shares), self.secret(keys.password.as_ref()));
         let (at, volumes) = (self.backup_time(keys), self.volume_rules(keys, shares));
@@ -48,6 +48,9 @@ impl Checker<'_> {
             self.problems
                 .push(Diagnostic { secret, ..Diagnostic::error(text, format!("this {trouble}"), TARGETS) });
         });
+        if let Some((message, help)) = target.as_ref().ok()?.doubt(text) {
+            self.warn(text, message, help);
+        }
         match (target.as_ref().ok()?, &keys.credentials) {
             (BackupTarget::S3(_), None) => {
                 let help =

@@ -83,11 +83,7 @@ impl Checker<'_> {
         let seconds = hook.timeout.as_ref().map_or(LIMIT, |timeout| timeout.value);
         if let Some(timeout) = hook.timeout.as_ref().filter(|timeout| !(1..=LONGEST).contains(&timeout.value))
         {
-            self.error(
-                timeout,
-                format!("a hook cannot have a timeout of {seconds} s"),
-                "use 1 to 86400 seconds",
-            );
+            self.error(timeout, "this is not a time from a second to a day", "write `90s`, `10m` or `1h`");
         }
         Duration::from_secs(seconds)
     }

@@ -11,6 +11,7 @@ mod engine_source;
 mod export_options;
 mod first_login;
 mod hooks;
+mod named_files;
 mod node_error;
 mod nodes;
 mod notify;

@@ -23,14 +23,16 @@ impl Checker<'_> {
                 .heartbeat
                 .as_ref()
                 .and_then(|key| self.address_source(key, Address::read_plain, forms)),
-            quiet_hours: file.quiet_hours.as_ref().map(|text| {
-                self.require(
-                    text,
-                    window(text).is_some(),
-                    "is not a time of the day",
-                    "write `\"22:00-07:00\"`",
-                )
-            }),
+            quiet_hours: file.quiet_hours.as_ref().filter(|text| !text.eq_ignore_ascii_case("never")).map(
+                |text| {
+                    self.require(
+                        text,
+                        window(text).is_some(),
+                        "is not a time of the day",
+                        "write `\"22:00-07:00\"`, or `never`",
+                    )
+                },
+            ),
             messages_per_day: file.messages_per_day.as_ref().map_or(MESSAGES_PER_DAY, |limit| {
                 if limit.value == 0 {
                     self.error(limit, "skep could not send any message", "use 1 or more, or remove `notify`");
@@ -55,6 +57,11 @@ impl Checker<'_> {
                 "anyone who can read this file can use this address",
                 help,
             ));
+        }
+        if let AddressSource::Written(address) = &source
+            && let Some((message, help)) = address.doubt()
+        {
+            self.report_hidden(Diagnostic::warning(target, message, help));
         }
         Some(Target::Url(source))
     }

@@ -7,12 +7,13 @@ use ipnet::IpNet;
 
 use super::clients::{is_everyone, network};
 use super::{Checker, is_word};
+use crate::duration;
 use crate::inventory::Spot;
 use crate::inventory::address::address_trouble;
 use crate::inventory::model::{NodeName, Role};
 use crate::inventory::serve::{
     GitAddress, GitRepository, PAGE_PORT, PORT, PageKeys, PagePolicy, PageProxyKeys, RepositoryKeys, Serve,
-    ServeKeys, ServePolicy, interval, window,
+    ServeKeys, ServePolicy, window,
 };
 use crate::inventory::spot::value;
 use crate::mask::userinfos;
@@ -35,7 +36,11 @@ impl Checker<'_> {
             on: self.serving_nodes(keys),
             repository: keys.repository.as_ref().map(|repository| self.git_repository(repository)),
             images: keys.images.iter().map(|(pattern, rule)| (value(pattern), *rule)).collect(),
-            window: keys.window.as_ref().map(|text| self.window(text, &every)),
+            window: keys
+                .window
+                .as_ref()
+                .filter(|text| !text.eq_ignore_ascii_case("always"))
+                .map(|text| self.window(text, &every)),
             every,
             port,
             hosts: keys.hosts.unwrap_or_default(),
@@ -137,15 +142,15 @@ impl Checker<'_> {
 
     fn every(&mut self, keys: &ServeKeys) -> String {
         let Some(text) = &keys.every else { return "5m".to_owned() };
-        let fits = interval(text).is_some_and(|time| EVERY.contains(&time));
-        self.require(text, fits, "is not a time from 5 seconds to a week", "write `30s`, `5m` or `24h`")
+        let fits = duration::read(text).is_some_and(|time| EVERY.contains(&time));
+        self.require(text, fits, "is not a time from 5 seconds to a week", "write `30s`, `5m` or `1d`")
     }
 
     fn window(&mut self, text: &Spot<String>, every: &str) -> String {
         match window(text).map(|(from, to)| from.duration_until(to).as_secs().rem_euclid(86400)) {
-            None => self.refuse(text, "is not a time of the day", "write `\"02:00-05:00\"`"),
+            None => self.refuse(text, "is not a time of the day", "write `\"02:00-05:00\"`, or `always`"),
             Some(seconds)
-                if interval(every).is_some_and(|every| every.as_secs() >= seconds.unsigned_abs()) =>
+                if duration::read(every).is_some_and(|every| every.as_secs() >= seconds.unsigned_abs()) =>
             {
                 let trouble = format!("may pass between two looks, which are {every} apart");
                 self.refuse(text, &trouble, "make `every` shorter than the window");
@@ -163,12 +168,19 @@ impl Checker<'_> {
                 let help = "put the login into a file, and name that in `serve.git_credentials`";
                 self.error(url, "the address of the repository contains a login", help);
             }
-            Some(url) if GitAddress::read(url).is_none() => {
-                self.refuse(url, "is not the address of a repository", help)
-            }
-            Some(_) => {}
+            Some(url) => match GitAddress::read(url).map(|address| address.doubt(url)) {
+                None => self.refuse(url, "is not the address of a repository", help),
+                Some(Some((message, help))) => self.warn(url, message, help),
+                Some(None) => {}
+            },
         }
         let branch = keys.branch.as_ref().map_or("main".to_owned(), |branch| {
+            if let Some(name) = ["origin/", "refs/heads/"].iter().find_map(|start| branch.strip_prefix(start))
+            {
+                let message =
+                    format!("skep looks for a branch with the whole name `{}` on the server", branch.value);
+                self.warn(branch, message, format!("write `branch: {name}`"));
+            }
             let is_odd = branch.starts_with(['-', '/']) || branch.contains("..");
             let fits =
                 !branch.is_empty() && branch.chars().all(|c| c.is_alphanumeric() || "-_./+@".contains(c));

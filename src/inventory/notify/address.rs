@@ -5,8 +5,13 @@ use std::fmt;
 use hyper::Uri;
 use serde::{Deserialize, Serialize};
 
+use crate::mask::masked;
+
 const FORMS: &str = "begin it with `ntfy+https://`, `gotify+https://`, `matrix+https://` or `telegram://`; \
-                     Discord, Slack and other webhooks begin with `https://`";
+                     Discord, Slack and other webhooks begin with `https://`; for mail and all else, write \
+                     `{command: COMMAND}`";
+const NO_VARIABLES: &str =
+    "skep replaces no variables in an address; write `{env: NAME}` for a variable with the whole address";
 const TELEGRAM_HOST: &str = "api.telegram.org";
 
 /// The kind of server, which decides the form of a request.
@@ -61,6 +66,9 @@ impl Address {
         if !text.chars().all(|c| c.is_ascii_graphic()) {
             return Err("write it without spaces and in ASCII; other characters need the form `%20`");
         }
+        if text.starts_with('$') {
+            return Err(NO_VARIABLES);
+        }
         let full =
             text.strip_prefix("telegram://").map(|rest| format!("telegram+https://{TELEGRAM_HOST}/{rest}"));
         let (scheme, rest) = full.as_deref().unwrap_or(text).split_once("://").ok_or(FORMS)?;
@@ -69,6 +77,9 @@ impl Address {
         let (rest, query) = rest.split_at(rest.find('?').unwrap_or(rest.len()));
         let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
         let (login, server) = authority.rsplit_once('@').unwrap_or(("", authority));
+        if server.contains('$') {
+            return Err(NO_VARIABLES);
+        }
         let host = host_of(server).ok_or(
             "write a host after `://`, with a port if it needs one; in a login, write `/` as `%2F`, `?` as `%3F` \
              and `#` as `%23`",
@@ -95,6 +106,7 @@ impl Address {
     pub fn read_plain(text: &str) -> Result<Self, &'static str> {
         match text.trim().split_once("://") {
             Some(("http" | "https", _)) => Self::read(text),
+            _ if text.trim().starts_with('$') => Err(NO_VARIABLES),
             _ => Err("begin it with `https://` or `http://`"),
         }
     }
@@ -118,7 +130,28 @@ impl Address {
     pub(in crate::inventory) fn has_secret(&self) -> bool {
         let is_own_server =
             matches!(self.service, Service::Ntfy | Service::Webhook) && self.server() != "ntfy.sh";
+        // Home Assistant, n8n and Mattermost need nothing but the ID after these.
+        let has_id = ["/webhook/", "/webhooks/", "/hooks/"].iter().any(|folder| self.path.contains(folder));
         !(is_own_server && self.login.is_empty() && self.fragment.is_empty())
+            || has_id
+            || masked(&self.query) != self.query
+    }
+
+    /// Why its server will likely not show a message, and what helps.
+    pub(in crate::inventory) fn doubt(&self) -> Option<(&'static str, &'static str)> {
+        let is_webhook = self.service == Service::Webhook;
+        match () {
+            () if self.text.contains("${") => Some(("this address is sent with its `${…}`", NO_VARIABLES)),
+            () if is_webhook && self.last_part().1 == "message" && self.query.contains("token=") => Some((
+                "this looks like an address of Gotify, but it gets the JSON of a webhook",
+                "write `gotify+https://HOST/TOKEN`",
+            )),
+            () if is_webhook && self.server().to_ascii_lowercase().contains("ntfy") => Some((
+                "this looks like an address of ntfy, but it gets the JSON of a webhook",
+                "put `ntfy+` before it: `ntfy+https://HOST/TOPIC`",
+            )),
+            () => None,
+        }
     }
 
     /// An address of the same service and host, with `***` for the rest.

@@ -167,7 +167,7 @@ impl JsonSchema for TargetKeys {
             {
                 "type": "object",
                 "properties": {
-                    "file": text("A file. Its first line is the address."),
+                    "file": text("A file with one address on each line."),
                     "env": text("An environment variable with the address."),
                     "url": url,
                     "command": text("A command, run by `sh -c`. It gets each message on its standard input."),

@@ -170,7 +170,7 @@ pub(crate) fn open(path: &Path, identity: Option<&PathBuf>) -> Result<Backup, Fa
     if size > MOST {
         return Err(about(format!("it is larger than {} MiB", MOST >> 20)));
     }
-    let content = std::fs::read(path).map_err(|error| about(error.to_string()))?;
+    let content = crate::user_file::read(path).map_err(|error| about(error.to_string()))?;
     decrypt(&content, &path.to_string_lossy(), identity)
 }
 

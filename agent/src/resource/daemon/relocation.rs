@@ -140,7 +140,7 @@ impl Relocation {
         }
         let cause = format!("has {} MB free, and the engine's data take {} MB", free >> 20, size >> 20);
         Err(Fault::new(self.to.display(), cause)
-            .help("make room there, or remove images: `docker system prune`"))
+            .help("make room there, or remove unused images with `skep image prune`"))
     }
 
     fn copy_to(&self, host: &Host, part: &Path) -> Result<(), Fault> {

@@ -16,7 +16,7 @@ const SHORT: [(&str, &str); 9] = [
 ];
 
 /// The arguments with `***` for values that look secret. An argument with blanks may be a script, and is read as one.
-pub(crate) fn masked_arguments<T: AsRef<str>>(arguments: &[T]) -> Vec<String> {
+pub fn masked_arguments<T: AsRef<str>>(arguments: &[T]) -> Vec<String> {
     let mut reader = ArgumentReader::default();
     let argument = |text: &str| match reader.secret_follows || text.starts_with('-') {
         true => reader.word(text),
