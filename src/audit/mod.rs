@@ -201,6 +201,7 @@ pub const CHECKS: &[&Check] = &[
     &swarm::certificate::CERTIFICATE,
     &swarm::certificate::ROOT,
     &data::moved::MOVED,
+    &data::writers::WRITERS,
 ];
 
 /// What an audit must read on this node, but not on every node.

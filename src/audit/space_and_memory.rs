@@ -151,7 +151,7 @@ fn make_room(disk: &Disk) -> String {
         (holds("/var/log"), "`journalctl --vacuum-size=10M && logrotate -f /etc/logrotate.conf`"),
         (holds("/boot"), "`apt-get autoremove --purge` removes old kernels"),
         (holds("/usr") || holds("/var/lib"), "`apt-get clean`"),
-        (holds("/var/lib/docker"), "`docker system prune` removes what no container uses"),
+        (holds("/var/lib/docker"), "in a swarm, `skep image prune` removes unused images"),
     ];
     let ways: Vec<_> = ways.into_iter().filter(|(fits, _)| *fits).map(|(_, way)| way.to_owned()).collect();
     let at = disk.storage.directory.display();

@@ -24,8 +24,15 @@ fn below(needed: u64, view: &View<'_>, name: &NodeName, result: &str) -> Option<
         name,
         format!("{name} {result}: only {} MiB of its disk are free, in {root}", free >> 20),
         format!(
-            "free {} MiB there: `docker system df` shows what Docker uses, `docker image prune` removes unused images",
-            needed >> 20
+            "free {} MiB there; `du -xh -d2 {root}` shows what uses it{}",
+            needed >> 20,
+            prune_images(view, name).map(|way| format!(", and {way}")).unwrap_or_default()
         ),
     ))
+}
+
+/// How to remove the unused images of a node. Docker's own commands also remove images that a task or a rollback needs.
+/// None without a swarm, which says what is needed.
+pub(crate) fn prune_images(view: &View<'_>, name: &NodeName) -> Option<String> {
+    view.manager().map(|_| format!("`skep image prune --limit {name}` removes unused images"))
 }

@@ -11,7 +11,7 @@ pub struct Service {
     pub running: BTreeMap<String, usize>,
     /// Whether it is a global service. Each node has its own task of it, which does not move.
     pub global: bool,
-    /// Whether constraints limit where it may run.
+    /// Whether its tasks cannot move, because no other node may run them.
     pub pinned: bool,
     /// Volumes that exist on one node only.
     pub volumes: Vec<String>,

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use bollard::models::{MountType, Service as Model, TaskState};
-use bollard::query_parameters::ListServicesOptions;
 use serde_json::Value;
 
 use super::{Engine, Error, query};
 use crate::cluster::Service;
+use crate::cluster::local_files::{local_volumes, moves_between};
 
 impl Engine {
     /// The names of the encrypted overlay networks. The engine must be a manager.
@@ -28,39 +27,45 @@ impl Engine {
     /// # Errors
     /// If the engine is not a manager or the swarm has no leader.
     pub async fn services(&self) -> Result<Vec<Service>, Error> {
-        let services = self.docker.list_services(None::<ListServicesOptions>);
-        let services = self.limits.request("list the services", services).await?;
-        let mut running: BTreeMap<String, BTreeMap<String, usize>> = BTreeMap::new();
-        for task in self.tasks().await? {
-            let runs = task.status.and_then(|status| status.state) == Some(TaskState::RUNNING);
-            if let (Some(service), Some(node), true) = (task.service_id, task.node_id, runs) {
-                *running.entry(service).or_default().entry(node).or_default() += 1;
-            }
-        }
-        let with_tasks = |model: Model| {
-            let id = model.id.clone().unwrap_or_default();
-            Service { running: running.remove(&id).unwrap_or_default(), ..service(model) }
-        };
-        Ok(services.into_iter().map(with_tasks).collect())
+        let nodes = self.api.list("list the nodes", "/nodes").await?;
+        let tasks = self.api.list("list the tasks", "/tasks").await?;
+        let services = self.api.list("list the services", "/services").await?;
+        Ok(services.iter().map(|one| service(one, &tasks, &nodes)).collect())
     }
 }
 
-fn service(model: Model) -> Service {
-    let spec = model.spec.unwrap_or_default();
-    let template = spec.task_template.unwrap_or_default();
-    let mounts = template.container_spec.and_then(|container| container.mounts).unwrap_or_default();
-    // With a driver or options, a volume may have the same files on every node.
-    let is_local = |mount: &&bollard::models::Mount| {
-        mount.typ == Some(MountType::VOLUME)
-            && mount.volume_options.as_ref().is_none_or(|options| options.driver_config.is_none())
-    };
-    let volumes = mounts.iter().filter(is_local).filter_map(|mount| mount.source.clone());
-    let constraints = template.placement.and_then(|placement| placement.constraints).unwrap_or_default();
+fn service(service: &Value, tasks: &[Value], nodes: &[Value]) -> Service {
+    let (spec, mut running) = (&service["Spec"], BTreeMap::new());
+    let runs = |task: &&Value| task["ServiceID"] == service["ID"] && task["Status"]["State"] == "running";
+    for node in tasks.iter().filter(runs).filter_map(|task| task["NodeID"].as_str()) {
+        *running.entry(node.to_owned()).or_default() += 1;
+    }
     Service {
-        name: spec.name.unwrap_or_default(),
-        running: BTreeMap::new(),
-        global: spec.mode.is_some_and(|mode| mode.global.is_some()),
-        pinned: !constraints.is_empty(),
-        volumes: volumes.collect(),
+        name: spec["Name"].as_str().unwrap_or_default().to_owned(),
+        running,
+        global: spec["Mode"]["Global"].is_object(),
+        pinned: moves_between(spec, nodes).is_empty(),
+        volumes: local_volumes(spec).map(str::to_owned).collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_role_pins_nothing_and_the_driver_local_is_local() {
+        let nodes = ["a", "b"].map(|id| json!({"ID": id, "Spec": {"Role": "worker"}}));
+        let volume =
+            json!({"Type": "volume", "Source": "db", "VolumeOptions": {"DriverConfig": {"Name": "local"}}});
+        for (constraint, pinned) in [("node.role == worker", false), ("node.id == a", true)] {
+            let task =
+                json!({"ContainerSpec": {"Mounts": [volume]}, "Placement": {"Constraints": [constraint]}});
+            let found =
+                service(&json!({"Spec": {"Mode": {"Replicated": {}}, "TaskTemplate": task}}), &[], &nodes);
+            assert_eq!((found.pinned, found.volumes), (pinned, vec!["db".to_owned()]));
+        }
     }
 }

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::mask::{is_secret_name, masked, masked_arguments};
+use crate::resource::file::sha256;
 
 /// Mappings whose keys are chosen by the user. An empty value has a meaning there.
 const OPEN: [&str; 4] = ["Labels", "Options", "Sysctls", "DriverOpts"];
@@ -250,6 +251,7 @@ fn collect(prefix: &str, parent: &str, value: &Value, parts: &mut BTreeMap<Strin
 /// The key of a compose file that stands for a key of the engine.
 fn named(prefix: &str, parent: &str, key: &str) -> String {
     const NAMES: &[(&str, &str)] = &[
+        ("AppArmor", "apparmor"),
         ("Args", "command"),
         ("CapabilityAdd", "cap_add"),
         ("CapabilityDrop", "cap_drop"),
@@ -278,15 +280,19 @@ fn named(prefix: &str, parent: &str, key: &str) -> String {
         ("Monitor", "monitor"),
         ("Mounts", "volumes"),
         ("NanoCPUs", "cpus"),
+        ("NoNewPrivileges", "no-new-privileges"),
         ("OomScoreAdj", "oom_score_adj"),
         ("OpenStdin", "stdin_open"),
         ("Order", "order"),
         ("Parallelism", "parallelism"),
         ("Pids", "pids"),
         ("Ports", "ports"),
+        ("Privileges", "security_opt"),
         ("ReadOnly", "read_only"),
         ("Reservations", "reservations"),
         ("Retries", "retries"),
+        ("SELinuxContext", "label"),
+        ("Seccomp", "seccomp"),
         ("Secrets", "secrets"),
         ("StopGracePeriod", "stop_grace_period"),
         ("StopSignal", "stop_signal"),
@@ -392,6 +398,7 @@ fn show(key: &str, value: &str) -> String {
         Ok(bytes) if last == "memory" && bytes % (1 << 20) == 0 => format!("{}M", bytes >> 20),
         #[expect(clippy::cast_precision_loss, reason = "processors are few")]
         Ok(nano) if last == "cpus" => format!("{}", nano as f64 / 1e9),
+        _ if key == "security_opt.seccomp.Profile" => format!("sha256:{:.12}", sha256(value.as_bytes())),
         _ => masked(value),
     }
 }

@@ -1,14 +1,17 @@
 //! Reads the content of configs and secrets from the sources that the compose file names.
 
 use std::ffi::OsStr;
+use std::io;
 use std::path::Path;
-use std::process::Stdio;
+use std::process::{ExitStatus, Stdio};
 
 use secrecy::{ExposeSecret, SecretSlice};
 
 use super::convert::{Content, FileObject};
 use super::load::Project;
+use crate::host::Fault;
 use crate::inventory::Diagnostic;
+use crate::user_file;
 
 /// The largest config that engines accept, in bytes.
 const LARGEST_CONFIG: usize = 1_023_999;
@@ -18,6 +21,9 @@ const LARGEST_SECRET: usize = 511_999;
 
 /// The first bytes of files that age encrypted, in binary and in text form.
 const AGE: [&[u8]; 2] = [b"age-encryption.org/v1", b"-----BEGIN AGE ENCRYPTED FILE-----"];
+
+/// The exit code of SOPS if no key fits.
+const SOPS_LACKS_KEY: i32 = 128;
 
 /// The ends of names by which SOPS knows a format.
 const SOPS_ENDINGS: [&str; 5] = [".yaml", ".yml", ".json", ".env", ".ini"];
@@ -42,15 +48,17 @@ pub async fn read(
                 return Err(odd(format!("the variable `{name}` is not set"), help));
             }
         },
-        Some(Content::Command(command)) => output("sh", &["-c".as_ref(), command.as_ref()], "the command")
+        Some(Content::Command(command)) => output("sh", &["-c".as_ref(), command.as_ref()])
             .await
-            .map_err(|why| odd(why, "run the command yourself to see why"))?,
+            .map_err(|why| odd(format!("the command {why}"), "run the command yourself to see why"))?,
         Some(Content::File(path)) => {
-            let read = tokio::fs::read(path).await;
+            let read = user_file::read(path);
             let read = read
                 .map_err(|error| odd(format!("cannot read {}: {error}", path.display()), "check the path"))?;
             let decrypted = decrypted(path, read, |name| project.variables.get(name).cloned()).await;
-            decrypted.map_err(|why| odd(why, "put your keys where this program looks for them"))?
+            decrypted.map_err(|fault| {
+                odd(format!("{} {}", fault.what, fault.cause), &fault.help.unwrap_or_default())
+            })?
         }
     };
     let bytes = SecretSlice::from(bytes);
@@ -69,20 +77,32 @@ async fn decrypted(
     path: &Path,
     bytes: Vec<u8>,
     variable: impl Fn(&str) -> Option<String>,
-) -> Result<Vec<u8>, String> {
+) -> Result<Vec<u8>, Fault> {
     if AGE.iter().any(|start| bytes.starts_with(start)) {
         let home = || variable("HOME").map(|home| format!("{home}/.config/sops/age/keys.txt"));
         let keys = variable("AGE_IDENTITY").or_else(|| variable("SOPS_AGE_KEY_FILE")).or_else(home);
         let keys = keys.unwrap_or_default();
         let arguments = ["--decrypt".as_ref(), "--identity".as_ref(), Path::new(&keys), path];
-        return output("age", &arguments.map(Path::as_os_str), "age").await;
+        return output("age", &arguments.map(Path::as_os_str)).await.map_err(|why| match why {
+            Unsuccessful::Ended(_) if !Path::new(&keys).exists() => {
+                Fault::new("age", format!("has no keys in {keys}"))
+                    .help("put them there, or name their file in the variable `AGE_IDENTITY`")
+            }
+            why => why.fault("age"),
+        });
     }
     let Some(format) = sops_format(&bytes) else { return Ok(bytes) };
     // SOPS knows a format only by the end of the name, and would take `db.env.enc` for a binary file.
     let is_named = SOPS_ENDINGS.iter().any(|ending| path.to_string_lossy().ends_with(ending));
     let types = ["--input-type", format, "--output-type", format].into_iter().filter(|_| !is_named);
     let arguments = types.chain(["--decrypt"]).map(OsStr::new).chain([path.as_os_str()]);
-    output("sops", &arguments.collect::<Vec<_>>(), "sops").await
+    output("sops", &arguments.collect::<Vec<_>>()).await.map_err(|why| match why {
+        Unsuccessful::Ended(status) if status.code() == Some(SOPS_LACKS_KEY) => {
+            Fault::new("sops", "has no key for it")
+                .help("put the key where SOPS looks for it, for example into the file of `SOPS_AGE_KEY_FILE`")
+        }
+        why => why.fault("sops"),
+    })
 }
 
 /// The format of a file that SOPS encrypted, as SOPS names it. SOPS adds a section with a checksum (`mac`) of all values.
@@ -100,8 +120,27 @@ fn sops_format(bytes: &[u8]) -> Option<&'static str> {
     }
 }
 
+/// Why a program has given no output. It has printed its own words already.
+#[derive(Debug, thiserror::Error)]
+enum Unsuccessful {
+    #[error("is not installed")]
+    Missing,
+    #[error("cannot be run: {0}")]
+    Unstarted(io::Error),
+    #[error("ended with {0}")]
+    Ended(ExitStatus),
+}
+
+impl Unsuccessful {
+    fn fault(self, program: &str) -> Fault {
+        let help = matches!(self, Self::Missing)
+            .then(|| format!("install {program}: this file is encrypted with it"));
+        Fault { help, ..Fault::new(program, self) }
+    }
+}
+
 /// Runs a program and returns its output. The program may ask for a passphrase on the terminal.
-async fn output(program: &str, arguments: &[&OsStr], name: &str) -> Result<Vec<u8>, String> {
+async fn output(program: &str, arguments: &[&OsStr]) -> Result<Vec<u8>, Unsuccessful> {
     let child = tokio::process::Command::new(program)
         .args(arguments)
         .stdin(Stdio::inherit())
@@ -109,13 +148,12 @@ async fn output(program: &str, arguments: &[&OsStr], name: &str) -> Result<Vec<u
         .stdout(Stdio::piped())
         .kill_on_drop(true)
         .spawn();
-    let child = child.map_err(|error| format!("cannot start {name}: {error}"))?;
-    let output =
-        child.wait_with_output().await.map_err(|error| format!("cannot read from {name}: {error}"))?;
-    match output.status.success() {
-        true => Ok(output.stdout),
-        false => Err(format!("{name} ended with {}", output.status)),
-    }
+    let child = child.map_err(|error| match error.kind() {
+        io::ErrorKind::NotFound => Unsuccessful::Missing,
+        _ => Unsuccessful::Unstarted(error),
+    })?;
+    let output = child.wait_with_output().await.map_err(Unsuccessful::Unstarted)?;
+    if output.status.success() { Ok(output.stdout) } else { Err(Unsuccessful::Ended(output.status)) }
 }
 
 #[cfg(test)]
@@ -185,5 +223,13 @@ mod tests {
         ] {
             assert_eq!(sops_format(text.as_bytes()), format, "{text}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_missing_program_is_not_a_missing_key() {
+        let fault = output("skep-no-such-program", &[]).await.unwrap_err().fault("age");
+        assert_eq!(fault.to_string(), "age: is not installed");
+        assert!(fault.help.is_some_and(|help| help.starts_with("install age")));
+        assert_eq!(output("false", &[]).await.unwrap_err().fault("age").help, None);
     }
 }

@@ -9,7 +9,10 @@ use crate::cluster::Finding;
 use crate::words::list;
 
 /// The key of the file, the path below the container's specification, and the first engine that knows it.
-const FEATURES: [(&str, &[&str], u32); 3] = [
+const FEATURES: [(&str, &[&str], u32); 6] = [
+    ("security_opt: no-new-privileges", &["Privileges", "NoNewPrivileges"], 25),
+    ("security_opt: seccomp", &["Privileges", "Seccomp"], 25),
+    ("security_opt: apparmor", &["Privileges", "AppArmor"], 25),
     ("healthcheck.start_interval", &["Healthcheck", "StartInterval"], 25),
     ("volume.subpath", &["Mounts", "VolumeOptions", "Subpath"], 26),
     ("oom_score_adj", &["OomScoreAdj"], 27),

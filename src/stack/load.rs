@@ -12,9 +12,9 @@ use std::rc::Rc;
 use super::env_file::Variables;
 use super::source::{Source, Sources};
 use super::{long_form, merge, scalar, variables};
-use crate::encoding;
 use crate::inventory::yaml::{self, Dialect, Yaml};
 use crate::inventory::{Diagnostic, Location};
+use crate::{encoding, user_file};
 
 /// The largest file, in bytes. The largest real ones have a tenth of this.
 const MAX_BYTES: u64 = 4 << 20;
@@ -48,6 +48,8 @@ pub struct Project {
     pub problems: Vec<Diagnostic>,
     /// The variables of the caller and of files.
     pub variables: BTreeMap<String, String>,
+    /// The texts of the files that `security_opt` names.
+    pub seccomp_profiles: BTreeMap<PathBuf, String>,
 }
 
 impl Project {
@@ -91,6 +93,12 @@ fn path(written: &Yaml, sources: &Sources, variables: &Variables) -> PathBuf {
     if path == Path::new(&text) { text.into() } else { path }
 }
 
+/// The path in an item of `security_opt`. None if it is not about seccomp.
+pub(super) fn seccomp_file(option: &Yaml) -> Option<Yaml> {
+    let text = scalar::text(option)?;
+    Some(Yaml::text(text.strip_prefix("seccomp")?.strip_prefix([':', '='])?.trim(), option))
+}
+
 /// Reads a project.
 pub fn load(request: &Request) -> Project {
     let folder = match request.files.first() {
@@ -129,7 +137,12 @@ impl Loader {
             }
         }
         let name = name.or_else(|| self.variables.get(NAME).cloned()).unwrap_or_default();
+        let services = root.get("services").into_iter().flat_map(Yaml::entries);
+        let options = services.filter_map(|service| service.value.get("security_opt")).flat_map(Yaml::items);
+        // Compose reads them only when it starts a container, so the conversion reports those that are missing.
+        let read = |path: PathBuf| Some((path.clone(), encoding::decode(user_file::read(&path).ok()?).ok()?));
         Project {
+            seccomp_profiles: options.filter_map(|option| read(self.path(&seccomp_file(option)?))).collect(),
             name,
             root,
             sources: self.sources,

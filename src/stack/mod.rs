@@ -45,5 +45,7 @@ mod published;
 mod replicas;
 mod scalar;
 mod units;
+pub(crate) mod unmatched;
 mod variables;
 mod volume_faults;
+pub(crate) mod writers;

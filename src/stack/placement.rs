@@ -1,128 +1,16 @@
-//! Finds the nodes that can run a service, by its constraints and the platforms of its image.
+//! Says why no node can run a service.
 
-use std::net::IpAddr;
-
-use ipnet::IpNet;
 use serde_json::Value;
 
+pub(super) use crate::cluster::placement::constraints;
+pub use crate::cluster::placement::eligible;
+use crate::cluster::placement::{ATTRIBUTES, Constraint, value_of};
 use crate::inventory::suggestion;
-
-/// The attributes of a node that constraints can test, apart from labels.
-const ATTRIBUTES: [&str; 6] =
-    ["node.id", "node.hostname", "node.role", "node.ip", "node.platform.arch", "node.platform.os"];
-
-/// A condition that nodes must meet.
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Constraint {
-    attribute: String,
-    equal: bool,
-    value: String,
-}
-
-impl Constraint {
-    fn read(text: &str) -> Option<Self> {
-        let (attribute, equal, value) = match (text.split_once("=="), text.split_once("!=")) {
-            (Some((attribute, value)), _) => (attribute, true, value),
-            (_, Some((attribute, value))) => (attribute, false, value),
-            _ => return None,
-        };
-        let (mut attribute, value) = (attribute.trim().to_owned(), value.trim().to_owned());
-        // Only the name of a label depends on upper and lower case.
-        let known = attribute
-            .to_ascii_lowercase()
-            .find(".labels.")
-            .map_or(attribute.len(), |at| at + ".labels.".len());
-        attribute[..known].make_ascii_lowercase();
-        let has_only = |text: &str, signs: &str| {
-            !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || signs.contains(c))
-        };
-        (has_only(&attribute, "-_.") && has_only(&value, ":-_ \t.*()?+[]\\^$|/")).then_some(Self {
-            attribute,
-            equal,
-            value,
-        })
-    }
-
-    /// Whether any node, also a future one, could meet it.
-    fn is_possible(&self) -> bool {
-        let value = self.value.to_ascii_lowercase();
-        match self.attribute.as_str() {
-            "node.role" => !self.equal || ["manager", "worker"].contains(&&*value),
-            "node.platform.arch" => !self.equal || !["amd64", "arm64"].contains(&&*value),
-            other => {
-                ATTRIBUTES.contains(&other)
-                    || other.starts_with("node.labels.")
-                    || other.starts_with("engine.labels.")
-            }
-        }
-    }
-
-    fn is_met(&self, node: &Value) -> bool {
-        let actual = value_of(node, &self.attribute).unwrap_or_default();
-        if self.attribute == "node.ip" {
-            let network =
-                self.value.parse::<IpNet>().or_else(|_| self.value.parse::<IpAddr>().map(IpNet::from));
-            return network.is_ok_and(|network| {
-                actual.parse::<IpAddr>().is_ok_and(|ip| network.contains(&ip)) == self.equal
-            });
-        }
-        self.is_possible() && actual.eq_ignore_ascii_case(&self.value) == self.equal
-    }
-}
-
-/// The value of a node for the left side of a constraint. None if the attribute or label does not exist.
-fn value_of(node: &Value, attribute: &str) -> Option<String> {
-    let text = |pointer: &str| node.pointer(pointer).and_then(Value::as_str).map(str::to_owned);
-    let label = |labels: &Value, name: &str| labels.get(name)?.as_str().map(str::to_owned);
-    match attribute {
-        "node.id" => text("/ID"),
-        "node.hostname" => text("/Description/Hostname"),
-        "node.role" => text("/Spec/Role"),
-        "node.ip" => text("/Status/Addr"),
-        "node.platform.arch" => text("/Description/Platform/Architecture"),
-        "node.platform.os" => text("/Description/Platform/OS"),
-        _ => match (attribute.strip_prefix("node.labels."), attribute.strip_prefix("engine.labels.")) {
-            (Some(name), _) => label(&node["Spec"]["Labels"], name),
-            (_, Some(name)) => label(&node["Description"]["Engine"]["Labels"], name),
-            _ => None,
-        },
-    }
-}
-
-/// The nodes that meet the constraints of a specification and have a platform of its image.
-pub fn eligible<'n>(spec: &Value, nodes: &'n [Value]) -> Vec<&'n Value> {
-    let constraints = constraints(spec);
-    let constraints: Vec<_> = constraints.iter().filter_map(|text| Constraint::read(text)).collect();
-    let platforms = spec["TaskTemplate"]["Placement"]["Platforms"].as_array().cloned().unwrap_or_default();
-    let fits = |node: &&Value| {
-        constraints.iter().all(|constraint| constraint.is_met(node))
-            && (platforms.is_empty() || platforms.iter().any(|platform| runs(node, platform)))
-    };
-    nodes.iter().filter(fits).collect()
-}
-
-fn runs(node: &Value, platform: &Value) -> bool {
-    let same = |key: &str| {
-        let (wanted, has) = (platform[key].as_str(), node["Description"]["Platform"][key].as_str());
-        let plain = |text: Option<&str>| match text.unwrap_or_default().to_ascii_lowercase().as_str() {
-            "amd64" => "x86_64".to_owned(),
-            "arm64" => "aarch64".to_owned(),
-            other => other.to_owned(),
-        };
-        plain(wanted).is_empty() || plain(wanted) == plain(has)
-    };
-    same("Architecture") && same("OS")
-}
 
 /// The node label and the value that a constraint asks for. None for other constraints.
 pub(super) fn required_label(constraint: &str) -> Option<(String, String)> {
     let Constraint { attribute, equal, value } = Constraint::read(constraint)?;
     Some((attribute.strip_prefix("node.labels.").filter(|_| equal)?.to_owned(), value))
-}
-
-pub(super) fn constraints(spec: &Value) -> Vec<String> {
-    let list = spec["TaskTemplate"]["Placement"]["Constraints"].as_array();
-    list.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
 }
 
 /// The constraints that a manager refuses.

@@ -46,6 +46,8 @@ pub(crate) fn judge(input: &LookInput<'_>) -> Look {
     problems.extend(unlisted.map(|finding| Problem::new(ProblemKind::NoQuorum, Subject::Swarm, finding)));
     problems.extend(view.inventory.nodes.iter().flat_map(|node| nodes::problems(input, &node.name)));
     problems.extend(troubles.iter().flat_map(|troubles| services::problems(troubles, input.at)));
+    problems
+        .extend(observed.iter().flat_map(|all| &all.services).filter_map(|one| services::writers(one, view)));
     problems.extend(services::of_serve(view, input.ledger));
     problems.extend(old_backup(view, input.at));
     problems.extend(open_hosts::now(view).iter().map(|open| {

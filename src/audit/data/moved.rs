@@ -4,10 +4,10 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::is_of_the_host;
 use crate::audit::services::Services;
 use crate::audit::{Check, CheckInput, Family, Finding};
 use crate::cluster::NODE_LABEL;
+use crate::cluster::local_files::is_of_the_host;
 use crate::inventory::model::NodeName;
 use crate::rules::or_ok;
 use crate::stack::convert::NAMESPACE;

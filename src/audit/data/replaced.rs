@@ -1,7 +1,7 @@
 //! Whether containers see the current version of the files that they bind.
 
-use super::is_of_the_host;
 use crate::audit::{Check, Family, Finding};
+use crate::cluster::local_files::is_of_the_host;
 use crate::facts::inspection::nfs::kept::Kept;
 use crate::rules::nfs::containers::restart;
 

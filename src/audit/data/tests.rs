@@ -1,11 +1,12 @@
 //! Each check on made-up facts, with one fault at a time.
 
+use std::path::Path;
+
 use serde_json::{Value, json};
 
 use super::databases::DATABASES;
 use super::moved::MOVED;
 use super::replaced::REPLACED;
-use super::*;
 use crate::audit::services::Services;
 use crate::audit::world::{Audited, cluster};
 use crate::facts::inspection::nfs::databases::Database;

@@ -120,7 +120,7 @@ fn remedies_name_what_can_go() {
     let remedy = |audited: Audited| audited.verdicts(&DISK)[0].remedy[0].clone();
     assert!(remedy(also("/var/log", 0)).contains("journalctl --vacuum-size=10M"));
     assert!(remedy(also("/boot", 0)).contains("apt-get autoremove"));
-    assert!(remedy(also("/var/lib/docker", 800 * MIB)).contains("docker system prune"));
+    assert!(remedy(also("/var/lib/docker", 800 * MIB)).contains("skep image prune"));
     assert!(remedy(also("/tmp", 0)).contains("du -xh /tmp"));
 }
 

@@ -25,7 +25,8 @@ pub fn warnings(plan: &Plan, services: &[Service]) -> Vec<Finding> {
         // If a service has tasks on several nodes, the others continue.
         |service| service.running.len() == 1,
         "stop while their only node is drained",
-        "choose a quiet hour, or let them run on two nodes first: `docker service scale NAME=2`",
+        // A second task would avoid the gap, but two tasks of a database destroy its files.
+        "choose a quiet hour",
     );
     let without_data = finding(
         |service| !service.volumes.is_empty() && !service.pinned,
@@ -60,6 +61,7 @@ mod tests {
             Service { global: true, volumes, ..service("agent", &["a"]) },
             service("elsewhere", &["b"]),
         ];
+        assert!(warnings(&plan, &services).iter().all(|finding| !finding.help().contains("scale")));
         let messages: Vec<String> =
             warnings(&plan, &services).into_iter().map(|finding| finding.message).collect();
         assert!(messages[0].ends_with(": db, mail") && messages[1].ends_with(": wiki"), "{messages:?}");

@@ -45,9 +45,7 @@ impl Context<'_> {
             "CapabilityDrop": dropped,
             "Ulimits": limits(service),
             "OomScoreAdj": service.integer("oom_score_adj"),
-            // Docker's own command sends this empty value. Without it, a later `docker stack deploy` would restart all
-            // tasks.
-            "Privileges": {},
+            "Privileges": self.privileges(service),
             "Configs": self.references("configs", service),
             "Secrets": self.references("secrets", service),
         });

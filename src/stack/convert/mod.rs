@@ -11,6 +11,7 @@ mod networks;
 mod ports;
 mod read;
 mod refused;
+mod security;
 mod service;
 mod templates;
 mod traefik;

@@ -32,7 +32,7 @@ pub struct Service {
 }
 
 /// Keys of a service that are converted.
-const CONVERTED: [&str; 39] = [
+const CONVERTED: [&str; 40] = [
     "cap_add",
     "cap_drop",
     "command",
@@ -63,6 +63,7 @@ const CONVERTED: [&str; 39] = [
     "ports",
     "read_only",
     "secrets",
+    "security_opt",
     "stdin_open",
     "stop_grace_period",
     "stop_signal",

@@ -84,11 +84,6 @@ const IGNORED: &[Row] = &[
         "set `default-runtime` in the engine's options",
     ),
     (
-        &["security_opt"],
-        "containers get the engine's default security options",
-        "set them in the engine's options, such as `no-new-privileges`",
-    ),
-    (
         &["shm_size"],
         "containers get 64 MiB of shared memory",
         "mount a volume of `type: tmpfs` at `/dev/shm`",

@@ -4,9 +4,9 @@ use serde_json::{Value, json};
 
 use super::{ImageSource, Images, Resolved, Versions, advice};
 use crate::cluster::Finding;
+use crate::registry::engine_help;
 use crate::stack::convert::{IMAGE, Service};
 use crate::stack::image::Image;
-use crate::stack::tasks::hint;
 
 /// The specification to send, with the digest of the image and the current versions of configs and secrets.
 pub(super) fn specification(
@@ -70,9 +70,7 @@ fn image(
             };
             let message =
                 format!("{}: cannot look up the image `{}`, so {effect}: {why}", service.name, service.image);
-            let help = "check the name of the image, and run `docker login` if its registry needs a login; \
-                        `--resolve-image never` skips the lookup";
-            warnings.push(advice(message, hint(why).unwrap_or(help)));
+            warnings.push(advice(message, engine_help(why)));
             (kept.map_or_else(|| image.familiar(), str::to_owned), runs_on())
         }
         None => match runs.filter(|_| same_name) {

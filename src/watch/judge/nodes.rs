@@ -3,7 +3,7 @@
 
 use super::LookInput;
 use crate::cluster::certificate::Certificate;
-use crate::cluster::{Finding, Host, Severity, volume_backups};
+use crate::cluster::{Finding, Host, Severity, View, disk, volume_backups};
 use crate::inventory::model::NodeName;
 use crate::watch::usage::NodeUsage;
 use crate::watch::{Problem, ProblemKind, Subject};
@@ -20,7 +20,7 @@ pub(super) fn problems(input: &LookInput<'_>, name: &NodeName) -> Vec<Problem> {
     let now = input.at.as_second().unsigned_abs();
     let found = [
         frozen(input, name).map(|finding| (ProblemKind::NodeDown, finding)),
-        usage.and_then(|usage| full_disk(usage, name)),
+        usage.and_then(|usage| full_disk(input.view, usage, name)),
         input
             .meter
             .had_under_voltage(name, input.at)
@@ -54,7 +54,7 @@ fn frozen(input: &LookInput<'_>, name: &NodeName) -> Option<Finding> {
     )
 }
 
-fn full_disk(usage: &NodeUsage, name: &NodeName) -> Option<(ProblemKind, Finding)> {
+fn full_disk(view: &View<'_>, usage: &NodeUsage, name: &NodeName) -> Option<(ProblemKind, Finding)> {
     let (place, disk) = usage.disks.iter().enumerate().rev().max_by_key(|(_, disk)| disk.percent())?;
     let kind = match disk.percent() {
         FULL.. => ProblemKind::DiskFull,
@@ -67,8 +67,8 @@ fn full_disk(usage: &NodeUsage, name: &NodeName) -> Option<(ProblemKind, Finding
         false => (format!("has used {} % of its inodes", disk.percent()), "--inodes"),
     };
     let mut help = format!("on {name}, `du -x -d2 {option} {}` shows what uses it", typed_word(&path));
-    if place == 0 {
-        help += ", and `docker image prune -a` removes unused images";
+    if let Some(way) = disk::prune_images(view, name).filter(|_| place == 0) {
+        help += &format!(", and {way}");
     }
     let finding = Finding::rated(Severity::Warning, format!("the disk {path} of {name} {state}"));
     Some((kind, finding.remedy(help)))

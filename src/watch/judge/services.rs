@@ -1,13 +1,16 @@
 //! The problems of services, and of their deployment by `skep serve`.
 
 use jiff::{SignedDuration, Timestamp};
+use serde_json::Value;
 
 use crate::apply::ledger::{ImageState, Ledger};
 use crate::cluster::{Finding, View};
 use crate::inventory::model::NodeName;
 use crate::plan::serve::UNIT;
 use crate::stack::health::{Condition, ServiceHealth};
+use crate::stack::tasks::name;
 use crate::stack::troubles::Troubles;
+use crate::stack::writers::Writers;
 use crate::watch::{Problem, ProblemKind, Subject};
 
 /// How long tasks may start before they are missed.
@@ -38,6 +41,11 @@ pub(super) fn problems(troubles: &Troubles, now: Timestamp) -> Vec<Problem> {
     let problem =
         |(kind, finding): (_, Finding)| Problem::new(kind, Subject::Service(health.service.clone()), finding);
     found.into_iter().flatten().map(problem).collect()
+}
+
+pub(super) fn writers(service: &Value, view: &View<'_>) -> Option<Problem> {
+    let finding = Writers::of(&service["Spec"], &view.inventory.shares)?.running();
+    Some(Problem::new(ProblemKind::Differs, Subject::Service(name(service).to_owned()), finding))
 }
 
 fn kind(health: &ServiceHealth, old: usize) -> ProblemKind {
