@@ -8,13 +8,10 @@ use crate::engine::Plugin;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::plan::volumes::VolumeAction;
+use crate::registry::{Asker, Cause};
 use crate::stack::image::Image;
 use crate::stack::login::Logins;
 use crate::stack::program;
-
-/// What to do if a plugin cannot be installed.
-const PLUGIN_HELP: &str =
-    "check its `image` and `settings` in the inventory, and that the node reaches its registry";
 
 /// How long the download of a program may take, in seconds.
 const DOWNLOAD: u64 = 600;
@@ -36,7 +33,10 @@ impl Executor<'_> {
                 let plugin = Plugin { name, image, settings, rights, update: *update };
                 let add = async |at: Attempt<'_>| {
                     let added = at.own.api().add_plugin(&plugin, login.as_ref()).await;
-                    added.map_err(|error| StepError::of(node, error, Some(PLUGIN_HELP.to_owned())))
+                    added.map_err(|error| {
+                        let help = Cause::of_engine(&error.to_string()).help(Asker::Engine);
+                        StepError::of(node, error, help.map(str::to_owned))
+                    })
                 };
                 self.on_node(node, add).await
             }

@@ -90,7 +90,7 @@ impl Cache {
             let download = Download::begin(upstream).await?;
             let (cache, length) = (Arc::clone(&self), download.length());
             let file = blocking(move || cache.folder.create(length.unwrap_or_default())).await;
-            Ok((download, file.map_err(Miss::failed)?.into_parts()))
+            Ok((download, file.map_err(Miss::unwritten)?.into_parts()))
         };
         let (download, (file, path)) = begun.await.inspect_err(|miss: &Miss| {
             // That a list does not exist holds for this run. After other failures, the next reader tries again.
@@ -107,7 +107,7 @@ impl Cache {
             let mut end = download.write(&file, wanted.sha256.as_deref(), &progress).await;
             if let (Ok(()), Some(path)) = (&end, path) {
                 let (cache, name) = (Arc::clone(&self), wanted.name.clone());
-                end = blocking(move || cache.folder.keep(&file, path, &name)).await.map_err(Miss::failed);
+                end = blocking(move || cache.folder.keep(&file, path, &name)).await.map_err(Miss::unwritten);
             }
             if end.is_err() || wanted.keep != Keep::Run {
                 locked(&self.state).open.remove(&wanted.name);

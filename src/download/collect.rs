@@ -155,7 +155,8 @@ impl Downloads {
             );
         }
         if parts.len() == 1 {
-            return Err(Miss::absent(format!("it is not made for {}", list(architectures))));
+            return Err(Miss::absent(format!("it is not made for {}", list(architectures)))
+                .of_kind(crate::registry::Cause::OtherPlatform));
         }
         for (kind, digest) in &parts {
             self.part(origin, kind, digest).await?.complete().await?;

@@ -10,6 +10,8 @@ use hyper::StatusCode;
 use hyper::body::Bytes;
 use tokio::sync::watch;
 
+use crate::registry::{Cause, FetchError};
+
 /// How many bytes a reader holds in memory.
 const PIECE: u64 = 128 << 10;
 
@@ -19,16 +21,33 @@ const PIECE: u64 = 128 << 10;
 pub(crate) struct Miss {
     pub(super) status: StatusCode,
     pub(super) cause: String,
+    pub(super) kind: Cause,
+}
+
+impl From<Miss> for FetchError {
+    fn from(miss: Miss) -> Self {
+        miss.kind.because(miss.cause)
+    }
 }
 
 impl Miss {
+    pub(super) fn of_kind(self, kind: Cause) -> Self {
+        Self { kind, ..self }
+    }
+
+    /// The cache cannot take a file.
+    pub(super) fn unwritten(error: io::Error) -> Self {
+        let is_full = matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
+        Self::failed(error).of_kind(if is_full { Cause::DiskFull } else { Cause::Unknown })
+    }
+
     /// The file may exist, but this computer could not get it.
     pub(super) fn failed(cause: impl ToString) -> Self {
-        Self { status: StatusCode::BAD_GATEWAY, cause: cause.to_string() }
+        Self { status: StatusCode::BAD_GATEWAY, cause: cause.to_string(), kind: Cause::Unknown }
     }
 
     pub(super) fn absent(cause: impl ToString) -> Self {
-        Self { status: StatusCode::NOT_FOUND, cause: cause.to_string() }
+        Self { status: StatusCode::NOT_FOUND, cause: cause.to_string(), kind: Cause::Unknown }
     }
 
     /// A client has asked for something that is not meant for it.
@@ -37,7 +56,7 @@ impl Miss {
     }
 
     pub(super) fn forbidden(cause: impl ToString) -> Self {
-        Self { status: StatusCode::FORBIDDEN, cause: cause.to_string() }
+        Self { status: StatusCode::FORBIDDEN, cause: cause.to_string(), kind: Cause::Unknown }
     }
 }
 

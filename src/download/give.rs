@@ -8,6 +8,8 @@ use super::{Downloads, way};
 use crate::engine::{Api, SOCKET};
 use crate::fleet::HostSession;
 use crate::host::{Fault, locked};
+use crate::inventory::model::NodeName;
+use crate::registry::{Asker, Cause, FetchError};
 use crate::resource::Progress;
 use crate::stack::image::Image;
 use crate::stack::image_store::{Store, USE_CONTAINERD};
@@ -19,6 +21,8 @@ pub(crate) struct Delivery {
     pub(crate) image: Image,
     pub(crate) digest: String,
     pub(crate) origin: Origin,
+    /// Why it has no origin, if its registry was asked.
+    pub(crate) unlocated: Option<FetchError>,
     /// The login for nodes that ask its registry themselves.
     pub(crate) login: Option<SecretString>,
 }
@@ -32,7 +36,7 @@ impl Delivery {
     ) -> Result<(), Fault> {
         let api = Api::new(session.dialer(SOCKET));
         let pulled = api.pull(&self.image.repository(), &self.digest, self.login.as_ref(), progress).await;
-        pulled.map_err(|error| Fault::new(session.node(), error))
+        pulled.map_err(|error| engine_fault(session.node(), error.to_string()))
     }
 
     /// Lets the node pull the image from this computer.
@@ -50,8 +54,15 @@ impl Delivery {
         let pulled = api.pull(&repository, &self.digest, None, progress).await;
         tunnel.close().await;
         pulled.map_err(|error| match locked(&server.miss).take() {
-            Some(miss) => Fault::new(node, miss),
-            None => Fault::new(node, error.to_string().replace(&repository, &self.image.repository())),
+            Some(miss) => {
+                let error =
+                    self.unlocated.clone().filter(|_| miss.kind == Cause::NotHere).unwrap_or(miss.into());
+                Fault {
+                    help: error.cause.help(Asker::ThisComputer).map(str::to_owned),
+                    ..Fault::new(node, error)
+                }
+            }
+            None => engine_fault(node, error.to_string().replace(&repository, &self.image.repository())),
         })?;
         let passing = format!("{repository}@{}", self.digest);
         let named = self.name(session, &api, &passing).await;
@@ -81,8 +92,18 @@ impl Delivery {
                 "its image store must ask the registry itself for an image with a digest: {}",
                 fault.cause
             );
-            Fault::new(session.node(), cause)
-                .help(format!("let the node reach the registry, or {USE_CONTAINERD}"))
+            match Cause::of_engine(&cause) {
+                Cause::NoAnswer => Fault { cause, ..fault }
+                    .help(format!("let the node reach the registry, or {USE_CONTAINERD}")),
+                _ => Fault { cause, ..fault },
+            }
         })
+    }
+}
+
+fn engine_fault(node: &NodeName, message: String) -> Fault {
+    Fault {
+        help: Cause::of_engine(&message).help(Asker::Engine).map(str::to_owned),
+        ..Fault::new(node, message)
     }
 }

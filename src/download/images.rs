@@ -15,7 +15,7 @@ use super::manifest::{LARGEST, Manifest, hex_of};
 use super::packages::upstream;
 use super::server::{Files, Found};
 use crate::host::locked;
-use crate::registry::Repository;
+use crate::registry::{Cause, Repository};
 
 /// Where the parts of an image come from that this computer lacks. None if it can get no others.
 pub(crate) type Origin = Option<Repository>;
@@ -81,7 +81,9 @@ impl Downloads {
         }
         let upstream: Upstream = match origin {
             Some(repository) => upstream(repository.client(), repository.url(kind, digest)),
-            None => Box::new(|_| ready(Err(Miss::absent("this computer does not have it"))).boxed()),
+            None => Box::new(|_| {
+                ready(Err(Miss::absent("this computer does not have it").of_kind(Cause::NotHere))).boxed()
+            }),
         };
         self.0.cache.get(wanted, upstream).await
     }

@@ -14,7 +14,7 @@ use super::cache::{Keep, Upstream, Wanted};
 use super::content::{Content, Miss};
 use super::server::{Files, Found};
 use crate::host::locked;
-use crate::registry::{self, Client};
+use crate::registry::{self, Cause, Client, FetchError};
 use crate::resource::file::sha256;
 
 pub(super) const NOT_IN_BUNDLE: &str = "the bundle lacks this file";
@@ -37,7 +37,12 @@ impl Files for PackageFiles {
             let renew = headers.get(header::CACHE_CONTROL).is_some_and(|value| value == "no-cache");
             let url = url.to_string();
             let content =
-                self.downloads.package(&url, if renew { Keep::Renewed } else { Keep::Lasting }).await?;
+                self.downloads.package(&url, if renew { Keep::Renewed } else { Keep::Lasting }).await;
+            // The user sees it only in the words of apt.
+            let content = content.map_err(|miss| match miss.kind {
+                Cause::UnknownAuthority => Miss { cause: FetchError::from(miss.clone()).with_help(), ..miss },
+                _ => miss,
+            })?;
             locked(&self.downloads.0.served).insert(url);
             Ok((content, HeaderMap::new()))
         }
@@ -79,11 +84,14 @@ pub(super) fn upstream(client: Arc<Client>, url: String) -> Upstream {
         let (client, url) = (Arc::clone(&client), url.clone());
         async move {
             let answer = client.download(&url, from).await;
-            let answer = answer.map_err(|cause| Miss::failed(format!("skep cannot download it: {cause}")))?;
+            let answer = answer.map_err(|error| {
+                Miss::failed(format!("skep cannot download it: {error}")).of_kind(error.cause)
+            })?;
             match answer.status() {
                 StatusCode::OK | StatusCode::PARTIAL_CONTENT => Ok(answer),
-                StatusCode::NOT_FOUND => Err(Miss::absent("Not Found")),
-                status => Err(Miss::failed(format!("skep cannot download it: the server answered {status}"))),
+                StatusCode::NOT_FOUND => Err(Miss::absent("Not Found").of_kind(Cause::NoSuchImage)),
+                status => Err(Miss::failed(format!("skep cannot download it: the server answered {status}"))
+                    .of_kind(Cause::of_status(status))),
             }
         }
         .boxed()

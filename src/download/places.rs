@@ -6,7 +6,7 @@ use ipnet::IpNet;
 use secrecy::SecretString;
 use serde_json::{Map, Value};
 
-use crate::registry::Repository;
+use crate::registry::{Cause, FetchError, Repository};
 use crate::stack::image::{HUB, Image};
 use crate::stack::login::{Logins, basic};
 use crate::stack::tasks::text;
@@ -48,10 +48,10 @@ impl Registries {
         &self,
         image: &Image,
         logins: &Logins,
-    ) -> Result<(Repository, String), String> {
+    ) -> Result<(Repository, String), FetchError> {
         let library = if image.registry == HUB && !image.path.contains('/') { "library/" } else { "" };
         let version = image.digest.as_deref().or(image.tag.as_deref()).unwrap_or("latest");
-        let mut cause = String::new();
+        let mut cause = Cause::Unknown.because("it has no registry");
         for (url, owner) in self.places(&image.registry) {
             let login: Option<SecretString> = logins.to(owner).as_ref().and_then(basic);
             let repository = Repository::new(&url, &format!("{library}{}", image.path), login);

@@ -77,7 +77,7 @@ impl Server {
         if request.method() != Method::GET && request.method() != Method::HEAD {
             return refusal(&Miss {
                 status: StatusCode::METHOD_NOT_ALLOWED,
-                cause: "skep only reads".into(),
+                ..Miss::forbidden("skep only reads")
             });
         }
         // Engines ask this to see whether the port has a registry.

@@ -10,7 +10,7 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::Value;
 
-use super::{http, pool};
+use super::{Cause, FetchError, http, pool};
 use crate::host::locked;
 
 /// Without the lists, a registry answers with the digest of one architecture.
@@ -40,7 +40,7 @@ impl Client {
     }
 
     /// Asks for a file from this byte on.
-    pub(crate) async fn download(&self, url: &str, from: u64) -> Result<Response<Incoming>, String> {
+    pub(crate) async fn download(&self, url: &str, from: u64) -> Result<Response<Incoming>, FetchError> {
         self.ask(Method::GET, url, from, BEGIN).await
     }
 
@@ -51,7 +51,7 @@ impl Client {
         url: &str,
         from: u64,
         limit: Duration,
-    ) -> Result<Response<Incoming>, String> {
+    ) -> Result<Response<Incoming>, FetchError> {
         let first = parse(url)?;
         let (mut url, mut authorization, mut may_log_in) =
             (first.clone(), locked(&self.authorization).clone(), true);
@@ -80,7 +80,7 @@ impl Client {
                 _ => return Ok(answer),
             }
         }
-        Err(format!("{} redirects too often", origin(&first)))
+        Err(Cause::Unknown.because(format!("{} redirects too often", origin(&first))))
     }
 
     fn request(
@@ -100,7 +100,7 @@ impl Client {
 }
 
 /// Where a redirection leads. A server elsewhere must not make skep read from this computer.
-fn redirection(from: &Uri, to: &str) -> Result<Uri, String> {
+fn redirection(from: &Uri, to: &str) -> Result<Uri, FetchError> {
     let next = parse(&match to {
         _ if to.starts_with("http://") || to.starts_with("https://") => to.to_owned(),
         _ if to.starts_with("//") => format!("{}:{to}", from.scheme_str().unwrap_or_default()),
@@ -108,7 +108,7 @@ fn redirection(from: &Uri, to: &str) -> Result<Uri, String> {
         _ => format!("{}{}/{to}", origin(from), from.path().rsplit_once('/').unwrap_or_default().0),
     })?;
     match is_loopback(&next) && !is_loopback(from) {
-        true => Err(format!("{} redirects to this computer", origin(from))),
+        true => Err(Cause::Unknown.because(format!("{} redirects to this computer", origin(from)))),
         false => Ok(next),
     }
 }
@@ -125,8 +125,8 @@ async fn log_in(
     challenge: &str,
     path: &str,
     login: Option<&SecretString>,
-) -> Result<SecretString, String> {
-    let refused = || format!("{} needs a login; run `docker login`", origin(registry));
+) -> Result<SecretString, FetchError> {
+    let refused = || Cause::Login.because(format!("{} needs a login", origin(registry)));
     if !challenge.to_ascii_lowercase().starts_with("bearer ") {
         return login.cloned().ok_or_else(refused);
     }
@@ -141,6 +141,10 @@ async fn log_in(
     let answer =
         http::request(Method::GET, &url, "application/json", login.filter(|_| belongs_to(&url, registry)))
             .await?;
+    if !answer.status().is_success() {
+        let facts = format!("the token server {} answered {}", origin(&url), answer.status());
+        return Err(Cause::of_status(answer.status()).because(facts));
+    }
     let answer: Value = serde_json::from_slice(answer.body()).unwrap_or_default();
     let token = answer["token"].as_str().or(answer["access_token"].as_str()).ok_or_else(refused)?;
     Ok(format!("Bearer {token}").into())
@@ -157,8 +161,8 @@ fn belongs_to(server: &Uri, registry: &Uri) -> bool {
     is_related && (server.scheme() == registry.scheme() || server.scheme_str() == Some("https"))
 }
 
-fn parse(url: &str) -> Result<Uri, String> {
-    url.parse().map_err(|error| format!("the server has an invalid address: {error}"))
+fn parse(url: &str) -> Result<Uri, FetchError> {
+    url.parse().map_err(|error| Cause::Unknown.because(format!("the server has an invalid address: {error}")))
 }
 
 pub(crate) fn origin(url: &Uri) -> String {

@@ -15,6 +15,8 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
 
+use super::{Cause, FetchError};
+
 pub(super) const TIME_LIMIT: Duration = Duration::from_secs(5);
 const MAX_BODY: usize = 4 << 20;
 
@@ -41,12 +43,12 @@ pub(super) async fn request(
     url: &Uri,
     accept: &str,
     authorization: Option<&SecretString>,
-) -> Result<Response<Bytes>, String> {
+) -> Result<Response<Bytes>, FetchError> {
     let mut request = Request::builder().method(method).header(header::ACCEPT, accept);
     if let Some(authorization) = authorization {
         request = request.header(header::AUTHORIZATION, authorization.expose_secret());
     }
-    send(url, request, Vec::new()).await
+    exchange(TIME_LIMIT, url, request, Vec::new()).await
 }
 
 /// Sends a request that has its method and its own headers.
@@ -61,6 +63,19 @@ pub(crate) async fn send_within(
     request: Builder,
     body: Vec<u8>,
 ) -> Result<Response<Bytes>, String> {
+    exchange(limit, url, request, body).await.map_err(|error| match error.cause {
+        Cause::UnknownAuthority => error.with_help(),
+        Cause::NoTls => format!("{error}; try `http://`"),
+        _ => error.facts,
+    })
+}
+
+async fn exchange(
+    limit: Duration,
+    url: &Uri,
+    request: Builder,
+    body: Vec<u8>,
+) -> Result<Response<Bytes>, FetchError> {
     within(limit, url, async {
         let request = addressed(url, request).body(body.into())?;
         whole(connect(url).await?.send_request(request).await?).await
@@ -82,34 +97,39 @@ pub(super) async fn within<T>(
     limit: Duration,
     url: &Uri,
     work: impl Future<Output = Result<T, Failure>>,
-) -> Result<T, String> {
+) -> Result<T, FetchError> {
     let host = url.host().unwrap_or_default();
-    tokio::time::timeout(limit, work)
-        .await
-        .map_err(|_| format!("{host} did not answer within {limit:?}"))?
-        .map_err(|error| format!("{host}: {}", explain_tls(&*error).unwrap_or_else(|| error.to_string())))
+    let done = tokio::time::timeout(limit, work).await;
+    done.map_err(|_| Cause::NoAnswer.because(format!("{host} did not answer within {limit:?}")))?.map_err(
+        |error| {
+            let cause = if error.is::<std::io::Error>() { Cause::NoAnswer } else { Cause::Unknown };
+            let (cause, facts) = explain_tls(&*error).unwrap_or_else(|| (cause, error.to_string()));
+            cause.because(format!("{host}: {facts}"))
+        },
+    )
 }
 
-/// The usual reasons why TLS fails, with their fixes. None for any other error.
-fn explain_tls(error: &(dyn Error + 'static)) -> Option<String> {
+/// Why TLS has failed. None for any other error.
+fn explain_tls(error: &(dyn Error + 'static)) -> Option<(Cause, String)> {
     use rustls::CertificateError::{Expired, ExpiredContext, NotValidYet, NotValidYetContext, UnknownIssuer};
     let dated = |state: &str| {
         let now = jiff::Timestamp::now().strftime("%F %R UTC");
-        format!("its certificate {state}, or the clock of this computer is wrong: it shows {now}")
+        (
+            Cause::CertificateDate,
+            format!("its certificate {state}, or the clock of this computer is wrong: it shows {now}"),
+        )
     };
-    match error.downcast_ref::<std::io::Error>()?.get_ref()?.downcast_ref()? {
-        rustls::Error::InvalidCertificate(UnknownIssuer) => Some(
-            "this computer does not trust the issuer of its certificate; install the package ca-certificates, \
-             or add your own authority with `update-ca-certificates`"
-                .to_owned(),
-        ),
-        rustls::Error::InvalidCertificate(Expired | ExpiredContext { .. }) => Some(dated("has expired")),
-        rustls::Error::InvalidCertificate(NotValidYet | NotValidYetContext { .. }) => {
-            Some(dated("is not valid yet"))
+    Some(match error.downcast_ref::<std::io::Error>()?.get_ref()?.downcast_ref()? {
+        rustls::Error::InvalidCertificate(UnknownIssuer) => {
+            (Cause::UnknownAuthority, "this computer does not trust the issuer of its certificate".to_owned())
         }
-        rustls::Error::InvalidMessage(_) => Some("it does not speak TLS on this port; try `http://`".to_owned()),
-        _ => None,
-    }
+        rustls::Error::InvalidCertificate(Expired | ExpiredContext { .. }) => dated("has expired"),
+        rustls::Error::InvalidCertificate(NotValidYet | NotValidYetContext { .. }) => {
+            dated("is not valid yet")
+        }
+        rustls::Error::InvalidMessage(_) => (Cause::NoTls, "it does not speak TLS on this port".to_owned()),
+        other => (Cause::Unknown, other.to_string()),
+    })
 }
 
 pub(super) async fn connect(url: &Uri) -> Result<Connection, Failure> {

@@ -1,5 +1,6 @@
 //! HTTP from this computer, and the repositories of registries.
 
+mod cause;
 mod client;
 pub(crate) mod http;
 mod pool;
@@ -9,6 +10,7 @@ use std::sync::Arc;
 use hyper::{Method, StatusCode};
 use secrecy::SecretString;
 
+pub(crate) use cause::{Asker, Cause, FetchError, engine_help};
 pub(crate) use client::{Client, header, is_loopback, origin};
 
 /// The images of one name in a registry.
@@ -39,11 +41,15 @@ impl Repository {
     }
 
     /// The digest of a tag. It asks with HEAD, which Docker Hub does not count as a pull.
-    pub(crate) async fn digest(&self, tag: &str) -> Result<String, String> {
+    pub(crate) async fn digest(&self, tag: &str) -> Result<String, FetchError> {
         let url = self.url("manifests", tag);
         let ask = async |method| match self.client.ask(method, &url, 0, http::TIME_LIMIT).await? {
             answer if answer.status() == StatusCode::OK => Ok(answer),
-            answer => Err(format!("{} answered {}", self.registry, answer.status())),
+            answer => Err(Cause::of_status(answer.status()).because(format!(
+                "{} answered {}",
+                self.registry,
+                answer.status()
+            ))),
         };
         match header(&ask(Method::HEAD).await?, "docker-content-digest") {
             "" => {}
@@ -53,7 +59,7 @@ impl Repository {
         let manifest = manifest
             .ok()
             .and_then(Result::ok)
-            .ok_or_else(|| format!("{} sends no manifest", self.registry))?;
+            .ok_or_else(|| Cause::Unknown.because(format!("{} sends no manifest", self.registry)))?;
         Ok(format!("sha256:{}", crate::resource::file::sha256(manifest.body())))
     }
 }
@@ -96,5 +102,29 @@ mod tests {
                 "HEAD /v2/x/manifests/1 HTTP/1.1, authorization: Bearer t",
             ]
         );
+    }
+
+    #[tokio::test]
+    async fn a_token_server_that_fails_is_not_a_wrong_login() {
+        for (status, cause) in
+            [("503 Away", Cause::ServerFault), ("429 Later", Cause::RateLimit), ("401 No", Cause::Login)]
+        {
+            let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+            let url = format!("http://{}", listener.local_addr().unwrap());
+            let answers =
+                [format!("401 No\r\nWWW-Authenticate: Bearer realm=\"{url}/token\""), status.to_owned()];
+            std::thread::spawn(move || {
+                for answer in answers {
+                    let mut stream = listener.accept().unwrap().0;
+                    BufReader::new(&stream).lines().find(|line| line.as_ref().unwrap().is_empty());
+                    write!(stream, "HTTP/1.1 {answer}\r\n\r\n").unwrap();
+                }
+            });
+            assert_eq!(
+                Repository::new(&url, "x", None).digest("1").await.unwrap_err().cause,
+                cause,
+                "{status}"
+            );
+        }
     }
 }

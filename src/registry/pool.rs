@@ -8,7 +8,7 @@ use hyper::http::request::Builder;
 use hyper::{Response, Uri};
 
 use super::http::{self, Connection, Failure};
-use super::origin;
+use super::{Cause, FetchError, origin};
 use crate::host::locked;
 
 /// How long after its last request a connection is used again. Routers forget idle connections without a word.
@@ -28,7 +28,7 @@ pub(super) async fn send(
     limit: Duration,
     url: &Uri,
     request: impl Fn() -> Builder,
-) -> Result<Response<Incoming>, String> {
+) -> Result<Response<Incoming>, FetchError> {
     let server = origin(url);
     let exchange = async |mut connection: Connection| {
         let answer =
@@ -43,7 +43,7 @@ pub(super) async fn send(
     }
     locked(&SILENT).retain(|(_, when)| when.elapsed() < PAUSE);
     if locked(&SILENT).iter().any(|(silent, _)| *silent == server) {
-        return Err(format!("{} does not answer", url.host().unwrap_or_default()));
+        return Err(Cause::NoAnswer.because(format!("{} does not answer", url.host().unwrap_or_default())));
     }
     let begun = Instant::now();
     let connection = http::within(limit, url, http::connect(url)).await.inspect_err(|_| {

@@ -12,6 +12,7 @@ use crate::download::bundle::{self, Contents};
 use crate::download::{Registries, clean_up};
 use crate::event::Command;
 use crate::plan::desire;
+use crate::registry::FetchError;
 use crate::report::{Activity, Level, finding};
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load};
@@ -146,12 +147,11 @@ async fn images(
                 .downloads
                 .collect_image((name, &digest), &Some(repository), architectures, contents)
                 .await;
-            collected.map_err(|miss| miss.to_string())
+            collected.map_err(FetchError::from)
         };
         download.await.map_err(|why| {
-            Failure::failed(format!("cannot download the image {name}: {why}")).help(
-                "check its name, and run `docker login` if its registry needs a login; no bundle was written",
-            )
+            Failure::failed(format!("cannot download the image {name}: {why}; no bundle was written"))
+                .help(why.help())
         })?;
     }
     Ok(())

@@ -11,6 +11,7 @@ use crate::inventory::model::NodeName;
 use crate::inventory::nearest;
 use crate::plan::CONTROLLER;
 use crate::run::{Run, exit};
+use crate::words::typed_word;
 
 /// What the summary and the exit code of a run depend on.
 pub(crate) struct End<'a> {
@@ -53,7 +54,7 @@ impl Run<'_> {
         let path = &self.common.inventory;
         match *path == nearest() {
             true => format!("skep {command}"),
-            false => format!("skep -i {} {command}", path.display()),
+            false => format!("skep -i {} {command}", typed_word(&path.to_string_lossy())),
         }
     }
 

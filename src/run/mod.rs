@@ -44,6 +44,7 @@ pub(crate) mod watch;
 pub(crate) mod workflow;
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
@@ -55,7 +56,7 @@ pub(crate) use observation::{Observation, Unobserved};
 use crate::apply::{Journal, LOG, Sessions, Stop, state_dir};
 use crate::cluster::revisions::FileState;
 use crate::cluster::{Choices, Host, View};
-use crate::download::Downloads;
+use crate::download::{Downloads, Mode};
 use crate::event::{Command, Event, Sink};
 use crate::fleet::{self, HostSession, Missed};
 use crate::inventory::Surroundings;
@@ -69,6 +70,7 @@ use crate::run::options::Common;
 use crate::run::shared_reporter::SharedReporter;
 use crate::ssh::Identities;
 use crate::wire::LockOwner;
+use crate::words::typed_word;
 
 /// One run of a command on the hosts of an inventory.
 pub(crate) struct Run<'a> {
@@ -272,9 +274,34 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// What the user has to type after that command.
+    /// What the user has to type after that command. It has the options without which it would do something else.
     fn words(&self) -> String {
-        self.undoes.iter().chain(&self.words).map(|word| format!(" {word}")).collect()
+        let (common, choices) = (self.common, &self.choices);
+        let path = |option, path: &Option<PathBuf>| {
+            Some(format!("{option} {}", typed_word(path.as_ref()?.to_str()?)))
+        };
+        let switches = [
+            (common.download == Mode::Direct, "--download direct"),
+            (common.download == Mode::Shared, "--download shared"),
+            (choices.no_restore && self.again() == Command::Up, "--no-restore"),
+            (choices.replace_engine && self.command == Command::Up, "--replace-engine"),
+            (choices.repair_clones && self.command == Command::Up, "--repair-clones"),
+        ];
+        let switches =
+            switches.into_iter().filter(|(is_set, _)| *is_set).map(|(_, switch)| switch.to_owned());
+        let values = [
+            path("--bundle", &common.bundle),
+            path("--templates", &common.templates),
+            path("--agent-dir", &common.agent_dir),
+        ];
+        let words = self
+            .undoes
+            .iter()
+            .chain(&self.words)
+            .cloned()
+            .chain(values.into_iter().flatten())
+            .chain(switches);
+        words.map(|word| format!(" {word}")).collect()
     }
 
     /// The nodes of the inventory with such names.

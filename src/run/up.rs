@@ -192,8 +192,10 @@ fn differences(flow: &Workflow<'_>) -> Differences {
     // If a node failed, the swarm cannot be as planned, and the user already knows why.
     let health = if apply::any_failed(accounts) { Vec::new() } else { Health::of(&view).findings(&view) };
     let lasting = left.problems.iter().chain(&left.refusals).cloned();
-    let passing =
-        undone.chain(health).filter(|finding| !is_expected(finding) && !left.problems.contains(finding));
+    // A problem of the plan names the cause, and the other findings about its nodes only the effect.
+    let is_explained = |finding: &Finding| left.problems.iter().any(|problem| problem.nodes == finding.nodes);
+    let health = health.into_iter().filter(|finding| !is_explained(finding));
+    let passing = undone.chain(health).filter(|finding| !is_expected(finding));
     let lasting = open_hosts::findings(&view).into_iter().chain(lasting).chain(plan::passwords_owed(&view));
     Differences { lasting: lasting.collect(), passing: passing.collect() }
 }

@@ -2,7 +2,6 @@
 //! by hand stays so until its files change.
 
 use std::collections::BTreeMap;
-use std::fs;
 
 use ring::hmac::{self, Key};
 use serde_json::json;
@@ -42,7 +41,7 @@ pub(super) fn of(key: &Key, (project, stack): &(Project, Stack)) -> BTreeMap<Str
 /// What the files say about the content. It need not be decrypted or run for that.
 fn source(project: &Project, object: &FileObject) -> Vec<u8> {
     match &object.content {
-        Some(Content::File(path)) => fs::read(path).unwrap_or_default(),
+        Some(Content::File(path)) => crate::user_file::read(path).unwrap_or_default(),
         Some(Content::Variable(name)) => project.variables.get(name).cloned().unwrap_or_default().into(),
         Some(Content::Text(text) | Content::Command(text)) => text.clone().into(),
         Some(Content::Driver) | None => Vec::new(),

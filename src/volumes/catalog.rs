@@ -16,6 +16,11 @@ use crate::stack::plan::Observed;
 use crate::stack::tasks::{inventory_name, is_down, name, node_name};
 use crate::words::list;
 
+/// Why a command does not work that needs the backups, and what helps.
+pub(crate) const NO_BACKUP: &str = "the inventory has no `backup`, through which skep copies volumes";
+pub(crate) const ADD_BACKUP: &str =
+    "add `backup: {to: /mnt/nas/backup, password: {file: backup.password}}`, and run `skep up`";
+
 /// The volumes of all nodes, their backups, and the services that use them.
 #[derive(Debug, Clone, Default)]
 pub struct Catalog {
@@ -27,6 +32,8 @@ pub struct Catalog {
     pub states: BTreeMap<NodeName, State>,
     /// The nodes that answer, and on which the backups are set up.
     pub ready: BTreeSet<NodeName>,
+    /// Whether the inventory has no `backup`.
+    pub is_unwanted: bool,
     /// The swarm. Empty if no manager has answered.
     pub swarm: Observed,
     /// The time, in seconds since 1970.
@@ -109,6 +116,7 @@ impl Catalog {
     pub(super) fn check_ready(&self, node: &NodeName) -> Result<(), Finding> {
         match self.volumes.contains_key(node) {
             true if self.ready.contains(node) => Ok(()),
+            true if self.is_unwanted => Err(Finding::new(&[], NO_BACKUP, ADD_BACKUP)),
             true => Err(Finding::of(node, format!("the backups are not set up on {node}"), "run `skep up`")),
             false => Err(Finding::of(
                 node,

@@ -12,7 +12,7 @@ use crate::stack::local_files::local_volumes;
 use crate::stack::pins::{self, NewLabel};
 use crate::stack::placement::eligible;
 use crate::stack::plan::Observed;
-use crate::stack::tasks::{inventory_name, node_name, takes_tasks, text};
+use crate::stack::tasks::{inventory_name, node_name, state, takes_tasks, text};
 use crate::words::list;
 
 /// The names of the volumes of each node. None for a node that was not asked, or did not answer.
@@ -75,10 +75,12 @@ fn holder<'o>(volume: &str, observed: &'o Observed, holders: &Holders) -> Result
         found = observed.nodes.iter().filter(has_it).collect();
     }
     match found[..] {
-        [] if users().next().is_some() => Err(Finding::new(
+        [] if users().any(|service| may_have_run(service, volume, observed)) => Err(Finding::new(
             &[],
             format!("a service uses the volume {volume}, but no node has it"),
-            format!("run `skep volume restore {volume} --on NODE`; to start without its data, {by_hand}"),
+            format!(
+                "if it has a backup, run `skep volume restore {volume} --on NODE`; to start without its data, {by_hand}"
+            ),
         )),
         [_, _, ..] => {
             let names: Vec<_> = found.iter().map(|member| node_name(member)).collect();
@@ -86,6 +88,15 @@ fn holder<'o>(volume: &str, observed: &'o Observed, holders: &Holders) -> Result
         }
         _ => Ok(found.pop()),
     }
+}
+
+/// False only if it is certain that a service has written nothing to a volume: the nodes have refused all its tasks. The
+/// swarm forgets the tasks of a node that is removed, so the lack of tasks proves nothing.
+fn may_have_run(service: &Value, volume: &str, observed: &Observed) -> bool {
+    let had_container = |task: &Value| !text(&task["Status"]["ContainerStatus"]["ContainerID"]).is_empty();
+    pins::of(&service["Spec"]).contains(volume)
+        || observed.tasks_of(service).any(had_container)
+        || !observed.tasks_of(service).any(|task| state(task) == "rejected")
 }
 
 /// A node on which all services of a new volume may run. Among those, the one with the fewest volumes.

@@ -15,6 +15,7 @@ mod start;
 mod tests;
 
 pub use catalog::Catalog;
+pub(crate) use catalog::{ADD_BACKUP, NO_BACKUP};
 pub use start::{Start, StartWatch};
 
 use crate::inventory::model::NodeName;

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use super::volume::{Volume, string};
 use crate::host::http::{self, SOCKET};
 use crate::host::{Fault, Host, last_lines};
+use crate::mask::masked_output;
 
 const LIMIT: Duration = Duration::from_secs(120);
 /// The limit for a dump, and for the removal of a large volume.
@@ -74,7 +75,10 @@ impl Engine<'_> {
         let cause = match code {
             Some(0) => return Ok(()),
             Some(code) => {
-                format!("exit code {code}: {}", last_lines(String::from_utf8_lossy(&output).trim()))
+                format!(
+                    "exit code {code}: {}",
+                    last_lines(masked_output(&String::from_utf8_lossy(&output)).trim())
+                )
             }
             None => "it closed its output, but still runs".to_owned(),
         };

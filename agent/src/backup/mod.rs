@@ -3,6 +3,7 @@
 //! A copy of the agent stays on the node for this. systemd starts it for each [`Job`], so a job ends well even if the
 //! controller is off or gets killed.
 
+mod cause;
 mod copy;
 mod engine;
 mod files;
@@ -26,6 +27,8 @@ pub use job::{Job, Purpose, Source};
 pub use settings::{Mode, Settings};
 pub use state::{Entry, Presence, Snapshot, State};
 
+#[doc(hidden)]
+pub use self::cause::restic_fault;
 use crate::host::{Fault, Host};
 
 /// Runs `skep-agent backup` with these arguments.

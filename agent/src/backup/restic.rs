@@ -102,20 +102,7 @@ impl<'h> Restic<'h> {
     }
 
     fn fault(&self, node: &str, cause: &str) -> Fault {
-        let help = match () {
-            () if cause.contains("wrong password") => {
-                "`backup.password` must be the password of this repository"
-            }
-            () if cause.contains("no space left") || cause.contains("SSH_FX_FAILURE") => {
-                "check that the target and the node's own disk have room"
-            }
-            () if cause.contains("lack memory") => {
-                "restic needs some 250 MB; stop a service for this, or add swap"
-            }
-            () if cause.contains("already locked") => "a lock of a killed run ends after 30 minutes",
-            () => "check that the target is on, and `backup.to` and `backup.credentials`",
-        };
-        Fault::new(self.settings.repository(node), cause).help(help)
+        super::restic_fault(self.settings.repository(node), cause)
     }
 
     /// Whether a node has a repository. Fails if the target cannot be reached, or refuses the password.

@@ -10,6 +10,7 @@ use crate::host::{Fault, Host, systemd};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};
 
 mod apt;
+mod cause;
 pub(super) mod fetching;
 mod lock;
 mod names;

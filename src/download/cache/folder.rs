@@ -57,16 +57,17 @@ impl Folder {
             self.trimmed.call_once(|| self.trim(most));
             match self.space(Statvfs::blocks_available)? {
                 free if free < length.saturating_add(RESERVE) => {
-                    Err(io::Error::other(format!("only {} are free", size(free))))
+                    Err(io::Error::new(io::ErrorKind::StorageFull, format!("only {} are free", size(free))))
                 }
                 _ => tempfile::Builder::new().prefix(PARTIAL).tempfile_in(&self.path),
             }
         };
         create().map_err(|error| {
             let folder = self.path.display();
-            io::Error::other(format!(
-                "cannot write to {folder}: {error}; XDG_CACHE_HOME names another folder"
-            ))
+            io::Error::new(
+                error.kind(),
+                format!("cannot write to {folder}: {error}; XDG_CACHE_HOME names another folder"),
+            )
         })
     }
 

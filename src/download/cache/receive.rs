@@ -63,8 +63,10 @@ impl Download {
                 hash.update(&piece);
                 file.as_ref().write_all(&piece).map(|()| hash)
             });
-            hash =
-                stored.await.map_err(|error| Miss::failed(format!("cannot write to the cache: {error}")))?;
+            hash = stored.await.map_err(|error| Miss {
+                cause: format!("cannot write to the cache: {error}"),
+                ..Miss::unwritten(error)
+            })?;
             progress.send_modify(|arrival| arrival.bytes = written);
         }
         let has_hash = sha256.is_none_or(|wanted| hex(&hash.finalize()) == wanted);

@@ -75,12 +75,7 @@ fn judge(run: &Run<'_>, transfer: &Transfer, faults: &[(&NodeName, Fault)]) -> R
     let nodes: Vec<_> = faults.iter().map(|(node, _)| node).collect();
     let message =
         format!("{} did not get the image {}: {fault}", list(&nodes), transfer.delivery.image.short());
-    let help = fault.help.as_deref().unwrap_or(match &transfer.delivery {
-        Delivery { origin: None, image, .. } if image.digest.is_none() => {
-            "run `skep image push` again for your own image, or use `--bundle`; `skep image prune` frees space"
-        }
-        _ => "check the registry and your login to it; `skep image prune` frees space on the nodes",
-    });
+    let help = fault.help.as_deref().unwrap_or_default();
     let is_nowhere = faults.len() == transfer.shown.nodes.len() && !transfer.is_somewhere;
     if required.is_some() || (is_nowhere && !transfer.may_pull) {
         return Err(Failure::failed(format!("{message}; no service was changed")).help(help));

@@ -188,8 +188,13 @@ async fn plan(run: &Run<'_>, pushed: &Pushed, swarm: &Observed) -> Result<(Trans
             }
         }
     }
-    let delivery =
-        Delivery { image: Image::read(&name), digest: pushed.digest.clone(), origin: None, login: None };
+    let delivery = Delivery {
+        image: Image::read(&name),
+        digest: pushed.digest.clone(),
+        origin: None,
+        unlocated: None,
+        login: None,
+    };
     let (required, shown) = (nodes.iter().cloned().collect(), NewImage { image: name, nodes, shared: true });
     Ok((Transfer { shown, delivery, may_pull: false, required, is_somewhere: true }, code))
 }

@@ -60,7 +60,8 @@ async fn ask_from_here(run: &Run<'_>, manager: &Manager, images: &mut Images, lo
     let registries = &registries(manager).await;
     let ask = async |(name, found): (&String, &mut Result<Resolved, String>)| {
         let asked = async {
-            let (repository, digest) = registries.locate(&Image::read(name), logins).await?;
+            let (repository, digest) =
+                registries.locate(&Image::read(name), logins).await.map_err(|error| error.facts)?;
             here(run, &Some(repository), &digest).await
         };
         match (asked.await, found) {

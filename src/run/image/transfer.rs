@@ -8,6 +8,7 @@ use crate::apply::stack::Manager;
 use crate::download::{Delivery, Mode, Origin, Registries};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
+use crate::registry::FetchError;
 use crate::run::Run;
 use crate::run::options::Caller;
 use crate::stack::image::Image;
@@ -110,7 +111,8 @@ impl Planner<'_> {
         let mut nodes = self.nodes(&name, &need, Some(false));
         let is_near = nodes.iter().filter_map(|node| self.seen(node)).all(|seen| seen.is_near);
         let shares = need.only_from_skep || (is_worth_sharing(mode, &name, &need) && is_near);
-        let origin = if shares && !nodes.is_empty() { self.locate(&image, &need).await } else { None };
+        let located = if shares && !nodes.is_empty() { self.locate(&image, &need).await } else { Ok(None) };
+        let (unlocated, origin) = (located.as_ref().err().cloned(), located.unwrap_or_default());
         let may_pull = !need.only_from_skep && mode != Mode::Shared;
         let shared = origin.is_some() || !may_pull;
         // Each pull counts at the registry, so nodes that pull by themselves do that only if they stop a task.
@@ -118,18 +120,24 @@ impl Planner<'_> {
         (!nodes.is_empty()).then(|| Transfer {
             is_somewhere: !self.nodes(&name, &need, Some(true)).is_empty(),
             shown: NewImage { image: name, nodes, shared },
-            delivery: Delivery { login: self.logins.to(&image.registry), image, digest: need.digest, origin },
+            delivery: Delivery {
+                login: self.logins.to(&image.registry),
+                image,
+                digest: need.digest,
+                origin,
+                unlocated,
+            },
             may_pull,
             required: need.replacing,
         })
     }
 
-    /// The registry from which this computer can get an image. None if there is none, or if it must not be asked.
-    async fn locate(&self, image: &Image, need: &Need) -> Origin {
+    /// The registry from which this computer can get an image. None if it must not be asked.
+    async fn locate(&self, image: &Image, need: &Need) -> Result<Origin, FetchError> {
         if need.is_pushed || self.run.downloads.is_bundled(&need.digest) {
-            return None;
+            return Ok(None);
         }
         let exact = Image { digest: Some(need.digest.clone()), ..image.clone() };
-        self.registries.locate(&exact, self.logins).await.ok().map(|(repository, _)| repository)
+        self.registries.locate(&exact, self.logins).await.map(|(repository, _)| Some(repository))
     }
 }

@@ -13,10 +13,11 @@ use crate::run::stack::options::{Deploy, Diff, Files};
 use crate::run::stack::{finish, folders, hosts, labels, manager, plugins, project, waiting};
 use crate::run::workflow::DO_THIS;
 use crate::run::{Run, ask, exit, image};
-use crate::stack::convert::Stack;
+use crate::stack::convert::{Service, Stack};
 use crate::stack::load::Project;
 use crate::stack::login::Logins;
 use crate::stack::plan::{Observed, Options, Planned, Versions, of_stack, plan};
+use crate::stack::writers::Writers;
 use crate::stack::{addresses, image_needs, share_users, tasks};
 
 /// What a deployment needs.
@@ -65,6 +66,8 @@ impl<'a> Prepared<'a> {
             &observed.nodes,
             &run.inventory.shares,
         ));
+        let writers = planned.work.iter().filter_map(|work| Writers::of(&work.spec, &run.inventory.shares));
+        planned.shown.warnings.extend(writers.map(|writers| writers.planned()));
         if planned.shown.problems.is_empty() {
             hosts::check(run, &mut planned, &observed.nodes, options.detach).await;
             plugins::check(manager, &mut planned, &observed.nodes, &logins).await;
@@ -86,7 +89,7 @@ pub(crate) async fn diff(common: &Common, Diff { files, exit_code }: &Diff) -> R
     let read = project::read(common, Some(&inventory), Some(&files.stack), &files.sources)?;
     let run = Run::about_services(common, &inventory, Command::StackDiff, false)?;
     let (session, manager, observed) = manager::connect(&run).await?;
-    let options = files.options(false);
+    let options = files.options(&read.1, false);
     let shown =
         Prepared::make(&run, &manager, &observed, &read, files.resolve_image, &options).await?.planned.shown;
     let code = match () {
@@ -103,7 +106,7 @@ pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failu
     let read = project::read(common, Some(&inventory), Some(&files.stack), &files.sources)?;
     let run = Run::about_services(common, &inventory, Command::StackDeploy, true)?;
     let (session, manager, observed) = manager::connect(&run).await?;
-    let options = files.options(detach);
+    let options = files.options(&read.1, detach);
     let prepared = Prepared::make(&run, &manager, &observed, &read, files.resolve_image, &options).await?;
     let how = DeployMode {
         sends_logins: arguments.with_registry_auth.unwrap_or(true),
@@ -120,8 +123,13 @@ pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failu
 }
 
 impl Files {
-    fn options(&self, detach: bool) -> Options {
-        Options { prune: self.prune, only: self.service.clone(), detach, kept: Vec::new() }
+    fn options(&self, stack: &Stack, detach: bool) -> Options {
+        let key = |word: &String| {
+            let named = |service: &&Service| service.key == *word || service.name == word.replace('/', "_");
+            let exact = stack.services.iter().filter(named).max_by_key(|service| service.key == *word);
+            exact.map_or(word, |service| &service.key).clone()
+        };
+        Options { prune: self.prune, only: self.service.iter().map(key).collect(), detach, kept: Vec::new() }
     }
 }
 

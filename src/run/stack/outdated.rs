@@ -50,7 +50,7 @@ pub(crate) async fn find(manager: &Manager, observed: &Observed) -> Outdated {
                 outdated.images.extend(old.map(|(service, _)| (service.to_owned(), tag.clone())));
                 outdated.digests.insert(tag, newest);
             }
-            Err(why) => unknown.entry(why).or_default().push(tag),
+            Err(why) => unknown.entry(why.with_help()).or_default().push(tag),
         }
     }
     let warning = |(why, tags): (String, Vec<String>)| {

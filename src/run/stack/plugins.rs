@@ -11,6 +11,7 @@ use crate::engine;
 use crate::fleet::HostSession;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
+use crate::registry::engine_help;
 use crate::run::Run;
 use crate::run::failure::Failure;
 use crate::stack::image::Image;
@@ -40,7 +41,7 @@ pub(crate) async fn check(manager: &Manager, planned: &mut Planned, members: &[V
                     "{} lack the volume plugin `{name}`, and it cannot be installed: {error}",
                     list(&nodes)
                 ),
-                "check `driver` in the file, and run `docker login` if its registry needs a login",
+                engine_help(&error),
             )),
         }
     }

@@ -52,7 +52,7 @@ pub(crate) async fn read(flow: &Workflow<'_>, others: &[NodeName], sizes: Sizes)
         catalog.volumes.insert(node, volumes);
     }
     catalog.states.extend(stored.into_iter().flatten());
-    Catalog { swarm: swarm.unwrap_or_default(), ..catalog }
+    Catalog { swarm: swarm.unwrap_or_default(), is_unwanted: run.inventory.backup.is_none(), ..catalog }
 }
 
 /// The nodes of the inventory that do not answer.

@@ -13,6 +13,7 @@ use crate::backup::{Presence, Purpose};
 use crate::cluster::Finding;
 use crate::event::Command;
 use crate::host::Fault;
+use crate::inventory::did_you_mean;
 use crate::inventory::model::{Inventory, NodeName};
 use crate::plan::Plan;
 use crate::run::exit;
@@ -24,7 +25,7 @@ use crate::volumes::left_behind::{self, Departure};
 use crate::volumes::moves::{self, Move};
 use crate::volumes::restore::{self, Restore, Route};
 use crate::volumes::snapshots::{Listed, Moment, pick};
-use crate::volumes::{Catalog, copy, restored};
+use crate::volumes::{ADD_BACKUP, Catalog, NO_BACKUP, copy, restored};
 
 /// Copies these volumes, or all. With `check`, the weekly test follows.
 pub(crate) async fn back_up(
@@ -39,7 +40,16 @@ pub(crate) async fn back_up(
     let catalog = catalog::read(&flow, &[], Sizes::No).await;
     let view = flow.view();
     let reached = view.chosen().map(|node| node.name.clone()).filter(|node| view.hosts.contains_key(node));
-    let plan = copy::plan(&catalog, &Vec::from_iter(reached), names, purpose, check);
+    let mut plan = copy::plan(&catalog, &Vec::from_iter(reached), names, purpose, check);
+    if catalog.volumes.len() == inventory.nodes.len() {
+        let known: Vec<_> = catalog.volumes.values().flatten().map(|volume| volume.name.as_str()).collect();
+        let rules = inventory.backup.iter().flat_map(|backup| backup.volumes.keys());
+        plan.warn(rules.filter(|name| !known.contains(&name.as_str())).map(|name| {
+            let message =
+                format!("`{name}` under `backup.volumes` has no effect, because no node has such a volume");
+            Finding::new(&[], message, did_you_mean(name, &known).unwrap_or_default())
+        }));
+    }
     // A backup takes nothing away, so only the loss of a safeguard needs a question.
     if purpose == Purpose::Forced {
         make(&mut flow, plan).await;
@@ -99,7 +109,10 @@ fn unread(flow: &Workflow<'_>, catalog: &Catalog, wanted: &Restore) -> Vec<Findi
     let all = || flow.run.inventory.nodes.iter().map(|node| node.name.clone()).collect();
     let nodes = wanted.of.clone().map_or_else(all, |of| vec![of]);
     let problem = |node: &NodeName| {
-        let help = "run `skep up`, which sets them up; check the node's name, and that the target is on";
+        let help = match catalog.ready.is_empty() {
+            true => "run `skep up`, which sets them up",
+            false => "check the node's name, and that the target is on",
+        };
         Finding::of(node, format!("the backups of {node} cannot be read"), help)
     };
     nodes.iter().filter(|node| !catalog.states.contains_key(node)).map(problem).collect()
@@ -159,9 +172,7 @@ fn with_backups(common: &Common) -> Result<Inventory, Failure> {
     let inventory = load_without_files(common)?;
     match inventory.backup {
         Some(_) => Ok(inventory),
-        None => Err(Failure::usage("the inventory has no `backup`").help(
-            "add `backup: {to: /mnt/nas/backup, password: {file: backup.password}}`, and run `skep up`",
-        )),
+        None => Err(Failure::usage(NO_BACKUP).help(ADD_BACKUP)),
     }
 }
 

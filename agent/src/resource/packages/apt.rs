@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant, SystemTime};
 
+use super::cause::{Cause, explained};
 use super::reach::{self, Unreachable};
 use super::words::{
     candidates, errors, installations, list, newest, offers, progress_of, removals, update_troubles,
@@ -122,7 +123,7 @@ impl Apt<'_> {
             return Err(Fault::new(what, format!("cannot be fetched from {server}: {cause}")).help(help));
         }
         let help = format!("run `apt-get install {}` on the host for details", what.replace(", ", " "));
-        Err(Fault::new(what, errors(&output)).help(help))
+        Err(explained(Fault::new(what, errors(&output)).help(help)))
     }
 
     /// Refuses a change that would affect other packages. Only needed if the change switches off apt's own checks.
@@ -218,6 +219,15 @@ impl Apt<'_> {
     fn choose(&self, change: &Change) -> Result<Result<Wanted, Fault>, Fault> {
         let Change { install: names, versions, .. } = change;
         let policy = batch(self.host.command("apt-cache").args(["policy", "--"]).args(names)).run()?;
+        if !policy.success() {
+            let fault = explained(Fault::new(list(names), errors(&policy)));
+            // Damaged lists are fetched again.
+            return if Cause::of(&policy.stderr).is_some_and(Cause::stops_apt) {
+                Err(fault)
+            } else {
+                Ok(Err(fault))
+            };
+        }
         let known = candidates(&policy.stdout);
         let unknown: BTreeSet<String> = names.iter().filter(|name| !known.contains(*name)).cloned().collect();
         if !unknown.is_empty() {
@@ -269,8 +279,8 @@ impl Apt<'_> {
         let troubles = update_troubles(&output);
         match (output.success(), troubles.as_slice()) {
             (true, []) => Ok(()),
-            (false, []) => Err(Fault::new(sources, errors(&output))),
-            (_, troubles) => Err(Fault::new(sources, troubles.join("\n"))),
+            (false, []) => Err(explained(Fault::new(sources, errors(&output)))),
+            (_, troubles) => Err(explained(Fault::new(sources, troubles.join("\n")))),
         }
     }
 
@@ -322,11 +332,13 @@ impl Lists {
             },
             Self::Asked(output) => match update_troubles(&output).as_slice() {
                 [] if output.success() => unknown,
-                [] => Fault { cause: format!("{}\n{}", unknown.cause, errors(&output)), ..unknown },
+                [] => explained(Fault::new(unknown.what, errors(&output))),
                 troubles => {
                     let shown = troubles[..troubles.len().min(SHOWN)].join("\n");
-                    let cause = format!("{}, and apt could not fetch all lists:\n{shown}", unknown.cause);
-                    Fault { cause, ..unknown }
+                    explained(Fault::new(
+                        unknown.what,
+                        format!("apt could not fetch all package lists:\n{shown}"),
+                    ))
                 }
             },
         }

@@ -1,0 +1,71 @@
+//! Why restic has failed, and what helps.
+
+use crate::host::Fault;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Cause {
+    Password,
+    Full,
+    Memory,
+    Locked,
+    Login,
+    NoAnswer,
+}
+
+impl Cause {
+    /// restic reports its causes only as text.
+    fn of(words: &str) -> Option<Self> {
+        const SIGNS: &[(Cause, &[&str])] = &[
+            (Cause::Password, &["wrong password"]),
+            (Cause::Full, &["no space left", "ssh_fx_failure", "quota exceeded"]),
+            (Cause::Memory, &["lack memory"]),
+            (Cause::Locked, &["already locked"]),
+            (
+                Cause::Login,
+                &["permission denied (", "access denied", "access key", "signature we calculated"],
+            ),
+            (
+                Cause::NoAnswer,
+                &["dial tcp", "ssh: ", "connection lost", "timeout", "timed out", "sftp session"],
+            ),
+        ];
+        let words = words.to_ascii_lowercase();
+        SIGNS.iter().find(|(_, signs)| signs.iter().any(|sign| words.contains(sign))).map(|(cause, _)| *cause)
+    }
+
+    fn help(self) -> &'static str {
+        match self {
+            Self::Password => "`backup.password` must be the password of this repository",
+            Self::Full => "check that the target and the node's own disk have room",
+            Self::Memory => "restic needs some 250 MB; stop a service for this, or add swap",
+            Self::Locked => "a lock of a killed run ends after 30 minutes",
+            Self::Login => "the target refuses the login: check `backup.credentials`",
+            Self::NoAnswer => "check that the target is on, and that `backup.to` has its address",
+        }
+    }
+}
+
+/// A fault with the words of restic. It has no help if their cause is not known.
+pub fn restic_fault(what: impl ToString, words: &str) -> Fault {
+    Fault { help: Cause::of(words).map(|cause| cause.help().to_owned()), ..Fault::new(what, words) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn help_follows_from_the_cause_or_is_left_out() {
+        for (words, cause) in [
+            (
+                "subprocess ssh: me@nas: Permission denied (publickey). unable to start the sftp session",
+                Some(Cause::Login),
+            ),
+            ("subprocess ssh: ssh: connect to host nas port 22: Connection refused", Some(Cause::NoAnswer)),
+            ("unable to open config file: Stat: Access Denied.", Some(Cause::Login)),
+            ("pack 1a2b contains 1 errors: ciphertext verification failed", None),
+        ] {
+            assert_eq!(Cause::of(words), cause, "{words}");
+        }
+    }
+}
