@@ -11,24 +11,40 @@ use std::path::Path;
 use proc_macro2::{Delimiter, TokenStream, TokenTree};
 use sources::{root, sources};
 
-/// Commands that can cost a swarm a member, or a node its data or its logins.
-const RISKY: [&str; 15] = [
-    "docker swarm leave",
+/// Commands of other programs than Docker that can cost a swarm a member, or a node its data or its logins.
+const RISKY: [&str; 7] = [
     "skep swarm leave",
-    "docker node rm",
     "skep node rm",
-    "docker node demote",
     "--force-new-cluster",
-    "docker volume rm",
-    "docker network rm",
-    "docker service rm",
-    "system prune",
-    "volume prune",
     "snap remove",
     "chown -R",
     "chmod -R",
     "rm -r ",
 ];
+
+/// Docker's objects, whose name comes before the verb of a command.
+const OBJECTS: &str =
+    "config container context image manifest network node plugin secret service stack swarm system volume";
+
+/// The verbs of Docker that take nothing away and start no task. All others need a review.
+const HARMLESS: &str =
+    "build compose config create df info inspect install login logs ls ps save stats unpause use version";
+
+/// Docker's commands in a text that are not harmless, such as `docker service scale`.
+fn docker_commands(text: &str) -> Vec<String> {
+    let is_in = |list: &str, word: &str| list.split(' ').any(|own| own == word);
+    let command = |(at, _)| {
+        let mut words = text[at..].split(['`', ' ', '"']).skip(1);
+        let first = words.next()?;
+        let (object, verb) = if is_in(OBJECTS, first) { (Some(first), words.next()?) } else { (None, first) };
+        let is_verb = !verb.is_empty() && verb.chars().all(|c| c.is_ascii_lowercase());
+        // Elsewhere, the word is part of a sentence.
+        let is_command = object.is_some() || text[..at].ends_with('`');
+        let words: Vec<_> = ["docker"].into_iter().chain(object).chain([verb]).collect();
+        (is_command && is_verb && !is_in(HARMLESS, verb)).then(|| words.join(" "))
+    };
+    text.match_indices("docker ").filter_map(command).collect()
+}
 
 /// A string in the sources.
 struct Text {
@@ -103,15 +119,18 @@ fn all_advice_that_takes_something_away_has_been_reviewed() {
     .unwrap();
 
     let risky = texts.iter().flat_map(|text| {
-        RISKY
-            .iter()
-            .filter(|command| text.text.contains(**command))
-            .map(|command| (command.trim(), text.file.as_str()))
+        let others =
+            RISKY.iter().filter(|command| text.text.contains(**command)).map(|it| it.trim().to_owned());
+        others.chain(docker_commands(&text.text)).map(|command| (command, text.file.as_str()))
     });
+    let risky: BTreeSet<_> = risky.collect();
+    // Docker's own commands also remove the images that a task or a rollback needs.
+    assert_eq!(risky.iter().find(|(command, _)| command.ends_with("prune")), None);
     let page = fs::read_to_string(root().join("docs/remedies.md")).unwrap();
     let reviewed = page.lines().filter_map(|row| {
         let command = row.strip_prefix("| `")?.split('`').next()?;
-        Some((command, row.split_once("](../")?.1.split(')').next()?))
+        Some((command.to_owned(), row.split_once("](../")?.1.split(')').next()?))
     });
-    assert_eq!(risky.collect::<BTreeSet<_>>(), reviewed.collect());
+    let reviewed: BTreeSet<_> = reviewed.collect();
+    assert_eq!(Vec::from_iter(risky.symmetric_difference(&reviewed)), Vec::<&(String, &str)>::new());
 }

@@ -15,10 +15,10 @@ pub(crate) fn trials() -> Vec<Test> {
 }
 
 /// A program that runs until it is asked to stop.
-const IDLE: &str = "trap exit TERM; sleep 9999 & wait";
+pub(crate) const IDLE: &str = "trap exit TERM; sleep 9999 & wait";
 
 /// The manager n1 and the worker n2, with an image that has a shell.
-fn swarm(release: &str) -> Bench {
+pub(crate) fn swarm(release: &str) -> Bench {
     let bench = Bench::with_registry("deploys", 2, Some(release));
     bench.inventory(&[("n1", "manager"), ("n2", "worker")], "");
     for node in ["n1", "n2"] {
@@ -33,13 +33,13 @@ fn swarm(release: &str) -> Bench {
     bench
 }
 
-fn service(name: &str, script: &str, deploy: &str, rest: &str) -> String {
+pub(crate) fn service(name: &str, script: &str, deploy: &str, rest: &str) -> String {
     format!(
         "  {name}: {{image: 'localhost:1/sh:1', command: ['{script}'], deploy: {{restart_policy: {{delay: 1s}}, {deploy}}}, {rest}}}\n"
     )
 }
 
-fn deploy(bench: &Bench, stack: &str, services: &str, more: &[&str]) -> Run {
+pub(crate) fn deploy(bench: &Bench, stack: &str, services: &str, more: &[&str]) -> Run {
     let file = bench.file(&format!("{stack}.yml"));
     fs::write(&file, format!("services:\n{services}")).unwrap();
     let command = [

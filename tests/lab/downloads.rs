@@ -1,5 +1,6 @@
 //! Nodes get packages and images from this computer. The node n1 stands for the servers outside.
 
+mod causes;
 mod images;
 mod packages;
 
@@ -16,6 +17,7 @@ pub(crate) fn trials() -> Vec<Test> {
             packages::without_a_line,
         ),
         ("images_and_packages_are_downloaded_once_for_all_nodes", images::once_for_all),
+        ("the_help_for_an_image_follows_from_the_cause", causes::run),
     ]
 }
 

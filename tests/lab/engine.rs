@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::repository::{Repository, VERSIONS};
 use super::support::{Bench, Test};
+use crate::advice::follow;
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
@@ -119,7 +120,7 @@ fn there_and_back() {
     bench.on("n1", "rm -r /etc/apt/sources.list.d; mv /root/apart/* /etc/apt/");
     bench.inventory(&[("n1", "manager")], "engine: {source: distro}\n");
     bench.skep(&["up", "--yes"]).exits(1).says("docker-ce").says("--replace-engine");
-    bench.skep(&["up", "--yes", "--replace-engine"]).exits(0);
+    follow(&bench, &["up", "--yes"], "docker-ce").exits(0);
     bench.on("n1", "dpkg-query -W docker.io containerd runc && ! dpkg -l docker-ce containerd.io | grep ^.i");
     assert_eq!(id(), before, "swarm, node and data are the same");
     bench.skep(&["plan", "--exit-code"]).exits(0);

@@ -6,6 +6,7 @@ use std::io::{BufRead, BufReader};
 use serde_json::Value;
 
 use super::support::{Bench, Test};
+use crate::advice::follow;
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
@@ -48,7 +49,9 @@ fn renamed() {
 
     fs::write(bench.inventory_path(), text).unwrap();
     bench.skep(&["status"]).exits(1).prints("the swarm is called test").never("leave").never("no manager");
-    bench.skep(&["up", "--yes"]).exits(0).prints("rename the swarm from test to house");
+    follow(&bench, &["status"], "the swarm is called test")
+        .exits(0)
+        .prints("rename the swarm from test to house");
     assert_eq!(swarm(), format!("house {id}\n"));
     bench.skep(&["status"]).exits(0);
     bench.skep(&["undo", "last", "--yes"]).exits(0);
@@ -72,7 +75,7 @@ fn old_copy() {
     bench.skep(&up).exits(6).prints("--trust-inventory");
     assert_eq!(bench.members("n1"), THREE);
 
-    bench.skep(&["up", "--yes", "--trust-inventory"]).exits(0);
+    follow(&bench, &up, "is older").exits(0);
     assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready"]);
     bench.skep_elsewhere(&old, &up).exits(0).prints("Nothing to do").never("older");
 

@@ -3,6 +3,8 @@
 //! `tests/tiers.txt` says which tests run when. If this computer cannot have a lab, each of them is reported as ignored,
 //! with the reason. With `SKEP_REQUIRE=all`, that is a failure.
 
+mod advice;
+mod advised;
 mod audit_data;
 mod audit_engine;
 mod audit_host;
@@ -65,6 +67,7 @@ fn main() -> ExitCode {
         watch::trials(),
         serve::trials(),
         members::trials(),
+        advised::trials(),
         bare::trials(),
         first_hour::trials(),
         journey::trials(),

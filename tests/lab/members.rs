@@ -5,6 +5,7 @@ use std::io::{BufRead, BufReader};
 use std::time::Duration;
 
 use super::support::{Bench, Run, Test};
+use crate::advice::follow;
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
@@ -114,7 +115,7 @@ fn rescued() {
     );
     let told = bench.skep(&["status"]).exits(1).prints("skep swarm recover");
     assert!(!told.stdout.contains("swarm leave"), "{}", told.stdout);
-    bench.skep(&["swarm", "recover", "--yes"]).exits(0);
+    follow(&bench, &["status"], "no manager answers for the swarm").exits(0);
     assert_eq!(bench.on("n1", "docker secret ls -q"), held);
     assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready Reachable", "n3 Ready Reachable"]);
 }
@@ -178,7 +179,7 @@ fn by_name() {
     bench.skep(&["up", "--yes"]).exits(0);
     let node = |words: &[&str]| bench.skep(&[&["node"], words, &["--yes"]].concat());
     node(&["promote", "n2"]).exits(6).says("tolerate no failure");
-    node(&["promote", "n2", "n3"]).exits(0);
+    follow(&bench, &["node", "promote", "n2", "--yes"], "tolerate no failure").exits(0);
     assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready Reachable", "n3 Ready Reachable"]);
 
     bench.give_sleeper(&["n1", "n2", "n3"]);

@@ -5,6 +5,7 @@ use std::fs;
 use serde_json::Value;
 
 use super::support::{Bench, Run, Test};
+use crate::advice::follow;
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
@@ -39,7 +40,7 @@ fn unreached() {
     let amiss = errors(&bench.skep(&["audit", "--json"]));
     assert_eq!(amiss, ["port-holders n2", "ports n3"]);
 
-    bench.on("n2", "systemctl stop speaker; systemctl restart docker");
+    follow(&bench, &["audit"], "`speaker` has 7946/udp");
     bench.on("n3", "iptables -F INPUT");
     bench.settles_to("n2", "ss -Hlnup 'sport = :7946' | grep -c dockerd || true", "1");
     let audit = bench.skep(&["audit", "--json"]);

@@ -3,10 +3,13 @@
 /run/limit-METHOD   requests with this method for a manifest of the tag `1` get 429
 /run/expired        the login no longer counts for layers, which only a pull needs
 /run/break-once     the next layer breaks off in the middle
+/run/token-away     clients are sent to a token server that answers 503
 /run/requests       lists the requests that got an answer
 /srv/NAME.tar       is in the images of this name instead of the shell
+
+With a file of a certificate and its key as its argument, it speaks TLS on port 5443. The version `zstd` has such layers.
 """
-import base64, gzip, hashlib, http.client, http.server, io, json, os, subprocess, tarfile
+import base64, gzip, hashlib, http.client, http.server, io, json, os, ssl, subprocess, sys, tarfile
 
 LOGIN = {"Authorization": "Basic " + base64.b64encode(b"pi:open barley").decode()}
 KIND = "application/vnd.docker."
@@ -25,9 +28,15 @@ def digest(content):
     return "sha256:" + hashlib.sha256(content).hexdigest()
 
 
+def zstd(content: bytes) -> bytes:
+    """A frame whose blocks are not compressed."""
+    blocks = [content[at : at + 65536] for at in range(0, len(content), 65536)] + [b""]
+    return bytes.fromhex("28b52ffd0058") + b"".join((len(it) << 3 | (not it)).to_bytes(3, "little") + it for it in blocks)
+
+
 def upload(name, kind, content):
     if (name, content) not in uploaded:
-        sent = gzip.compress(content, 0) if "gzip" in kind else content
+        sent = gzip.compress(content, 0) if "gzip" in kind else zstd(content) if "zstd" in kind else content
         place = ask("POST", f"/v2/{name}/blobs/uploads/", b"", LOGIN).headers["Location"]
         assert ask("PUT", f"{place}&digest={digest(sent)}", sent, LOGIN).status == 201
         uploaded[name, content] = dict(mediaType=KIND + kind, size=len(sent), digest=digest(sent))
@@ -56,6 +65,10 @@ def publish(name, tag, architecture, version):
         config=upload(name, "container.image.v1+json", json.dumps(config).encode()),
         layers=[upload(name, "image.rootfs.diff.tar.gzip", content) for content in contents],
     )
+    if version == "zstd":
+        oci = "application/vnd.oci.image."
+        manifest["mediaType"], manifest["config"]["mediaType"] = oci + "manifest.v1+json", oci + "config.v1+json"
+        manifest["layers"][1] = dict(upload(name, "zstd", contents[1] + bytes(512)), mediaType=oci + "layer.v1.tar+zstd")
     layers.update(layer["digest"] for layer in manifest["layers"])
     if tag in limited:
         limited.add(digest(json.dumps(manifest).encode()))
@@ -70,6 +83,10 @@ class Front(http.server.BaseHTTPRequestHandler):
 
     def do_GET(self):
         wanted = self.path.split("/")[-1]
+        if os.path.exists("/run/token-away"):
+            self.send_response(503 if wanted.startswith("token") else 401)
+            self.send_header("WWW-Authenticate", f'Bearer realm="http://{self.headers["Host"]}/token"')
+            return self.end_headers()
         if wanted in limited and os.path.exists("/run/limit-" + self.command):
             return self.send_error(429)
         headers = {name.title(): ", ".join(self.headers.get_all(name)) for name in self.headers}
@@ -101,4 +118,9 @@ class Front(http.server.BaseHTTPRequestHandler):
         pass
 
 
-http.server.ThreadingHTTPServer(("", 5000), Front).serve_forever()
+server = http.server.ThreadingHTTPServer(("", 5443 if sys.argv[1:] else 5000), Front)
+for certificate in sys.argv[1:]:
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(certificate)
+    server.socket = tls.wrap_socket(server.socket, server_side=True)
+server.serve_forever()

@@ -8,6 +8,7 @@ use nix::unistd::Pid;
 use serde_json::Value;
 
 use super::support::{Bench, Test};
+use crate::advice::follow;
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
@@ -220,7 +221,7 @@ fn sleeper() {
     // Two minutes later, without the two minutes.
     age_lock(&bench);
     bench.skep(&["up", "--yes"]).exits(6).says("last heard of 2 min ago").says("--take-over");
-    bench.skep(&["up", "--yes", "--take-over"]).exits(0);
+    follow(&bench, &["up", "--yes"], "last heard of").exits(0);
     assert_eq!(bench.members("n1"), ["n1 Ready Leader"]);
     kill(pid, Signal::SIGCONT).unwrap();
     assert_eq!(first.each(lines, |_| ()), 1);

@@ -1,6 +1,7 @@
 //! Membership: what is joined, what is left alone, what is refused.
 
 use super::support::{Bench, Test};
+use crate::advice::follow;
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
@@ -59,7 +60,7 @@ fn adopted() {
     bench.on("n1", "docker swarm init");
     let id = bench.on("n1", "docker info -f '{{.Swarm.Cluster.ID}}'");
     bench.skep(&["up", "--yes"]).exits(6).prints("--adopt");
-    bench.skep(&["up", "--yes", "--adopt", id.trim()]).exits(0);
+    follow(&bench, &["up", "--yes"], "which skep did not make").exits(0);
     assert_eq!(bench.on("n1", "docker info -f '{{.Swarm.Cluster.ID}}'"), id);
     assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready"]);
     bench.skep(&["plan", "--exit-code"]).exits(0);

@@ -5,6 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use skep::wire::{self, Answer, Reply, frame};
 
 use super::{House, PUSH, service};
+use crate::advice::follow_with;
 use crate::support::Bench;
 
 const NODES: [(&str, &str); 3] = [("n1", "manager"), ("n2", "manager"), ("n3", "manager")];
@@ -139,4 +140,11 @@ fn never_two_at_once(house: &House, secret: &str) {
     house.skep("serve now").exits(0);
     house.shows("web_app", "/greeting", "once");
     house.skep("serve status").exits(1).prints("does not run; `skep up` starts it");
+    follow_with(
+        &house.bench,
+        &|words| house.skep(&words.join(" ")),
+        &["status"],
+        "`skep serve` does not run on n2",
+    )
+    .exits(0);
 }

@@ -5,6 +5,7 @@ use std::fs;
 use skep::lab::Spec;
 
 use super::{NAS, PASSWORD, listed, skep, to_nas};
+use crate::advice::follow;
 use crate::support::{Bench, NEWEST};
 
 /// `notes` follows its volume by its file. Nothing ties `wiki` to a node. A task that finds no page notes that.
@@ -144,7 +145,7 @@ fn mistakes(bench: &Bench) {
     skep(bench, "audit --no-ports --json").prints("the backup of web_wiki on n1 has failed");
     skep(bench, "volume restore wiki").exits(6).prints("did you mean `web_wiki`?");
     skep(bench, "volume restore web_wiki --from 2020-01-01").exits(6).prints("n1 has no such backup");
-    skep(bench, "volume restore web_wiki").exits(0);
+    follow(bench, &["volume", "backup", "web_wiki", "--wait=0"], "it had files, and is empty now").exits(0);
     shows(bench, "n1", "wiki", "wiki");
     // The constraint that the restore has added stays, although the file does not have it.
     skep(bench, "stack diff web --exit-code").exits(0);
