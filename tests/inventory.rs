@@ -275,8 +275,8 @@ fn other_forms_mean_the_same() {
         (&*backup("longest_freeze: 10m"), &*backup("longest_freeze: 600")),
         (&backup("keep: {yearly: unlimited}"), &backup("keep: {yearly: 65535}")),
         (
-            "hooks: [{when: after, phase: all, run: a, timeout: 1h}]",
-            "hooks: [{when: after, phase: all, run: a, timeout: 3600}]",
+            "hooks: [{name: a, when: after, phase: all, run: a, timeout: 1h}]",
+            "hooks: [{name: a, when: after, phase: all, run: a, timeout: 3600}]",
         ),
         ("serve: {on: n1, every: 1d, window: always}", "serve: {on: n1, every: 1d}"),
         (
@@ -313,7 +313,9 @@ fn places(yaml: &Yaml, keys: &mut Vec<Range<usize>>, values: &mut Vec<Range<usiz
         keys.push(pair.place.span.clone());
         places(&pair.value, keys, values);
     }
-    yaml.items().iter().for_each(|item| places(item, keys, values));
+    if let Value::List(items) = &yaml.value {
+        items.iter().for_each(|item| places(item, keys, values));
+    }
     values.extend(matches!(yaml.value, Value::Plain(_) | Value::Text(_)).then(|| yaml.place.span.clone()));
 }
 

@@ -94,7 +94,10 @@ fn two_writers(bench: &Bench) {
         .exits(1)
         .prints("stop while their only node is drained")
         .never("scale");
-    bench.skep(&["volume", "move", "shop_data", "n1", "--yes"]).prints("the inventory has no `backup`");
+    let follows = db("").replace("skep.node == n2", "skep.volume.shop_data == here");
+    deploy(bench, "shop", &follows, &[]).exits(0);
+    let moved = bench.skep(&["volume", "move", "shop_data", "n1", "--yes"]);
+    moved.prints("the inventory has no `backup`").prints("add `backup:");
     bench.skep(&["stack", "rm", "shop", "--yes"]).exits(0);
 }
 

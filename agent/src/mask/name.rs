@@ -14,8 +14,8 @@ const OTHER_WORDS: [&str; 8] =
 /// After these words, a key is public.
 const PUBLIC: [&str; 3] = ["authorized", "host", "public"];
 
-/// If a name ends with one of these words, its value only says which secret is meant.
-const REFERENCES: [&str; 4] = ["file", "fingerprint", "of", "path"];
+/// If a name ends with one of these words, its value only says which secret is meant, or how it is used.
+const REFERENCES: [&str; 5] = ["file", "fingerprint", "of", "only", "path"];
 
 /// Whether the value of this name is likely a secret.
 pub fn is_secret_name(name: &str) -> bool {
@@ -72,7 +72,7 @@ mod tests {
             assert!(is_secret_name(name), "{name}");
         }
         let other = "key PWD TZ author KEYMAP keyutils KEYCLOAK_URL VALKEY_HOST host_key StrictHostKeyChecking passive \
-                     DB_PASSWORD_FILE keyPath key_fingerprint keys_of";
+                     DB_PASSWORD_FILE keyPath key_fingerprint keys_of keys_only";
         for name in other.split_whitespace() {
             assert!(!is_secret_name(name), "{name}");
         }

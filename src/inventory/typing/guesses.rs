@@ -235,7 +235,9 @@ fn quotes(text: &str, rest: Range<usize>) -> Vec<Slip> {
 fn colon_inside(text: &str, rest: Range<usize>) -> Option<Slip> {
     let written = &text[rest.clone()];
     let end = *ends(written).last()?;
-    written[..end].contains(": ").then(|| Slip {
+    // That is a mapping, and its mistake is inside.
+    let is_in_braces = written.starts_with('{') && written[..end].ends_with('}');
+    (written[..end].contains(": ") && !is_in_braces).then(|| Slip {
         mark: rest.start..rest.start + end,
         message: "a value with a colon and a space needs quotes".to_owned(),
         advice: "put it in quotes",
