@@ -13,6 +13,7 @@ use super::script::{Script, filled};
 use crate::fleet::HostSession;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
+use crate::plan::serve::KEY_REFUSED;
 use crate::plan::serve::{
     AGENT, Content, GENERATED, HOST_KEYS, Installed, KnownNode, NEW_FOLDER, NODES_FILE, PLACES,
     SETTINGS_FOLDER, ServeAction, git_server, login_stays,
@@ -29,7 +30,10 @@ const AUTHORIZE: &str = include_str!("serve/authorize.sh");
 /// # Errors
 /// Fails if the connection is lost.
 pub async fn installed(session: &HostSession) -> Result<Installed, Fault> {
-    let script = script_text(include_str!("serve/look.sh"), &[("@NODES@", NODES_FILE)]);
+    let script = script_text(
+        include_str!("serve/look.sh"),
+        &[("@NODES@", NODES_FILE), ("@KEY_REFUSED@", KEY_REFUSED)],
+    );
     let printed = session.output_of(&script, MOST_PRINTED).await?;
     let mut installed = Installed::default();
     for line in String::from_utf8_lossy(&printed).lines() {

@@ -32,6 +32,21 @@ pub struct Health {
     pub missing: Vec<Missing>,
 }
 
+/// The kind of a difference between the swarm and the inventory. Logic asks this, and never reads the message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FindingKind {
+    /// No manager answers for the swarm.
+    NoLeader,
+    /// The loss of one more manager would cost the quorum.
+    NoSpareManager,
+    /// A member is down, or the other managers do not reach it.
+    MemberDown,
+    /// The log of a manager cannot grow.
+    ManagerDiskFull,
+    /// Anything else.
+    Other,
+}
+
 /// The names and IDs of a member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeRef {
@@ -130,26 +145,44 @@ impl Health {
 
     /// What differs from the inventory. Empty if all is well.
     pub fn findings(&self, view: &View<'_>) -> Vec<Finding> {
+        self.differences(view).into_iter().map(|(_, finding)| finding).collect()
+    }
+
+    /// The same, each with its kind.
+    pub(crate) fn differences(&self, view: &View<'_>) -> Vec<(FindingKind, Finding)> {
         let (inventory, membership) = (view.inventory, view.membership());
         let Some(roster) = &membership.ours else {
             let lost = membership.lost_state(view).or_else(|| membership.unused_backup(view));
-            return vec![lost.unwrap_or_else(|| self.without_swarm(inventory, membership))];
+            return vec![(
+                FindingKind::NoLeader,
+                lost.unwrap_or_else(|| self.without_swarm(inventory, membership)),
+            )];
         };
-        let mut findings: Vec<Finding> = self.leadership(inventory).into_iter().collect();
+        let of_managers = match self.tolerance {
+            _ if self.leader.is_none() => FindingKind::NoLeader,
+            0 => FindingKind::NoSpareManager,
+            _ => FindingKind::Other,
+        };
+        let mut findings = Vec::from_iter(self.leadership(inventory).map(|finding| (of_managers, finding)));
         findings.extend(roster.old_name(inventory).map(|name| {
             let message = format!("the swarm is called {name}, but the inventory calls it {}", self.name);
-            Finding::new(&[], message, other_name(name, &roster.cluster.id))
+            (FindingKind::Other, Finding::new(&[], message, other_name(name, &roster.cluster.id)))
         }));
         for node in &inventory.nodes {
-            let role = self.member(&node.name).filter(|member| member.is_up()).map(|member| member.role);
+            let member = self.member(&node.name);
+            let is_down = member.is_some_and(|member| !member.is_up());
             // The full disk is why `skep up` does not promote it.
-            let is_held_back = role == Some(Role::Worker) && node.role == Role::Manager;
+            let is_held_back =
+                !is_down && member.is_some_and(|it| it.role == Role::Worker) && node.role == Role::Manager;
             let held_back = disk::too_full_for_new_manager(view, &node.name).filter(|_| is_held_back);
-            findings.extend(held_back.or_else(|| self.node_finding(node, membership)));
+            let kind = if is_down { FindingKind::MemberDown } else { FindingKind::Other };
+            findings.extend(
+                held_back.or_else(|| self.node_finding(node, membership)).map(|finding| (kind, finding)),
+            );
         }
         let managers = self.nodes.iter().filter(|member| member.role == Role::Manager);
-        findings
-            .extend(managers.filter_map(|member| disk::too_full_for_manager(view, member.name.as_ref()?)));
+        let full = managers.filter_map(|member| disk::too_full_for_manager(view, member.name.as_ref()?));
+        findings.extend(full.map(|finding| (FindingKind::ManagerDiskFull, finding)));
         findings
     }
 

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use action::{Content, Rights, ServeAction, look_command};
 pub use host_sums::{files_key, host_sums};
+pub(crate) use places::KEY_REFUSED;
 pub use places::{
     AGENT, GENERATED, HOST_KEYS, LOGIN_NOTE, NEW_FOLDER, NODES_FILE, NOTIFY_FILE, PAGE_PASSWORD,
     PAGE_PROXY_SECRET, PLACES, RUNTIME_FOLDER, SETTINGS_FOLDER, STATE_FOLDER, UNIT, unit_text, with_places,

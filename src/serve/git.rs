@@ -2,14 +2,14 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use tokio::process::Command;
 
-use super::{STATE, installed};
+use super::{RUNTIME, STATE, installed};
 use crate::inventory::serve::GitRepository;
-use crate::plan::serve::with_places;
+use crate::plan::serve::{KEY_REFUSED, with_places};
 use crate::run::failure::Failure;
 use crate::words::shortened;
 
@@ -42,7 +42,12 @@ fn copy() -> PathBuf {
 /// The commit at the head of the branch.
 pub(super) async fn head(repository: &GitRepository) -> Result<String, Failure> {
     let name = format!("refs/heads/{}", repository.branch);
-    let listed = run(git().args(["ls-remote", "--", &repository.url, &name])).await?;
+    let listed = output(git().args(["ls-remote", "--", &repository.url, &name])).await?;
+    // `skep up` looks for this file, and then prints the key again.
+    let note = Path::new(RUNTIME).join(KEY_REFUSED);
+    let is_refused = !listed.status.success() && refuses_key(&String::from_utf8_lossy(&listed.stderr));
+    let _ = if is_refused { fs::write(note, "") } else { fs::remove_file(note) };
+    let listed = printed(&listed)?;
     let found = listed.lines().filter_map(|line| line.split_once('\t')).find(|(_, listed)| *listed == name);
     found.map(|(id, _)| id.to_owned()).ok_or_else(|| {
         Failure::failed(format!(
@@ -133,15 +138,30 @@ fn in_copy() -> Command {
 }
 
 async fn run(command: &mut Command) -> Result<String, Failure> {
-    let failure = |why: String| Failure::failed(format!("cannot read the repository: {why}"));
+    printed(&output(command).await?)
+}
+
+async fn output(command: &mut Command) -> Result<Output, Failure> {
     let output = tokio::time::timeout(TIME_LIMIT, command.output()).await;
-    let output = output.map_err(|_| failure(format!("git took more than {TIME_LIMIT:?}")))?;
-    let output = output.map_err(|error| failure(format!("cannot start git: {error}")))?;
+    let output = output.map_err(|_| unreadable(&format!("git took more than {TIME_LIMIT:?}")))?;
+    output.map_err(|error| unreadable(&format!("cannot start git: {error}")))
+}
+
+fn printed(output: &Output) -> Result<String, Failure> {
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned());
     }
     let (why, help) = explained(&String::from_utf8_lossy(&output.stderr));
-    Err(failure(why).help(help))
+    Err(unreadable(&why).help(help))
+}
+
+fn unreadable(why: &str) -> Failure {
+    Failure::failed(format!("cannot read the repository: {why}"))
+}
+
+/// Whether the server does not know the node's key, by what SSH has printed.
+fn refuses_key(errors: &str) -> bool {
+    errors.contains("Permission denied")
 }
 
 /// The cause in what git has printed, and what helps.
@@ -155,7 +175,7 @@ fn explained(errors: &str) -> (String, &'static str) {
             "its server has another host key than before".to_owned(),
             "if that is right, write the new fingerprint into `serve.repository.host_key`, and run `skep up`",
         ),
-        () if has("Permission denied") => {
+        () if refuses_key(errors) => {
             (first, "add the key that `skep serve webhook` prints to the repository")
         }
         () if has("could not read Username") || has("Authentication failed") => {

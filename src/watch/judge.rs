@@ -11,8 +11,8 @@ pub(crate) use nodes::certificate;
 
 use super::{Busy, Look, Meter, Problem, ProblemKind, Subject};
 use crate::apply::ledger::Ledger;
-use crate::cluster::health::Health;
-use crate::cluster::{BACKUP_LABEL, Finding, Severity, View, disk, open_hosts, volume_labels};
+use crate::cluster::health::{FindingKind, Health};
+use crate::cluster::{BACKUP_LABEL, Finding, Severity, View, open_hosts, volume_labels};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::stack::health::Condition;
@@ -41,7 +41,7 @@ pub(crate) fn judge(input: &LookInput<'_>) -> Look {
     let troubles = observed.iter().flat_map(|all| all.services.iter().map(|one| Troubles::of(one, all)));
     let troubles: Vec<_> = troubles.collect();
     let mut problems: Vec<_> =
-        input.health.findings(view).into_iter().map(|one| of_swarm(input, one)).collect();
+        input.health.differences(view).into_iter().map(|one| of_swarm(input, one)).collect();
     let unlisted = input.running.and_then(|running| running.clone().err());
     problems.extend(unlisted.map(|finding| Problem::new(ProblemKind::NoQuorum, Subject::Swarm, finding)));
     problems.extend(view.inventory.nodes.iter().flat_map(|node| nodes::problems(input, &node.name)));
@@ -70,26 +70,21 @@ pub(crate) fn judge(input: &LookInput<'_>) -> Look {
     }
 }
 
-/// The kind of a difference between the swarm and the inventory.
-fn of_swarm(LookInput { view, health, .. }: &LookInput<'_>, finding: Finding) -> Problem {
-    let is = |other: Option<Finding>| other.as_ref() == Some(&finding);
-    let Some(name) = finding.nodes.first().filter(|_| health.cluster.is_some()) else {
-        let kind = match () {
-            () if view.hosts.is_empty() => ProblemKind::NothingAnswers,
-            () if health.leader.is_none() => ProblemKind::NoQuorum,
-            () if health.tolerance == 0 && is(health.leadership(view.inventory)) => {
-                ProblemKind::NoSpareManager
-            }
-            () => ProblemKind::Differs,
-        };
-        return Problem::new(kind, Subject::Swarm, finding);
+/// A difference between the swarm and the inventory.
+fn of_swarm(
+    LookInput { view, health, .. }: &LookInput<'_>,
+    (kind, finding): (FindingKind, Finding),
+) -> Problem {
+    let kind = match kind {
+        FindingKind::NoLeader if view.hosts.is_empty() => ProblemKind::NothingAnswers,
+        FindingKind::NoLeader => ProblemKind::NoQuorum,
+        FindingKind::NoSpareManager => ProblemKind::NoSpareManager,
+        FindingKind::MemberDown => ProblemKind::NodeDown,
+        FindingKind::ManagerDiskFull => ProblemKind::DiskFull,
+        FindingKind::Other => ProblemKind::Differs,
     };
-    let kind = match () {
-        () if is(disk::too_full_for_manager(view, name)) => ProblemKind::DiskFull,
-        () if health.member(name).is_some_and(|member| !member.is_up()) => ProblemKind::NodeDown,
-        () => ProblemKind::Differs,
-    };
-    Problem::new(kind, Subject::Node(name.clone()), finding)
+    let node = finding.nodes.first().filter(|_| health.cluster.is_some());
+    Problem::new(kind, node.map_or(Subject::Swarm, |name| Subject::Node(name.clone())), finding)
 }
 
 /// A run locks all nodes, because it may drain or restart any of them, and so move any service.

@@ -11,9 +11,8 @@ fi
 [ ! -f @AGENT@ ] || echo "agent $(sum @AGENT@)"
 [ ! -d @NEW@ ] || echo interrupted
 [ ! -f @LOGIN_NOTE@ ] || echo note
+[ ! -f @RUNTIME@/@KEY_REFUSED@ ] || echo refused
 exec 2>/dev/null
-# The file begins with the last look. The last one that the user asked for follows.
-sed 's/"asked":.*//' @RUNTIME@/last.json | grep -q 'add the key that' && echo refused
 sed 's/^/public /' "$settings/key.pub"
 sed 's/^/nodes /' "$settings"/@NODES@
 sed -n 's/^restrict[ ,].* skep-serve$/authorized &/p' ~root/.ssh/authorized_keys

@@ -32,6 +32,8 @@ pub const PLACES: [(&str, &str); 8] = [
 pub const GENERATED: [&str; 3] = ["key", "key.pub", "secret"];
 /// The file with the [`KnownNode`](super::KnownNode)s.
 pub const NODES_FILE: &str = "nodes.json";
+/// The file in the runtime folder that exists while the git server refuses the key of the node.
+pub(crate) const KEY_REFUSED: &str = "key-refused";
 /// The file with the targets of messages, and their secrets.
 pub const NOTIFY_FILE: &str = "notify.json";
 /// The file with the hash of the page's password: `scrypt$LOG_N$R$P$SALT$HASH`, both in hexadecimal, without a line end.
