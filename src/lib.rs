@@ -7,6 +7,7 @@
 
 use skep_agent::mask;
 pub use skep_agent::{backup, facts, host, resource, wire};
+use skep_docker as docker;
 
 pub mod apply;
 mod atomic;

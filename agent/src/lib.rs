@@ -4,6 +4,8 @@
 // In the unit tests, this computer plays the host.
 #![cfg(any(target_os = "linux", not(test)))]
 
+use skep_docker as docker;
+
 pub mod backup;
 pub mod facts;
 pub mod host;

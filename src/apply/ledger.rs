@@ -7,10 +7,10 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::docker::{Config, request};
 use crate::engine::{Api, Error};
 use crate::inventory::model::NodeName;
 use crate::inventory::serve::names_service;
-use crate::stack::tasks::text;
 
 const CONFIG: &str = "skep-serve";
 const LABEL: &str = "skep.serve";
@@ -97,11 +97,8 @@ impl Ledger {
             if ledger == before {
                 return Ok(result);
             }
-            // A config must have content. This is a line end.
-            let spec = json!({ "Name": CONFIG, "Data": "Cg==", "Labels": { LABEL: ledger.label() } });
-            let path = config.map_or("/configs/create".to_owned(), |config| {
-                format!("/configs/{}/update?version={}", text(&config["ID"]), config["Version"]["Index"])
-            });
+            let spec = request::config_of_labels(CONFIG, &json!({ LABEL: ledger.label() }));
+            let path = Config::write_path(config.as_ref().map(Config));
             match api.post(DOING, &path, &spec, None).await {
                 Err(Error::Refused { status, message, .. })
                     if (status == 409 || message.contains("out of sequence")) && tries.next().is_some() => {}
@@ -117,7 +114,8 @@ impl Ledger {
     }
 
     fn of(config: &Value) -> Result<Self, Error> {
-        let label = serde_json::from_str::<Value>(text(&config["Spec"]["Labels"][LABEL])).unwrap_or_default();
+        let label = serde_json::from_str::<Value>(Config(config).labels().get(LABEL).unwrap_or_default())
+            .unwrap_or_default();
         let known = (label["version"] == VERSION).then(|| serde_json::from_value(label).ok()).flatten();
         known.ok_or_else(|| Error::Refused {
             doing: "read the state of `skep serve`",
@@ -130,7 +128,7 @@ impl Ledger {
 async fn config(api: &Api) -> Result<Option<Value>, Error> {
     match api.get("read the state of `skep serve`", &format!("/configs/{CONFIG}")).await {
         Err(Error::Refused { status: 404, .. }) => Ok(None),
-        read => read.map(|config| (config["Spec"]["Name"] == CONFIG).then_some(config)),
+        read => read.map(|config| (Config(&config).name() == CONFIG).then_some(config)),
     }
 }
 

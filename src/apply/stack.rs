@@ -13,10 +13,10 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
+use crate::docker::{Network, Service, Task};
 use crate::engine::{Api, Error, SOCKET, query};
 use crate::fleet::HostSession;
 use crate::stack::plan::Observed;
-use crate::stack::tasks::text;
 
 pub use deploy::{Deploy, deploy};
 pub use images::{Resolve, image, images, platform, to_resolve};
@@ -26,36 +26,27 @@ pub use rollback::{replace, restart, rollback};
 pub use versions::{Contents, versions};
 pub use wait::Waiting;
 
-/// How many registries are asked at the same time.
-const RELAYS: usize = 4;
-
 /// The engine of a manager.
 #[derive(Debug, Clone)]
 pub struct Manager {
     api: Api,
-    /// More connections to the same engine, for requests that take long.
-    more: Vec<Api>,
 }
 
 impl Manager {
     /// Reaches the engine through the agent of a host. Connections are opened when they are first needed.
     pub fn new(session: &HostSession) -> Self {
-        Self::through(|| Api::new(session.dialer(SOCKET)))
+        Self { api: Api::new(session.dialer(SOCKET)) }
     }
 
     /// Reaches the engine of this computer.
     pub fn local() -> Self {
-        Self::through(|| Api::new(|| tokio::net::UnixStream::connect(SOCKET)))
-    }
-
-    fn through(api: impl Fn() -> Api) -> Self {
-        Self { api: api(), more: (0..RELAYS).map(|_| api()).collect() }
+        Self { api: Api::new(|| tokio::net::UnixStream::connect(SOCKET)) }
     }
 
     /// The same engine, through connections of its own.
     #[must_use]
     pub fn apart(&self) -> Self {
-        Self::through(|| self.api.apart())
+        Self { api: self.api.apart() }
     }
 
     /// The engine itself.
@@ -83,11 +74,9 @@ impl Manager {
     /// Reads the networks that every node has by default, such as `host`. Services refer to them by ID, but the swarm
     /// does not list them.
     async fn unlisted_networks(&self, observed: &Observed) -> Result<Vec<Value>, Error> {
-        let lists =
-            observed.services.iter().filter_map(|one| one["Spec"]["TaskTemplate"]["Networks"].as_array());
-        let targets: BTreeSet<&str> =
-            lists.flatten().filter_map(|network| network["Target"].as_str()).collect();
-        let is_listed = |id: &str| observed.networks.iter().any(|network| network["Id"] == id);
+        let templates = observed.services.iter().map(|one| Service(one).spec().template());
+        let targets: BTreeSet<&str> = templates.flat_map(|template| template.networks()).collect();
+        let is_listed = |id: &str| observed.networks.iter().any(|network| Network(network).id() == id);
         let mut unlisted = Vec::new();
         for id in targets.iter().filter(|id| !is_listed(id)) {
             match self.api.get("read a network", &format!("/networks/{}", query(id))).await {
@@ -104,24 +93,18 @@ impl Manager {
     /// # Errors
     /// As [`Manager::observe`].
     pub async fn running(&self) -> Result<Observed, Error> {
-        Ok(Observed {
-            services: self.api.list("list the services", "/services").await?,
-            tasks: self.api.list("list the tasks", "/tasks").await?,
-            nodes: self.api.list("list the nodes", "/nodes").await?,
-            at: jiff::Timestamp::now(),
-            ..Observed::default()
-        })
+        self.api.running().await
     }
 
     /// The same, and asks which tasks of these services are up to date. Tasks do not show all that this depends on.
     async fn look(&self, ids: &[&str]) -> Result<Observed, Error> {
         let mut observed = self.running().await?;
-        let known = observed.services.iter().map(|service| text(&service["ID"]));
+        let known = observed.services.iter().map(|service| Service(service).id());
         let ids: Vec<_> = known.filter(|id| ids.contains(id)).collect();
         if !ids.is_empty() {
             let filters = query(&json!({ "service": ids, "_up-to-date": ["true"] }).to_string());
             let current = self.api.list("list the tasks", &format!("/tasks?filters={filters}")).await?;
-            observed.current = Some(current.iter().map(|task| text(&task["ID"]).to_owned()).collect());
+            observed.current = Some(current.iter().map(|task| Task(task).id().to_owned()).collect());
         }
         Ok(observed)
     }

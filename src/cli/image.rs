@@ -16,8 +16,8 @@ use crate::run::image::push;
 use crate::run::image::space::{self, Listed, NodeImages};
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::options::Common;
-use crate::run::stack::manager;
-use crate::run::{Run, ask, exit};
+use crate::run::workflow::Workflow;
+use crate::run::{Run, exit};
 use crate::words::{count, size};
 
 #[derive(Debug, Subcommand)]
@@ -59,16 +59,21 @@ pub(super) async fn run(common: &Common, command: ImageCommand) -> Result<u8, Fa
 async fn space(common: &Common, command: Command) -> Result<u8, Failure> {
     let (inventory, printer) = (load_without_files(common)?, common.printer());
     // Any manager may answer, whatever `--limit` says.
-    let mut run = Run::quietly(common, &inventory, Default::default(), command.clone())?;
-    let (session, _, swarm) = manager::connect(&run).await?;
-    session.finish().await;
-    run.choices = choices(common, &Default::default());
-    let (nodes, code) = answers(&printer, space::list(&run, &swarm).await);
-    if command == Command::ImagePrune {
-        return Ok(code.max(prune(&run, &nodes).await?));
+    let run = Run::quietly(common, &inventory, Default::default(), command.clone())?;
+    let (mut flow, _, swarm) = Workflow::on_swarm(run).await?;
+    flow.run.choices = choices(common, &Default::default());
+    let (nodes, mut code) = answers(&printer, space::list(&flow, &swarm).await);
+    match command {
+        Command::ImagePrune => code = code.max(prune(&flow, &nodes).await),
+        _ => list(&printer, &nodes),
     }
-    show(&printer, &nodes, |_| true);
-    for (node, has) in &nodes {
+    flow.leave().await;
+    Ok(code)
+}
+
+fn list(printer: &Printer, nodes: &Nodes) {
+    show(printer, nodes, |_| true);
+    for (node, has) in nodes {
         let free = has.free.map(|free| format!("; {} free", size(free))).unwrap_or_default();
         printer.note(&format!(
             "{node}: {}, {} unused{free}",
@@ -76,20 +81,19 @@ async fn space(common: &Common, command: Command) -> Result<u8, Failure> {
             has.unused().count()
         ));
     }
-    Ok(code)
 }
 
-async fn prune(run: &Run<'_>, nodes: &Nodes) -> Result<u8, Failure> {
-    let printer = run.common.printer();
+async fn prune(flow: &Workflow<'_>, nodes: &Nodes) -> u8 {
+    let printer = flow.run.common.printer();
     if nodes.values().all(|node| node.unused().next().is_none()) {
         printer.note("Nothing to do: no node that answers has an unused image.");
-        return Ok(exit::OK);
+        return exit::OK;
     }
     show(&printer, nodes, |listed| listed.needed_by.is_empty());
-    if !ask::go_ahead(run, "Remove these images?") {
-        return Ok(exit::FAILED);
+    if !flow.confirm("Remove these images?") {
+        return exit::FAILED;
     }
-    let (removals, mut code) = answers(&printer, space::prune(run, nodes).await);
+    let (removals, mut code) = answers(&printer, space::prune(flow, nodes).await);
     for (node, removal) in removals {
         let gain = |(before, after): (u64, u64)| {
             format!(", which freed {}; {} free", size(after.saturating_sub(before)), size(after))
@@ -101,7 +105,7 @@ async fn prune(run: &Run<'_>, nodes: &Nodes) -> Result<u8, Failure> {
             code = code.max(exit::FAILED);
         }
     }
-    Ok(code)
+    code
 }
 
 /// Warns of the nodes without an answer. Returns the answers, and the exit code.

@@ -37,7 +37,7 @@ pub(super) async fn run(common: &Common, arguments: Plan) -> Result<u8, Failure>
     let plan = flow.name_interrupted(plan::make(&flow.view())).await;
     flow.show(&plan);
     let plugins = plugins::plan(&flow).await.inspect(|plugins| flow.show(plugins));
-    let pending = stacks.plan(&flow.run, &flow.observation).await? || !plan.is_empty() || plugins.is_some();
+    let pending = stacks.plan(&flow).await? || !plan.is_empty() || plugins.is_some();
     let pending = serve_setup::plan(&flow).await.inspect(|serve| flow.show(serve)).is_some() || pending;
     flow.code = Some(match () {
         () if !plan.refusals.is_empty() => exit::REFUSED,

@@ -5,6 +5,7 @@ use std::path::Path;
 use serde_json::Value;
 
 use super::placement::eligible;
+use crate::docker::{Mount, Node, Spec};
 
 /// Paths that belong to each host itself. Services read them, or reach the host through them, and keep nothing there.
 const OF_THE_HOST: &[&str] = &[
@@ -40,7 +41,7 @@ pub(crate) fn is_of_the_host(path: &Path) -> bool {
 /// The nodes between which the tasks of a service may move. Empty if they cannot move: there is one node at most, or
 /// each node has its own task. Drained nodes do not count.
 pub fn moves_between<'n>(spec: &Value, nodes: &'n [Value]) -> Vec<&'n Value> {
-    if !spec["Mode"]["Replicated"].is_object() {
+    if !Spec(spec).is_replicated() {
         return Vec::new();
     }
     let between = may_run_on(spec, nodes);
@@ -49,51 +50,22 @@ pub fn moves_between<'n>(spec: &Value, nodes: &'n [Value]) -> Vec<&'n Value> {
 
 /// The nodes that the constraints of a service allow, without the drained ones.
 pub(crate) fn may_run_on<'n>(spec: &Value, nodes: &'n [Value]) -> Vec<&'n Value> {
-    eligible(spec, nodes).into_iter().filter(|node| node["Spec"]["Availability"] != "drain").collect()
+    eligible(spec, nodes).into_iter().filter(|node| !Node(node).is_drained()).collect()
 }
 
 /// The volumes of a service whose files are on the node itself. Anonymous volumes are left out.
 pub fn local_volumes(spec: &Value) -> impl Iterator<Item = &str> {
-    mounts(spec).filter_map(local_volume)
+    Spec(spec).mounts().filter_map(Mount::local_volume)
 }
 
 /// Those of them that it may write to.
 pub(crate) fn written_volumes(spec: &Value) -> impl Iterator<Item = &str> {
-    mounts(spec).filter(|mount| mount["ReadOnly"] != true).filter_map(local_volume)
-}
-
-fn local_volume(mount: &Value) -> Option<&str> {
-    let is_local = mount["Type"] == "volume" && options(mount)?["type"].is_null();
-    source(mount).filter(|_| is_local)
+    Spec(spec).mounts().filter(|mount| mount.is_writable()).filter_map(Mount::local_volume)
 }
 
 /// The paths of the node that a service may write to. Includes volumes that only bind such a path.
 pub fn written_paths(spec: &Value) -> impl Iterator<Item = &str> {
-    let written = mounts(spec).filter(|mount| mount["ReadOnly"] != true);
-    written.filter_map(|mount| match mount["Type"].as_str()? {
-        "bind" => source(mount),
-        "volume" => {
-            let options = options(mount).filter(|options| options["type"] == "none")?;
-            options["device"].as_str()
-        }
-        _ => None,
-    })
-}
-
-/// The mounts of a service.
-pub(crate) fn mounts(spec: &Value) -> impl Iterator<Item = &Value> {
-    spec["TaskTemplate"]["ContainerSpec"]["Mounts"].as_array().into_iter().flatten()
-}
-
-fn source(mount: &Value) -> Option<&str> {
-    mount["Source"].as_str().filter(|source| !source.is_empty())
-}
-
-/// The options of a volume of the engine itself. None if a plugin has the files.
-fn options(volume: &Value) -> Option<&Value> {
-    let driver = &volume["VolumeOptions"]["DriverConfig"];
-    let of_engine = driver["Name"].as_str().is_none_or(|name| name.is_empty() || name == "local");
-    of_engine.then_some(&driver["Options"])
+    Spec(spec).mounts().filter(|mount| mount.is_writable()).filter_map(Mount::path_of_node)
 }
 
 #[cfg(test)]

@@ -42,8 +42,7 @@ pub(crate) use obstacle::Obstacles;
 pub use services::Service;
 pub use view::{Choices, LocalHistory, View};
 
-/// Node label that binds a member to its name in the inventory.
-pub const NODE_LABEL: &str = "skep.node";
+pub use crate::docker::NODE_LABEL;
 
 /// Label of the swarm itself. It names the inventory that the swarm belongs to, and is set in the request that makes
 /// the swarm.

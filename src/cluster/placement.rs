@@ -5,6 +5,8 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use serde_json::Value;
 
+use crate::docker::{Node, Spec};
+
 /// The attributes of a node that constraints can test, apart from labels.
 pub(crate) const ATTRIBUTES: [&str; 6] =
     ["node.id", "node.hostname", "node.role", "node.ip", "node.platform.arch", "node.platform.os"];
@@ -70,49 +72,32 @@ impl Constraint {
 
 /// The value of a node for the left side of a constraint. None if the attribute or label does not exist.
 pub(crate) fn value_of(node: &Value, attribute: &str) -> Option<String> {
-    let text = |pointer: &str| node.pointer(pointer).and_then(Value::as_str).map(str::to_owned);
-    let label = |labels: &Value, name: &str| labels.get(name)?.as_str().map(str::to_owned);
-    match attribute {
-        "node.id" => text("/ID"),
-        "node.hostname" => text("/Description/Hostname"),
-        "node.role" => text("/Spec/Role"),
-        "node.ip" => text("/Status/Addr"),
-        "node.platform.arch" => text("/Description/Platform/Architecture"),
-        "node.platform.os" => text("/Description/Platform/OS"),
+    let node = Node(node);
+    let value = match attribute {
+        "node.id" => node.id(),
+        "node.hostname" => node.hostname(),
+        "node.role" => node.role(),
+        "node.ip" => node.address(),
+        "node.platform.arch" => node.platform().architecture(),
+        "node.platform.os" => node.platform().os(),
         _ => match (attribute.strip_prefix("node.labels."), attribute.strip_prefix("engine.labels.")) {
-            (Some(name), _) => label(&node["Spec"]["Labels"], name),
-            (_, Some(name)) => label(&node["Description"]["Engine"]["Labels"], name),
-            _ => None,
+            (Some(name), _) => node.labels().get(name)?,
+            (_, name) => node.engine_labels().get(name?)?,
         },
-    }
+    };
+    Some(value.to_owned())
 }
 
 /// The nodes that meet the constraints of a specification and have a platform of its image.
 pub fn eligible<'n>(spec: &Value, nodes: &'n [Value]) -> Vec<&'n Value> {
-    let constraints = constraints(spec);
-    let constraints: Vec<_> = constraints.iter().filter_map(|text| Constraint::read(text)).collect();
-    let platforms = spec["TaskTemplate"]["Placement"]["Platforms"].as_array().cloned().unwrap_or_default();
+    let constraints: Vec<_> = Spec(spec).constraints().filter_map(Constraint::read).collect();
     let fits = |node: &&Value| {
         constraints.iter().all(|constraint| constraint.is_met(node))
-            && (platforms.is_empty() || platforms.iter().any(|platform| runs(node, platform)))
+            && Spec(spec).runs_on(Node(node).platform())
     };
     nodes.iter().filter(fits).collect()
 }
 
-fn runs(node: &Value, platform: &Value) -> bool {
-    let same = |key: &str| {
-        let (wanted, has) = (platform[key].as_str(), node["Description"]["Platform"][key].as_str());
-        let plain = |text: Option<&str>| match text.unwrap_or_default().to_ascii_lowercase().as_str() {
-            "amd64" => "x86_64".to_owned(),
-            "arm64" => "aarch64".to_owned(),
-            other => other.to_owned(),
-        };
-        plain(wanted).is_empty() || plain(wanted) == plain(has)
-    };
-    same("Architecture") && same("OS")
-}
-
 pub(crate) fn constraints(spec: &Value) -> Vec<String> {
-    let list = spec["TaskTemplate"]["Placement"]["Constraints"].as_array();
-    list.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
+    Spec(spec).constraints().map(str::to_owned).collect()
 }

@@ -6,6 +6,7 @@ use ipnet::IpNet;
 use secrecy::SecretString;
 use serde_json::{Map, Value};
 
+use crate::docker::Info;
 use crate::registry::{Cause, FetchError, Repository};
 use crate::stack::image::{HUB, Image};
 use crate::stack::login::{Logins, basic};
@@ -28,12 +29,12 @@ fn texts(list: Option<&Value>) -> Vec<String> {
 impl Registries {
     /// From the answer to `/info`.
     pub(crate) fn of_engine(info: &Value) -> Self {
-        let config = &info["RegistryConfig"];
-        let mut insecure = texts(config.get("InsecureRegistryCIDRs"));
-        let known = config["IndexConfigs"].as_object().into_iter().flatten();
-        insecure.extend(known.filter(|(_, one)| one["Secure"] == false).map(|(name, _)| name.clone()));
-        let node = info["Swarm"]["NodeAddr"].as_str().map(str::to_owned);
-        Self { mirrors: texts(config.get("Mirrors")), insecure, node }
+        let info = Info(info);
+        Self {
+            mirrors: info.mirrors().map(str::to_owned).collect(),
+            insecure: info.insecure_registries().map(str::to_owned).collect(),
+            node: info.swarm().map(|swarm| swarm.address().to_owned()).filter(|address| !address.is_empty()),
+        }
     }
 
     /// From the options of `daemon.json`.

@@ -3,15 +3,14 @@
 //! A label of the member's record stores its availability before. If a run is killed in between, the next run finds it
 //! there.
 
-use std::collections::HashMap;
+use bollard::models::{NodeSpec, NodeSpecAvailabilityEnum as Availability};
+use serde_json::json;
 
-use bollard::models::{NodeSpec, NodeSpecAvailabilityEnum as Availability, TaskState};
-use bollard::query_parameters::ListTasksOptionsBuilder;
-
-use super::{Engine, Error, Running};
+use super::{Engine, Error, Running, query};
 use crate::cluster::AVAILABILITY_LABEL;
 use crate::cluster::membership::is_manager;
 use crate::cluster::quorum::{Managers, can_lose};
+use crate::docker::Task;
 
 impl Engine {
     /// Moves the tasks of a member to other nodes. Waits until no task runs on the member, and the moved tasks run
@@ -91,12 +90,9 @@ impl Engine {
     }
 
     async fn tasks_at_work(&self, node_id: &str) -> Result<usize, Error> {
-        const DOING: &str = "list the node's tasks";
-        let filters = HashMap::from([("node", vec![node_id])]);
-        let options = ListTasksOptionsBuilder::default().filters(&filters).build();
-        let tasks = self.limits.request(DOING, self.docker.list_tasks(Some(options))).await?;
-        let states = tasks.into_iter().filter_map(|task| task.status?.state);
-        Ok(states.filter(|state| is_at_work(*state)).count())
+        let filters = query(&json!({ "node": [node_id] }).to_string());
+        let tasks = self.api.list("list the node's tasks", &format!("/tasks?filters={filters}")).await?;
+        Ok(tasks.iter().filter(|task| Task(task).is_at_work()).count())
     }
 }
 
@@ -116,11 +112,6 @@ pub(super) fn undrained(spec: &mut NodeSpec) {
         Some(_) => spec.availability = Some(Availability::ACTIVE),
         None => {}
     }
-}
-
-/// Whether a task has started and not ended. Tasks that are only assigned are removed at once.
-fn is_at_work(state: TaskState) -> bool {
-    matches!(state, TaskState::PREPARING | TaskState::READY | TaskState::STARTING | TaskState::RUNNING)
 }
 
 #[cfg(test)]
@@ -154,11 +145,12 @@ mod tests {
                     nodes[0]["Spec"] = body.clone();
                     ok(Value::Null)
                 }
+                ("GET", "/services") => ok(json!([{ "ID": "s" }])),
                 ("GET", "/tasks") if !path.contains('?') => {
                     counted += 1;
                     let state = if counted == 2 { "starting" } else { "running" };
                     ok(
-                        json!([{ "ServiceID": "s", "Slot": 1, "DesiredState": "running", "Status": { "State": state } }]),
+                        json!([{ "ServiceID": "s", "NodeID": "m0", "Slot": 1, "DesiredState": "running", "Status": { "State": state } }]),
                     )
                 }
                 ("GET", "/tasks") => {

@@ -7,6 +7,7 @@ use serde_json::json;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::{Api, Error};
+use crate::docker::{self, Exec, request};
 
 const DOING: &str = "run a command in the container";
 
@@ -23,14 +24,12 @@ impl Api {
         user: Option<&str>,
         terminal: Option<&str>,
     ) -> Result<(String, impl AsyncRead + AsyncWrite + use<>), Error> {
-        let spec = json!({
-                    "Cmd": command, "User": user, "Tty": terminal.is_some(), "Env": terminal.map(|kind| [format!("TERM={kind}")]),
-                    "AttachStdin": true, "AttachStdout": true, "AttachStderr": true,
-        });
+        let spec = request::exec(command, user, terminal);
         let made = self.post(DOING, &format!("/containers/{container}/exec"), &spec, None).await?;
-        let id = made["Id"].as_str().unwrap_or_default().to_owned();
-        let stream =
-            self.upgrade(DOING, &format!("/exec/{id}/start"), &json!({ "Tty": terminal.is_some() })).await?;
+        let id = docker::id(&made).to_owned();
+        let stream = self
+            .upgrade(DOING, &format!("/exec/{id}/start"), &request::start_exec(terminal.is_some()))
+            .await?;
         Ok((id, TokioIo::new(stream)))
     }
 
@@ -46,7 +45,7 @@ impl Api {
     pub async fn exit_code(&self, id: &str) -> Result<u8, Error> {
         for _ in 0..50 {
             let state = self.get(DOING, &format!("/exec/{id}/json")).await?;
-            if let Some(code) = state["ExitCode"].as_i64().filter(|_| state["Running"] != true) {
+            if let Some(code) = Exec(&state).exit_code() {
                 return Ok(code.try_into().unwrap_or(u8::MAX));
             }
             tokio::time::sleep(Duration::from_millis(100)).await;

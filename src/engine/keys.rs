@@ -3,9 +3,9 @@
 
 use bollard::models::{SwarmSpec, SwarmSpecCaConfig, SwarmSpecEncryptionConfig, TlsInfo};
 use secrecy::{ExposeSecret, SecretString};
-use serde_json::json;
 
 use super::{Engine, Error};
+use crate::docker::{request, unlock_key};
 use crate::facts::SwarmState;
 
 /// The swarm has this label from the start of a replacement of its root until skep has seen the end: the time in
@@ -99,8 +99,7 @@ impl Engine {
         // bollard has no request for the key.
         let ask = async || self.api.get(DOING, "/swarm/unlockkey").await.map(Some);
         let answer = self.limits.settled(DOING, ask).await?;
-        let key = answer.get("UnlockKey").and_then(|key| key.as_str()).filter(|key| !key.is_empty());
-        Ok(key.map(SecretString::from))
+        Ok(unlock_key(&answer).map(SecretString::from))
     }
 
     /// Gives a locked manager its key. Does nothing if the manager is not locked.
@@ -114,7 +113,7 @@ impl Engine {
         if self.local().await?.state != SwarmState::Locked {
             return Ok(());
         }
-        let body = json!({ "UnlockKey": key.expose_secret() });
+        let body = request::unlock(key.expose_secret());
         self.api.post(DOING, "/swarm/unlock", &body, None).await.map(drop)
     }
 

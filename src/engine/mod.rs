@@ -35,12 +35,12 @@ pub use error::Error;
 pub use exec::take_frame;
 pub use keys::{RootChange, Tokens};
 pub use plugins::Plugin;
-pub use tasks::Running;
 pub use time_limits::TimeLimits;
 pub use transport::Stream;
 
 use crate::cluster::{PORT, SWARM_LABEL};
 use crate::facts::SwarmState;
+pub use crate::stack::recovery::Running;
 
 /// The socket of every engine.
 pub const SOCKET: &str = "/var/run/docker.sock";

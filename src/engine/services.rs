@@ -7,6 +7,8 @@ use serde_json::Value;
 use super::{Engine, Error, query};
 use crate::cluster::Service;
 use crate::cluster::local_files::{local_volumes, moves_between};
+use crate::docker::{self, Network, Task};
+use crate::stack::plan::Observed;
 
 impl Engine {
     /// The names of the encrypted overlay networks. The engine must be a manager.
@@ -16,10 +18,13 @@ impl Engine {
     pub async fn encrypted_networks(&self) -> Result<Vec<String>, Error> {
         const DOING: &str = "list the networks";
         let filters = query(r#"{"driver":["overlay"]}"#);
-        let networks = self.api.get(DOING, &format!("/networks?filters={filters}")).await?;
-        let is_encrypted = |network: &&Value| network["Options"].get("encrypted").is_some();
-        let networks = networks.as_array().into_iter().flatten().filter(is_encrypted);
-        Ok(networks.filter_map(|network| Some(network["Name"].as_str()?.to_owned())).collect())
+        let networks = self.api.list(DOING, &format!("/networks?filters={filters}")).await?;
+        Ok(networks
+            .iter()
+            .map(Network)
+            .filter(|one| one.is_encrypted())
+            .map(|one| one.name().to_owned())
+            .collect())
     }
 
     /// The services and where their tasks run. The engine must be a manager.
@@ -27,25 +32,24 @@ impl Engine {
     /// # Errors
     /// If the engine is not a manager or the swarm has no leader.
     pub async fn services(&self) -> Result<Vec<Service>, Error> {
-        let nodes = self.api.list("list the nodes", "/nodes").await?;
-        let tasks = self.api.list("list the tasks", "/tasks").await?;
-        let services = self.api.list("list the services", "/services").await?;
-        Ok(services.iter().map(|one| service(one, &tasks, &nodes)).collect())
+        let observed = self.api.running().await?;
+        Ok(observed.services.iter().map(|one| service(one, &observed)).collect())
     }
 }
 
-fn service(service: &Value, tasks: &[Value], nodes: &[Value]) -> Service {
-    let (spec, mut running) = (&service["Spec"], BTreeMap::new());
-    let runs = |task: &&Value| task["ServiceID"] == service["ID"] && task["Status"]["State"] == "running";
-    for node in tasks.iter().filter(runs).filter_map(|task| task["NodeID"].as_str()) {
+fn service(service: &Value, observed: &Observed) -> Service {
+    let (spec, mut running) = (docker::Service(service).spec(), BTreeMap::new());
+    for node in
+        observed.tasks_of(service).filter(|task| observed.runs(task)).filter_map(|task| Task(task).node_id())
+    {
         *running.entry(node.to_owned()).or_default() += 1;
     }
     Service {
-        name: spec["Name"].as_str().unwrap_or_default().to_owned(),
+        name: spec.name().to_owned(),
         running,
-        global: spec["Mode"]["Global"].is_object(),
-        pinned: moves_between(spec, nodes).is_empty(),
-        volumes: local_volumes(spec).map(str::to_owned).collect(),
+        global: spec.is_global() && !spec.is_job(),
+        pinned: moves_between(spec.0, &observed.nodes).is_empty(),
+        volumes: local_volumes(spec.0).map(str::to_owned).collect(),
     }
 }
 
@@ -58,13 +62,14 @@ mod tests {
     #[test]
     fn a_role_pins_nothing_and_the_driver_local_is_local() {
         let nodes = ["a", "b"].map(|id| json!({"ID": id, "Spec": {"Role": "worker"}}));
+        let observed = Observed { nodes: nodes.into(), ..Observed::default() };
         let volume =
             json!({"Type": "volume", "Source": "db", "VolumeOptions": {"DriverConfig": {"Name": "local"}}});
         for (constraint, pinned) in [("node.role == worker", false), ("node.id == a", true)] {
             let task =
                 json!({"ContainerSpec": {"Mounts": [volume]}, "Placement": {"Constraints": [constraint]}});
             let found =
-                service(&json!({"Spec": {"Mode": {"Replicated": {}}, "TaskTemplate": task}}), &[], &nodes);
+                service(&json!({"Spec": {"Mode": {"Replicated": {}}, "TaskTemplate": task}}), &observed);
             assert_eq!((found.pinned, found.volumes), (pinned, vec!["db".to_owned()]));
         }
     }

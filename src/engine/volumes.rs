@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::{Api, Error, query};
 use crate::backup::volume::Volume;
+use crate::docker::{self, Container};
 
 impl Api {
     /// All volumes, with the containers that have them.
@@ -23,12 +24,9 @@ impl Api {
     /// If the engine does not answer in time. It reads all folders of the volumes for this.
     pub async fn volume_sizes(&self) -> Result<BTreeMap<String, u64>, Error> {
         let usage = self.get("measure the volumes", "/system/df?type=volume").await?;
-        // Engine 29 has moved the list.
-        let volumes = usage["Volumes"].as_array().or(usage["VolumeUsage"]["Items"].as_array());
-        let size = |volume: &Value| {
-            Some((volume["Name"].as_str()?.to_owned(), volume["UsageData"]["Size"].as_u64()?))
-        };
-        Ok(volumes.into_iter().flatten().filter_map(size).collect())
+        Ok(docker::Volume::all(&usage)
+            .filter_map(|volume| Some((volume.name().to_owned(), volume.bytes()?)))
+            .collect())
     }
 
     /// The options that a volume was created with. None if the engine has no such volume.
@@ -38,7 +36,7 @@ impl Api {
     pub async fn volume_options(&self, name: &str) -> Result<Option<Value>, Error> {
         match self.get("read the volume", &format!("/volumes/{}", query(name))).await {
             Err(Error::Refused { status: 404, .. }) => Ok(None),
-            volume => volume.map(|mut volume| Some(volume["Options"].take())),
+            volume => volume.map(|volume| Some(docker::Volume(&volume).options().0.clone())),
         }
     }
 
@@ -56,9 +54,8 @@ impl Api {
     /// If the engine refuses, for example because a running container uses the volume.
     pub async fn remove_volume(&self, name: &str) -> Result<(), Error> {
         for container in self.containers_with(name, true).await? {
-            if container["State"] != "running"
-                && let Some(id) = container["Id"].as_str()
-            {
+            if !Container(&container).is_running() {
+                let id = Container(&container).id();
                 self.delete("remove an ended container", &format!("/containers/{id}")).await?;
             }
         }

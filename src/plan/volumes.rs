@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::in_turn::while_drained;
 use super::{Action, PhaseName, Plan, Step};
 use crate::cluster::{Finding, View};
+use crate::docker::Right;
 use crate::inventory::model::NodeName;
 use crate::mask::{masked, masked_arguments};
 use crate::words::list;
@@ -86,13 +87,7 @@ impl VolumeAction {
 
 /// The rights of a plugin in one line: `network host, mount /dev`. `nothing of the host` if it wants none.
 pub fn rights(rights: &Value) -> String {
-    let right = |right: &Value| {
-        let values = right["Value"].as_array().into_iter().flatten().filter_map(Value::as_str);
-        let values: Vec<_> = values.filter(|value| !value.is_empty()).collect();
-        let name = right["Name"].as_str().unwrap_or_default();
-        if values.is_empty() { name.to_owned() } else { format!("{name} {}", values.join(" ")) }
-    };
-    let rights: Vec<_> = rights.as_array().into_iter().flatten().map(right).collect();
+    let rights: Vec<_> = Right::all(rights).map(|right| right.words().join(" ")).collect();
     if rights.is_empty() { "nothing of the host".to_owned() } else { rights.join(", ") }
 }
 

@@ -15,14 +15,9 @@ use crate::run::options::Common;
 use crate::run::shared_reporter::SharedReporter;
 use crate::ssh::{AskHostKey, AskSecret, Question, UnknownKey};
 
-/// Asks for confirmation. With `--yes`, the answer is yes without a question. Prints a message if the answer is no, or
-/// if skep cannot ask.
-pub(crate) fn go_ahead(run: &Run<'_>, question: &str) -> bool {
-    go_ahead_or(run, question, "nothing was changed")
-}
-
-/// The same, with another message for the answer no.
-pub(super) fn go_ahead_or(run: &Run<'_>, question: &str, declined: &str) -> bool {
+/// Asks for confirmation. With `--yes`, the answer is yes without a question. Prints `declined` if the answer is no,
+/// and another message if skep cannot ask. Only a workflow calls this.
+pub(super) fn go_ahead(run: &Run<'_>, question: &str, declined: &str) -> bool {
     if run.common.yes {
         return true;
     }

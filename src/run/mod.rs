@@ -9,6 +9,7 @@ mod booting;
 pub(crate) mod bundle;
 pub(crate) mod candidates;
 mod concurrent_runs;
+mod connections;
 pub(crate) mod end;
 pub(crate) mod exit;
 pub(crate) mod failure;

@@ -45,7 +45,7 @@ pub(crate) async fn start(common: &Common) -> Result<u8, Failure> {
     if flow.make("Start the services?", shutdown::start).await
         && !flow.accounts.is_empty()
         && let Some(manager) = manager::of(&flow.run, &flow.observation)
-        && !spread::after_start(&flow.run, &manager).await?
+        && !spread::after_start(&flow, &manager).await?
     {
         flow.code = Some(exit::FAILED);
     }

@@ -23,6 +23,8 @@ pub(super) struct Differences {
     pub(super) lasting: Vec<Finding>,
     /// Problems that may pass while the swarm settles.
     pub(super) passing: Vec<Finding>,
+    /// Lasting problems that fail the run, although the swarm works.
+    pub(super) aside: Vec<Finding>,
 }
 
 impl Workflow<'_> {
@@ -83,21 +85,24 @@ impl Workflow<'_> {
         }
     }
 
-    /// Reads the state again after changes, until the swarm has settled. Notes what is still not as planned.
-    pub(super) async fn verify(&mut self, differences: impl Fn(&Self) -> Differences) {
+    /// Reads the state again after changes, until the swarm has settled. Notes what is still not as planned, and
+    /// returns whether the swarm is whole.
+    pub(super) async fn verify(&mut self, differences: impl Fn(&Self) -> Differences) -> bool {
         if self.run.stop.is_asked() {
-            return;
+            return false;
         }
-        let Differences { lasting, mut passing } = self.settled_differences(differences).await;
+        let Differences { lasting, mut passing, aside } = self.settled_differences(differences).await;
         passing.extend(joined::findings(&self.run, &mut self.observation).await);
         for (node, host) in self.view().seen().filter(|(node, _)| self.run.choices.includes(&node.name)) {
             passing.extend(plan::shares::judge(self.run.inventory, node, host, nfs::stale_mounts));
         }
         // The plan has already shown what cannot be done, and the summary will show which nodes failed.
-        if (!any_failed(&self.accounts) && lasting.is_empty()) || !passing.is_empty() {
+        if (!any_failed(&self.accounts) && lasting.is_empty() && aside.is_empty()) || !passing.is_empty() {
             (self.run.sink)(Event::Verified { findings: passing.clone() });
         }
-        self.findings = [lasting, passing].concat();
+        let is_whole = lasting.is_empty() && passing.is_empty();
+        self.findings = [aside, lasting, passing].concat();
+        is_whole
     }
 
     async fn settled_differences(&mut self, differences: impl Fn(&Self) -> Differences) -> Differences {

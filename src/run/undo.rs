@@ -132,5 +132,9 @@ fn left(flow: &Workflow<'_>, past_run: &PastRun) -> Differences {
             format!("{} is not yet as before, in {phase}: {}", step.node, step.action.describe().title);
         Finding::of(&step.node, message, "run the undo again to continue")
     });
-    Differences { passing: undone.collect(), lasting: [plan.problems, plan.refusals].concat() }
+    Differences {
+        passing: undone.collect(),
+        lasting: [plan.problems, plan.refusals].concat(),
+        aside: Vec::new(),
+    }
 }

@@ -118,20 +118,15 @@ fn keeps_inventory(flow: &Workflow<'_>, plan: &Plan) -> bool {
 
 /// Verifies the changes. If the swarm is whole, installs plugins, deploys stacks and installs `skep serve`.
 async fn complete(flow: &mut Workflow<'_>, stacks: &Stacks) {
-    flow.verify(differences).await;
+    let is_whole = flow.verify(differences).await;
     flow.run.remember(&flow.observation, flow.run.inventory, flow.run.file.as_ref()).await;
-    // An open host fails the run, but the swarm works.
-    let open = open_hosts::findings(&flow.view());
-    if flow.findings.iter().any(|finding| !open.contains(finding)) || !flow.is_well() {
+    if !is_whole || !flow.is_well() {
         return;
     }
     if let Some(swarm) = membership::ours(&flow.view()) {
         backup::notes::end_restore(&swarm);
     }
-    if !volume::follow_restored(flow).await
-        || !plugins::set_up(flow).await
-        || !stacks.deploy(&flow.run, &flow.observation).await
-    {
+    if !volume::follow_restored(flow).await || !plugins::set_up(flow).await || !stacks.deploy(flow).await {
         flow.code = Some(exit::FAILED);
     }
     // A stack that fails must not keep its fix from arriving.
@@ -196,6 +191,6 @@ fn differences(flow: &Workflow<'_>) -> Differences {
     let is_explained = |finding: &Finding| left.problems.iter().any(|problem| problem.nodes == finding.nodes);
     let health = health.into_iter().filter(|finding| !is_explained(finding));
     let passing = undone.chain(health).filter(|finding| !is_expected(finding));
-    let lasting = open_hosts::findings(&view).into_iter().chain(lasting).chain(plan::passwords_owed(&view));
-    Differences { lasting: lasting.collect(), passing: passing.collect() }
+    let lasting = lasting.chain(plan::passwords_owed(&view));
+    Differences { lasting: lasting.collect(), passing: passing.collect(), aside: open_hosts::findings(&view) }
 }

@@ -1,18 +1,22 @@
-//! What all commands that change hosts do: connect, read, plan, ask, apply, sum up.
+//! What all commands that change hosts or services do: connect, read, plan, ask, apply, sum up.
 
+use crate::apply::stack::Manager;
 use crate::apply::{self, Accounts, ExecuteOptions};
 use crate::cluster::{Finding, View, membership};
 use crate::engine::{Engine, Error};
-use crate::event::{Command, Event};
+use crate::event::{Command, Event, Summary};
 use crate::host::Fault;
 use crate::inventory::model::{Inventory, NodeName};
 use crate::plan::Plan;
 use crate::plan::swarm::interruption;
+use crate::run::connections::LaterSessions;
 use crate::run::end::End;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, known_nodes};
 use crate::run::options::Common;
+use crate::run::stack::manager;
 use crate::run::{Observation, Run, ask, exit, volume};
+use crate::stack::plan::{Observed, StackPlan};
 use crate::volumes::left_behind::Departure;
 
 /// The usual question before a plan is executed.
@@ -27,6 +31,8 @@ pub(crate) struct Workflow<'a> {
     pub(crate) findings: Vec<Finding>,
     /// The exit code. None while it follows from the steps and the findings.
     pub(crate) code: Option<u8>,
+    /// The nodes that it has connected to later, when it needed them.
+    pub(super) later: LaterSessions,
 }
 
 impl<'a> Workflow<'a> {
@@ -34,7 +40,30 @@ impl<'a> Workflow<'a> {
     pub(crate) async fn open(run: Run<'a>, lock: bool) -> Result<Self, Failure> {
         let observation = run.observe(lock).await?;
         let code = observation.busy.then_some(exit::REFUSED);
-        Ok(Self { run, observation, accounts: Accounts::new(), findings: Vec::new(), code })
+        Ok(Self { observation, code, ..Self::without_hosts(run) })
+    }
+
+    /// A run that reads no hosts. It connects to a node when it first needs it.
+    pub(crate) fn without_hosts(run: Run<'a>) -> Self {
+        let (observation, accounts, findings, code, later) = Default::default();
+        Self { run, observation, accounts, findings, code, later }
+    }
+
+    /// Opens a run that is about services: connects to one manager, and reads the swarm. It takes no run locks.
+    pub(crate) async fn on_swarm(run: Run<'a>) -> Result<(Self, Manager, Observed), Failure> {
+        let (session, manager, observed) = manager::connect(&run).await?;
+        let mut flow = Self::without_hosts(run);
+        flow.observation.sessions.insert(session.node().clone(), session);
+        Ok((flow, manager, observed))
+    }
+
+    /// The same for a command that changes services, so it has a journal.
+    pub(crate) async fn begin_on_swarm(
+        common: &'a Common,
+        inventory: &'a Inventory,
+        command: Command,
+    ) -> Result<(Self, Manager, Observed), Failure> {
+        Self::on_swarm(Run::about_services(common, inventory, command, true)?).await
     }
 
     /// Opens a change that does not follow from the inventory. `nodes` are those that the user named.
@@ -104,13 +133,31 @@ impl<'a> Workflow<'a> {
     /// Shows a plan and asks. Returns whether it may be executed.
     pub(crate) fn agree(&mut self, question: &str, plan: &Plan) -> bool {
         self.show(plan);
-        let declined =
-            if self.accounts.is_empty() { "nothing was changed" } else { "nothing more was changed" };
-        let may = || {
-            !self.run.stop.is_asked() && (plan.is_empty() || ask::go_ahead_or(&self.run, question, declined))
-        };
+        let may = || self.may_go_on(question, plan.is_empty());
         self.code = self.code.or_else(|| (!may()).then_some(exit::FAILED));
         self.code.is_none()
+    }
+
+    /// Shows the plan of a stack.
+    pub(crate) fn show_stack(&self, plan: &StackPlan) {
+        (self.run.sink)(Event::StackPlanned { plan: plan.clone() });
+    }
+
+    /// Shows the plan of a stack and asks. Returns whether it may be carried out.
+    pub(crate) fn agree_on_stack(&self, question: &str, plan: &StackPlan) -> bool {
+        self.show_stack(plan);
+        plan.problems.is_empty() && self.may_go_on(question, plan.is_empty())
+    }
+
+    /// Asks about a change that the user has been shown.
+    pub(crate) fn confirm(&self, question: &str) -> bool {
+        self.may_go_on(question, false)
+    }
+
+    fn may_go_on(&self, question: &str, changes_nothing: bool) -> bool {
+        let declined =
+            if self.accounts.is_empty() { "nothing was changed" } else { "nothing more was changed" };
+        !self.run.stop.is_asked() && (changes_nothing || ask::go_ahead(&self.run, question, declined))
     }
 
     /// Makes a plan if all is well so far, shows it and asks. Returns the plan if it may be executed.
@@ -164,7 +211,7 @@ impl<'a> Workflow<'a> {
 
     /// Sends the summary, and returns the exit code.
     pub(crate) fn finish(&self) -> u8 {
-        let Self { run, observation, accounts, findings, code } = self;
+        let Self { run, observation, accounts, findings, code, .. } = self;
         run.finish(&End { unreachable: &observation.unreachable, accounts, findings, code: *code })
     }
 
@@ -177,8 +224,18 @@ impl<'a> Workflow<'a> {
     /// Ends a run that is about all nodes. If some were not reached, the exit code says so.
     pub(crate) async fn end_for_all(self) -> u8 {
         let code = self.finish();
-        self.run.leave(&self.observation.sessions).await;
+        self.leave().await;
         code
+    }
+
+    /// Ends a run that is about services, so its summary has no nodes. `next` is the command that shows more.
+    pub(crate) async fn end_on_swarm(self, exit_code: u8, next: Option<String>) -> u8 {
+        self.leave().await;
+        let next = next.iter().map(|command| self.run.on_this_inventory(command)).collect();
+        let summary =
+            Summary { exit_code, ms: apply::millis(self.run.begun.elapsed()), nodes: Vec::new(), next };
+        (self.run.sink)(Event::Finished { summary });
+        exit_code
     }
 }
 

@@ -10,6 +10,7 @@ use super::look::Look;
 use crate::apply::Stop;
 use crate::apply::ledger::{ImageRecord, ImageState, Ledger};
 use crate::apply::stack::{self, Waiting};
+use crate::docker::{EditSpec, Labels, Service, Spec, UpdateState, id};
 use crate::event::Sink;
 use crate::inventory::serve::{ImageRule, ServePolicy};
 use crate::report;
@@ -18,11 +19,11 @@ use crate::run::failure::Failure;
 use crate::run::shared_reporter::SharedReporter;
 use crate::run::stack::START_LIMIT;
 use crate::run::stack::outdated::{self, followed_tag};
-use crate::stack::convert::{IMAGE, NAMESPACE};
+
 use crate::stack::image::Image;
 use crate::stack::login::Logins;
 use crate::stack::placement::eligible;
-use crate::stack::tasks::{is_down, name, node_name, text};
+use crate::stack::tasks::{is_down, name, node_name};
 use crate::words::list;
 
 pub(super) async fn follow(look: &Look) -> Result<u8, Failure> {
@@ -43,7 +44,7 @@ pub(super) async fn follow(look: &Look) -> Result<u8, Failure> {
     let is_open = policy.is_open(jiff::Zoned::now().time());
     let (mut records, mut due) = (BTreeMap::new(), Vec::new());
     for service in &observed.services {
-        let Some((image, _)) = followed_tag(&service["Spec"]) else { continue };
+        let Some((image, _)) = followed_tag(Service(service).spec()) else { continue };
         let known = ledger.images.get(name(service)).filter(|known| known.image == image);
         let Some(digest) = found.digests.get(&image) else {
             records.extend(known.map(|known| (name(service).to_owned(), known.clone())));
@@ -79,15 +80,15 @@ pub(super) async fn follow(look: &Look) -> Result<u8, Failure> {
 
 /// The stack of a service, and its name in the files.
 pub(crate) fn stack_and_key(service: &Value) -> (&str, &str) {
-    let stack = text(&service["Spec"]["Labels"][NAMESPACE]);
+    let stack = Labels::of(service).stack().unwrap_or_default();
     (stack, name(service).strip_prefix(stack).and_then(|rest| rest.strip_prefix('_')).unwrap_or_default())
 }
 
 /// A service that the user has given another image than its file names is left alone.
 fn rule(policy: &ServePolicy, service: &Value) -> ImageRule {
-    let written = Image::read(text(&service["Spec"]["Labels"][IMAGE])).familiar();
+    let written = Image::read(Service(service).spec().written_image().unwrap_or_default()).familiar();
     let (stack, key) = stack_and_key(service);
-    match followed_tag(&service["Spec"]) {
+    match followed_tag(Service(service).spec()) {
         Some((running, _)) if running == written => policy.rule(stack, key),
         _ => ImageRule::Ignore,
     }
@@ -109,16 +110,16 @@ struct Case {
 impl Case {
     /// How a service stands with the newest digest. None if it has to be updated now.
     fn state(self, service: &Value, digest: &str, tried: Option<&ImageState>) -> Option<ImageState> {
-        let has = |spec: &str| followed_tag(&service[spec]).is_some_and(|(_, own)| own == digest);
-        let update = text(&service["UpdateStatus"]["State"]);
-        let has_failed = if has("Spec") {
-            update == "paused"
+        let service = Service(service);
+        let has = |spec: Spec<'_>| followed_tag(spec).is_some_and(|(_, own)| own == digest);
+        let has_failed = if has(service.spec()) {
+            service.update() == UpdateState::Paused
         } else {
-            has("PreviousSpec") && update.starts_with("rollback")
+            service.previous().is_some_and(has) && service.update().is_rollback()
         };
         match tried {
             Some(ImageState::Deployed) if !has_failed => Some(ImageState::Deployed),
-            _ if has("Spec") && !has_failed => Some(ImageState::Deployed),
+            _ if has(service.spec()) && !has_failed => Some(ImageState::Deployed),
             _ if self.rule == ImageRule::Tell => Some(ImageState::Available),
             Some(failed @ ImageState::Failed(_)) if !self.again => Some(failed.clone()),
             // A look was killed before it could record this, or the user has rolled the service back.
@@ -163,18 +164,17 @@ async fn update_all(look: &Look, due: Vec<(&Value, ImageRecord)>, nodes: &[Value
 
 /// Fails if the service has changed since the look began.
 async fn unchanged(look: &Look, service: &Value) -> Result<(), String> {
-    let now = look.manager.api().get("read a service", &format!("/services/{}", text(&service["ID"]))).await;
-    let is_same = now.map_err(|error| error.to_string())?["Spec"] == service["Spec"];
+    let now = look.manager.api().get("read a service", &format!("/services/{}", id(service))).await;
+    let is_same = Service(&now.map_err(|error| error.to_string())?).spec() == Service(service).spec();
     if is_same { Ok(()) } else { Err("somebody has just changed it".to_owned()) }
 }
 
 /// The specification with another image. Fails if that lacks the architecture of a node that may run the service.
 fn with_image(service: &Value, pinned: &str, platforms: &[Value], nodes: &[Value]) -> Result<Value, String> {
-    let mut spec = service["Spec"].clone();
-    spec["TaskTemplate"]["ContainerSpec"]["Image"] = pinned.into();
-    spec["TaskTemplate"]["Placement"]["Platforms"] = json!(platforms);
+    let mut spec = Service(service).spec().0.clone();
+    EditSpec(&mut spec).set_image(pinned, json!(platforms));
     let after = eligible(&spec, nodes);
-    let before = eligible(&service["Spec"], nodes).into_iter().filter(|node| !is_down(node));
+    let before = eligible(Service(service).spec().0, nodes).into_iter().filter(|node| !is_down(node));
     let lost: Vec<_> = before.filter(|node| !after.contains(node)).map(node_name).collect();
     if lost.is_empty() {
         Ok(spec)
@@ -187,7 +187,7 @@ async fn update(look: &Look, service: &Value, spec: &Value, logins: &Logins) -> 
     let reporter = SharedReporter::new(report::reporter(&look.common.printer()));
     let sink: Sink = Arc::new(move |event| reporter.event(event));
     let waiting = Waiting { limit: START_LIMIT, sink: &sink, stop: &Stop::default() };
-    let login = logins.to(&Image::read(text(&spec["TaskTemplate"]["ContainerSpec"]["Image"])).registry);
+    let login = logins.to(&Image::read(Spec(spec).image()).registry);
     let runs = stack::replace(&look.manager, service, spec, login.as_ref(), waiting).await;
     if runs { Ok(()) } else { Err("its update failed".to_owned()) }
 }
@@ -196,6 +196,7 @@ async fn update(look: &Look, service: &Value, spec: &Value, logins: &Logins) -> 
 mod tests {
     use super::ImageState::*;
     use super::*;
+    use crate::docker::{IMAGE, NAMESPACE};
     use crate::inventory::serve::tests::policy;
 
     fn service(runs: &str, before: &str, update: &str) -> Value {

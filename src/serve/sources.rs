@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use ring::hmac::{self, Key};
 use serde_json::json;
 
+use crate::docker::{ConfigKind, Spec};
 use crate::host::hex;
 use crate::stack::convert::{Content, FileObject, Service, Stack};
 use crate::stack::load::Project;
-use crate::stack::tasks::text;
 
 /// A sum with a key that only the serving nodes have. So it says nothing about the secrets that it covers.
 pub(super) fn keyed_sum(key: &Key, parts: impl IntoIterator<Item = Vec<u8>>) -> String {
@@ -24,12 +24,11 @@ pub(super) fn keyed_sum(key: &Key, parts: impl IntoIterator<Item = Vec<u8>>) -> 
 /// A sum of each service with its configs and secrets, by its name in the files.
 pub(super) fn of(key: &Key, (project, stack): &(Project, Stack)) -> BTreeMap<String, String> {
     let sum = |service: &Service| {
-        let container = &service.spec["TaskTemplate"]["ContainerSpec"];
-        let used = |list: &str, name: &str, object: &FileObject| {
-            container[list].as_array().into_iter().flatten().any(|one| text(&one[name]) == object.name)
+        let used = |kind, object: &FileObject| {
+            Spec(&service.spec).template().uses(kind).any(|(name, _)| name == object.name)
         };
-        let configs = stack.configs.iter().filter(|config| used("Configs", "ConfigName", config));
-        let secrets = stack.secrets.iter().filter(|secret| used("Secrets", "SecretName", secret));
+        let configs = stack.configs.iter().filter(|config| used(ConfigKind::Config, config));
+        let secrets = stack.secrets.iter().filter(|secret| used(ConfigKind::Secret, secret));
         let objects = configs
             .chain(secrets)
             .flat_map(|object| [json!(object.driver).to_string().into(), source(project, object)]);

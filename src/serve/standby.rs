@@ -10,9 +10,10 @@ use tokio::time::timeout;
 use super::Installation;
 use super::listener::Reply;
 use crate::apply::stack::Manager;
+use crate::docker::Node;
 use crate::inventory::model::NodeName;
 use crate::registry::http;
-use crate::stack::tasks::{inventory_name, is_down, text};
+use crate::stack::tasks::{inventory_name, is_down};
 
 /// How long the engine may take to list the nodes. Without a leader, it does not answer.
 const TIME_LIMIT: Duration = Duration::from_secs(4);
@@ -50,8 +51,7 @@ pub(super) async fn duty(Installation { node, settings }: &Installation) -> Resu
     let mut listed: Vec<_> = settings.policy.on.iter().map(|name| (name, member(&members, name))).collect();
     listed.sort_by_key(|(_, member)| member.is_some_and(is_drained));
     for (other, member) in listed.into_iter().take_while(|(name, _)| *name != node) {
-        let address =
-            member.and_then(|member| text(&member["ManagerStatus"]["Addr"]).parse::<SocketAddr>().ok());
+        let address = member.and_then(|member| Node(member).manager_address().parse::<SocketAddr>().ok());
         let url = |path| {
             format!("http://{}/{path}", SocketAddr::new(address?.ip(), settings.policy.port)).parse().ok()
         };
@@ -71,5 +71,5 @@ fn member<'m>(members: &'m [Value], name: &NodeName) -> Option<&'m Value> {
 }
 
 fn is_drained(member: &Value) -> bool {
-    member["Spec"]["Availability"] == "drain"
+    Node(member).is_drained()
 }

@@ -5,8 +5,9 @@ use std::net::{IpAddr, SocketAddr};
 use serde_json::Value;
 
 use super::plan::Observed;
-use super::published::{Port, listed};
-use super::tasks::{is_down, node_name, text};
+use crate::docker::{Labels, Node, Port, Service, Task};
+
+use super::tasks::{is_down, node_name};
 
 /// The addresses of a service, with one node for each port.
 pub fn of(service: &Value, observed: &Observed) -> Vec<String> {
@@ -15,10 +16,10 @@ pub fn of(service: &Value, observed: &Observed) -> Vec<String> {
     let Some((task, own)) = placed.min_by_key(|(_, node)| node_name(node)) else { return Vec::new() };
     let first =
         observed.nodes.iter().filter(|node| !is_down(node)).min_by_key(|node| node_name(node)).unwrap_or(own);
-    let mut addresses = routes(&service["Spec"]["Labels"]);
+    let mut addresses = routes(Labels::of(service));
     addresses
-        .extend(listed(&service["Endpoint"]).filter(|port| !port.on_host).filter_map(|port| at(first, port)));
-    addresses.extend(listed(&task["Status"]["PortStatus"]).filter_map(|port| at(own, port)));
+        .extend(Service(service).ports().filter(|port| !port.on_host).filter_map(|port| at(first, port)));
+    addresses.extend(Task(task).ports().filter_map(|port| at(own, port)));
     addresses.sort();
     addresses.dedup();
     addresses
@@ -26,8 +27,8 @@ pub fn of(service: &Value, observed: &Observed) -> Vec<String> {
 
 /// The IP address of a node. Managers sometimes report `0.0.0.0` as their own.
 pub fn of_node(node: &Value) -> Option<IpAddr> {
-    let as_manager = text(&node["ManagerStatus"]["Addr"]).parse::<SocketAddr>();
-    as_manager.map(|address| address.ip()).or_else(|_| text(&node["Status"]["Addr"]).parse()).ok()
+    let as_manager = Node(node).manager_address().parse::<SocketAddr>();
+    as_manager.map(|address| address.ip()).or_else(|_| Node(node).address().parse()).ok()
 }
 
 fn at(node: &Value, port: Port<'_>) -> Option<String> {
@@ -39,22 +40,22 @@ fn at(node: &Value, port: Port<'_>) -> Option<String> {
     })
 }
 
-fn routes(labels: &Value) -> Vec<String> {
-    let Some(all) = labels.as_object().filter(|_| labels["traefik.enable"] != "false") else {
+fn routes(labels: Labels<'_>) -> Vec<String> {
+    if labels.get("traefik.enable") == Some("false") {
         return Vec::new();
-    };
+    }
     let mut routes = Vec::new();
-    for (key, rule) in all {
+    for (key, rule) in labels.pairs() {
         let Some(router) = key.strip_suffix(".rule").filter(|key| key.starts_with("traefik.http.routers."))
         else {
             continue;
         };
         let has_tls =
-            all.iter().any(|(key, value)| key.starts_with(&format!("{router}.tls")) && value != "false");
+            labels.pairs().any(|(key, value)| key.starts_with(&format!("{router}.tls")) && value != "false");
         let is_secure =
-            has_tls || ["websecure", "https"].contains(&text(&labels[format!("{router}.entrypoints")]));
+            has_tls || matches!(labels.get(&format!("{router}.entrypoints")), Some("websecure" | "https"));
         let scheme = if is_secure { "https" } else { "http" };
-        for choice in text(rule).split("||") {
+        for choice in rule.split("||") {
             let path = arguments(choice, "PathPrefix(").next().unwrap_or_default();
             routes.extend(arguments(choice, "Host(").map(|host| format!("{scheme}://{host}{path}")));
         }
@@ -79,7 +80,7 @@ mod tests {
             "traefik.http.routers.b.tls.certresolver": "acme",
         });
         assert_eq!(
-            super::routes(&labels),
+            super::routes(super::Labels(&labels)),
             ["http://a.lan", "http://b.lan", "http://c.lan/x", "https://d.lan"]
         );
     }

@@ -2,20 +2,21 @@
 
 use serde_json::Value;
 
-use super::convert::{NAMESPACE, Network, Stack};
+use super::convert::{Network, Stack};
 use super::image::Image;
 use super::local_files::{local_volumes, moves_between};
 use super::plan::{Observed, Planned, ServiceChange, StackPlan, advice};
-use super::tasks::{is_global, name, node_name, takes_tasks, text};
-use super::{placement, plugins, published};
+use super::tasks::{name, node_name, takes_tasks};
+use super::{placement, plugins};
 use crate::cluster::Finding;
+use crate::docker::{self, Labels, Node, Port, Service, Spec};
 use crate::words::list;
 
 /// Plans the missing networks of the stack. Reports external networks that do not exist, and existing networks with
 /// other options.
 pub(super) fn networks(stack: &Stack, observed: &Observed, plan: &mut StackPlan) {
     for network in &stack.networks {
-        let there = observed.networks.iter().find(|there| there["Name"] == network.name.as_str());
+        let there = observed.networks.iter().map(docker::Network).find(|there| there.name() == network.name);
         match (there, &network.spec) {
             (None, Some(_)) => plan.networks.push(network.name.clone()),
             (None, None) if !network.is_of_the_node() => {
@@ -26,13 +27,15 @@ pub(super) fn networks(stack: &Stack, observed: &Observed, plan: &mut StackPlan)
                 );
                 plan.problems.push(advice(message, help));
             }
-            (Some(there), _) if there["Ingress"] == true => {
+            (Some(there), _) if there.is_ingress() => {
                 plan.problems.push(advice(
                     format!("services cannot join the network `{}`", network.name),
                     "publish a port instead",
                 ));
             }
-            (Some(there), Some(spec)) => plan.warnings.extend(other_options(network, there, spec)),
+            (Some(there), Some(spec)) => {
+                plan.warnings.extend(other_options(network, there, docker::Network(spec)))
+            }
             _ => {}
         }
     }
@@ -40,34 +43,20 @@ pub(super) fn networks(stack: &Stack, observed: &Observed, plan: &mut StackPlan)
 
 /// Compares an existing network with the wanted one. A difference is only a warning, because engines cannot change a
 /// network.
-fn other_options(network: &Network, there: &Value, wanted: &Value) -> Option<Finding> {
+fn other_options(
+    network: &Network,
+    there: docker::Network<'_>,
+    wanted: docker::Network<'_>,
+) -> Option<Finding> {
     let mut other = Vec::new();
-    for (key, name) in [
-        ("Driver", "driver"),
-        ("Internal", "internal"),
-        ("Attachable", "attachable"),
-        ("EnableIPv6", "enable_ipv6"),
-    ] {
-        if there[key] != wanted[key] {
-            other.push(format!(
-                "`{name}` is {}",
-                there[key].as_str().map_or_else(|| there[key].to_string(), str::to_owned)
-            ));
+    for ((name, has), (_, wants)) in there.settings().into_iter().zip(wanted.settings()) {
+        if has != wants {
+            other
+                .push(format!("`{name}` is {}", has.as_str().map_or_else(|| has.to_string(), str::to_owned)));
         }
     }
-    let options = wanted["Options"].as_object().into_iter().flatten();
-    other.extend(
-        options
-            .filter(|(name, value)| there["Options"][name] != **value)
-            .map(|(name, _)| format!("`{name}` is missing or different")),
-    );
-    let subnets = |network: &Value| -> Vec<String> {
-        let pools = network["IPAM"]["Config"].as_array().into_iter().flatten();
-        pools
-            .filter_map(|pool| pool["Subnet"].as_str().filter(|subnet| !subnet.is_empty()).map(str::to_owned))
-            .collect()
-    };
-    let (has, wants) = (subnets(there), subnets(wanted));
+    other.extend(there.other_options(wanted).iter().map(|name| format!("`{name}` is missing or different")));
+    let (has, wants) = (there.subnets(), wanted.subnets());
     if !wants.is_empty() && has != wants {
         other.push(format!("its subnet is {}", has.join(", ")));
     }
@@ -88,8 +77,8 @@ fn other_options(network: &Network, there: &Value, wanted: &Value) -> Option<Fin
 /// same full name as the service `c` of the stack `a_b`.
 pub(super) fn names(stack: &Stack, observed: &Observed, plan: &mut StackPlan) {
     for service in &stack.services {
-        let taken = observed.services.iter().find(|there| there["Spec"]["Name"] == service.name.as_str());
-        let owner = taken.map(|there| there["Spec"]["Labels"][NAMESPACE].as_str().unwrap_or_default());
+        let owner =
+            observed.service(&service.name).map(|there| Labels::of(there).stack().unwrap_or_default());
         if let Some(owner) = owner.filter(|owner| *owner != stack.name) {
             let of = if owner.is_empty() {
                 "belongs to no stack".to_owned()
@@ -108,18 +97,18 @@ pub(super) fn ports(observed: &Observed, planned: &mut Planned) {
         planned.work.iter().any(|work| work.name() == name(there)) || planned.remove.contains(there)
     };
     let (changing, staying): (Vec<_>, Vec<_>) = observed.services.iter().partition(changes);
-    let mut after: Vec<&Value> = staying.iter().map(|there| &there["Spec"]).collect();
-    let has_mesh =
-        observed.nodes.is_empty() || observed.networks.iter().any(|network| network["Ingress"] == true);
+    let mut after: Vec<_> = staying.iter().map(|there| Service(there).spec()).collect();
+    let has_mesh = observed.nodes.is_empty()
+        || observed.networks.iter().any(|network| docker::Network(network).is_ingress());
     for work in &mut planned.work {
         let holds = |there: &&&Value| {
             name(there) != work.name()
-                && published::ports(&work.spec).any(|port| port.conflicts_with(&there["Spec"]))
+                && Spec(&work.spec).ports().any(|port| port.conflicts_with(Service(there).spec()))
         };
         work.takes_ports_of = changing.iter().filter(holds).map(|there| name(there).to_owned()).collect();
-        for port in published::ports(&work.spec) {
-            if let Some(owner) = after.iter().find(|other| port.conflicts_with(other)) {
-                let message = format!("{}: port {port} is used by {}", work.name(), text(&owner["Name"]));
+        for port in Spec(&work.spec).ports() {
+            if let Some(owner) = after.iter().find(|other| port.conflicts_with(**other)) {
+                let message = format!("{}: port {port} is used by {}", work.name(), owner.name());
                 planned.shown.problems.push(advice(message, "publish another port, such as `8081:80`"));
             } else if !port.on_host && !has_mesh {
                 let message =
@@ -130,13 +119,13 @@ pub(super) fn ports(observed: &Observed, planned: &mut Planned) {
                 ));
             }
         }
-        after.push(&work.spec);
+        after.push(Spec(&work.spec));
     }
 }
 
 /// Reports what keeps the scheduler from placing the tasks of a service.
 pub(super) fn scheduling(work: &ServiceChange, observed: &Observed, plan: &mut StackPlan) {
-    let spec = &work.spec;
+    let spec = Spec(&work.spec);
     let mut report = |is_error: bool, (message, help): (String, String)| {
         let findings = if is_error { &mut plan.problems } else { &mut plan.warnings };
         findings.push(advice(format!("{}: {message}", work.name()), help));
@@ -147,23 +136,30 @@ pub(super) fn scheduling(work: &ServiceChange, observed: &Observed, plan: &mut S
         .flat_map(|service| observed.tasks_of(service))
         .filter(|task| observed.runs(task))
         .count();
-    let is_off = spec["Mode"]["Replicated"]["Replicas"] == 0;
-    if let Some(why) = placement::why_none(spec, &observed.nodes) {
-        return report(!is_off && (running > 0 || !placement::waits_for_a_node(spec, &observed.nodes)), why);
+    let is_off = spec.is_off();
+    if let Some(why) = placement::why_none(spec.0, &observed.nodes) {
+        return report(
+            !is_off && (running > 0 || !placement::waits_for_a_node(spec.0, &observed.nodes)),
+            why,
+        );
     }
-    let mut nodes = placement::eligible(spec, &observed.nodes);
+    let mut nodes = placement::eligible(spec.0, &observed.nodes);
     nodes.retain(|node| takes_tasks(node));
     nodes.sort_by_key(|node| node_name(node));
-    let driver = text(&spec["TaskTemplate"]["LogDriver"]["Name"]);
-    let without: Vec<_> =
-        nodes.iter().copied().filter(|node| !plugins::has(node, "Log", driver)).map(node_name).collect();
+    let driver = spec.template().log_driver();
+    let without: Vec<_> = nodes
+        .iter()
+        .copied()
+        .filter(|node| !plugins::is_among(driver, &Node(node).log_drivers()))
+        .map(node_name)
+        .collect();
     if !["", "none"].contains(&driver) && !without.is_empty() {
         let message = format!("the log driver `{driver}` is missing on {}", list(&without));
         let help = "check its name, or install it there with `docker plugin install`";
-        report(!is_off && (is_global(spec) || without.len() == nodes.len()), (message, help.to_owned()));
+        report(!is_off && (spec.is_global() || without.len() == nodes.len()), (message, help.to_owned()));
     }
-    if spec["UpdateConfig"]["Order"] == "start-first" && fills(spec, spec, nodes.len()) {
-        let blocks = work.running.as_ref().is_some_and(|old| fills(&old["Spec"], spec, nodes.len()));
+    if spec.updates_start_first() && fills(spec, spec, nodes.len()) {
+        let blocks = work.running.as_ref().is_some_and(|old| fills(Service(old).spec(), spec, nodes.len()));
         let message =
             "an update with `order: start-first` never ends, because no node has room for a second task";
         let help = "use `order: stop-first` with host ports and with `max_replicas_per_node`";
@@ -175,13 +171,11 @@ pub(super) fn scheduling(work: &ServiceChange, observed: &Observed, plan: &mut S
 }
 
 /// Whether the tasks of `old` leave no room for one of `new` on so many nodes.
-fn fills(old: &Value, new: &Value, nodes: usize) -> bool {
-    let is_held = |port: published::Port<'_>| {
-        port.on_host && port.is_fixed() && published::ports(old).any(|own| own == port)
-    };
-    let limit = new["TaskTemplate"]["Placement"]["MaxReplicas"].as_u64().filter(|limit| *limit > 0);
-    let Some(each) = published::ports(new).any(is_held).then_some(1).or(limit) else { return false };
-    let tasks = |spec: &Value| spec["Mode"]["Replicated"]["Replicas"].as_u64().unwrap_or(nodes as u64);
+fn fills(old: Spec<'_>, new: Spec<'_>, nodes: usize) -> bool {
+    let is_held = |port: Port<'_>| port.on_host && port.is_fixed() && old.ports().any(|own| own == port);
+    let limit = new.tasks_per_node();
+    let Some(each) = new.ports().any(is_held).then_some(1).or(limit) else { return false };
+    let tasks = |spec: Spec<'_>| spec.replicas().unwrap_or(nodes as u64);
     nodes > 0 && tasks(old).min(tasks(new)) >= each * nodes as u64
 }
 
@@ -189,7 +183,7 @@ fn fills(old: &Value, new: &Value, nodes: usize) -> bool {
 pub(super) fn data_on_one_node(created: &[&ServiceChange], nodes: &[Value], plan: &mut StackPlan) {
     for work in created.iter().filter(|work| !moves_between(&work.spec, nodes).is_empty()) {
         let Some(volume) = local_volumes(&work.spec).next() else { continue };
-        let service = work.spec["Name"].as_str().unwrap_or_default();
+        let service = work.name();
         let message = format!(
             "{service}: the files in `{volume}` stay on their node, so a task that moves starts without them"
         );
@@ -204,7 +198,7 @@ pub(super) fn data_on_one_node(created: &[&ServiceChange], nodes: &[Value], plan
 /// Warns about new services that may cause trouble later: images without a fixed version, and updates that stop
 /// halfway.
 pub(super) fn risky_settings(created: &[&ServiceChange], plan: &mut StackPlan) {
-    let name = |work: &&ServiceChange| work.spec["Name"].as_str().unwrap_or_default().to_owned();
+    let name = |work: &&ServiceChange| work.name().to_owned();
     let floating: Vec<_> = created.iter().copied().filter(|work| Image::read(&work.image).floats()).collect();
     if !floating.is_empty() {
         let names = list(&floating.iter().map(name).collect::<Vec<_>>());
@@ -214,9 +208,8 @@ pub(super) fn risky_settings(created: &[&ServiceChange], plan: &mut StackPlan) {
             "name a version, such as `nginx:1.29`, to decide yourself when the image changes",
         ));
     }
-    let stops = |work: &&&ServiceChange| {
-        work.spec["UpdateConfig"].is_null() && work.spec["Mode"]["Replicated"].is_object()
-    };
+    let stops =
+        |work: &&&ServiceChange| !Spec(&work.spec).has_update_config() && Spec(&work.spec).is_replicated();
     let stopping: Vec<_> = created.iter().filter(stops).collect();
     if !stopping.is_empty() {
         let names = list(&stopping.iter().map(|work| name(work)).collect::<Vec<_>>());

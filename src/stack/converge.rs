@@ -11,7 +11,8 @@ use serde_json::Value;
 use super::health::{CHECKING, Condition, MONITOR, ServiceHealth};
 use super::plan::Observed;
 use super::replicas::{Replica, Replicas};
-use super::tasks::{cause, duration, has_ended, text};
+use super::tasks::cause;
+use crate::docker::{Spec, Task, UpdateState};
 
 /// A service has failed after this many failures of one replica.
 const TRIES: usize = 3;
@@ -22,7 +23,7 @@ const SCHEDULING: Duration = Duration::from_secs(10);
 /// The state of a watched service.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum State {
-    /// The wait goes on.
+    /// The wait goes on. Only the replicas with the newest specification count as running here.
     Underway(ServiceHealth),
     /// Its update was stopped, but its new tasks run. If they did not, going on would cost more of the old ones.
     Resumable,
@@ -55,6 +56,8 @@ pub struct ServiceWatcher {
     /// The specification as the engine stored it.
     spec: Value,
     sent: Sent,
+    /// Whether its tasks have to run for some time before they count.
+    must_last: bool,
     /// Whether another service waits for its end.
     pub must_finish: bool,
     /// The IDs of the running tasks, and since when they are the same.
@@ -70,14 +73,24 @@ pub struct ServiceWatcher {
 impl ServiceWatcher {
     /// Watches a service. `spec` is its specification as the engine stored it.
     pub fn new(spec: Value, sent: Sent) -> Self {
-        Self { spec, sent, ..Self::default() }
+        Self { spec, sent, must_last: sent == Sent::NewTasks, ..Self::default() }
+    }
+
+    /// Watches a service that gets new tasks without an update, because a label of a node has changed.
+    pub(crate) fn for_new_tasks(spec: Value) -> Self {
+        Self { must_last: true, ..Self::new(spec, Sent::Nothing) }
+    }
+
+    /// Whether it watches this specification.
+    pub(crate) fn is_for(&self, spec: Spec<'_>) -> bool {
+        self.spec == *spec.0
     }
 
     /// Returns the state of the service. `now` is the time since the wait began.
     pub fn look(&mut self, service: &Value, observed: &Observed, now: Duration) -> State {
         let replicas = Replicas::of(service, observed);
-        let health = replicas.health();
-        if service["Spec"] != self.spec {
+        let health = ServiceHealth { running: replicas.up_to_date(), ..replicas.health() };
+        if !self.is_for(replicas.service.spec()) {
             return taken_back(&replicas, health);
         }
         let states = replicas.states();
@@ -87,7 +100,7 @@ impl ServiceWatcher {
             let has_no_node = matches!(states.first(), Some((Replica::Unplaced, _)));
             let task = replicas.failed_in_update().filter(|_| !has_no_node);
             let is_explained = health.condition > Condition::Starting;
-            return failed(task.filter(|_| !is_explained).map_or(health.reason, cause), task);
+            return failed(task.filter(|_| !is_explained).map_or(health.reason, |task| cause(task.0)), task);
         }
         let waits =
             |reason: &str| State::Underway(ServiceHealth { reason: reason.to_owned(), ..health.clone() });
@@ -98,9 +111,7 @@ impl ServiceWatcher {
             Condition::Running if health.wanted > 0 && self.must_finish && replicas.may_end() => {
                 waits("waiting for its end")
             }
-            Condition::Running if health.wanted > 0 && self.sent == Sent::NewTasks && !is_stable => {
-                waits(CHECKING)
-            }
+            Condition::Running if health.wanted > 0 && self.must_last && !is_stable => waits(CHECKING),
             Condition::Running | Condition::Finished => {
                 State::Done(health.summary() + &replicas.about_lost_nodes())
             }
@@ -108,24 +119,23 @@ impl ServiceWatcher {
         }
     }
 
-    fn is_stable(&mut self, states: &[(Replica, &Value)], now: Duration) -> bool {
+    fn is_stable(&mut self, states: &[(Replica, Task<'_>)], now: Duration) -> bool {
         let running =
-            states.iter().filter(|(state, _)| *state == Replica::Runs).map(|(_, task)| id(task)).collect();
+            states.iter().filter(|(state, _)| *state == Replica::Runs).map(|(_, task)| id(*task)).collect();
         if running != self.stable.0 {
             self.stable = (running, now);
         }
-        now.saturating_sub(self.stable.1)
-            >= duration(&self.spec["UpdateConfig"]["Monitor"]).unwrap_or(MONITOR)
+        now.saturating_sub(self.stable.1) >= Spec(&self.spec).monitor().unwrap_or(MONITOR)
     }
 
     /// Failures from before the wait do not count, because their cause may be gone.
-    fn gives_up(&mut self, replicas: &Replicas<'_>, states: &[(Replica, &Value)], now: Duration) -> bool {
+    fn gives_up(&mut self, replicas: &Replicas<'_>, states: &[(Replica, Task<'_>)], now: Duration) -> bool {
         let history = self.history.get_or_insert_with(|| {
-            replicas.tasks.iter().copied().filter(|task| has_ended(task)).map(id).collect()
+            replicas.tasks.iter().copied().filter(|task| task.has_ended()).map(id).collect()
         });
         for (slot, tasks) in &replicas.slots {
             let failed =
-                tasks.iter().copied().filter(|task| replicas.has_failed(task) && replicas.is_current(task));
+                tasks.iter().copied().filter(|task| replicas.has_failed(*task) && replicas.is_current(*task));
             self.failed
                 .entry(slot.clone())
                 .or_default()
@@ -141,29 +151,29 @@ impl ServiceWatcher {
 
 /// The state of a service that no longer has the watched specification.
 fn taken_back(replicas: &Replicas<'_>, health: ServiceHealth) -> State {
-    let what = match replicas.update() {
-        "rollback_started" if health.condition <= Condition::Starting => {
+    let what = match replicas.service.update() {
+        UpdateState::RollbackStarted if health.condition <= Condition::Starting => {
             return State::Underway(ServiceHealth {
                 reason: "the update failed; going back".to_owned(),
                 ..health
             });
         }
-        "rollback_completed" => "the update failed, and the swarm has gone back to the old version",
-        "rollback_started" | "rollback_paused" => {
+        UpdateState::RollbackCompleted => "the update failed, and the swarm has gone back to the old version",
+        UpdateState::RollbackStarted | UpdateState::RollbackPaused => {
             "the update failed, and the swarm could not go back to the old version"
         }
         _ => return failed("somebody else has deployed another version in the meantime".to_owned(), None),
     };
     let task = replicas.failed_in_update();
-    failed(task.map_or_else(|| what.to_owned(), |task| format!("{what}: {}", cause(task))), task)
+    failed(task.map_or_else(|| what.to_owned(), |task| format!("{what}: {}", cause(task.0))), task)
 }
 
-fn failed(cause: String, task: Option<&Value>) -> State {
+fn failed(cause: String, task: Option<Task<'_>>) -> State {
     State::Failed { cause, task: task.map(id) }
 }
 
-fn id(task: &Value) -> String {
-    text(&task["ID"]).to_owned()
+fn id(task: Task<'_>) -> String {
+    task.id().to_owned()
 }
 
 #[cfg(test)]

@@ -5,11 +5,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::convert::NAMESPACE;
 use super::plan::{Observed, advice};
 use super::replicas::{Replica, Replicas};
-use super::tasks::{cause, has_ended, is_job, name, state};
+use super::tasks::cause;
 use crate::cluster::Finding;
+use crate::docker::Task;
 use crate::words::{count, list};
 
 /// How long a task must run before it counts, unless a deploy follows `update_config.monitor`.
@@ -43,7 +43,7 @@ pub struct ServiceHealth {
     pub stack: Option<String>,
     /// How it is.
     pub condition: Condition,
-    /// How many tasks of the newest specification run or have finished.
+    /// How many of its replicas run or have finished. During an update, those of the old version count too.
     pub running: usize,
     /// How many should.
     pub wanted: usize,
@@ -99,7 +99,7 @@ impl ServiceHealth {
 impl Replicas<'_> {
     pub(super) fn health(&self) -> ServiceHealth {
         let states = self.states();
-        let running = states.iter().filter(|(state, _)| *state >= Replica::Runs).count().min(self.wanted);
+        let running = self.running();
         let (mut condition, mut reason) = self.condition(&states);
         let (old, stop) = (self.old(), self.why_stopped());
         match stop {
@@ -110,18 +110,21 @@ impl Replicas<'_> {
                     _ => format!(" with {} of the old version", count(old, "task")),
                 };
                 let why =
-                    self.failed_in_update().map(|task| format!(": {}", cause(task))).unwrap_or_default();
+                    self.failed_in_update().map(|task| format!(": {}", cause(task.0))).unwrap_or_default();
                 (condition, reason) = (Condition::Stopped, format!("{stop}{left}{why}"));
             }
             None if condition <= Condition::Running && self.is_updating() => {
                 (condition, reason) = (Condition::Starting, CHECKING.to_owned())
             }
+            None if condition == Condition::Failed && old > 0 => {
+                reason = format!("the new version fails: {reason}{}", self.about_lost_nodes())
+            }
             None if condition > Condition::Running => reason += &self.about_lost_nodes(),
             _ => {}
         }
-        let stack = self.service["Spec"]["Labels"][NAMESPACE].as_str().map(str::to_owned);
+        let stack = self.service.spec().labels().stack().map(str::to_owned);
         ServiceHealth {
-            service: name(self.service).to_owned(),
+            service: self.service.name().to_owned(),
             stack,
             condition,
             running,
@@ -131,43 +134,43 @@ impl Replicas<'_> {
     }
 
     /// What follows from the tasks alone.
-    fn condition(&self, states: &[(Replica, &Value)]) -> (Condition, String) {
+    fn condition(&self, states: &[(Replica, Task<'_>)]) -> (Condition, String) {
         let starting = |reason: &str| (Condition::Starting, reason.to_owned());
-        let is_young = |(state, task): &(Replica, &Value)| {
-            *state == Replica::Runs && self.age(task).is_some_and(|age| age < MONITOR)
+        let is_young = |(state, task): &(Replica, Task<'_>)| {
+            *state == Replica::Runs && self.age(*task).is_some_and(|age| age < MONITOR)
         };
         match states.first() {
             Some((Replica::GivenUp | Replica::Crashes | Replica::Unplaced, task)) => {
-                (Condition::Failed, cause(task))
+                (Condition::Failed, cause(task.0))
             }
-            Some((Replica::Starts, task)) if has_ended(task) => starting(&cause(task)),
+            Some((Replica::Starts, task)) if task.has_ended() => starting(&cause(task.0)),
             _ if self.old() > 0 => starting("old tasks are being replaced"),
-            Some((Replica::Starts, task)) => starting(state(task)),
+            Some((Replica::Starts, task)) => starting(task.state()),
             _ if states.len() < self.wanted => starting("waiting for tasks"),
             Some((Replica::Finished, _)) if self.wanted > 0 => (Condition::Finished, String::new()),
-            Some(_) if is_job(&self.service["Spec"]) => starting("the job has not ended"),
+            Some(_) if self.service.spec().is_job() => starting("the job has not ended"),
             _ if states.iter().any(is_young) => starting(CHECKING),
             _ => (Condition::Running, String::new()),
         }
     }
 
     pub(super) fn is_updating(&self) -> bool {
-        ["updating", "rollback_started"].contains(&self.update())
+        self.service.update().is_underway()
     }
 
     /// An update waits for each new task to start or fail, and a node that is down reports neither.
     fn why_stopped(&self) -> Option<String> {
-        if self.update().ends_with("paused") {
+        if self.service.update().is_paused() {
             return Some("the update was stopped".to_owned());
         }
-        let nodes =
-            self.lost_nodes(|task| self.is_updating() && self.is_of_update(task) && state(task) != "running");
+        let nodes = self
+            .lost_nodes(|task| self.is_updating() && self.is_of_update(task) && task.state() != "running");
         (!nodes.is_empty()).then(|| format!("{} went down, so the update hangs", list(&nodes)))
     }
 
     /// The last task that has failed since the update began.
-    pub(super) fn failed_in_update(&self) -> Option<&Value> {
-        self.tasks.iter().copied().rfind(|task| self.has_failed(task) && self.is_of_update(task))
+    pub(super) fn failed_in_update(&self) -> Option<Task<'_>> {
+        self.tasks.iter().copied().rfind(|task| self.has_failed(*task) && self.is_of_update(*task))
     }
 
     /// `; n3 went down`, or nothing.

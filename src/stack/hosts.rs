@@ -6,11 +6,12 @@ use std::path::PathBuf;
 use serde_json::Value;
 
 use super::listeners::Listener;
-use super::local_files::mounts;
+use crate::docker::{Node, Spec};
+
 use super::placement::eligible;
 use super::plan::{ServiceChange, advice};
 use super::plugins::{Plugin, missing};
-use super::published::ports;
+
 use super::tasks::{hint, inventory_name, is_down, is_global};
 use super::trial::{Volume, VolumeTrouble, volumes};
 use crate::cluster::Finding;
@@ -49,7 +50,7 @@ pub fn questions(work: &[ServiceChange], nodes: &[Value]) -> BTreeMap<NodeName, 
     let mut questions: BTreeMap<NodeName, Question> = BTreeMap::new();
     questions.extend(missing(work, nodes).into_values().flatten().map(|name| (name, Question::default())));
     for work in work {
-        if ports(&work.spec).any(|port| port.is_fixed()) {
+        if Spec(&work.spec).ports().any(|port| port.is_fixed()) {
             for name in publishers(&work.spec, nodes) {
                 questions.entry(name).or_default();
             }
@@ -61,7 +62,7 @@ pub fn questions(work: &[ServiceChange], nodes: &[Value]) -> BTreeMap<NodeName, 
                 let question = questions.entry(name).or_default();
                 question.paths.extend(paths.iter().cloned());
                 // A drained node starts no task, so it has to mount nothing now.
-                if node["Spec"]["Availability"] != "drain" {
+                if !Node(node).is_drained() {
                     question.volumes.extend(volumes.iter().cloned());
                 }
             }
@@ -79,7 +80,7 @@ pub fn findings(
 ) -> (Vec<Finding>, Vec<Finding>) {
     let (mut errors, mut warnings) = (unknown_plugins(work, nodes, seen), Vec::new());
     for work in work {
-        let service = work.spec["Name"].as_str().unwrap_or_default();
+        let service = work.name();
         let all: Vec<_> =
             names(&work.spec, nodes).into_iter().filter(|name| seen.contains_key(name)).collect();
         for (is_error, finding) in taken_ports(&work.spec, nodes, seen) {
@@ -138,9 +139,9 @@ fn unknown_plugins(
 
 /// The published ports that programs of the nodes have, each with whether that prevents the deploy.
 fn taken_ports(spec: &Value, nodes: &[Value], seen: &BTreeMap<NodeName, HostAnswer>) -> Vec<(bool, Finding)> {
-    let service = spec["Name"].as_str().unwrap_or_default();
+    let service = Spec(spec).name();
     let mut findings = Vec::new();
-    for port in ports(spec) {
+    for port in Spec(spec).ports() {
         let all = names(if port.on_host { spec } else { &Value::Null }, nodes);
         let mut programs: BTreeMap<&str, Vec<&NodeName>> = BTreeMap::new();
         for (name, seen) in seen.iter().filter(|(name, _)| all.contains(name)) {
@@ -207,16 +208,12 @@ fn name(node: &Value) -> Option<NodeName> {
 }
 
 fn binds(spec: &Value) -> BTreeSet<PathBuf> {
-    mounts(spec)
-        .filter(|mount| mount["Type"] == "bind")
-        .filter_map(|mount| mount["Source"].as_str())
-        .map(PathBuf::from)
-        .collect()
+    Spec(spec).mounts().filter_map(|mount| mount.bound_path()).map(PathBuf::from).collect()
 }
 
 /// Whether the service publishes ports on all nodes, not only on those with its tasks.
 fn publishes_on_all_nodes(spec: &Value) -> bool {
-    ports(spec).any(|port| !port.on_host)
+    Spec(spec).ports().any(|port| !port.on_host)
 }
 
 #[cfg(test)]

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::convert::IMAGE;
 use super::image::Image;
 use super::placement::eligible;
 use super::plan::{ImageSource, Images, Observed, Planned, ServiceAction};
 use super::pushed;
-use super::tasks::{inventory_name, is_down, text};
+use super::tasks::{inventory_name, is_down};
+use crate::docker::{Node, Service, Spec};
 use crate::inventory::model::NodeName;
 
 /// An image, and the nodes that need it.
@@ -38,26 +38,24 @@ pub fn needs(
     let starts = |work: &super::plan::ServiceChange| !detach && (work.running.is_none() || work.restarts);
     let changed = planned.work.iter().map(|work| (&work.spec, work.running.as_ref(), starts(work)));
     let unchanged = planned.shown.services.iter().filter(|service| service.fate == ServiceAction::Unchanged);
-    let unchanged =
-        unchanged.filter_map(|service| Some((&observed.service(&service.name)?["Spec"], None, false)));
+    let unchanged = unchanged
+        .filter_map(|service| Some((Service(observed.service(&service.name)?).spec().0, None, false)));
     let mut needs: BTreeMap<String, Need> = BTreeMap::new();
     for (spec, running, starts) in changed.chain(unchanged) {
-        let name = text(&spec["TaskTemplate"]["ContainerSpec"]["Image"]);
+        let (name, written) = (Spec(spec).image(), Spec(spec).written_image().unwrap_or_default());
         let image = Image::read(name);
-        let resolved = images.get(text(&spec["Labels"][IMAGE]));
+        let resolved = images.get(written);
         let is_far = resolved
             .is_some_and(|resolved| resolved.as_ref().is_ok_and(|one| one.source != ImageSource::Registry));
         let only_from_skep = is_far || image.digest.is_none();
         let Some(digest) = image.exact_digest().filter(|_| only_from_skep || starts) else { continue };
-        let may_run =
-            |node: &&Value| !is_down(node) && (only_from_skep || node["Spec"]["Availability"] != "drain");
+        let may_run = |node: &&Value| !is_down(node) && (only_from_skep || !Node(node).is_drained());
         let allowed = names(eligible(spec, &observed.nodes).into_iter().filter(may_run));
         let tasks = running.into_iter().flat_map(|running| observed.tasks_of(running));
         let used = names(
             tasks.filter(|task| starts && observed.runs(task)).filter_map(|task| observed.node_of(task)),
         );
-        let is_pushed =
-            pushed::find(observed, text(&spec["Labels"][IMAGE])).is_some_and(|(_, one)| one.digest == digest);
+        let is_pushed = pushed::find(observed, written).is_some_and(|(_, one)| one.digest == digest);
         let need = needs.entry(name.to_owned()).or_insert(Need {
             digest,
             only_from_skep,

@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::image::Image;
 use super::observed::Observed;
 use super::pushed;
-use super::tasks::{name, text};
+use crate::docker::{Container, Info, Service, StoredImage};
 
 /// The way out if the classic store cannot do something.
 pub const USE_CONTAINERD: &str = "use the containerd store of Docker 28 or newer: `engine: {options: {features: \
@@ -22,10 +22,9 @@ pub enum Store {
 }
 
 impl Store {
-    /// From the answer to `/info`. The version does not show it: an upgraded engine keeps its store.
+    /// From the answer to `/info`.
     pub fn of(info: &Value) -> Self {
-        let is_containerd = info["DriverStatus"].to_string().contains("containerd.snapshotter");
-        if is_containerd { Self::Containerd } else { Self::Classic }
+        if Info(info).has_containerd_store() { Self::Containerd } else { Self::Classic }
     }
 }
 
@@ -43,11 +42,10 @@ pub struct Stored {
 impl Stored {
     /// From an item of `/images/json`.
     pub fn read(image: &Value) -> Self {
-        let names = ["RepoTags", "RepoDigests"].into_iter().flat_map(|key| image[key].as_array()).flatten();
-        let mut names: Vec<_> =
-            names.map(text).filter(|name| !name.starts_with('<')).map(str::to_owned).collect();
+        let image = StoredImage(image);
+        let mut names: Vec<_> = image.names().map(str::to_owned).collect();
         names.dedup();
-        Self { id: text(&image["Id"]).to_owned(), names, bytes: image["Size"].as_u64().unwrap_or_default() }
+        Self { id: image.id().to_owned(), names, bytes: image.bytes() }
     }
 
     /// Whether an engine takes this image for a service with that name.
@@ -71,21 +69,16 @@ impl Stored {
 
     /// What needs the image, as texts for people. `containers` are those of its node. Empty if it may be removed.
     pub fn users(&self, swarm: &Observed, containers: &[Value]) -> Vec<String> {
-        let has = |service: &Value, spec: &str| {
-            self.is(text(&service[spec]["TaskTemplate"]["ContainerSpec"]["Image"]))
+        let user = |service: Service<'_>| match service.previous() {
+            _ if self.is(service.spec().image()) => Some(service.name().to_owned()),
+            Some(previous) if self.is(previous.image()) => Some(format!("a rollback of {}", service.name())),
+            _ => None,
         };
-        let user = |service: &Value| match () {
-            () if has(service, "Spec") => Some(name(service).to_owned()),
-            () if !service["PreviousSpec"].is_null() && has(service, "PreviousSpec") => {
-                Some(format!("a rollback of {}", name(service)))
-            }
-            () => None,
-        };
-        let mut users: Vec<_> = swarm.services.iter().filter_map(user).collect();
+        let mut users: Vec<_> = swarm.services.iter().map(Service).filter_map(user).collect();
         if pushed::all(swarm).iter().any(|one| self.is(&one.local_name())) {
             users.push("`skep image push`".to_owned());
         }
-        if users.is_empty() && containers.iter().any(|container| container["ImageID"] == self.id.as_str()) {
+        if users.is_empty() && containers.iter().any(|container| Container(container).image_id() == self.id) {
             users.push("a container".to_owned());
         }
         users

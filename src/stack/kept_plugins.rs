@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::image::Image;
 use super::program;
+use crate::docker;
 use crate::inventory::model::{Plugin, PluginKind};
 use crate::plan::volumes::VolumeAction;
 
@@ -27,15 +28,12 @@ pub fn missing(plugin: &Plugin, seen: &InstalledPlugins) -> Result<Option<Volume
     match &plugin.kind {
         PluginKind::Image { image, settings } => {
             let local = Image::read(&name).familiar();
-            let mut plugins = seen.images.as_array().into_iter().flatten();
-            let own = plugins.find(|plugin| plugin["Name"] == *local);
-            let is_same = |own: &&Value| {
-                let reference = own["PluginReference"].as_str().unwrap_or_default();
-                Image::read(reference).familiar() == Image::read(image).familiar()
-                    && settings.iter().all(|setting| has(&own["Settings"], setting))
-            };
-            let runs = |own: &&Value| own["Enabled"] == true;
-            let missing = own.filter(runs).filter(is_same).is_none();
+            let own = docker::Plugin::all(&seen.images).find(|plugin| plugin.name() == local);
+            let missing = !own.is_some_and(|own| {
+                own.is_enabled()
+                    && Image::read(own.image()).familiar() == Image::read(image).familiar()
+                    && settings.iter().all(|setting| own.has(setting))
+            });
             Ok(missing.then(|| VolumeAction::Plugin {
                 name,
                 image: image.clone(),
@@ -55,16 +53,6 @@ pub fn missing(plugin: &Plugin, seen: &InstalledPlugins) -> Result<Option<Volume
                 update: state == program::Installation::Other,
             }))
         }
-    }
-}
-
-/// Whether a plugin has a setting: `NAME=VALUE` is a variable, `NAME.source=PATH` the path of a mount.
-fn has(settings: &Value, setting: &str) -> bool {
-    let (name, value) = setting.split_once('=').unwrap_or((setting, ""));
-    let list = |key: &str| settings[key].as_array().into_iter().flatten();
-    match name.strip_suffix(".source") {
-        Some(mount) => list("Mounts").any(|own| own["Name"] == *mount && own["Source"] == *value),
-        None => list("Env").any(|own| *own == *setting),
     }
 }
 

@@ -1,7 +1,7 @@
 //! Finds services whose files stay behind when a task moves to another node.
 
+pub(super) use crate::cluster::local_files::may_run_on;
 pub use crate::cluster::local_files::{local_volumes, moves_between, written_paths};
-pub(super) use crate::cluster::local_files::{may_run_on, mounts};
 
 /// How to keep a service together with its files. `node` is the node to name.
 pub fn advice(node: &str) -> String {

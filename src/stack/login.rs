@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 
 use super::image::HUB;
 use crate::cluster::Finding;
+use crate::docker::Credentials;
 
 /// The name of Docker Hub in `config.json`.
 const HUB_ADDRESS: &str = "https://index.docker.io/v1/";
@@ -144,8 +145,7 @@ fn ask(helper: &str, address: &str) -> Result<Option<SecretString>, String> {
     }
     let reply: Value =
         serde_json::from_slice(&output.stdout).map_err(|_| failed("its answer is not JSON".into()))?;
-    let (user, secret) =
-        (reply["Username"].as_str().unwrap_or_default(), reply["Secret"].as_str().unwrap_or_default());
+    let (user, secret) = (Credentials(&reply).user(), Credentials(&reply).secret());
     Ok(Some(match user {
         "<token>" => login("", "", secret, address),
         user => login(user, secret, "", address),

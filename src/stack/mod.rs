@@ -41,7 +41,7 @@ mod long_form;
 mod merge;
 mod observed;
 mod ports;
-mod published;
+pub(crate) mod recovery;
 mod replicas;
 mod scalar;
 mod units;

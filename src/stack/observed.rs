@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::tasks::{has_ended, is_down, name, should_run, state};
+use crate::docker::{Node, Service, Task};
 
 /// The state of a swarm at one moment.
 #[derive(Debug, Clone, Default)]
@@ -35,12 +36,12 @@ impl Observed {
 
     /// The tasks of a service.
     pub fn tasks_of<'a>(&'a self, service: &'a Value) -> impl Iterator<Item = &'a Value> {
-        self.tasks.iter().filter(|task| task["ServiceID"] == service["ID"])
+        self.tasks.iter().filter(|task| Service(service).has(Task(task)))
     }
 
     /// The node of a task, if it has one.
     pub fn node_of(&self, task: &Value) -> Option<&Value> {
-        self.nodes.iter().find(|node| node["ID"] == task["NodeID"])
+        self.nodes.iter().find(|node| Task(task).is_on(Node(node)))
     }
 
     /// Whether a task runs or may still start. The swarm keeps the last state of tasks whose node is down.

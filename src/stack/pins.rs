@@ -7,7 +7,8 @@ use serde_json::Value;
 
 use super::local_files::local_volumes;
 use super::placement::{constraints, required_label};
-use super::tasks::{is_global, is_job};
+use crate::docker::{EditSpec, Node, Service, Spec};
+
 use crate::cluster::volume_labels::{Place, VOLUME_LABEL};
 
 /// A label that a deployment gives to a node, because a service wants it and no node has it.
@@ -42,7 +43,8 @@ pub fn add(spec: &mut Value, volumes: &[String]) -> bool {
     let new: Vec<_> =
         volumes.iter().filter(|volume| !known.contains(*volume)).map(|one| constraint(one)).collect();
     if !new.is_empty() {
-        spec["TaskTemplate"]["Placement"]["Constraints"] = [constraints(spec), new.clone()].concat().into();
+        let all = [constraints(spec), new.clone()].concat();
+        EditSpec(spec).set_constraints(all);
     }
     !new.is_empty()
 }
@@ -52,21 +54,20 @@ pub fn without(spec: &Value, volumes: &[String]) -> Value {
     let mut others = constraints(spec);
     others.retain(|text| volume_of(text).is_none_or(|volume| !volumes.contains(&volume)));
     let mut spec = spec.clone();
-    spec["TaskTemplate"]["Placement"]["Constraints"] = others.into();
+    EditSpec(&mut spec).set_constraints(others);
     spec
 }
 
 /// What the label of a node says about a volume.
 pub fn place(node: &Value, volume: &str) -> Option<Place> {
-    Place::read(node["Spec"]["Labels"][format!("{VOLUME_LABEL}{volume}")].as_str()?)
+    Place::read(Node(node).labels().get(&format!("{VOLUME_LABEL}{volume}"))?)
 }
 
 /// Lets a service follow its labelled volumes, even if its file does not say so. Otherwise the next deployment after a
 /// move could start it on a node without its data. A service for several nodes is left alone, unless it follows already.
 pub(super) fn follow(spec: &mut Value, running: Option<&Value>, nodes: &[Value]) {
-    let is_single =
-        !is_global(spec) && !is_job(spec) && spec["Mode"]["Replicated"]["Replicas"].as_u64() <= Some(1);
-    let followed = running.map(|running| of(&running["Spec"])).unwrap_or_default();
+    let is_single = !Spec(spec).is_global() && !Spec(spec).is_job() && Spec(spec).replicas() <= Some(1);
+    let followed = running.map(|running| of(Service(running).spec().0)).unwrap_or_default();
     let is_labelled = |volume: &str| nodes.iter().any(|node| place(node, volume).is_some());
     // The label is lost if its node is removed. The service must wait for a restore then.
     let volumes =

@@ -1,8 +1,7 @@
 //! Binds of files that the inventory places on the nodes.
 
-use serde_json::{Value, json};
-
 use super::convert::Stack;
+use crate::docker::EditSpec;
 use crate::inventory::model::Placed;
 use crate::plan::placed::on_nodes;
 
@@ -12,20 +11,14 @@ const LABEL: &str = "skep.files";
 /// Replaces paths on this computer by the paths that these files have on the nodes.
 pub fn bind_placed(stack: &mut Stack, files: &[Placed]) {
     for service in &mut stack.services {
-        let container = &mut service.spec["TaskTemplate"]["ContainerSpec"];
-        let mut versions = Vec::new();
-        for mount in container["Mounts"].as_array_mut().into_iter().flatten() {
-            let local = mount["Source"].as_str().filter(|_| mount["Type"] == "bind");
-            if let Some((path, version)) = local.and_then(|local| on_nodes(files, local.as_ref())) {
-                mount["Source"] = path.display().to_string().into();
-                versions.extend(version);
-            }
-        }
+        let (mut spec, mut versions) = (EditSpec(&mut service.spec), Vec::new());
+        spec.replace_bound_paths(|local| {
+            let (path, version) = on_nodes(files, local.as_ref())?;
+            versions.extend(version);
+            Some(path.display().to_string())
+        });
         if !versions.is_empty() {
-            if !container["Labels"].is_object() {
-                container["Labels"] = json!({});
-            }
-            container["Labels"][LABEL] = Value::from(versions.join("-"));
+            spec.set_container_label(LABEL, &versions.join("-"));
         }
     }
 }

@@ -5,6 +5,7 @@ use serde_json::Value;
 pub(super) use crate::cluster::placement::constraints;
 pub use crate::cluster::placement::eligible;
 use crate::cluster::placement::{ATTRIBUTES, Constraint, value_of};
+use crate::docker::Node;
 use crate::inventory::suggestion;
 
 /// The node label and the value that a constraint asks for. None for other constraints.
@@ -25,20 +26,31 @@ pub(super) fn waits_for_a_node(spec: &Value, nodes: &[Value]) -> bool {
         && !nodes.iter().any(|node| constraints.iter().all(|one| one.is_met(node)))
 }
 
+/// Why none of some nodes can run a service.
+pub(crate) enum Unfit {
+    /// None of them meets this constraint.
+    Constraint(String),
+    /// Each fails another constraint, or lacks a platform of the image.
+    Combination,
+}
+
+/// None if a node can run the service, or if there are no nodes.
+pub(crate) fn unfit(spec: &Value, nodes: &[Value]) -> Option<Unfit> {
+    let is_unmet =
+        |text: &String| Constraint::read(text).is_some_and(|it| !nodes.iter().any(|node| it.is_met(node)));
+    let cause = || constraints(spec).into_iter().find(is_unmet).map_or(Unfit::Combination, Unfit::Constraint);
+    (!nodes.is_empty() && eligible(spec, nodes).is_empty()).then(cause)
+}
+
 /// Why no node can run the service, and how to fix it. None if a node can.
 pub fn why_none(spec: &Value, nodes: &[Value]) -> Option<(String, String)> {
-    if nodes.is_empty() || !eligible(spec, nodes).is_empty() {
-        return None;
+    if let Unfit::Constraint(text) = unfit(spec, nodes)? {
+        return Some((
+            format!("no node meets the constraint `{text}`"),
+            help(&Constraint::read(&text)?, nodes),
+        ));
     }
-    for text in constraints(spec) {
-        let Some(constraint) = Constraint::read(&text) else { continue };
-        if !nodes.iter().any(|node| constraint.is_met(node)) {
-            return Some((format!("no node meets the constraint `{text}`"), help(&constraint, nodes)));
-        }
-    }
-    let arch =
-        |node: &Value| node["Description"]["Platform"]["Architecture"].as_str().unwrap_or("?").to_owned();
-    let mut has: Vec<_> = nodes.iter().map(arch).collect();
+    let mut has: Vec<_> = nodes.iter().map(|node| Node(node).platform().architecture()).collect();
     has.sort_unstable();
     has.dedup();
     let message = "no node meets all constraints and runs the image".to_owned();
@@ -52,13 +64,11 @@ fn help(constraint: &Constraint, nodes: &[Value]) -> String {
     {
         return help;
     }
-    let labels = |prefix: &str, pointer: &str| {
-        let maps = nodes.iter().filter_map(|node| node.pointer(pointer)?.as_object());
-        maps.flat_map(|map| map.keys().map(|key| format!("{prefix}{key}"))).collect::<Vec<_>>()
-    };
     let mut known: Vec<String> = ATTRIBUTES.iter().map(ToString::to_string).collect();
-    known.extend(labels("node.labels.", "/Spec/Labels"));
-    known.extend(labels("engine.labels.", "/Description/Engine/Labels"));
+    for node in nodes.iter().map(Node) {
+        known.extend(node.labels().pairs().map(|(key, _)| format!("node.labels.{key}")));
+        known.extend(node.engine_labels().pairs().map(|(key, _)| format!("engine.labels.{key}")));
+    }
     if !known.contains(attribute) {
         let known: Vec<&str> = known.iter().map(String::as_str).collect();
         return match suggestion(attribute, &known) {

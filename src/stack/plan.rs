@@ -9,12 +9,13 @@ use serde_json::Value;
 pub use shown::{Folder, NewFile, NewImage, ServiceAction, ServicePlan, StackPlan};
 use specification::specification;
 
-use super::compare::{Difference, compare_services, keep_tasks};
-use super::convert::{NAMESPACE, Service, Stack};
+use super::compare::{Difference, compare_services};
+use super::convert::{Service, Stack};
 use super::health::{Condition, ServiceHealth};
 pub use super::observed::Observed;
-use super::published::{Port, ports};
-use super::tasks::{is_job, text};
+use crate::docker::{self, EditSpec, Labels, Network, Port, Spec};
+
+use super::tasks::{is_job, name};
 use super::{check, features, pins, placement};
 use crate::cluster::Finding;
 use crate::resource::TextChange;
@@ -98,12 +99,14 @@ pub struct ServiceChange {
 impl ServiceChange {
     /// Its name in the swarm.
     pub fn name(&self) -> &str {
-        text(&self.spec["Name"])
+        Spec(&self.spec).name()
     }
 
     /// Whether it publishes a port that another service has, in any mode.
     pub fn needs_a_port_of(&self, other: &Value) -> bool {
-        ports(&self.spec).any(|port| Port { on_host: false, ..port }.conflicts_with(&other["Spec"]))
+        Spec(&self.spec)
+            .ports()
+            .any(|port| Port { on_host: false, ..port }.conflicts_with(docker::Service(other).spec()))
     }
 }
 
@@ -143,7 +146,7 @@ pub fn plan(
         pins::follow(&mut spec, running, &observed.nodes);
         planned.shown.warnings.extend(features::fit(
             &mut spec,
-            running.map(|running| &running["Spec"]),
+            running.map(|running| docker::Service(running).spec().0),
             &observed.nodes,
         ));
         let (key, image) = (service.key.clone(), service.image.clone());
@@ -171,7 +174,7 @@ impl Planned {
         };
         if let Some(running) = &work.running {
             let Difference { changes, restarts, replaces } =
-                compare_services(&running["Spec"], &work.spec, &network_names(observed));
+                compare_services(docker::Service(running).spec().0, &work.spec, &network_names(observed));
             let health = ServiceHealth::of(running, observed);
             if changes.is_empty() {
                 self.shown.services.push(ServicePlan { fate: ServiceAction::Unchanged, ..shown });
@@ -182,7 +185,7 @@ impl Planned {
                 return;
             }
             if !restarts {
-                keep_tasks(&mut work.spec, &running["Spec"]);
+                EditSpec(&mut work.spec).keep_tasks(docker::Service(running).spec());
             }
             let allowed = placement::eligible(&work.spec, &observed.nodes);
             let mut used = observed
@@ -211,9 +214,7 @@ fn new_file((key, version): (&String, &Version)) -> Option<NewFile> {
 
 /// The names of networks by their IDs.
 pub fn network_names(observed: &Observed) -> BTreeMap<String, String> {
-    let pair =
-        |network: &Value| Some((network["Id"].as_str()?.to_owned(), network["Name"].as_str()?.to_owned()));
-    observed.networks.iter().filter_map(pair).collect()
+    observed.networks.iter().map(Network).map(|one| (one.id().to_owned(), one.name().to_owned())).collect()
 }
 
 /// Sorts the services, so that each comes after those that it depends on. In a circle of dependencies, one is ignored.
@@ -249,7 +250,7 @@ fn services_not_in_files(
 ) -> Vec<Value> {
     let mut remove = Vec::new();
     for running in of_stack(&observed.services, &stack.name) {
-        let name = running["Spec"]["Name"].as_str().unwrap_or_default();
+        let name = name(running);
         if stack.services.iter().any(|service| service.name == name) {
             continue;
         }
@@ -271,10 +272,7 @@ fn services_not_in_files(
 /// The items of a list that belong to a stack.
 pub fn of_stack<'v>(list: &'v [Value], stack: &str) -> impl Iterator<Item = &'v Value> {
     let stack = stack.to_owned();
-    list.iter().filter(move |one| {
-        let labels = one.get("Spec").map_or(&one["Labels"], |spec| &spec["Labels"]);
-        labels[NAMESPACE] == stack.as_str()
-    })
+    list.iter().filter(move |one| Labels::of(one).stack() == Some(&stack))
 }
 
 #[cfg(test)]

@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::image::Image;
-use super::local_files::mounts;
+use crate::docker::{Node, Spec};
+
 use super::placement::eligible;
 use super::plan::ServiceChange;
 use super::tasks::{inventory_name, is_down};
@@ -37,7 +38,7 @@ pub fn missing(work: &[ServiceChange], nodes: &[Value]) -> BTreeMap<String, BTre
         for driver in drivers(&work.spec) {
             let without = eligible(&work.spec, nodes)
                 .into_iter()
-                .filter(|node| !is_down(node) && !has(node, "Volume", driver));
+                .filter(|node| !is_down(node) && !is_among(driver, &Node(node).volume_plugins()));
             let names = without.filter_map(inventory_name);
             let names: BTreeSet<_> = names.map(NodeName::from).collect();
             if !names.is_empty() {
@@ -49,16 +50,14 @@ pub fn missing(work: &[ServiceChange], nodes: &[Value]) -> BTreeMap<String, BTre
 }
 
 fn drivers(spec: &Value) -> impl Iterator<Item = &str> {
-    let named = mounts(spec).filter_map(|mount| mount["VolumeOptions"]["DriverConfig"]["Name"].as_str());
-    named.filter(|name| !name.is_empty() && *name != "local" && !name.contains("{{"))
+    Spec(spec).mounts().filter_map(|mount| mount.plugin()).filter(|name| !name.contains("{{"))
 }
 
-/// Whether a node reports a plugin of this kind. Engines add the tag `latest` to names without one.
-pub(super) fn has(node: &Value, kind: &str, driver: &str) -> bool {
-    let plugins = node["Description"]["Engine"]["Plugins"].as_array().into_iter().flatten();
-    let mut volumes =
-        plugins.filter(|plugin| plugin["Type"] == kind).filter_map(|plugin| plugin["Name"].as_str());
-    volumes.any(|name| name == driver || Image::read(name).familiar() == Image::read(driver).familiar())
+/// Whether a driver is one of the plugins that a node reports. Engines add the tag `latest` to names without one.
+pub(super) fn is_among(driver: &str, plugins: &[&str]) -> bool {
+    plugins
+        .iter()
+        .any(|name| *name == driver || Image::read(name).familiar() == Image::read(driver).familiar())
 }
 
 /// Prints the files by which an engine finds plugins that are programs.

@@ -4,7 +4,8 @@ use serde_json::{Value, json};
 
 use super::image::Image;
 use super::observed::Observed;
-use super::tasks::text;
+use crate::docker::{Labels, request};
+
 use crate::resource::file::sha256;
 
 const NAME: &str = "skep.image.name";
@@ -24,7 +25,7 @@ pub struct Pushed {
 
 impl Pushed {
     fn read(config: &Value) -> Option<Self> {
-        let label = |key: &str| config["Spec"]["Labels"][key].as_str();
+        let label = |key: &str| Labels::of(config).get(key);
         let platforms = serde_json::from_str(label(PLATFORMS)?).ok()?;
         Some(Self { name: label(NAME)?.to_owned(), digest: label(DIGEST)?.to_owned(), platforms })
     }
@@ -34,11 +35,11 @@ impl Pushed {
         Image::read(&self.name).local(&self.digest).familiar()
     }
 
-    /// The specification of its config. Only labels can change, and a config must have some content.
+    /// The specification of its config.
     pub fn config(&self) -> Value {
         let labels =
             json!({ NAME: self.name, DIGEST: self.digest, PLATFORMS: json!(self.platforms).to_string() });
-        json!({ "Name": format!("skep-image-{:.12}", sha256(self.name.as_bytes())), "Labels": labels, "Data": "Cg==" })
+        request::config_of_labels(&format!("skep-image-{:.12}", sha256(self.name.as_bytes())), &labels)
     }
 }
 
@@ -50,7 +51,7 @@ pub fn all(swarm: &Observed) -> Vec<Pushed> {
 /// The config and the image for a name as users write it.
 pub fn find<'s>(swarm: &'s Observed, name: &str) -> Option<(&'s Value, Pushed)> {
     let name = Image::read(name).familiar();
-    let config = swarm.configs.iter().find(|config| text(&config["Spec"]["Labels"][NAME]) == name)?;
+    let config = swarm.configs.iter().find(|config| Labels::of(config).get(NAME) == Some(&name))?;
     Some((config, Pushed::read(config)?))
 }
 

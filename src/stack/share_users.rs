@@ -9,8 +9,9 @@ use serde_json::Value;
 
 use super::local_files::{may_run_on, written_paths};
 use super::plan::{ServiceChange, advice};
-use super::tasks::{inventory_name, text};
+use super::tasks::inventory_name;
 use crate::cluster::Finding;
+use crate::docker::{Service, Spec};
 use crate::inventory::model::Share;
 use crate::resource::exports::options::{Effective, effective, is_on};
 use crate::rules::nfs::export::anonymous;
@@ -43,7 +44,8 @@ pub fn two_users<'s>(spec: &Value, nodes: &[Value], shares: &'s [Share]) -> Vec<
 pub fn warnings(work: &[ServiceChange], nodes: &[Value], shares: &[Share]) -> Vec<Finding> {
     let mut warnings = Vec::new();
     for work in work {
-        let running = work.running.iter().flat_map(|service| two_users(&service["Spec"], nodes, shares));
+        let running =
+            work.running.iter().flat_map(|service| two_users(Service(service).spec().0, nodes, shares));
         let known: Vec<_> = running.map(|found| &found.share.name).collect();
         let found = two_users(&work.spec, nodes, shares).into_iter();
         let new = found.filter(|found| !known.contains(&&found.share.name));
@@ -74,7 +76,7 @@ fn judge<'s>(spec: &Value, share: &'s Share) -> Option<TwoUsers<'s>> {
 
 /// Whether the server may map the user of a service to another one. The user of an image is not known; it is mostly root.
 fn may_be_squashed(spec: &Value, options: &Effective) -> bool {
-    let user = text(&spec["TaskTemplate"]["ContainerSpec"]["User"]).split(':').next().unwrap_or_default();
+    let user = Spec(spec).template().user().split(':').next().unwrap_or_default();
     let uid = if ["", "root"].contains(&user) { Some(0) } else { user.parse().ok() };
     let is_mapped = is_on(options, "all_squash") || (is_on(options, "root_squash") && uid == Some(0));
     is_mapped && uid != Some(anonymous(options).0)

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::local_files::mounts;
 use super::placement::eligible;
 use super::tasks::{should_run, takes_tasks};
+use crate::docker::{Mount, MountKind, Node, Service, Spec, Task};
 
 /// Numbers of tasks by node ID.
 pub type Counts<'a> = BTreeMap<&'a str, usize>;
@@ -27,18 +27,19 @@ pub fn uneven<'a>(services: &[&'a Value], tasks: &'a [Value], nodes: &'a [Value]
     let mut load = Counts::new();
     let mut places: BTreeMap<&str, Counts<'_>> = BTreeMap::new();
     for task in tasks.iter().filter(|task| should_run(task)) {
-        let Some((service, node)) = task["ServiceID"].as_str().zip(task["NodeID"].as_str()) else { continue };
+        let (service, Some(node)) = (Task(task).service_id(), Task(task).node_id()) else { continue };
         *load.entry(node).or_default() += 1;
         *places.entry(service).or_default().entry(node).or_default() += 1;
     }
     let one = |service: &&'a Value| {
-        let now = places.remove(service["ID"].as_str()?).filter(|_| is_free(&service["Spec"]))?;
-        let open = eligible(&service["Spec"], nodes).into_iter().filter(|node| takes_tasks(node));
-        let ids = open.filter_map(|node| node["ID"].as_str());
+        let spec = Service(service).spec();
+        let now = places.remove(Service(service).id()).filter(|_| is_free(spec))?;
+        let open = eligible(spec.0, nodes).into_iter().filter(|node| takes_tasks(node));
+        let ids = open.map(|node| Node(node).id());
         let mut own: Counts<'_> = ids.map(|id| (id, now.get(id).copied().unwrap_or_default())).collect();
         let mut after = load.clone();
         let moves = std::iter::from_fn(|| move_one(&mut own, &mut after)).count();
-        let has_local_data = mounts(&service["Spec"]).any(is_local_data);
+        let has_local_data = spec.mounts().any(is_local_data);
         if !has_local_data {
             load = after;
         }
@@ -62,17 +63,15 @@ fn move_one<'a>(own: &mut Counts<'a>, load: &mut Counts<'a>) -> Option<()> {
 }
 
 /// Whether the scheduler places a service by numbers alone.
-fn is_free(spec: &Value) -> bool {
-    let preferences = spec["TaskTemplate"]["Placement"]["Preferences"].as_array();
-    spec["Mode"]["Replicated"].is_object() && preferences.is_none_or(Vec::is_empty)
+fn is_free(spec: Spec<'_>) -> bool {
+    spec.is_replicated() && !spec.has_preferences()
 }
 
-fn is_local_data(mount: &Value) -> bool {
-    let kind = mount["VolumeOptions"]["DriverConfig"]["Options"]["type"].as_str();
-    match mount["Type"].as_str() {
-        Some("tmpfs") => false,
-        Some("bind") => mount["ReadOnly"] != true,
-        _ => !matches!(kind, Some("nfs" | "nfs4" | "cifs" | "tmpfs")),
+fn is_local_data(mount: Mount<'_>) -> bool {
+    match mount.kind() {
+        MountKind::Tmpfs => false,
+        MountKind::Bind => mount.is_writable(),
+        _ => !matches!(mount.options().file_system(), Some("nfs" | "nfs4" | "cifs" | "tmpfs")),
     }
 }
 

@@ -1,103 +1,74 @@
 //! Reads tasks, services and nodes as a manager reports them.
 
-use std::time::Duration;
-
-use jiff::Timestamp;
 use serde_json::Value;
 
-use crate::cluster::NODE_LABEL;
+use crate::docker::{Node, Spec, Task};
+pub use crate::docker::{duration, name, text, time};
 use crate::registry::{Asker, Cause};
-
-/// The text of a value. Empty if it has none.
-pub fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
-/// The name of a service, config or secret.
-pub fn name(object: &Value) -> &str {
-    text(&object["Spec"]["Name"])
-}
-
-/// A point in time. 1970 if the value is not one.
-pub fn time(value: &Value) -> Timestamp {
-    text(value).parse().unwrap_or_default()
-}
-
-/// A duration, which engines give in nanoseconds. None for 0.
-pub fn duration(value: &Value) -> Option<Duration> {
-    value.as_u64().filter(|nanoseconds| *nanoseconds > 0).map(Duration::from_nanos)
-}
 
 /// The name of a node in the inventory.
 pub fn inventory_name(node: &Value) -> Option<&str> {
-    node["Spec"]["Labels"][NODE_LABEL].as_str()
+    Node(node).inventory_name()
 }
 
 /// The same, or else its host name.
 pub fn node_name(node: &Value) -> &str {
-    inventory_name(node).unwrap_or(text(&node["Description"]["Hostname"]))
+    Node(node).name()
 }
 
 /// Whether the managers have given a node up. After an election, nodes are `unknown` for a moment and keep running.
 pub fn is_down(node: &Value) -> bool {
-    node["Status"]["State"] == "down"
+    Node(node).is_down()
 }
 
 /// Whether a node gets new tasks.
 pub fn takes_tasks(node: &Value) -> bool {
-    node["Spec"]["Availability"] == "active" && !is_down(node)
+    Node(node).takes_tasks()
 }
 
 /// Whether a specification is that of a job.
 pub fn is_job(spec: &Value) -> bool {
-    !spec["Mode"]["ReplicatedJob"].is_null() || !spec["Mode"]["GlobalJob"].is_null()
+    Spec(spec).is_job()
 }
 
 /// Whether a specification asks for one task on each node.
 pub fn is_global(spec: &Value) -> bool {
-    !spec["Mode"]["Global"].is_null() || !spec["Mode"]["GlobalJob"].is_null()
+    Spec(spec).is_global()
 }
 
 /// The state of a task, such as `running`.
 pub fn state(task: &Value) -> &str {
-    text(&task["Status"]["State"])
+    Task(task).state()
 }
 
 /// Whether a task will never run again.
 pub fn has_ended(task: &Value) -> bool {
-    ["complete", "shutdown", "failed", "rejected", "remove", "orphaned"].contains(&state(task))
+    Task(task).has_ended()
 }
 
 /// Whether the swarm wants a task to run, now or after a delay.
 pub fn should_run(task: &Value) -> bool {
-    ["ready", "running", "complete"].contains(&text(&task["DesiredState"])) && !has_ended(task)
+    Task(task).should_run()
 }
 
 /// The name of a task for people: `web_app.2`.
 pub fn task_name(service: &str, task: &Value) -> String {
-    task["Slot"]
-        .as_u64()
-        .filter(|slot| *slot > 0)
-        .map_or_else(|| service.to_owned(), |slot| format!("{service}.{slot}"))
-}
-
-pub(super) fn has_health_check(task: &Value) -> bool {
-    task["Spec"]["ContainerSpec"]["Healthcheck"]["Test"][0].as_str().is_some_and(|kind| kind != "NONE")
+    Task(task).slot().map_or_else(|| service.to_owned(), |slot| format!("{service}.{slot}"))
 }
 
 /// Why a task does not run. Passwords are hidden, because an engine may repeat the options of a mount.
 pub fn cause(task: &Value) -> String {
-    let status = &task["Status"];
-    match (text(&status["Err"]), status["ContainerStatus"]["ExitCode"].as_i64()) {
+    let task = Task(task);
+    match (task.error().unwrap_or_default(), task.exit_code()) {
         // An engine stops an unhealthy container, and reports no error if it then ends properly.
-        ("", Some(0)) if has_health_check(task) && state(task) == "complete" => {
+        ("", Some(0)) if task.template().has_health_check() && task.state() == "complete" => {
             "its health check failed, or its program ended by itself".to_owned()
         }
-        ("", Some(0)) if state(task) == "complete" => {
+        ("", Some(0)) if task.state() == "complete" => {
             "its program ended without an error, or a health check of its image failed".to_owned()
         }
         ("", Some(code)) => format!("its container ended with exit code {code}"),
-        ("", None) => status["Message"].as_str().unwrap_or("it does not run").to_owned(),
+        ("", None) => task.message().unwrap_or("it does not run").to_owned(),
         (error, _) if error.contains("unhealthy container") => "its health check failed".to_owned(),
         (error, _) => {
             let error = without_passwords(error.trim_start_matches("task: "));

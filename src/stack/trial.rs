@@ -5,8 +5,9 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 
+use crate::docker::{Mount, Spec, VolumeOptions};
 use crate::inventory::nfs_options::{address, is_ip};
-use crate::stack::local_files::mounts;
+
 use crate::words::shell_word;
 
 /// Where the volumes are mounted, for a moment and for no other process.
@@ -38,17 +39,19 @@ pub enum VolumeTrouble {
 
 /// The NFS volumes of a service. Leaves out those with templates, which are different on each node.
 pub fn volumes(spec: &Value) -> BTreeSet<Volume> {
-    let volume = |mount: &Value| {
-        let driver = &mount["VolumeOptions"]["DriverConfig"];
-        let text = |key: &str| driver["Options"][key].as_str().unwrap_or_default().to_owned();
-        let name = mount["Source"].as_str()?.to_owned();
-        let volume = Volume { name, kind: text("type"), options: text("o"), device: text("device") };
-        let is_local = driver["Name"].as_str().is_none_or(|name| name == "local");
+    let volume = |mount: Mount<'_>| {
+        let volume = Volume {
+            name: mount.source()?.to_owned(),
+            kind: mount.options().file_system()?.to_owned(),
+            options: mount.options().mount_options().to_owned(),
+            device: mount.options().device().unwrap_or_default().to_owned(),
+        };
+        let is_local = mount.plugin().is_none();
         let is_fixed =
             ![&volume.name, &volume.options, &volume.device].iter().any(|text| text.contains("{{"));
         (is_local && is_fixed && ["nfs", "nfs4"].contains(&volume.kind.as_str())).then_some(volume)
     };
-    mounts(spec).filter_map(volume).collect()
+    Spec(spec).mounts().filter_map(volume).collect()
 }
 
 /// A script that tries volumes at the same time, and prints a line for each: its number, the exit code of mount(8), the
@@ -112,14 +115,14 @@ pub fn faults(volumes: &BTreeSet<Volume>, printed: &str) -> BTreeSet<(Volume, Vo
 
 /// Whether an existing volume has these options. Their order has no meaning.
 pub fn is_same(volume: &Volume, was: &Value) -> bool {
-    let text = |key: &str| was[key].as_str().unwrap_or_default().to_owned();
+    let was = VolumeOptions(was);
     let sorted = |options: &str| {
         let mut options: Vec<_> = options.split(',').map(str::to_owned).collect();
         options.sort_unstable();
         options
     };
-    (text("type"), text("device")) == (volume.kind.clone(), volume.device.clone())
-        && sorted(&text("o")) == sorted(&volume.options)
+    (was.file_system(), was.device().unwrap_or_default()) == (Some(&volume.kind), &volume.device)
+        && sorted(was.mount_options()) == sorted(&volume.options)
 }
 
 /// The reason in what mount(8) said, without the path of the trial and the advice to read the kernel's log.

@@ -6,7 +6,8 @@ use serde_json::Value;
 use super::health::ServiceHealth;
 use super::plan::Observed;
 use super::replicas::Replicas;
-use super::tasks::{cause, time};
+use super::tasks::cause;
+use crate::docker::{Service, Task, UpdateState};
 
 /// Failures of a replica count for this long.
 const LATELY: SignedDuration = SignedDuration::from_mins(10);
@@ -33,31 +34,30 @@ pub struct Troubles {
 impl Troubles {
     /// Those of one service.
     pub fn of(service: &Value, observed: &Observed) -> Self {
-        let replicas = Replicas::of(service, observed);
-        let newest = replicas.tasks.last().map(|task| time(&task["CreatedAt"])).unwrap_or_default();
+        let (replicas, service) = (Replicas::of(service, observed), Service(service));
+        let newest = replicas.tasks.last().map(|task| task.created()).unwrap_or_default();
         // After a rollback by hand, the update begins again, and the tasks that failed before it do not count.
-        let failed = replicas.failed_in_update().filter(|task| !replicas.is_current(task));
+        let failed = replicas.failed_in_update().filter(|task| !replicas.is_current(*task));
         // A busy swarm may end a rollback with another state. Only a rollback leaves no previous specification.
-        let is_back = match replicas.update() {
-            "completed" | "" => service["PreviousSpec"].is_null(),
-            state => state == "rollback_completed",
+        let is_back = match service.update() {
+            UpdateState::Completed | UpdateState::None => service.previous().is_none(),
+            state => state == UpdateState::RollbackCompleted,
         };
         Self {
             health: replicas.health(),
             old: replicas.old(),
             lost_nodes: replicas.lost_nodes(|_| true).into_iter().map(str::to_owned).collect(),
             failures: replicas.slots.values().filter_map(|tasks| failures(&replicas, tasks)).max(),
-            rolled_back: failed.filter(|_| is_back).map(|task| (time(&service["UpdatedAt"]), cause(task))),
+            rolled_back: failed.filter(|_| is_back).map(|task| (service.updated(), cause(task.0))),
             is_updating: replicas.is_updating(),
-            changed: newest.max(time(&service["UpdatedAt"])),
+            changed: newest.max(service.updated()),
         }
     }
 }
 
-fn failures(replicas: &Replicas<'_>, tasks: &[&Value]) -> Option<(usize, String)> {
-    let is_recent =
-        |task: &Value| replicas.observed.at.duration_since(time(&task["Status"]["Timestamp"])) < LATELY;
-    let counts = |task: &Value| replicas.has_failed(task) && replicas.is_current(task) && is_recent(task);
-    let failed: Vec<_> = tasks.iter().filter(|task| counts(task)).collect();
-    Some((failed.len(), cause(failed.last()?)))
+fn failures(replicas: &Replicas<'_>, tasks: &[Task<'_>]) -> Option<(usize, String)> {
+    let is_recent = |task: Task<'_>| replicas.observed.at.duration_since(task.since()) < LATELY;
+    let counts = |task: Task<'_>| replicas.has_failed(task) && replicas.is_current(task) && is_recent(task);
+    let failed: Vec<_> = tasks.iter().filter(|task| counts(**task)).collect();
+    Some((failed.len(), cause(failed.last()?.0)))
 }

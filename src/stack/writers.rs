@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::convert::Stack;
 use super::load::Project;
-use super::published::ports;
-use super::tasks::text;
+use crate::docker::Spec;
+
 use crate::cluster::Finding;
 use crate::cluster::local_files::{is_of_the_host, written_paths, written_volumes};
 use crate::inventory::Diagnostic;
@@ -39,16 +39,16 @@ impl<'s> Writers<'s> {
     pub(crate) fn of(spec: &'s Value, shares: &[Share]) -> Option<Self> {
         let paths = written_paths(spec)
             .filter(|path| !is_of_the_host(path.as_ref()) && !is_on_share(path.as_ref(), shares));
-        let overlap = overlap(spec).filter(|_| spec["Labels"][ALLOWED] != "true")?;
+        let overlap = overlap(Spec(spec)).filter(|_| Spec(spec).labels().get(ALLOWED) != Some("true"))?;
         // The new task of an update has the slot of the old one.
         let is_its_own = |name: &str| {
             name.contains(".Task.ID")
                 || name.contains(".Task.Name")
-                || (name.contains(".Task.Slot") && !starts_first(spec))
+                || (name.contains(".Task.Slot") && !Spec(spec).may_start_first())
         };
         let files = written_volumes(spec).chain(paths).filter(|name| !is_its_own(name));
         let files: Vec<_> = files.map(|name| format!("`{name}`")).collect();
-        (!files.is_empty()).then(|| Self { service: text(&spec["Name"]), overlap, files })
+        (!files.is_empty()).then(|| Self { service: Spec(spec).name(), overlap, files })
     }
 
     fn message(&self) -> String {
@@ -116,21 +116,15 @@ fn is_on_share(path: &Path, shares: &[Share]) -> bool {
     shares.iter().filter_map(|share| share.mount.as_ref()).any(|mount| path.starts_with(&mount.at))
 }
 
-fn overlap(spec: &Value) -> Option<Overlap> {
-    let mode = &spec["Mode"];
-    let tasks = mode["Replicated"]["Replicas"].as_u64().or(mode["ReplicatedJob"]["MaxConcurrent"].as_u64());
-    let is_alone = spec["TaskTemplate"]["Placement"]["MaxReplicas"] == 1
-        || ports(spec).any(|port| port.on_host && port.is_fixed());
-    match tasks {
+fn overlap(spec: Spec<'_>) -> Option<Overlap> {
+    let is_alone =
+        spec.tasks_per_node() == Some(1) || spec.ports().any(|port| port.on_host && port.is_fixed());
+    match spec.tasks_at_once() {
         _ if is_alone => None,
         Some(0) => None,
         Some(2..) => Some(Overlap::Replicas),
-        _ => starts_first(spec).then_some(Overlap::StartFirst),
+        _ => spec.may_start_first().then_some(Overlap::StartFirst),
     }
-}
-
-fn starts_first(spec: &Value) -> bool {
-    ["UpdateConfig", "RollbackConfig"].iter().any(|key| spec[key]["Order"] == "start-first")
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use crate::backup::volume::Volume;
 use crate::backup::{Entry, State};
 use crate::cluster::Finding;
 use crate::cluster::volume_labels::Place;
+use crate::docker::{Node, Service, Task};
 use crate::inventory::model::NodeName;
 use crate::inventory::suggestion;
 use crate::stack::local_files::local_volumes;
@@ -97,8 +98,8 @@ impl Catalog {
     /// Whether a service uses a volume. The name in a service may be a template, so containers count too.
     pub(super) fn uses(&self, service: &Value, volume: &str) -> bool {
         let copies = self.volumes.values().flatten().filter(|copy| copy.name == volume);
-        local_volumes(&service["Spec"]).any(|own| own == volume)
-            || pins::of(&service["Spec"]).contains(volume)
+        local_volumes(Service(service).spec().0).any(|own| own == volume)
+            || pins::of(Service(service).spec().0).contains(volume)
             || copies.flat_map(Volume::alive).any(|user| user.service.as_deref() == Some(name(service)))
     }
 
@@ -107,7 +108,7 @@ impl Catalog {
         let has_task = |member: &&Value| {
             self.swarm
                 .tasks_of(service)
-                .any(|task| task["NodeID"] == member["ID"] && self.swarm.is_alive(task))
+                .any(|task| Task(task).is_on(Node(member)) && self.swarm.is_alive(task))
         };
         self.swarm.nodes.iter().filter(has_task).collect()
     }

@@ -6,13 +6,14 @@ use serde_json::Value;
 
 use crate::cluster::Finding;
 use crate::cluster::volume_labels::VOLUME_LABEL;
+use crate::docker::{Node, Service, Task, id};
 use crate::inventory::model::NodeName;
 use crate::stack::convert::Stack;
 use crate::stack::local_files::local_volumes;
 use crate::stack::pins::{self, NewLabel};
 use crate::stack::placement::eligible;
 use crate::stack::plan::Observed;
-use crate::stack::tasks::{inventory_name, node_name, state, takes_tasks, text};
+use crate::stack::tasks::{inventory_name, node_name, state, takes_tasks};
 use crate::words::list;
 
 /// The names of the volumes of each node. None for a node that was not asked, or did not answer.
@@ -29,7 +30,7 @@ pub fn choose(
     let label = |volume: &String, member: &Value| NewLabel {
         volume: volume.clone(),
         node: node_name(member).to_owned(),
-        node_id: text(&member["ID"]).to_owned(),
+        node_id: id(member).to_owned(),
     };
     for volume in volumes {
         match holder(volume, observed, holders) {
@@ -48,11 +49,12 @@ pub fn choose(
 
 /// The member that has the data. None if the volume is new.
 fn holder<'o>(volume: &str, observed: &'o Observed, holders: &Holders) -> Result<Option<&'o Value>, Finding> {
-    let users =
-        || observed.services.iter().filter(|one| local_volumes(&one["Spec"]).any(|own| own == volume));
+    let users = || {
+        observed.services.iter().filter(|one| local_volumes(Service(one).spec().0).any(|own| own == volume))
+    };
     let runs_there = |member: &&Value| {
         let mut tasks = users().flat_map(|service| observed.tasks_of(service));
-        tasks.any(|task| task["NodeID"] == member["ID"] && observed.runs(task))
+        tasks.any(|task| Task(task).is_on(Node(member)) && observed.runs(task))
     };
     let has_it = |member: &&Value| {
         let own = inventory_name(member).and_then(|name| holders.get(&name.into())?.as_ref());
@@ -93,8 +95,8 @@ fn holder<'o>(volume: &str, observed: &'o Observed, holders: &Holders) -> Result
 /// False only if it is certain that a service has written nothing to a volume: the nodes have refused all its tasks. The
 /// swarm forgets the tasks of a node that is removed, so the lack of tasks proves nothing.
 fn may_have_run(service: &Value, volume: &str, observed: &Observed) -> bool {
-    let had_container = |task: &Value| !text(&task["Status"]["ContainerStatus"]["ContainerID"]).is_empty();
-    pins::of(&service["Spec"]).contains(volume)
+    let had_container = |task: &Value| Task(task).container_id().is_some();
+    pins::of(Service(service).spec().0).contains(volume)
         || observed.tasks_of(service).any(had_container)
         || !observed.tasks_of(service).any(|task| state(task) == "rejected")
 }
@@ -112,14 +114,14 @@ fn free_node<'o>(
     let fits = |member: &&Value| {
         specs().all(|spec| {
             let is_apart =
-                |label: &NewLabel| pins::of(spec).contains(&label.volume) && member["ID"] != label.node_id;
+                |label: &NewLabel| pins::of(spec).contains(&label.volume) && id(member) != label.node_id;
             let free = pins::without(spec, &Vec::from_iter(unlabelled.iter().cloned()));
             !chosen.iter().any(is_apart) && !eligible(&free, std::slice::from_ref(member)).is_empty()
         })
     };
     let load = |member: &&'o Value| {
-        let keys = member["Spec"]["Labels"].as_object().into_iter().flat_map(|labels| labels.keys());
-        let planned = chosen.iter().filter(|label| member["ID"] == label.node_id).count();
+        let keys = Node(member).labels().pairs().map(|(key, _)| key);
+        let planned = chosen.iter().filter(|label| id(member) == label.node_id).count();
         (keys.filter(|key| key.starts_with(VOLUME_LABEL)).count() + planned, node_name(member))
     };
     observed.nodes.iter().filter(|member| takes_tasks(member)).filter(fits).min_by_key(load)

@@ -6,12 +6,13 @@ use super::{Catalog, step};
 use crate::backup::volume::{Volume, VolumeKind};
 use crate::cluster::Finding;
 use crate::cluster::volume_labels::Place;
+use crate::docker::{Node, Service, id};
 use crate::inventory::model::NodeName;
 use crate::plan::Step;
 use crate::plan::backup::BackupAction;
 use crate::stack::pins;
-use crate::stack::placement::{eligible, why_none};
-use crate::stack::tasks::{is_global, is_job, name, node_name, takes_tasks, text};
+use crate::stack::placement::{Unfit, unfit};
+use crate::stack::tasks::{name, node_name, takes_tasks};
 
 /// The services that have to follow some volumes to a node.
 pub(super) struct Hold<'c> {
@@ -31,7 +32,7 @@ impl<'c> Hold<'c> {
 
     /// The volumes that a service uses, but does not follow yet.
     pub(super) fn unpinned(&self, service: &Value) -> Vec<String> {
-        let pinned = pins::of(&service["Spec"]);
+        let pinned = pins::of(Service(service).spec().0);
         let lacks = |volume: &&String| self.catalog.uses(service, volume) && !pinned.contains(*volume);
         self.volumes.iter().filter(lacks).cloned().collect()
     }
@@ -39,15 +40,16 @@ impl<'c> Hold<'c> {
     /// Whether a constraint may tie a service to one node. That would change what it is if it runs on several, and it
     /// would run a job again.
     pub(super) fn can_pin(&self, service: &Value) -> bool {
-        !is_global(&service["Spec"]) && !is_job(&service["Spec"]) && self.catalog.runs_on(service).len() < 2
+        let spec = Service(service).spec();
+        !spec.is_global() && !spec.is_job() && self.catalog.runs_on(service).len() < 2
     }
 
     /// Fails if a service cannot follow the volumes. `advice` says what the user can do about that instead.
     pub(super) fn check_pins(&self, advice: impl Fn(&Value) -> String) -> Result<(), Finding> {
         for service in &self.services {
-            let spec = &service["Spec"];
+            let spec = Service(service).spec();
             if let (Some(volume), false) = (self.unpinned(service).first(), self.can_pin(service)) {
-                let what = if is_job(spec) { "is a job" } else { "is meant for several nodes" };
+                let what = if spec.is_job() { "is a job" } else { "is meant for several nodes" };
                 let message =
                     format!("{} uses {volume} and {what}, so skep cannot stop it for that", name(service));
                 return Err(Finding::new(&[], message, advice(service)));
@@ -56,11 +58,12 @@ impl<'c> Hold<'c> {
                 let message = format!("{} is not a member of the swarm", self.target);
                 return Err(Finding::of(self.target, message, "run `skep up`"));
             };
-            let (free, member) = (pins::without(spec, self.volumes), std::slice::from_ref(member));
-            if eligible(&free, member).is_empty() {
-                let cause = why_none(&free, member).map(|(cause, _)| cause).unwrap_or_default();
-                let cause =
-                    cause.replace("no node meets", "it does not meet").replace("and runs", "or cannot run");
+            let (free, member) = (pins::without(spec.0, self.volumes), std::slice::from_ref(member));
+            if let Some(unfit) = unfit(&free, member) {
+                let cause = match unfit {
+                    Unfit::Constraint(text) => format!("it does not meet the constraint `{text}`"),
+                    Unfit::Combination => "the image is not made for its architecture".to_owned(),
+                };
                 let help = format!(
                     "if a constraint only keeps it with its data, replace it by `{}` and deploy the stack; name all \
                      volumes of a service together",
@@ -81,8 +84,7 @@ impl<'c> Hold<'c> {
         let is_held = |service: &Option<String>| {
             self.services.iter().any(|held| service.as_deref() == Some(name(held)))
         };
-        let is_paused =
-            self.catalog.member(node).is_some_and(|member| member["Spec"]["Availability"] == "pause");
+        let is_paused = self.catalog.member(node).is_some_and(|member| Node(member).is_paused());
         for volume in self.catalog.volumes.get(node).into_iter().flatten() {
             let (is_ours, name) = (self.volumes.contains(&volume.name), &volume.name);
             for user in volume.alive() {
@@ -147,7 +149,7 @@ impl<'c> Hold<'c> {
 
     /// The same, for a member whose labels an earlier step has changed.
     pub(super) fn relabel(&self, member: &Value, place: Option<Place>) -> Step {
-        let (node_id, name) = (text(&member["ID"]).to_owned(), node_name(member).to_owned());
+        let (node_id, name) = (id(member).to_owned(), node_name(member).to_owned());
         let (volumes, value) = (self.volumes.to_vec(), place.map(|place| place.to_string()));
         step(self.target, BackupAction::Label { node_id, name, volumes, value })
     }
@@ -161,14 +163,10 @@ impl<'c> Hold<'c> {
 
     /// Waits for the services that should run.
     pub(super) fn await_services(&self) -> Option<Step> {
-        let should_run = self.services.iter().filter(|one| !is_off(one) && !is_job(&one["Spec"]));
+        let should_run =
+            self.services.iter().filter(|one| !Service(one).spec().is_off() && !Service(one).spec().is_job());
         let services: Vec<_> = should_run.map(|service| name(service).to_owned()).collect();
         let can_run = self.catalog.member(self.target).is_some_and(takes_tasks);
         (can_run && !services.is_empty()).then(|| step(self.target, BackupAction::AwaitServices { services }))
     }
-}
-
-/// Whether a service is scaled to no task.
-pub(super) fn is_off(service: &Value) -> bool {
-    service["Spec"]["Mode"]["Replicated"]["Replicas"] == 0
 }

@@ -12,6 +12,7 @@ use crate::backup::Purpose;
 use crate::backup::volume::VolumeKind;
 use crate::cluster::Finding;
 use crate::cluster::volume_labels::Place;
+use crate::docker::{Service, id};
 use crate::inventory::model::NodeName;
 use crate::plan::backup::BackupAction;
 use crate::plan::{PhaseName, Plan, Step};
@@ -177,7 +178,7 @@ fn finish(
 ) -> Vec<Step> {
     let moving = Some(Place::MovingTo(to.0.clone()));
     let mut left = hold.labelled();
-    left.retain(|member| member["ID"] != new["ID"] && pins::place(member, &volumes[0]) == moving);
+    left.retain(|member| id(member) != id(new) && pins::place(member, &volumes[0]) == moving);
     let was_held =
         volumes.iter().any(|volume| pins::place(new, volume).is_some_and(|place| place != Place::Here));
     let mut steps = Vec::from_iter(hold.label(new, Some(Place::Here)).filter(|_| is_unchanged || was_held));
@@ -198,7 +199,7 @@ fn finish(
 }
 
 fn paths_that_stay(service: &Value, from: &NodeName) -> Option<Finding> {
-    let paths: Vec<_> = written_paths(&service["Spec"]).collect();
+    let paths: Vec<_> = written_paths(Service(service).spec().0).collect();
     let message =
         format!("{} also binds {}, which skep does not take along from {from}", name(service), list(&paths));
     (!paths.is_empty()).then(|| Finding::new(&[], message, "the new node needs these paths too"))

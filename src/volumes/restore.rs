@@ -5,18 +5,19 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::catalog::only;
-use super::hold::{Hold, is_off};
+use super::hold::Hold;
 use super::snapshots::Listed;
 use super::{Catalog, step};
 use crate::backup::volume::{SHARE, VolumeKind, tied_groups};
 use crate::backup::{Presence, Purpose};
 use crate::cluster::Finding;
 use crate::cluster::volume_labels::Place;
+use crate::docker::Service;
 use crate::inventory::model::NodeName;
 use crate::plan::backup::BackupAction;
 use crate::plan::{PhaseName, Plan, Step};
 use crate::stack::pins;
-use crate::stack::tasks::{is_global, is_job, name, node_name, takes_tasks, text};
+use crate::stack::tasks::{name, node_name, takes_tasks};
 use crate::words::list;
 
 /// What the user wants back.
@@ -237,14 +238,16 @@ fn around(
     let target = catalog.member(on);
     let stays_away = |service: &Value| {
         let is_there = catalog.runs_on(service).iter().any(|member| Some(*member) == target);
-        let cannot_come = is_job(&service["Spec"]) || !target.is_some_and(takes_tasks);
-        is_off(service) || (!hold.can_pin(service) && !is_there && cannot_come)
+        let cannot_come = Service(service).spec().is_job() || !target.is_some_and(takes_tasks);
+        Service(service).spec().is_off() || (!hold.can_pin(service) && !is_there && cannot_come)
     };
     let held = hold.services.iter().copied().filter(|one| hold.unpinned(one).is_empty() || !stays_away(one));
     hold.services = held.collect();
-    hold.check_pins(|service| match is_global(&service["Spec"]) || is_job(&service["Spec"]) {
-        true => format!("run `skep node drain {on}` first, and `skep node activate {on}` afterwards"),
-        false => format!("stop it first: `docker service scale {}=0`", name(service)),
+    hold.check_pins(|service| {
+        match Service(service).spec().is_global() || Service(service).spec().is_job() {
+            true => format!("run `skep node drain {on}` first, and `skep node activate {on}` afterwards"),
+            false => format!("stop it first: `docker service scale {}=0`", name(service)),
+        }
     })?;
     hold.check_stop(on, force)?;
     let Some(target) = target else { return Ok(Default::default()) };
@@ -292,8 +295,7 @@ fn refuse_open_move(catalog: &Catalog, volumes: &[String]) -> Result<(), Finding
 fn doubts(catalog: &Catalog, (route, snapshot): &Backup, group: &[Backup]) -> Vec<Finding> {
     let (Route { volume, on, .. }, mut doubts) = (route, Vec::new());
     for service in catalog.services(volume) {
-        let (image, service_name) =
-            (text(&service["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"]), name(service));
+        let (image, service_name) = (Service(service).spec().image(), name(service));
         if let Some(then) =
             snapshot.image.as_ref().filter(|_| catalog.services(volume).len() == 1 && !snapshot.is_of(image))
         {

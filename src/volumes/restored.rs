@@ -5,6 +5,7 @@ use super::hold::Hold;
 use crate::backup::Presence;
 use crate::backup::volume::SHARE;
 use crate::cluster::volume_labels::Place;
+use crate::docker::Service;
 use crate::inventory::model::NodeName;
 use crate::plan::{PhaseName, Plan, Step};
 
@@ -32,9 +33,10 @@ fn follows(catalog: &Catalog, node: &NodeName, volume: &String) -> bool {
         && is_known
         && catalog.states.keys().all(|other| other == node || !has_it(other))
         && hold.check_pins(|_| String::new()).is_ok()
-        && hold.services.iter().all(|one| {
-            hold.unpinned(one).is_empty() || one["Spec"]["Mode"]["Replicated"]["Replicas"].as_u64() <= Some(1)
-        })
+        && hold
+            .services
+            .iter()
+            .all(|one| hold.unpinned(one).is_empty() || Service(one).spec().replicas() <= Some(1))
 }
 
 fn tie(catalog: &Catalog, node: &NodeName, volumes: &[String], via: &NodeName) -> Vec<Step> {

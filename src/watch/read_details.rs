@@ -6,12 +6,13 @@ use serde_json::Value;
 
 use super::Meter;
 use super::details::{Deployment, ServiceDetails, TaskDetails};
+use crate::docker::{Service, Task, UpdateState, id};
 use crate::inventory::model::NodeName;
 use crate::stack::compare::{COMMIT, Change, compare_services};
 use crate::stack::health::Condition;
 use crate::stack::image::{Image, without_digest};
 use crate::stack::plan::Observed;
-use crate::stack::tasks::{name, node_name, should_run, state, task_name, text, time};
+use crate::stack::tasks::{name, node_name, should_run, state, task_name};
 
 /// How many deployments are listed.
 const DEPLOYMENTS: usize = 15;
@@ -20,14 +21,14 @@ const HARMLESS: [&str; 3] = ["deploy.replicas", "deploy.resources.", "ports"];
 
 /// The tasks that run or start on each node.
 pub(crate) fn tasks(observed: &Observed, meter: &Meter) -> BTreeMap<NodeName, Vec<TaskDetails>> {
-    let names: BTreeMap<_, _> = observed.services.iter().map(|one| (text(&one["ID"]), name(one))).collect();
+    let names: BTreeMap<_, _> = observed.services.iter().map(|one| (id(one), name(one))).collect();
     let mut all: BTreeMap<NodeName, Vec<TaskDetails>> = BTreeMap::new();
     for task in observed.tasks.iter().filter(|task| should_run(task) && observed.is_alive(task)) {
-        let Some((node, service)) = observed.node_of(task).zip(names.get(text(&task["ServiceID"]))) else {
+        let Some((node, service)) = observed.node_of(task).zip(names.get(Task(task).service_id())) else {
             continue;
         };
         let node = NodeName::from(node_name(node));
-        let used = meter.container(&node, text(&task["Status"]["ContainerStatus"]["ContainerID"]));
+        let used = meter.container(&node, Task(task).container_id().unwrap_or_default());
         let (memory, processor) = used.unwrap_or_default();
         let (name, state) = (task_name(service, task), state(task).to_owned());
         let is_uncounted = used.is_some() && memory.is_none();
@@ -43,8 +44,7 @@ pub(crate) fn services(
     newest: &BTreeMap<String, String>,
 ) -> BTreeMap<String, ServiceDetails> {
     let details = |service: &Value| {
-        let (image, digest) =
-            tag_and_digest(text(&service["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"]));
+        let (image, digest) = tag_and_digest(Service(service).spec().image());
         let newer_image =
             newest.get(&image).filter(|newest| digest.is_some_and(|own| own != **newest)).cloned();
         (name(service).to_owned(), ServiceDetails { image, newer_image })
@@ -59,28 +59,32 @@ fn tag_and_digest(name: &str) -> (String, Option<String>) {
 
 /// The last change of each service, the newest first. The swarm keeps no earlier ones.
 pub(crate) fn deployments(observed: &Observed) -> Vec<Deployment> {
-    let began = |service: &Value| match (&service["UpdateStatus"]["StartedAt"], &service["PreviousSpec"]) {
-        (Value::Null, Value::Null) => time(&service["CreatedAt"]),
-        (Value::Null, _) => time(&service["UpdatedAt"]),
-        (started, _) => time(started),
+    let began = |service: Service<'_>| {
+        service.update_began().unwrap_or(if service.previous().is_some() {
+            service.updated()
+        } else {
+            service.created()
+        })
     };
-    let mut services: Vec<_> = observed.services.iter().map(|service| (began(service), service)).collect();
+    let mut services: Vec<_> =
+        observed.services.iter().map(Service).map(|service| (began(service), service)).collect();
     services.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
-    let deployment = |(at, service): (_, &Value)| {
-        let (spec, before) = (&service["Spec"], &service["PreviousSpec"]);
-        let (condition, result) = match text(&service["UpdateStatus"]["State"]) {
-            "updating" => (Condition::Starting, "updating"),
-            "rollback_started" => (Condition::Starting, "rolling back"),
-            "rollback_completed" => (Condition::Failed, "rolled back"),
-            "completed" if before.is_null() => (Condition::Failed, "rolled back"),
-            "paused" | "rollback_paused" => (Condition::Stopped, "paused"),
-            _ if before.is_null() => (Condition::Finished, "created"),
-            _ => (Condition::Finished, "updated"),
+    let deployment = |(at, service): (_, Service<'_>)| {
+        let (spec, before) = (service.spec(), service.previous());
+        let (condition, result) = match (service.update(), before) {
+            (UpdateState::Updating, _) => (Condition::Starting, "updating"),
+            (UpdateState::RollbackStarted, _) => (Condition::Starting, "rolling back"),
+            (UpdateState::RollbackCompleted, _) | (UpdateState::Completed, None) => {
+                (Condition::Failed, "rolled back")
+            }
+            (UpdateState::Paused | UpdateState::RollbackPaused, _) => (Condition::Stopped, "paused"),
+            (_, None) => (Condition::Finished, "created"),
+            (_, Some(_)) => (Condition::Finished, "updated"),
         };
-        let changes = before.is_object().then(|| compare_services(before, spec, &BTreeMap::new()).changes);
+        let changes = before.map(|before| compare_services(before.0, spec.0, &BTreeMap::new()).changes);
         let differences = changes.iter().flatten().filter_map(difference).collect();
-        let commit = spec["Labels"][COMMIT].as_str().map(str::to_owned);
-        Deployment { at, service: name(service).to_owned(), commit, condition, result, differences }
+        let commit = spec.labels().get(COMMIT).map(str::to_owned);
+        Deployment { at, service: service.name().to_owned(), commit, condition, result, differences }
     };
     services.into_iter().take(DEPLOYMENTS).map(deployment).collect()
 }

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::volume::{Volume, string};
+use super::volume::Volume;
+use crate::docker::{Container, Exec, id, request};
 use crate::host::http::{self, SOCKET};
 use crate::host::{Fault, Host, last_lines};
 use crate::mask::masked_output;
@@ -30,8 +31,8 @@ impl Engine<'_> {
 
     /// Creates a volume, unless it exists. Returns its folder.
     pub(super) fn create(self, name: &str, labels: &BTreeMap<String, String>) -> Result<PathBuf, Fault> {
-        let made = self.post("/volumes/create", &json!({ "Name": name, "Labels": labels }))?;
-        Ok(string(&made["Mountpoint"]).into())
+        let made = self.post("/volumes/create", &request::volume(name, labels))?;
+        Ok(crate::docker::Volume(&made).path().into())
     }
 
     /// Removes a volume if it exists, and first the ended containers that hold it.
@@ -52,21 +53,19 @@ impl Engine<'_> {
     /// The IDs of all frozen containers.
     pub(super) fn paused(self) -> Result<Vec<String>, Fault> {
         let containers = self.get("/containers/json")?;
-        let paused = containers.as_array().into_iter().flatten().filter(|one| one["State"] == "paused");
-        Ok(paused.map(|one| string(&one["Id"])).collect())
+        Ok(Container::all(&containers).filter(|one| one.is_paused()).map(|one| one.id().to_owned()).collect())
     }
 
     /// Runs a shell command in a container. Fails unless its exit code is 0.
     pub(super) fn exec(self, container: &str, command: &str) -> Result<(), Fault> {
-        // With a terminal, the engine sends the output without frames.
-        let spec =
-            json!({ "Cmd": ["sh", "-c", command], "Tty": true, "AttachStdout": true, "AttachStderr": true });
-        let id = string(&self.post(&format!("/containers/{container}/exec"), &spec)?["Id"]);
-        let output = self.send(&format!("POST /exec/{id}/start"), r#"{"Tty":true}"#, LONG)?;
+        let made = self.post(&format!("/containers/{container}/exec"), &request::script(command))?;
+        let id = id(&made);
+        let output =
+            self.send(&format!("POST /exec/{id}/start"), &request::start_exec(true).to_string(), LONG)?;
         let mut code = None;
         for _ in 0..100 {
             let state = self.get(&format!("/exec/{id}/json"))?;
-            code = state["ExitCode"].as_u64().filter(|_| state["Running"] != true);
+            code = Exec(&state).exit_code();
             if code.is_some() {
                 break;
             }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use super::places::{CACHE, STATE, STATE_FILE, STATE_TAG};
-use super::volume::{STAGED, string};
+use super::volume::STAGED;
 use super::{Settings, Snapshot, State, now};
 use crate::host::{Command, CommandOutput, Fault, Host, http, last_lines, mounts, text};
 
@@ -162,7 +162,12 @@ impl<'h> Restic<'h> {
     /// The IDs of a node's snapshots with this tag.
     pub(super) fn tagged(&self, node: &str, tag: &str) -> Result<Vec<String>, Fault> {
         let list = self.json(node, &["snapshots", "--json", "--tag", tag])?;
-        Ok(list.as_array().into_iter().flatten().map(|snapshot| string(&snapshot["id"])).collect())
+        Ok(list
+            .as_array()
+            .into_iter()
+            .flatten()
+            .map(|snapshot| crate::docker::text(&snapshot["id"]).to_owned())
+            .collect())
     }
 
     pub(super) fn json(&self, node: &str, arguments: &[&str]) -> Result<Value, Fault> {

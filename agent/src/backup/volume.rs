@@ -5,6 +5,8 @@ use std::path::PathBuf;
 
 use serde_json::Value;
 
+use crate::docker;
+
 /// The name of a share among the volumes begins with this. No volume can have such a name.
 pub const SHARE: &str = "shares/";
 /// The name of the volume into which a backup is restored first ends with this.
@@ -64,10 +66,10 @@ impl Volume {
     /// Joins an engine's answers to `/volumes` and `/containers/json?all=true`. The result is sorted by name.
     pub fn all(volumes: &Value, containers: &Value) -> Vec<Self> {
         let mut all: BTreeMap<_, _> =
-            items(&volumes["Volumes"]).iter().map(|one| (string(&one["Name"]), Self::of(one))).collect();
-        for container in items(containers) {
-            for mount in items(&container["Mounts"]) {
-                if let Some(volume) = mount["Name"].as_str().and_then(|name| all.get_mut(name)) {
+            docker::Volume::all(volumes).map(|one| (one.name(), Self::of(one))).collect();
+        for container in docker::Container::all(containers) {
+            for mount in container.mounts() {
+                if let Some(volume) = mount.volume().and_then(|name| all.get_mut(name)) {
                     volume.users.push(Container::of(container, mount));
                 }
             }
@@ -75,20 +77,18 @@ impl Volume {
         all.into_values().collect()
     }
 
-    fn of(volume: &Value) -> Self {
-        let (name, labels) = (string(&volume["Name"]), volume["Labels"].as_object());
+    fn of(volume: docker::Volume<'_>) -> Self {
+        let name = volume.name().to_owned();
         let kind = match () {
-            () if volume["Driver"] != "local" || !volume["Options"]["device"].is_null() => {
-                VolumeKind::Elsewhere
-            }
+            () if !volume.is_plain() => VolumeKind::Elsewhere,
             () if name.len() == 64 && name.bytes().all(|byte| byte.is_ascii_hexdigit()) => {
                 VolumeKind::Anonymous
             }
             () if name.ends_with(STAGED) || name.contains(REPLACED) => VolumeKind::SetAside,
             () => VolumeKind::Local,
         };
-        let labels = labels.into_iter().flatten().map(|(key, value)| (key.clone(), string(value))).collect();
-        Self { name, kind, path: string(&volume["Mountpoint"]).into(), labels, users: Vec::new() }
+
+        Self { name, kind, path: volume.path().into(), labels: volume.labels().to_map(), users: Vec::new() }
     }
 
     /// The containers that have processes.
@@ -103,15 +103,14 @@ impl Volume {
 }
 
 impl Container {
-    fn of(container: &Value, mount: &Value) -> Self {
-        let is_paused = container["State"] == "paused";
+    fn of(container: docker::Container<'_>, mount: docker::ContainerMount<'_>) -> Self {
         Self {
-            id: string(&container["Id"]),
-            service: container["Labels"]["com.docker.swarm.service.name"].as_str().map(str::to_owned),
-            image: string(&container["Image"]),
-            is_alive: is_paused || container["State"] == "running" || container["State"] == "restarting",
-            is_paused,
-            writes: mount["RW"] != false,
+            id: container.id().to_owned(),
+            service: container.service().map(str::to_owned),
+            image: container.image().to_owned(),
+            is_alive: container.is_alive(),
+            is_paused: container.is_paused(),
+            writes: mount.is_writable(),
         }
     }
 }
@@ -134,14 +133,6 @@ pub fn tied_groups<T: Clone>(
         groups.push([tied.concat(), vec![item]].concat());
     }
     groups
-}
-
-fn items(list: &Value) -> &[Value] {
-    list.as_array().map_or(&[], Vec::as_slice)
-}
-
-pub(super) fn string(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
 }
 
 #[cfg(test)]

@@ -15,6 +15,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::docker::Info;
 use crate::host::http::{self, SOCKET};
 use crate::host::{Host, engine_data, processes};
 
@@ -97,10 +98,10 @@ impl Engine {
 /// Reads the engine's answers, which `get` fetches.
 fn running(get: &dyn Fn(&str) -> Result<Value, String>, started_unix_ms: i64) -> Result<Running, String> {
     let info = get("/info")?;
-    let mut running = answers::info(&info, started_unix_ms)?;
-    if let Some(cluster) = &mut running.swarm.cluster {
-        cluster.nodes =
-            get("/nodes").and_then(|nodes| answers::nodes(&nodes, &info["Swarm"]["Cluster"]["TLSInfo"]));
+    let mut running = answers::info(Info(&info), started_unix_ms)?;
+    let reported = Info(&info).swarm().and_then(|swarm| swarm.cluster());
+    if let Some((cluster, reported)) = running.swarm.cluster.as_mut().zip(reported) {
+        cluster.nodes = get("/nodes").and_then(|nodes| answers::nodes(&nodes, reported.root()));
     }
     Ok(running)
 }

@@ -9,6 +9,7 @@ use crate::apply::Executor;
 use crate::apply::stack::Manager;
 use crate::apply::through::StepError;
 use crate::cluster::volume_labels::VOLUME_LABEL;
+use crate::docker::Service;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::resource::Progress;
@@ -40,7 +41,7 @@ impl Executor<'_> {
         let pin = async |again| {
             let manager = self.stack_manager(node, again).await?;
             let running = manager.service(service).await?;
-            let mut spec = running["Spec"].clone();
+            let mut spec = Service(&running).spec().0.clone();
             if pins::add(&mut spec, volumes) {
                 manager.send(Some(&running), spec, None).await?;
                 // The swarm must see that the tasks are right as they are, before a label changes.

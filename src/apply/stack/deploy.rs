@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use tokio::time::sleep;
 
-use super::versions::ObjectKind;
 use super::wait::{Waiting, Watch};
 use super::{Contents, Manager};
+use crate::docker::{ConfigKind, EditSpec, Service};
 use crate::engine::Error;
 use crate::stack::converge::Sent;
 use crate::stack::convert::Stack;
@@ -16,7 +16,7 @@ use crate::stack::health::Condition;
 use crate::stack::image::Image;
 use crate::stack::login::Logins;
 use crate::stack::plan::{Planned, ServiceChange, Versions};
-use crate::stack::tasks::{name, text};
+use crate::stack::tasks::name;
 
 /// How often a network is tried whose name is still in use.
 const TRIES: usize = 5;
@@ -85,7 +85,7 @@ impl Manager {
 struct Rollout<'a> {
     manager: &'a Manager,
     deploy: &'a Deploy<'a>,
-    /// The IDs of configs and secrets, by [`ObjectKind::key`].
+    /// The IDs of configs and secrets, by [`ConfigKind::key`].
     ids: BTreeMap<String, String>,
     unsent: Vec<ServiceChange>,
     watch: Watch<'a>,
@@ -138,8 +138,8 @@ impl Rollout<'_> {
         let holders = self.unsent[0].takes_ports_of.clone();
         for running in self.unsent.iter_mut().filter_map(|work| work.running.as_mut()) {
             if holders.iter().any(|holder| holder == name(running)) {
-                let mut spec = running["Spec"].clone();
-                spec["EndpointSpec"]["Ports"] = Value::Null;
+                let mut spec = Service(running).spec().0.clone();
+                EditSpec(&mut spec).remove_ports();
                 *running = self.manager.send(Some(running), spec, None).await?;
             }
         }
@@ -170,11 +170,8 @@ impl Rollout<'_> {
 
     async fn send(&self, work: &ServiceChange) -> Result<Value, Error> {
         let mut spec = work.spec.clone();
-        for kind in ObjectKind::ALL {
-            let references = spec["TaskTemplate"]["ContainerSpec"][kind.list].as_array_mut();
-            for reference in references.into_iter().flatten() {
-                reference[kind.id] = self.ids.get(&kind.key(text(&reference[kind.name]))).cloned().into();
-            }
+        for kind in ConfigKind::ALL {
+            EditSpec(&mut spec).set_config_ids(kind, |name| self.ids.get(&kind.key(name)).cloned());
         }
         let mut running = work.running.as_ref();
         if let Some(old) = running.take_if(|_| work.replace) {

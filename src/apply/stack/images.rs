@@ -3,13 +3,17 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::Manager;
-use crate::stack::convert::{IMAGE, Stack};
+use crate::docker::{Distribution, Platform, Service};
+use crate::stack::convert::Stack;
 use crate::stack::image::Image;
 use crate::stack::login::Logins;
 use crate::stack::plan::{ImageSource, Images, Observed, Resolved};
+
+/// How many registries are asked at the same time.
+const RELAYS: usize = 4;
 
 /// When to ask the registry about an image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
@@ -27,7 +31,7 @@ pub enum Resolve {
 pub fn to_resolve<'s>(stack: &'s Stack, observed: &Observed, resolve: Resolve) -> BTreeSet<&'s str> {
     let is_known = |service: &&crate::stack::convert::Service| {
         let running = observed.service(&service.name);
-        running.is_some_and(|running| running["Spec"]["Labels"][IMAGE] == service.image.as_str())
+        running.is_some_and(|running| Service(running).spec().written_image() == Some(&service.image))
     };
     let asked = stack.services.iter().filter(|service| match resolve {
         Resolve::Always => true,
@@ -39,7 +43,9 @@ pub fn to_resolve<'s>(stack: &'s Stack, observed: &Observed, resolve: Resolve) -
 
 /// Asks about several images at once.
 pub async fn images(manager: &Manager, asked: &[&str], logins: &Logins) -> Images {
-    let apis = &manager.more;
+    // Each relay needs a channel, and sshd allows ten on one connection. So they end here.
+    let apis: Vec<_> =
+        [manager.api.clone()].into_iter().chain((1..RELAYS).map(|_| manager.api.apart())).collect();
     let share = |at: usize| asked.iter().skip(at).step_by(apis.len());
     let ask = |(at, api)| async move {
         let mut found = Vec::new();
@@ -60,15 +66,11 @@ pub async fn image(api: &crate::engine::Api, image: &str, logins: &Logins) -> Re
     let login = logins.to(&name.registry);
     let answer = api.image(&name.familiar(), login.as_ref()).await;
     let answer = answer.map_err(|error| error.to_string())?;
-    let digest = answer["Descriptor"]["digest"].as_str().ok_or("the registry returned no digest")?.to_owned();
-    let platforms = answer["Platforms"].as_array().into_iter().flatten();
-    Ok(Resolved { digest, platforms: platforms.map(platform).collect(), source: ImageSource::Registry })
+    let digest = Distribution(&answer).digest().ok_or("the registry returned no digest")?.to_owned();
+    Ok(Resolved { digest, platforms: Distribution(&answer).platforms(), source: ImageSource::Registry })
 }
 
-/// A platform in the form that Docker's own command sends. The architecture of 32-bit ARM is left empty, because
-/// engines cannot distinguish its variants.
+/// A registry's platform in the form for a specification.
 pub fn platform(platform: &Value) -> Value {
-    let architecture = platform["architecture"].as_str().unwrap_or_default();
-    let architecture = if architecture.eq_ignore_ascii_case("arm") { "" } else { architecture };
-    json!({ "Architecture": architecture, "OS": platform["os"] })
+    Platform::of_registry(platform)
 }

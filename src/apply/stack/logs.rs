@@ -108,7 +108,7 @@ impl Manager {
     /// The last lines of a task, with masked secrets. Empty if they do not arrive in time.
     pub(super) async fn last_lines(&self, task: &str) -> Vec<String> {
         let path = format!("/tasks/{task}/logs?stdout=1&stderr=1&timestamps=1&tail={LAST}");
-        let api = self.more.last().unwrap_or(&self.api);
+        let api = self.api.apart();
         let read = async {
             let body = api.stream("read the log", &path).await.ok()?;
             let mut logs = Logs { body, buffer: Vec::new() };

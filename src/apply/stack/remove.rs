@@ -6,11 +6,12 @@ use serde_json::Value;
 use tokio::time::sleep;
 
 use super::Manager;
-use super::versions::ObjectKind;
+use crate::docker::{ConfigKind, Service, Spec, Task, id};
+
 use crate::engine::{Error, query};
 use crate::event::{Event, Sink};
 use crate::stack::plan::{Observed, of_stack};
-use crate::stack::tasks::{duration, has_ended, name};
+use crate::stack::tasks::name;
 
 /// How long tasks may take to stop, in addition to their `stop_grace_period`.
 const STOPPING: Duration = Duration::from_secs(120);
@@ -37,7 +38,7 @@ pub async fn remove(manager: &Manager, stack: &str, observed: &Observed, sink: &
         }
     }
     for network in of_stack(&observed.networks, stack) {
-        manager.remove_network(network["Id"].as_str().unwrap_or_default()).await?;
+        manager.remove_network(id(network)).await?;
     }
     Ok(())
 }
@@ -45,25 +46,18 @@ pub async fn remove(manager: &Manager, stack: &str, observed: &Observed, sink: &
 /// Removes versions of a stack's configs and secrets that nothing needs: no service, no previous version of a service
 /// (for a rollback), and no task that has not ended.
 pub async fn clean(manager: &Manager, stack: &str, observed: &Observed) {
-    let mut needed: Vec<&Value> =
-        observed.tasks.iter().filter(|task| !has_ended(task)).map(|task| &task["Spec"]).collect();
-    for service in &observed.services {
-        needed.extend([&service["Spec"]["TaskTemplate"], &service["PreviousSpec"]["TaskTemplate"]]);
-    }
-    for (kind, there) in ObjectKind::ALL.into_iter().zip([&observed.configs, &observed.secrets]) {
-        let references =
-            needed.iter().filter_map(|task| task["ContainerSpec"][kind.list].as_array()).flatten();
-        let is_needed = |id: &str| references.clone().any(|one| one[kind.id] == id);
+    let tasks = observed.tasks.iter().map(Task).filter(|task| !task.has_ended());
+    let specs =
+        observed.services.iter().map(Service).flat_map(|one| [Some(one.spec()), one.previous()]).flatten();
+    let needed: Vec<_> = tasks.map(Task::template).chain(specs.map(Spec::template)).collect();
+    for (kind, there) in ConfigKind::ALL.into_iter().zip([&observed.configs, &observed.secrets]) {
+        let is_needed = |id: &str| needed.iter().flat_map(|task| task.uses(kind)).any(|(_, used)| used == id);
         for one in of_stack(there, stack).filter(|one| !is_needed(id(one))) {
-            let path = format!("/{}/{}", kind.section, id(one));
+            let path = format!("/{}/{}", kind.section(), id(one));
             // If somebody has started to use it, the engine refuses, and it stays.
             let _ = manager.api.delete("remove an old version", &path).await;
         }
     }
-}
-
-fn id(of: &Value) -> &str {
-    of["ID"].as_str().unwrap_or_default()
 }
 
 impl Manager {
@@ -73,9 +67,8 @@ impl Manager {
 
     /// Waits until the tasks of removed services have stopped. Those of jobs and of nodes that are down stay on record.
     pub(super) async fn await_no_tasks(&self, services: &[&Value]) -> Result<(), Error> {
-        let grace = services.iter().filter_map(|service| {
-            duration(&service["Spec"]["TaskTemplate"]["ContainerSpec"]["StopGracePeriod"])
-        });
+        let grace =
+            services.iter().filter_map(|service| Service(service).spec().template().stop_grace_period());
         let (begun, limit) = (Instant::now(), STOPPING + grace.max().unwrap_or_default());
         while begun.elapsed() < limit {
             let now = self.running().await?;

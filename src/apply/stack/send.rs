@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use secrecy::SecretString;
-use serde_json::{Value, json};
+use serde_json::Value;
 use tokio::time::sleep;
 
 use super::Manager;
+use crate::docker::{EditSpec, Service, id};
 use crate::engine::Error;
-use crate::stack::tasks::text;
 
 /// How often a request is sent that is refused for a passing reason.
 const TRIES: usize = 20;
@@ -21,14 +21,13 @@ impl Manager {
         mut spec: Value,
         login: Option<&SecretString>,
     ) -> Result<Value, Error> {
-        // Without a placement, the leader's engine crashes if an update finds a task that is right already.
-        if spec["TaskTemplate"]["Placement"].is_null() {
-            spec["TaskTemplate"]["Placement"] = json!({});
-        }
+        EditSpec(&mut spec).add_placement();
         let (mut running, mut tries) = (running.cloned(), 1..TRIES);
         loop {
             let sent = match &running {
-                Some(running) => self.api.post("change a service", &update_path(running), &spec, login).await,
+                Some(running) => {
+                    self.api.post("change a service", &Service(running).update_path(), &spec, login).await
+                }
                 None => self.api.post("make a service", "/services/create", &spec, login).await,
             };
             match sent {
@@ -46,20 +45,18 @@ impl Manager {
 
     /// Lets a service go back to its previous specification.
     pub(super) async fn send_back(&self, service: &Value) -> Result<Value, Error> {
-        let previous = &service["PreviousSpec"];
-        if previous["TaskTemplate"]["Placement"].is_null() {
-            return self.send(Some(service), previous.clone(), None).await;
+        if let Some(previous) = Service(service).previous().filter(|previous| !previous.has_placement()) {
+            return self.send(Some(service), previous.0.clone(), None).await;
         }
-        let path = update_path(&self.unchanged(service).await?) + "&rollback=previous";
-        self.api.post("roll a service back", &path, &service["Spec"], None).await?;
+        let path = Service(&self.unchanged(service).await?).update_path() + "&rollback=previous";
+        self.api.post("roll a service back", &path, Service(service).spec().0, None).await?;
         self.read_service(service).await
     }
 
     /// Replaces the tasks of a service by new ones of the same specification.
     pub(in crate::apply) async fn force(&self, service: &Value) -> Result<Value, Error> {
-        let mut spec = service["Spec"].clone();
-        let counter = &mut spec["TaskTemplate"]["ForceUpdate"];
-        *counter = (counter.as_u64().unwrap_or_default() + 1).into();
+        let mut spec = Service(service).spec().0.clone();
+        EditSpec(&mut spec).force_update();
         self.send(Some(service), spec, None).await
     }
 
@@ -69,22 +66,18 @@ impl Manager {
     }
 
     async fn read_service(&self, service: &Value) -> Result<Value, Error> {
-        self.service(text(&service["ID"])).await
+        self.service(id(service)).await
     }
 
     /// The service with its newest version number. Fails if its specification has changed.
     async fn unchanged(&self, service: &Value) -> Result<Value, Error> {
         let now = self.read_service(service).await?;
-        if now["Spec"] == service["Spec"] {
+        if Service(&now).spec() == Service(service).spec() {
             return Ok(now);
         }
         let message = "somebody else has changed the service; check `skep stack diff`, then deploy again";
         Err(Error::Refused { doing: "change a service", status: 409, message: message.to_owned() })
     }
-}
-
-fn update_path(service: &Value) -> String {
-    format!("/services/{}/update?version={}", text(&service["ID"]), service["Version"]["Index"])
 }
 
 /// The version number also changes with the state of an update, and a port is free a moment after it was given up.

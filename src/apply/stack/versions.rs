@@ -13,9 +13,10 @@ use std::collections::BTreeMap;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use secrecy::{ExposeSecret, SecretSlice, SecretString};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::Manager;
+use crate::docker::{Config, ConfigKind, id};
 use crate::engine::Error;
 use crate::inventory::Diagnostic;
 use crate::resource::TextChange;
@@ -23,7 +24,6 @@ use crate::stack::content;
 use crate::stack::convert::{FileObject, Stack};
 use crate::stack::load::Project;
 use crate::stack::plan::{Observed, Version, Versions, of_stack};
-use crate::stack::tasks::text;
 
 /// The label of later versions. Its value is the name of the first version.
 pub(super) const VERSION_OF: &str = "skep.version-of";
@@ -31,31 +31,7 @@ pub(super) const VERSION_OF: &str = "skep.version-of";
 /// The longest name that engines accept.
 const LONGEST: usize = 64;
 
-/// Configs or secrets, with their names in the engine's API.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct ObjectKind {
-    /// The path of their requests, and their section in compose files.
-    pub(super) section: &'static str,
-    /// The list in which a container refers to them.
-    pub(super) list: &'static str,
-    /// The field of such a reference with the name.
-    pub(super) name: &'static str,
-    /// The field with the ID.
-    pub(super) id: &'static str,
-}
-
-impl ObjectKind {
-    const CONFIG: Self = Self { section: "configs", list: "Configs", name: "ConfigName", id: "ConfigID" };
-    const SECRET: Self = Self { section: "secrets", list: "Secrets", name: "SecretName", id: "SecretID" };
-    pub(super) const ALL: [Self; 2] = [Self::CONFIG, Self::SECRET];
-
-    /// What distinguishes a config and a secret of the same name.
-    pub(super) fn key(self, name: &str) -> String {
-        format!("{}/{name}", self.section)
-    }
-}
-
-/// The configs and secrets that have to be made: their specification and content, by [`ObjectKind::key`].
+/// The configs and secrets that have to be made: their specification and content, by [`ConfigKind::key`].
 #[derive(Default)]
 pub struct Contents(BTreeMap<String, (Value, SecretString)>);
 
@@ -78,17 +54,19 @@ pub async fn versions(
     observed: &Observed,
 ) -> Result<(Versions, Contents), Vec<Diagnostic>> {
     let (mut versions, mut contents, mut problems) = (Versions::new(), Contents::default(), Vec::new());
-    let configs = stack.configs.iter().map(|object| (ObjectKind::CONFIG, object, &observed.configs));
-    let secrets = stack.secrets.iter().map(|object| (ObjectKind::SECRET, object, &observed.secrets));
+    let configs = stack.configs.iter().map(|object| (ConfigKind::Config, object, &observed.configs));
+    let secrets = stack.secrets.iter().map(|object| (ConfigKind::Secret, object, &observed.secrets));
     for (kind, object, there) in configs.chain(secrets) {
         let found = async {
-            let named = there.iter().find(|there| there["Spec"]["Name"] == object.name.as_str());
+            let named = there.iter().map(Config).find(|there| there.name() == object.name);
             if object.content.is_none() {
-                return named.map(version).ok_or_else(|| missing(kind.section, object));
+                return named.map(version).ok_or_else(|| missing(kind.section(), object));
             }
-            let bytes = content::read(project, object, kind == ObjectKind::SECRET).await?;
-            let known: Vec<_> =
-                of_stack(there, &stack.name).filter(|one| is_version(one, &object.name)).collect();
+            let bytes = content::read(project, object, kind == ConfigKind::Secret).await?;
+            let known: Vec<_> = of_stack(there, &stack.name)
+                .map(Config)
+                .filter(|one| is_version(*one, &object.name))
+                .collect();
             let holding = manager.holding(kind, &known, object, &bytes).await;
             if let Some(there) =
                 holding.map_err(|error| Diagnostic::error(&object.place, error.to_string(), ""))?
@@ -97,7 +75,7 @@ pub async fn versions(
             }
             let (name, spec) = new(object, named.is_some());
             contents.0.insert(kind.key(&name), (spec, STANDARD.encode(bytes.expose_secret()).into()));
-            let text = (kind == ObjectKind::CONFIG).then(|| change(&known, object, &bytes)).flatten();
+            let text = (kind == ConfigKind::Config).then(|| change(&known, object, &bytes)).flatten();
             Ok(Version { name, id: None, text })
         };
         match found.await {
@@ -115,24 +93,22 @@ fn missing(section: &str, object: &FileObject) -> Diagnostic {
     Diagnostic::error(&object.place, message, help)
 }
 
-fn version(there: &Value) -> Version {
-    Version { name: text(&there["Spec"]["Name"]).into(), id: Some(text(&there["ID"]).into()), text: None }
+fn version(there: Config<'_>) -> Version {
+    Version { name: there.name().into(), id: Some(there.id().into()), text: None }
 }
 
-fn is_version(there: &Value, name: &str) -> bool {
-    there["Spec"]["Name"] == name || there["Spec"]["Labels"][VERSION_OF] == name
+fn is_version(there: Config<'_>, name: &str) -> bool {
+    there.name() == name || there.labels().get(VERSION_OF) == Some(name)
 }
 
 /// The name and the specification of a new version, without its content.
 fn new(object: &FileObject, taken: bool) -> (String, Value) {
-    let mut spec = object.driver.clone();
-    spec["Labels"] = object.labels.clone();
-    let mut name = object.name.clone();
+    let (mut name, mut labels) = (object.name.clone(), object.labels.clone());
     if taken {
-        spec["Labels"][VERSION_OF] = name.clone().into();
+        labels[VERSION_OF] = name.clone().into();
         name = format!("{}-{}", &name[..name.len().min(LONGEST - 9)], letters());
     }
-    spec["Name"] = name.clone().into();
+    let spec = Config::spec(&name, labels, &object.driver);
     (name, spec)
 }
 
@@ -150,33 +126,29 @@ fn letters() -> String {
 }
 
 /// What changes in the text of a config.
-fn change(known: &[&Value], object: &FileObject, bytes: &SecretSlice<u8>) -> Option<TextChange> {
-    let newest = known.iter().max_by_key(|there| there["CreatedAt"].as_str().unwrap_or_default().to_owned());
-    let before = newest.and_then(|there| String::from_utf8(data(there)?).ok());
+fn change(known: &[Config<'_>], object: &FileObject, bytes: &SecretSlice<u8>) -> Option<TextChange> {
+    let newest = known.iter().max_by_key(|there| there.created());
+    let before = newest.and_then(|there| String::from_utf8(data(*there)?).ok());
     let after = String::from_utf8(bytes.expose_secret().to_vec()).ok()?;
     Some(TextChange { path: object.name.clone().into(), before, after: Some(after) })
 }
 
-fn data(there: &Value) -> Option<Vec<u8>> {
-    STANDARD.decode(there["Spec"]["Data"].as_str()?).ok()
+fn data(there: Config<'_>) -> Option<Vec<u8>> {
+    STANDARD.decode(there.data()?).ok()
 }
 
 impl Manager {
     /// Finds the object in `known` that has this content.
     async fn holding<'v>(
         &self,
-        kind: ObjectKind,
-        known: &[&'v Value],
+        kind: ConfigKind,
+        known: &[Config<'v>],
         object: &FileObject,
         bytes: &SecretSlice<u8>,
-    ) -> Result<Option<&'v Value>, Error> {
-        for there in known {
-            let is_same = |key: &&str| text(&there["Spec"][key]["Name"]) == text(&object.driver[key]["Name"]);
-            if !["Driver", "Templating"].iter().all(is_same) {
-                continue;
-            }
+    ) -> Result<Option<Config<'v>>, Error> {
+        for &there in known.iter().filter(|there| there.has_drivers(&object.driver)) {
             let same = match kind {
-                ObjectKind::CONFIG => data(there).is_some_and(|data| data == bytes.expose_secret()),
+                ConfigKind::Config => data(there).is_some_and(|data| data == bytes.expose_secret()),
                 _ if bytes.expose_secret().is_empty() => true,
                 _ => self.holds_secret(there, bytes).await?,
             };
@@ -189,10 +161,10 @@ impl Manager {
 
     /// Whether a secret has this content. The engine always refuses an update with version number 0, but the reason
     /// depends on whether the content would change.
-    async fn holds_secret(&self, there: &Value, bytes: &SecretSlice<u8>) -> Result<bool, Error> {
+    async fn holds_secret(&self, there: Config<'_>, bytes: &SecretSlice<u8>) -> Result<bool, Error> {
         const DOING: &str = "compare a secret";
-        let spec = json!({ "Name": there["Spec"]["Name"], "Labels": there["Spec"]["Labels"], "Data": STANDARD.encode(bytes.expose_secret()) });
-        let path = format!("/secrets/{}/update?version=0", there["ID"].as_str().unwrap_or_default());
+        let spec = there.with_data(&STANDARD.encode(bytes.expose_secret()));
+        let path = format!("/secrets/{}/update?version=0", there.id());
         match self.api.post(DOING, &path, &spec, None).await {
             Err(Error::Refused { message, .. }) if message.contains("only updates to Labels") => Ok(false),
             Err(Error::Refused { message, .. }) if message.contains("out of sequence") => Ok(true),
@@ -201,7 +173,7 @@ impl Manager {
         }
     }
 
-    /// Makes the missing versions. Returns the IDs of all versions, by [`ObjectKind::key`].
+    /// Makes the missing versions. Returns the IDs of all versions, by [`ConfigKind::key`].
     pub(super) async fn make(
         &self,
         versions: &Versions,
@@ -209,18 +181,17 @@ impl Manager {
     ) -> Result<BTreeMap<String, String>, Error> {
         let mut ids = BTreeMap::new();
         for (key, version) in versions {
-            let (kind, doing) = match key.starts_with(ObjectKind::SECRET.section) {
-                true => (ObjectKind::SECRET, "make a secret"),
-                false => (ObjectKind::CONFIG, "make a config"),
+            let (kind, doing) = match key.starts_with(ConfigKind::Secret.section()) {
+                true => (ConfigKind::Secret, "make a secret"),
+                false => (ConfigKind::Config, "make a config"),
             };
             let key = kind.key(&version.name);
             if let Some(id) = &version.id {
                 ids.insert(key, id.clone());
             } else if let Some((spec, data)) = contents.0.get(&key) {
-                let mut spec = spec.clone();
-                spec["Data"] = data.expose_secret().into();
-                let made = self.api.post(doing, &format!("/{}/create", kind.section), &spec, None).await?;
-                ids.insert(key, text(&made["ID"]).to_owned());
+                let spec = Config::spec_with_data(spec, data.expose_secret());
+                let made = self.api.post(doing, &format!("/{}/create", kind.section()), &spec, None).await?;
+                ids.insert(key, id(&made).to_owned());
             }
         }
         Ok(ids)
@@ -229,6 +200,8 @@ impl Manager {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
@@ -246,7 +219,8 @@ mod tests {
         let (name, spec) = new(&object(&long), true);
         assert_eq!(name.len(), 64);
         assert!(
-            is_version(&json!({ "Spec": spec }), &long) && !is_version(&json!({ "Spec": spec }), "web_conf")
+            is_version(Config(&json!({ "Spec": spec })), &long)
+                && !is_version(Config(&json!({ "Spec": spec })), "web_conf")
         );
         assert_ne!(new(&object("a"), true).0, new(&object("a"), true).0);
     }

@@ -8,12 +8,13 @@ use tokio::time::sleep;
 
 use super::Manager;
 use crate::apply::{Stop, millis};
+use crate::docker::{EditSpec, Service, id};
 use crate::event::{Event, Sink};
 use crate::resource::Progress;
 use crate::stack::compare::RESUMED;
 use crate::stack::converge::{Sent, ServiceWatcher, State};
 use crate::stack::plan::Observed;
-use crate::stack::tasks::{duration, hint, name, text};
+use crate::stack::tasks::{hint, name};
 
 /// How a command waits for services.
 #[derive(Clone, Copy)]
@@ -53,7 +54,8 @@ impl<'a> Watch<'a> {
 
     /// Watches a service, as the engine has it now.
     pub(super) fn follow(&mut self, service: Value, sent: Sent) -> &mut ServiceWatcher {
-        let (watcher, at) = (ServiceWatcher::new(service["Spec"].clone(), sent), self.followed.len());
+        let (watcher, at) =
+            (ServiceWatcher::new(Service(&service).spec().0.clone(), sent), self.followed.len());
         self.followed.push(Followed { service, watcher, begun: Instant::now(), reported: None });
         &mut self.followed[at].watcher
     }
@@ -94,7 +96,7 @@ impl<'a> Watch<'a> {
         // Most changes are over soon or take long.
         let shortest = self.followed.iter().map(|one| one.begun.elapsed()).min().unwrap_or_default();
         sleep((shortest / 16).clamp(Duration::from_millis(250), Duration::from_secs(1))).await;
-        let ids: Vec<_> = self.followed.iter().map(|one| text(&one.service["ID"])).collect();
+        let ids: Vec<_> = self.followed.iter().map(|one| id(&one.service)).collect();
         let observed = self.manager.look(&ids).await;
         for one in std::mem::take(&mut self.followed) {
             match &observed {
@@ -105,8 +107,7 @@ impl<'a> Watch<'a> {
     }
 
     async fn judge(&mut self, mut one: Followed, observed: &Observed) {
-        let Some(service) = observed.services.iter().find(|service| service["ID"] == one.service["ID"])
-        else {
+        let Some(service) = observed.services.iter().find(|service| id(service) == id(&one.service)) else {
             return self.fail(name(&one.service), "somebody has removed the service");
         };
         match one.watcher.look(service, observed, one.begun.elapsed()) {
@@ -129,7 +130,7 @@ impl<'a> Watch<'a> {
 
     /// Goes on watching a service, unless its time is over.
     fn keep(&mut self, one: Followed, state: &str) {
-        let grace = duration(&one.service["Spec"]["TaskTemplate"]["ContainerSpec"]["StopGracePeriod"]);
+        let grace = Service(&one.service).spec().template().stop_grace_period();
         let limit = self.waiting.limit.saturating_add(grace.unwrap_or_default());
         match one.begun.elapsed() > limit {
             true => self.fail(name(&one.service), format!("after {limit:?}, {state}")),
@@ -138,8 +139,8 @@ impl<'a> Watch<'a> {
     }
 
     async fn resume(&mut self, service: &Value) {
-        let mut spec = service["Spec"].clone();
-        spec["Labels"][RESUMED] = service["Version"]["Index"].to_string().into();
+        let mut spec = Service(service).spec().0.clone();
+        EditSpec(&mut spec).set_label(RESUMED, &Service(service).version().to_string());
         match self.manager.send(Some(service), spec, None).await {
             Ok(stored) => _ = self.follow(stored, Sent::NewTasks),
             Err(error) => self.fail(name(service), error),

@@ -8,9 +8,10 @@ use crate::audit::services::Services;
 use crate::audit::{Check, CheckInput, Family, Finding};
 use crate::cluster::NODE_LABEL;
 use crate::cluster::local_files::is_of_the_host;
+use crate::docker::{Node, Service, Spec, Task};
 use crate::inventory::model::NodeName;
 use crate::rules::or_ok;
-use crate::stack::convert::NAMESPACE;
+
 use crate::stack::local_files::{advice, local_volumes, moves_between, written_paths};
 use crate::stack::share_users::{TwoUsers, two_users};
 use crate::words::list;
@@ -40,7 +41,11 @@ fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
         Some(Err(cause)) => vec![Finding::unknown("the services could not be read").seen(SERVICES, cause)],
         Some(Ok(swarm)) if !swarm.services.is_empty() => {
             let found = swarm.services.iter().flat_map(|service| {
-                judge(case, swarm, service).into_iter().chain(on_shares(case, swarm, &service["Spec"]))
+                judge(case, swarm, service).into_iter().chain(on_shares(
+                    case,
+                    swarm,
+                    Service(service).spec().0,
+                ))
             });
             or_ok(found, || Finding::ok("no service leaves files behind when it moves"))
         }
@@ -49,7 +54,7 @@ fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
 }
 
 fn judge(case: &CheckInput<'_>, services: &Services, service: &Value) -> Option<Finding> {
-    let spec = &service["Spec"];
+    let spec = Service(service).spec().0;
     let between: Vec<NodeName> = moves_between(spec, &services.nodes).into_iter().map(name).collect();
     if between.is_empty() {
         return None;
@@ -59,8 +64,8 @@ fn judge(case: &CheckInput<'_>, services: &Services, service: &Value) -> Option<
     if left.is_empty() {
         return None;
     }
-    let service_name = spec["Name"].as_str().unwrap_or_default();
-    let on = with_tasks(services, &service["ID"]);
+    let service_name = Spec(spec).name();
+    let on = with_tasks(services, Service(service));
     let message =
         format!("if `{service_name}` moves to another node, it starts without its files in {}", list(&left));
     let runs =
@@ -70,7 +75,7 @@ fn judge(case: &CheckInput<'_>, services: &Services, service: &Value) -> Option<
     let mut warning = Finding::warning(message)
         .seen(SERVICES, format!("{runs}, and may run on {}", list(&between)))
         .remedy(advice(node));
-    if spec["Labels"][NAMESPACE].is_null() {
+    if Spec(spec).labels().stack().is_none() {
         warning = warning.remedy(format!(
             "docker service update --constraint-add node.labels.{NODE_LABEL}=={node} {service_name}   # on a manager; restarts it"
         ));
@@ -81,7 +86,7 @@ fn judge(case: &CheckInput<'_>, services: &Services, service: &Value) -> Option<
 
 /// Judges the shares to which a service writes as two users.
 fn on_shares(case: &CheckInput<'_>, services: &Services, spec: &Value) -> Vec<Finding> {
-    let service = spec["Name"].as_str().unwrap_or_default();
+    let service = Spec(spec).name();
     let warning = |TwoUsers { share, message, help }| {
         Finding::warning(format!("`{service}`: {message}"))
             .seen(SERVICES, format!("it may run on {}, where the share's options do not apply", share.server))
@@ -92,9 +97,9 @@ fn on_shares(case: &CheckInput<'_>, services: &Services, spec: &Value) -> Vec<Fi
 }
 
 /// The nodes that have tasks of a service.
-fn with_tasks(services: &Services, id: &Value) -> Vec<NodeName> {
+fn with_tasks(services: &Services, service: Service<'_>) -> Vec<NodeName> {
     let has_task = |node: &&Value| {
-        services.tasks.iter().any(|task| task["ServiceID"] == *id && task["NodeID"] == node["ID"])
+        services.tasks.iter().map(Task).any(|task| service.has(task) && task.is_on(Node(node)))
     };
     services.nodes.iter().filter(has_task).map(name).collect()
 }

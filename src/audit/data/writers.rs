@@ -1,6 +1,7 @@
 //! Whether two tasks can write to the same files of a node.
 
 use crate::audit::{Check, CheckInput, Family, Finding};
+use crate::docker::Service;
 use crate::rules::or_ok;
 use crate::stack::writers::Writers;
 
@@ -22,8 +23,10 @@ fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     else {
         return Vec::new();
     };
-    let found =
-        swarm.services.iter().filter_map(|service| Writers::of(&service["Spec"], &case.inventory().shares));
+    let found = swarm
+        .services
+        .iter()
+        .filter_map(|service| Writers::of(Service(service).spec().0, &case.inventory().shares));
     or_ok(found.map(|writers| writers.running()), || {
         Finding::ok("no two tasks write to the same local files")
     })

@@ -1,6 +1,7 @@
 //! Whether the swarm has the network for published ports.
 
 use crate::audit::{Check, CheckInput, Family, Finding};
+use crate::docker::Network;
 
 pub(in crate::audit) const INGRESS: Check = Check {
     id: "swarm-ingress",
@@ -14,7 +15,7 @@ pub(in crate::audit) const INGRESS: Check = Check {
 
 fn ingress(case: &CheckInput<'_>) -> Vec<Finding> {
     let Some(Ok(swarm)) = case.services else { return Vec::new() };
-    let finding = match swarm.networks.iter().any(|network| network["Ingress"] == true) {
+    let finding = match swarm.networks.iter().any(|network| Network(network).is_ingress()) {
         true => Finding::ok("the swarm has an ingress network"),
         false => Finding::warning(
             "the swarm has no ingress network, so services cannot publish ports on all nodes",

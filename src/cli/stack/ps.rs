@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use crate::docker::{Node, Service, Task};
 use crate::event::Command;
 use crate::report::{Cell, Table, Tone};
 use crate::run::failure::Failure;
@@ -11,7 +12,7 @@ use crate::run::stack::manager;
 use crate::run::{Run, exit};
 use crate::stack::image::without_digest;
 use crate::stack::plan::of_stack;
-use crate::stack::tasks::{cause, has_ended, is_down, name, task_name, text};
+use crate::stack::tasks::{cause, has_ended, is_down, name, task_name};
 use crate::words::rough_time;
 
 pub(super) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
@@ -23,38 +24,37 @@ pub(super) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
         of_stack(&observed.services, stack).flat_map(|service| observed.tasks_of(service)).collect();
     let name_of = |task: &Value| {
         task_name(
-            observed.services.iter().find(|service| service["ID"] == task["ServiceID"]).map_or("?", name),
+            observed.services.iter().find(|service| Service(service).has(Task(task))).map_or("?", name),
             task,
         )
     };
-    let node_of =
-        |task: &Value| observed.node_of(task).map_or("", |node| text(&node["Description"]["Hostname"]));
+    let node_of = |task: &Value| observed.node_of(task).map_or("", |node| Node(node).hostname());
     tasks.sort_by_key(|task| {
-        let made = task["CreatedAt"].as_str().unwrap_or_default().to_owned();
+        let made = Task(task).created();
         (name_of(task), node_of(task), std::cmp::Reverse(made))
     });
     let printer = common.printer();
     let mut table = Table::new(&["task", "node", "state", "since", "image", "error"]);
     for task in &tasks {
-        let state = text(&task["Status"]["State"]);
+        let state = Task(task).state();
         let is_lost = !has_ended(task) && observed.node_of(task).is_some_and(is_down);
-        let error = match task["Status"]["Err"].is_string() {
+        let error = match Task(task).error().is_some() {
             true => cause(task),
             false if is_lost => "its node is down".to_owned(),
             false => String::new(),
         };
-        let image = &without_digest(text(&task["Spec"]["ContainerSpec"]["Image"]));
-        let since = text(&task["Status"]["Timestamp"]);
+        let image = &without_digest(Task(task).template().image());
+        let (since, desired) = (Task(task).since_text(), Task(task).desired_state());
         if printer.json() {
-            let task = json!({ "task": name_of(task), "id": task["ID"], "node": node_of(task), "state": state, "desired": task["DesiredState"], "since": since, "image": image, "error": error });
+            let task = json!({ "task": name_of(task), "id": Task(task).id(), "node": node_of(task), "state": state, "desired": desired, "since": since, "image": image, "error": error });
             printer.result(&task.to_string());
             continue;
         }
-        let tone = match (state, task["DesiredState"].as_str()) {
+        let tone = match (state, desired) {
             _ if is_lost => Tone::Bad,
             ("running" | "complete", _) => Tone::Good,
             ("failed" | "rejected", _) => Tone::Bad,
-            (_, Some("shutdown" | "remove")) => Tone::Dim,
+            (_, "shutdown" | "remove") => Tone::Dim,
             _ => Tone::Warn,
         };
         table.row(vec![

@@ -10,19 +10,19 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::Run;
-use super::stack::on_nodes;
+use crate::docker::Info;
 use crate::engine::{Api, SOCKET};
 use crate::fleet::HostSession;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
+use crate::run::workflow::Workflow;
 use crate::stack::image_store::Stored;
-use crate::stack::tasks::text;
+
 use crate::words::shell_word;
 
 /// Asks the engines of these nodes at once.
 async fn ask_engines<T>(
-    run: &Run<'_>,
+    flow: &Workflow<'_>,
     which: impl Fn(&NodeName) -> bool,
     ask: impl AsyncFn(&HostSession, &Api) -> Result<T, crate::engine::Error>,
 ) -> BTreeMap<NodeName, Result<T, Fault>> {
@@ -31,7 +31,7 @@ async fn ask_engines<T>(
             .await
             .map_err(|error| Fault::new(session.node(), error))
     };
-    on_nodes(run, which, ask).await.into_iter().collect()
+    flow.on_nodes(which, ask).await.into_iter().collect()
 }
 
 async fn stored(api: &Api) -> Result<Vec<Stored>, crate::engine::Error> {
@@ -44,7 +44,7 @@ async fn info(api: &Api) -> Result<Value, crate::engine::Error> {
 
 /// The free bytes on the disk of an engine.
 async fn free(session: &HostSession, api: &Api) -> Option<u64> {
-    let folder = shell_word(text(&info(api).await.ok()?["DockerRootDir"]));
+    let folder = shell_word(Info(&info(api).await.ok()?).root());
     let printed = session.output_of(&format!("df -B1 --output=avail {folder}"), 100).await.ok()?;
     String::from_utf8_lossy(&printed).lines().last()?.trim().parse().ok()
 }

@@ -6,6 +6,7 @@ use std::time::Instant;
 use super::free;
 use super::transfer::Transfer;
 use crate::apply::millis;
+use crate::docker::engine_architecture;
 use crate::download::Delivery;
 use crate::engine::{Api, SOCKET};
 use crate::event::Event;
@@ -13,11 +14,10 @@ use crate::fleet::HostSession;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::report::{Level, finding};
-use crate::run::Run;
 use crate::run::failure::Failure;
-use crate::run::stack::on_nodes;
+use crate::run::workflow::Workflow;
 use crate::stack::plan::advice;
-use crate::stack::tasks::text;
+
 use crate::words::{list, size};
 
 /// About how much larger layers are on a disk than compressed.
@@ -31,7 +31,7 @@ const RESERVE: u64 = 512 << 20;
 /// # Errors
 /// Fails if a node that needs an image now does not get it, or if no node has an image that only skep may bring.
 pub(crate) async fn carry_out(
-    run: &Run<'_>,
+    flow: &Workflow<'_>,
     transfers: &[Transfer],
     sends_logins: bool,
 ) -> Result<(), Failure> {
@@ -44,7 +44,7 @@ pub(crate) async fn carry_out(
         let mut faults = BTreeMap::new();
         for transfer in of(session.node()) {
             faults.extend(
-                give(run, session, transfer, sends_logins)
+                give(flow, session, transfer, sends_logins)
                     .await
                     .err()
                     .map(|fault| (&transfer.shown.image, fault)),
@@ -53,8 +53,8 @@ pub(crate) async fn carry_out(
         Ok(faults)
     };
     let results: BTreeMap<_, _> = tokio::select! {
-        results = on_nodes(run, |node| !of(node).is_empty(), give_all) => results.into_iter().collect(),
-        () = run.stop.asked() => return Err(Failure::failed("stopped before a service was changed")),
+        results = flow.on_nodes(|node| !of(node).is_empty(), give_all) => results.into_iter().collect(),
+        () = flow.run.stop.asked() => return Err(Failure::failed("stopped before a service was changed")),
     };
     for transfer in transfers {
         let fault_of = |node: &NodeName| match results.get(node) {
@@ -64,12 +64,12 @@ pub(crate) async fn carry_out(
         };
         let faults: Vec<_> =
             transfer.shown.nodes.iter().filter_map(|node| Some((node, fault_of(node)?))).collect();
-        judge(run, transfer, &faults)?;
+        judge(flow, transfer, &faults)?;
     }
     Ok(())
 }
 
-fn judge(run: &Run<'_>, transfer: &Transfer, faults: &[(&NodeName, Fault)]) -> Result<(), Failure> {
+fn judge(flow: &Workflow<'_>, transfer: &Transfer, faults: &[(&NodeName, Fault)]) -> Result<(), Failure> {
     let required = faults.iter().find(|(node, _)| transfer.required.contains(node));
     let Some((_, fault)) = required.or(faults.first()) else { return Ok(()) };
     let nodes: Vec<_> = faults.iter().map(|(node, _)| node).collect();
@@ -80,12 +80,12 @@ fn judge(run: &Run<'_>, transfer: &Transfer, faults: &[(&NodeName, Fault)]) -> R
     if required.is_some() || (is_nowhere && !transfer.may_pull) {
         return Err(Failure::failed(format!("{message}; no service was changed")).help(help));
     }
-    run.note(&finding(Level::Warning, &advice(message, help), run.common.printer().stderr()));
+    flow.run.note(&finding(Level::Warning, &advice(message, help), flow.run.common.printer().stderr()));
     Ok(())
 }
 
 async fn give(
-    run: &Run<'_>,
+    flow: &Workflow<'_>,
     session: &HostSession,
     transfer: &Transfer,
     sends_logins: bool,
@@ -95,17 +95,18 @@ async fn give(
         login: transfer.delivery.login.clone().filter(|_| sends_logins),
         ..transfer.delivery.clone()
     };
-    let progress =
-        |progress| (run.sink)(Event::ImageProgress { node: node.clone(), image: image.clone(), progress });
-    (run.sink)(Event::ImageStarted { node: node.clone(), image: image.clone() });
+    let progress = |progress| {
+        (flow.run.sink)(Event::ImageProgress { node: node.clone(), image: image.clone(), progress })
+    };
+    (flow.run.sink)(Event::ImageStarted { node: node.clone(), image: image.clone() });
     let pull = async {
         if !transfer.shown.shared {
             return delivery.direct(session, progress).await.map(|()| false);
         }
         if !transfer.required.contains(node) {
-            check_room(run, session, &delivery).await?;
+            check_room(flow, session, &delivery).await?;
         }
-        match delivery.shared(&run.downloads, session, progress).await {
+        match delivery.shared(&flow.run.downloads, session, progress).await {
             // If both ways fail, the first fault names the cause.
             Err(fault) if transfer.may_pull => {
                 delivery.direct(session, progress).await.map(|()| false).or(Err(fault))
@@ -115,7 +116,7 @@ async fn give(
     };
     let given = pull.await;
     let (node, image) = (node.clone(), image.clone());
-    (run.sink)(match &given {
+    (flow.run.sink)(match &given {
         Ok(shared) => Event::ImageDone { node, image, shared: *shared, ms: millis(begun.elapsed()) },
         Err(fault) => Event::ImageFailed { node, image, fault: fault.clone() },
     });
@@ -123,10 +124,11 @@ async fn give(
 }
 
 /// Fails if the image might fill the node's disk. If something is not known, the pull shows it.
-async fn check_room(run: &Run<'_>, session: &HostSession, delivery: &Delivery) -> Result<(), Fault> {
+async fn check_room(flow: &Workflow<'_>, session: &HostSession, delivery: &Delivery) -> Result<(), Fault> {
     let api = Api::new(session.dialer(SOCKET));
     let version = api.get("name its version", "/version").await.unwrap_or_default();
-    let bytes = run.downloads.size(&delivery.origin, &delivery.digest, text(&version["Arch"])).await.ok();
+    let bytes =
+        flow.run.downloads.size(&delivery.origin, &delivery.digest, engine_architecture(&version)).await.ok();
     let needed = bytes.map(|bytes| bytes.saturating_mul(UNPACKED).saturating_add(RESERVE));
     match needed.zip(free(session, &api).await) {
         Some((needed, free)) if free < needed => {

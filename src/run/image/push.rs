@@ -5,26 +5,27 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::process::{Command as Program, Stdio};
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::transfer::Transfer;
 use super::{ask_engines, pull, stored};
 use crate::apply::stack::{Manager, platform};
+use crate::docker::{Config, Platform, Spec, id};
 use crate::download::Delivery;
 use crate::engine::Error;
 use crate::event::Command;
 use crate::inventory::model::NodeName;
 use crate::report::Activity;
+use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
-use crate::run::stack::{finish, manager};
-use crate::run::{Run, ask, exit};
+use crate::run::workflow::Workflow;
 use crate::stack::image::Image;
 use crate::stack::placement::eligible;
 use crate::stack::plan::{NewImage, Observed};
 use crate::stack::pushed::{self, Pushed};
-use crate::stack::tasks::{inventory_name, text};
+use crate::stack::tasks::inventory_name;
 use crate::words::list;
 
 /// The programs that may have an image, each with the arguments that print it.
@@ -33,50 +34,47 @@ const ENGINES: [(&str, &[&str]); 2] =
 
 pub(crate) async fn push(common: &Common, name: &str, archive: Option<&Path>) -> Result<u8, Failure> {
     let (inventory, image) = (load_without_files(common)?, checked(name)?);
-    let run = Run::about_services(common, &inventory, Command::ImagePush, true)?;
-    let (session, manager, observed) = manager::connect(&run).await?;
+    let (flow, manager, observed) = Workflow::begin_on_swarm(common, &inventory, Command::ImagePush).await?;
     let pushed = tokio::select! {
-        pushed = read(&run, &image, archive) => pushed?,
-        () = run.stop.asked() => return Err(Failure::failed("stopped before anything was changed")),
+        pushed = read(&flow, &image, archive) => pushed?,
+        () = flow.run.stop.asked() => return Err(Failure::failed("stopped before anything was changed")),
     };
-    let (transfer, code) = plan(&run, &pushed, &observed).await?;
+    let (transfer, code) = plan(&flow, &pushed, &observed).await?;
     let is_known = pushed::find(&observed, name).is_some_and(|(_, known)| known == pushed);
     let (printer, nodes) = (common.printer(), &transfer.shown.nodes);
     if is_known && nodes.is_empty() {
         printer.note(&format!("Nothing to do: the nodes that answer have this version of {}.", pushed.name));
-        return finish(&run, session, code, None).await;
+        return Ok(flow.end_on_swarm(code, None).await);
     }
     if !nodes.is_empty() {
         printer.note(&format!("Plan: give {} to {}.", transfer.delivery.image.short(), list(nodes)));
     }
-    if !ask::go_ahead(&run, &format!("Use it for {} in all deploys from now on?", pushed.name)) {
-        return finish(&run, session, exit::FAILED, None).await;
+    if !flow.confirm(&format!("Use it for {} in all deploys from now on?", pushed.name)) {
+        return Ok(flow.end_on_swarm(exit::FAILED, None).await);
     }
-    pull::carry_out(&run, &[transfer], false).await?;
+    pull::carry_out(&flow, &[transfer], false).await?;
     record(&manager, &observed, &pushed).await?;
-    run.note(&format!(
+    flow.run.note(&format!(
         "The next `skep stack deploy` or `skep up` gives this image to the services with {}.",
         pushed.name
     ));
-    finish(&run, session, code, None).await
+    Ok(flow.end_on_swarm(code, None).await)
 }
 
 /// Makes deploys ask the registry again.
 pub(crate) async fn forget(common: &Common, name: &str) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let run = Run::about_services(common, &inventory, Command::ImageRm, true)?;
-    let (session, manager, observed) = manager::connect(&run).await?;
+    let (flow, manager, observed) = Workflow::begin_on_swarm(common, &inventory, Command::ImageRm).await?;
     let Some((config, pushed)) = pushed::find(&observed, name) else {
-        run.note(&format!("Nothing to do: `skep image push` has given the swarm no image `{name}`."));
-        return finish(&run, session, exit::OK, None).await;
+        flow.run.note(&format!("Nothing to do: `skep image push` has given the swarm no image `{name}`."));
+        return Ok(flow.end_on_swarm(exit::OK, None).await);
     };
-    let agreed =
-        ask::go_ahead(&run, &format!("Take {} from its registry in all deploys from now on?", pushed.name));
+    let agreed = flow.confirm(&format!("Take {} from its registry in all deploys from now on?", pushed.name));
     if agreed {
-        manager.api().delete("remove a config", &format!("/configs/{}", text(&config["ID"]))).await?;
-        run.note("Services keep the image until their next deploy. `skep image prune` removes it when no rollback needs it.");
+        manager.api().delete("remove a config", &format!("/configs/{}", id(config))).await?;
+        flow.run.note("Services keep the image until their next deploy. `skep image prune` removes it when no rollback needs it.");
     }
-    finish(&run, session, exit::of(agreed), None).await
+    Ok(flow.end_on_swarm(exit::of(agreed), None).await)
 }
 
 fn checked(name: &str) -> Result<Image, Failure> {
@@ -88,30 +86,31 @@ fn checked(name: &str) -> Result<Image, Failure> {
 }
 
 /// Reads the image into the cache.
-async fn read(run: &Run<'_>, image: &Image, archive: Option<&Path>) -> Result<Pushed, Failure> {
-    let (printer, name) = (run.common.printer(), image.familiar());
+async fn read(flow: &Workflow<'_>, image: &Image, archive: Option<&Path>) -> Result<Pushed, Failure> {
+    let (printer, name) = (flow.run.common.printer(), image.familiar());
     let _activity = Activity::begin(&printer, &format!("reading {name}"));
     let digest = match archive {
         Some(path) => {
             let unreadable = |why: String| Failure::usage(format!("cannot read {}: {why}", path.display()));
             let read = match path == Path::new("-") {
-                true => run.downloads.import(io::stdin(), image).await,
+                true => flow.run.downloads.import(io::stdin(), image).await,
                 false => {
-                    run.downloads
+                    flow.run
+                        .downloads
                         .import(File::open(path).map_err(|error| unreadable(error.to_string()))?, image)
                         .await
                 }
             };
             read.map_err(unreadable)?
         }
-        None => from_engine(run, image).await?,
+        None => from_engine(flow, image).await?,
     };
-    let platforms = run.downloads.platforms(&None, &digest).await.map_err(Failure::failed)?;
+    let platforms = flow.run.downloads.platforms(&None, &digest).await.map_err(Failure::failed)?;
     Ok(Pushed { name, digest, platforms: platforms.iter().map(platform).collect() })
 }
 
 /// Uses the programs and not their sockets, so that the user's contexts and virtual machines count.
-async fn from_engine(run: &Run<'_>, image: &Image) -> Result<String, Failure> {
+async fn from_engine(flow: &Workflow<'_>, image: &Image) -> Result<String, Failure> {
     let mut causes = Vec::new();
     for (program, arguments) in ENGINES {
         let mut command = Program::new(program);
@@ -127,7 +126,7 @@ async fn from_engine(run: &Run<'_>, image: &Image) -> Result<String, Failure> {
         };
         let output = child.stdout.take().expect("it has a pipe");
         let (read, ended) = tokio::join!(
-            run.downloads.import(output, image),
+            flow.run.downloads.import(output, image),
             tokio::task::spawn_blocking(|| child.wait_with_output())
         );
         let ended = ended.map_err(Failure::failed)?.map_err(Failure::failed)?;
@@ -150,12 +149,12 @@ async fn from_engine(run: &Run<'_>, image: &Image) -> Result<String, Failure> {
 }
 
 /// The transfer to the nodes that can run the image and lack it. Also returns the exit code if all goes well.
-async fn plan(run: &Run<'_>, pushed: &Pushed, swarm: &Observed) -> Result<(Transfer, u8), Failure> {
-    let spec = json!({ "TaskTemplate": { "Placement": { "Platforms": pushed.platforms } } });
+async fn plan(flow: &Workflow<'_>, pushed: &Pushed, swarm: &Observed) -> Result<(Transfer, u8), Failure> {
+    let spec = Spec::for_platforms(&pushed.platforms);
     let fitting: Vec<NodeName> =
         eligible(&spec, &swarm.nodes).into_iter().filter_map(inventory_name).map(NodeName::from).collect();
     let architectures =
-        list(&pushed.platforms.iter().map(|one| text(&one["Architecture"])).collect::<Vec<_>>());
+        list(&pushed.platforms.iter().map(|one| Platform(one).architecture()).collect::<Vec<_>>());
     if fitting.is_empty() {
         return Err(Failure::failed(format!(
             "{} is made for {architectures}, and no node has that architecture",
@@ -170,7 +169,7 @@ async fn plan(run: &Run<'_>, pushed: &Pushed, swarm: &Observed) -> Result<(Trans
         .filter(|node| !fitting.contains(&(*node).into()))
         .collect();
     if !others.is_empty() {
-        run.note(&format!(
+        flow.run.note(&format!(
             "{} cannot run {}, which is made for {architectures}.",
             list(&others),
             pushed.name
@@ -178,12 +177,12 @@ async fn plan(run: &Run<'_>, pushed: &Pushed, swarm: &Observed) -> Result<(Trans
     }
     let (name, mut nodes, mut code) = (pushed.local_name(), Vec::new(), exit::OK);
     for (node, images) in
-        ask_engines(run, |node| fitting.contains(node), async |_, api| stored(api).await).await
+        ask_engines(flow, |node| fitting.contains(node), async |_, api| stored(api).await).await
     {
         match images {
             Ok(images) => nodes.extend((!images.iter().any(|image| image.is(&name))).then_some(node)),
             Err(fault) => {
-                run.note(&format!("{node} gets the image with a later push or deploy: {fault}"));
+                flow.run.note(&format!("{node} gets the image with a later push or deploy: {fault}"));
                 code = exit::UNREACHABLE;
             }
         }
@@ -200,9 +199,6 @@ async fn plan(run: &Run<'_>, pushed: &Pushed, swarm: &Observed) -> Result<(Trans
 }
 
 async fn record(manager: &Manager, swarm: &Observed, pushed: &Pushed) -> Result<Value, Error> {
-    let path = match pushed::find(swarm, &pushed.name) {
-        Some((old, _)) => format!("/configs/{}/update?version={}", text(&old["ID"]), old["Version"]["Index"]),
-        None => "/configs/create".to_owned(),
-    };
+    let path = Config::write_path(pushed::find(swarm, &pushed.name).map(|(old, _)| Config(old)));
     manager.api().post("record the image", &path, &pushed.config(), None).await
 }

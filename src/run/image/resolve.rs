@@ -6,7 +6,7 @@ use super::{ask_engines, info};
 use crate::apply::stack::{self, Manager, Resolve};
 use crate::cluster::Finding;
 use crate::download::{Mode, Origin, Registries};
-use crate::run::Run;
+use crate::run::workflow::Workflow;
 use crate::stack::convert::Stack;
 use crate::stack::image::Image;
 use crate::stack::image_store::{Store, USE_CONTAINERD};
@@ -17,7 +17,7 @@ use crate::words::list;
 
 /// Resolves the images of a stack. The warning is for plans in which a service gets a local name.
 pub(crate) async fn resolve(
-    run: &Run<'_>,
+    flow: &Workflow<'_>,
     manager: &Manager,
     (stack, observed): (&Stack, &Observed),
     when: Resolve,
@@ -29,20 +29,20 @@ pub(crate) async fn resolve(
             let pushed =
                 Resolved { digest: pushed.digest, platforms: pushed.platforms, source: ImageSource::Local };
             images.insert(name.to_owned(), Ok(pushed));
-        } else if let Some(digest) = run.downloads.bundled(&Image::read(name).familiar()) {
-            images.insert(name.to_owned(), here(run, &None, digest).await);
+        } else if let Some(digest) = flow.run.downloads.bundled(&Image::read(name).familiar()) {
+            images.insert(name.to_owned(), here(flow, &None, digest).await);
         } else {
             others.push(name);
         }
     }
     images.extend(stack::images(manager, &others, logins).await);
-    ask_from_here(run, manager, &mut images, logins).await;
-    let warning = fit_to_stores(run, &mut images).await;
+    ask_from_here(flow, manager, &mut images, logins).await;
+    let warning = fit_to_stores(flow, &mut images).await;
     (images, warning)
 }
 
-async fn here(run: &Run<'_>, origin: &Origin, digest: &str) -> Result<Resolved, String> {
-    let platforms = run.downloads.platforms(origin, digest).await.map_err(|miss| miss.to_string())?;
+async fn here(flow: &Workflow<'_>, origin: &Origin, digest: &str) -> Result<Resolved, String> {
+    let platforms = flow.run.downloads.platforms(origin, digest).await.map_err(|miss| miss.to_string())?;
     let platforms = platforms.iter().map(stack::platform).collect();
     Ok(Resolved { digest: digest.to_owned(), platforms, source: ImageSource::Controller })
 }
@@ -52,9 +52,9 @@ pub(super) async fn registries(manager: &Manager) -> Registries {
 }
 
 /// Asks about the images that the manager cannot look up: the nodes may have no line.
-async fn ask_from_here(run: &Run<'_>, manager: &Manager, images: &mut Images, logins: &Logins) {
+async fn ask_from_here(flow: &Workflow<'_>, manager: &Manager, images: &mut Images, logins: &Logins) {
     let failed: Vec<_> = images.iter_mut().filter(|(_, found)| found.is_err()).collect();
-    if failed.is_empty() || run.downloads.mode() == Mode::Direct {
+    if failed.is_empty() || flow.run.downloads.mode() == Mode::Direct {
         return;
     }
     let registries = &registries(manager).await;
@@ -62,11 +62,11 @@ async fn ask_from_here(run: &Run<'_>, manager: &Manager, images: &mut Images, lo
         let asked = async {
             let (repository, digest) =
                 registries.locate(&Image::read(name), logins).await.map_err(|error| error.facts)?;
-            here(run, &Some(repository), &digest).await
+            here(flow, &Some(repository), &digest).await
         };
         match (asked.await, found) {
             (Ok(resolved), found) => *found = Ok(resolved),
-            (Err(why), Err(first)) if run.downloads.mode() == Mode::Shared => {
+            (Err(why), Err(first)) if flow.run.downloads.mode() == Mode::Shared => {
                 *first += &format!("; from this computer: {why}")
             }
             _ => {}
@@ -76,13 +76,13 @@ async fn ask_from_here(run: &Run<'_>, manager: &Manager, images: &mut Images, lo
 }
 
 /// Gives local names to the images that nodes cannot look up, if a node has the classic store.
-async fn fit_to_stores(run: &Run<'_>, images: &mut Images) -> Option<Finding> {
+async fn fit_to_stores(flow: &Workflow<'_>, images: &mut Images) -> Option<Finding> {
     let far = images.values_mut().flatten().filter(|image| image.source == ImageSource::Controller);
     let far: Vec<_> = far.collect();
     if far.is_empty() {
         return None;
     }
-    let stores = ask_engines(run, |_| true, async |_, api| Ok(Store::of(&info(api).await?))).await;
+    let stores = ask_engines(flow, |_| true, async |_, api| Ok(Store::of(&info(api).await?))).await;
     let classic: Vec<_> =
         stores.iter().filter(|(_, store)| **store == Ok(Store::Classic)).map(|(node, _)| node).collect();
     if classic.is_empty() {

@@ -9,7 +9,7 @@ use crate::engine::{Api, Error};
 use crate::fleet::HostSession;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
-use crate::run::Run;
+use crate::run::workflow::Workflow;
 use crate::stack::image_store::Stored;
 use crate::stack::plan::Observed;
 
@@ -35,7 +35,10 @@ impl NodeImages {
     }
 }
 
-pub(crate) async fn list(run: &Run<'_>, swarm: &Observed) -> BTreeMap<NodeName, Result<NodeImages, Fault>> {
+pub(crate) async fn list(
+    flow: &Workflow<'_>,
+    swarm: &Observed,
+) -> BTreeMap<NodeName, Result<NodeImages, Fault>> {
     let ask = async |session: &HostSession, api: &Api| {
         let containers = api.list("list the containers", "/containers/json?all=1").await?;
         let listed = |image: Stored| Listed { needed_by: image.users(swarm, &containers), image };
@@ -44,7 +47,7 @@ pub(crate) async fn list(run: &Run<'_>, swarm: &Observed) -> BTreeMap<NodeName, 
             free: free(session, api).await,
         })
     };
-    ask_engines(run, |node| run.choices.includes(node), ask).await
+    ask_engines(flow, |node| flow.run.choices.includes(node), ask).await
 }
 
 /// What a removal has done on a node.
@@ -57,7 +60,7 @@ pub(crate) struct Removal {
 
 /// Removes the unused images. Never by force, so an engine keeps an image that has got a container meanwhile.
 pub(crate) async fn prune(
-    run: &Run<'_>,
+    flow: &Workflow<'_>,
     nodes: &BTreeMap<NodeName, NodeImages>,
 ) -> BTreeMap<NodeName, Result<Removal, Fault>> {
     let remove_all = async |session: &HostSession, api: &Api| {
@@ -73,7 +76,7 @@ pub(crate) async fn prune(
         }
         Ok(Removal { removed, refusals, free: free(session, api).await })
     };
-    ask_engines(run, |node| nodes.get(node).is_some_and(|node| node.unused().next().is_some()), remove_all)
+    ask_engines(flow, |node| nodes.get(node).is_some_and(|node| node.unused().next().is_some()), remove_all)
         .await
 }
 

@@ -9,8 +9,8 @@ use crate::download::{Delivery, Mode, Origin, Registries};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::registry::FetchError;
-use crate::run::Run;
 use crate::run::options::Caller;
+use crate::run::workflow::Workflow;
 use crate::stack::image::Image;
 use crate::stack::image_needs::Need;
 use crate::stack::image_store::Stored;
@@ -38,33 +38,33 @@ struct Seen {
 
 /// Asks the nodes what they have, and adds the transfers to the plan.
 pub(crate) async fn plan(
-    run: &Run<'_>,
+    flow: &Workflow<'_>,
     manager: &Manager,
     mut needs: BTreeMap<String, Need>,
     logins: &Logins,
     shown: &mut StackPlan,
 ) -> Vec<Transfer> {
-    let mode = run.downloads.mode();
+    let mode = flow.run.downloads.mode();
     needs.retain(|name, need| {
         need.only_from_skep || is_worth_sharing(mode, name, need) || !need.replacing.is_empty()
     });
-    if needs.is_empty() || run.common.caller == Caller::ServeAlone {
+    if needs.is_empty() || flow.run.common.caller == Caller::ServeAlone {
         return Vec::new();
     }
     let measures = mode == Mode::Auto
         && needs.iter().any(|(name, need)| !need.only_from_skep && is_worth_sharing(mode, name, need));
     let seen = ask_engines(
-        run,
+        flow,
         |node| needs.values().any(|need| need.allowed.contains(node)),
         async |session, api| {
             Ok(Seen {
                 images: stored(api).await?,
-                is_near: !measures || run.downloads.is_near(session).await,
+                is_near: !measures || flow.run.downloads.is_near(session).await,
             })
         },
     );
     let (seen, registries) = tokio::join!(seen, registries(manager));
-    let (planner, mut transfers) = (Planner { run, seen, registries, logins }, Vec::new());
+    let (planner, mut transfers) = (Planner { flow, seen, registries, logins }, Vec::new());
     for (name, need) in needs {
         let silent = planner.nodes(&name, &need, None);
         if need.only_from_skep && !silent.is_empty() {
@@ -88,7 +88,7 @@ fn is_worth_sharing(mode: Mode, name: &str, need: &Need) -> bool {
 }
 
 struct Planner<'a> {
-    run: &'a Run<'a>,
+    flow: &'a Workflow<'a>,
     seen: BTreeMap<NodeName, Result<Seen, Fault>>,
     registries: Registries,
     logins: &'a Logins,
@@ -107,7 +107,7 @@ impl Planner<'_> {
 
     /// None if no node gets the image beforehand.
     async fn transfer(&self, name: String, need: Need) -> Option<Transfer> {
-        let (mode, image) = (self.run.downloads.mode(), Image::read(&name));
+        let (mode, image) = (self.flow.run.downloads.mode(), Image::read(&name));
         let mut nodes = self.nodes(&name, &need, Some(false));
         let is_near = nodes.iter().filter_map(|node| self.seen(node)).all(|seen| seen.is_near);
         let shares = need.only_from_skep || (is_worth_sharing(mode, &name, &need) && is_near);
@@ -134,7 +134,7 @@ impl Planner<'_> {
 
     /// The registry from which this computer can get an image. None if it must not be asked.
     async fn locate(&self, image: &Image, need: &Need) -> Result<Origin, FetchError> {
-        if need.is_pushed || self.run.downloads.is_bundled(&need.digest) {
+        if need.is_pushed || self.flow.run.downloads.is_bundled(&need.digest) {
             return Ok(None);
         }
         let exact = Image { digest: Some(need.digest.clone()), ..image.clone() };

@@ -10,9 +10,9 @@ use crate::run::image::transfer::Transfer;
 use crate::run::inputs::load;
 use crate::run::options::Common;
 use crate::run::stack::options::{Deploy, Diff, Files};
-use crate::run::stack::{finish, folders, hosts, labels, manager, plugins, project, waiting};
-use crate::run::workflow::DO_THIS;
-use crate::run::{Run, ask, exit, image};
+use crate::run::stack::{folders, hosts, labels, plugins, project, waiting};
+use crate::run::workflow::{DO_THIS, Workflow};
+use crate::run::{Run, exit, image};
 use crate::stack::convert::{Service, Stack};
 use crate::stack::load::Project;
 use crate::stack::login::Logins;
@@ -33,7 +33,7 @@ pub(crate) struct Prepared<'a> {
 impl<'a> Prepared<'a> {
     /// Asks the registries and the nodes, and makes the plan.
     pub(crate) async fn make(
-        run: &Run<'_>,
+        flow: &Workflow<'_>,
         manager: &Manager,
         observed: &Observed,
         (project, wanted): &'a (Project, Stack),
@@ -47,16 +47,16 @@ impl<'a> Prepared<'a> {
         }
         let logins = Logins::of_user(|name| project.variables.get(name).cloned());
         let (images, about_names) =
-            image::resolve::resolve(run, manager, (wanted, observed), resolve, &logins).await;
+            image::resolve::resolve(flow, manager, (wanted, observed), resolve, &logins).await;
         let (versions, contents) = match stack::versions(manager, project, wanted, observed).await {
             Ok(found) => found,
             Err(problems) => {
                 let problems: Vec<_> = problems.iter().collect();
-                project::told(project, &problems, &run.common.printer())?;
+                project::told(project, &problems, &flow.run.common.printer())?;
                 Default::default()
             }
         };
-        let (labels, problems) = labels::plan(run, wanted, observed).await;
+        let (labels, problems) = labels::plan(flow, wanted, observed).await;
         let observed = &labels::with(observed, &labels);
         let mut planned = plan(wanted, observed, &images, &versions, options);
         planned.shown.labels = labels;
@@ -64,18 +64,19 @@ impl<'a> Prepared<'a> {
         planned.shown.warnings.extend(share_users::warnings(
             &planned.work,
             &observed.nodes,
-            &run.inventory.shares,
+            &flow.run.inventory.shares,
         ));
-        let writers = planned.work.iter().filter_map(|work| Writers::of(&work.spec, &run.inventory.shares));
+        let writers =
+            planned.work.iter().filter_map(|work| Writers::of(&work.spec, &flow.run.inventory.shares));
         planned.shown.warnings.extend(writers.map(|writers| writers.planned()));
         if planned.shown.problems.is_empty() {
-            hosts::check(run, &mut planned, &observed.nodes, options.detach).await;
+            hosts::check(flow, &mut planned, &observed.nodes, options.detach).await;
             plugins::check(manager, &mut planned, &observed.nodes, &logins).await;
         }
         let mut transfers = Vec::new();
         if planned.shown.problems.is_empty() {
             let needs = image_needs::needs(&planned, observed, &images, options.detach);
-            transfers = image::transfer::plan(run, manager, needs, &logins, &mut planned.shown).await;
+            transfers = image::transfer::plan(flow, manager, needs, &logins, &mut planned.shown).await;
         }
         planned.shown.warnings.extend(about_names.filter(|_| !transfers.is_empty()));
         planned.shown.warnings.extend(logins.warnings());
@@ -88,38 +89,38 @@ pub(crate) async fn diff(common: &Common, Diff { files, exit_code }: &Diff) -> R
     let inventory = load(common)?;
     let read = project::read(common, Some(&inventory), Some(&files.stack), &files.sources)?;
     let run = Run::about_services(common, &inventory, Command::StackDiff, false)?;
-    let (session, manager, observed) = manager::connect(&run).await?;
+    let (flow, manager, observed) = Workflow::on_swarm(run).await?;
     let options = files.options(&read.1, false);
     let shown =
-        Prepared::make(&run, &manager, &observed, &read, files.resolve_image, &options).await?.planned.shown;
+        Prepared::make(&flow, &manager, &observed, &read, files.resolve_image, &options).await?.planned.shown;
     let code = match () {
         () if !shown.problems.is_empty() => exit::FAILED,
         () if *exit_code && !shown.is_empty() => exit::PENDING,
         () => exit::OK,
     };
-    (run.sink)(Event::StackPlanned { plan: shown });
-    finish(&run, session, code, None).await
+    flow.show_stack(&shown);
+    Ok(flow.end_on_swarm(code, None).await)
 }
 
 pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failure> {
     let (inventory, files, detach) = (load(common)?, &arguments.files, arguments.detach.unwrap_or_default());
     let read = project::read(common, Some(&inventory), Some(&files.stack), &files.sources)?;
-    let run = Run::about_services(common, &inventory, Command::StackDeploy, true)?;
-    let (session, manager, observed) = manager::connect(&run).await?;
+    let (flow, manager, observed) =
+        Workflow::begin_on_swarm(common, &inventory, Command::StackDeploy).await?;
     let options = files.options(&read.1, detach);
-    let prepared = Prepared::make(&run, &manager, &observed, &read, files.resolve_image, &options).await?;
+    let prepared = Prepared::make(&flow, &manager, &observed, &read, files.resolve_image, &options).await?;
     let how = DeployMode {
         sends_logins: arguments.with_registry_auth.unwrap_or(true),
         detach,
         limit: arguments.timeout,
     };
-    let went_well = carry_out(&run, &manager, &prepared, how).await;
+    let went_well = carry_out(&flow, &manager, &prepared, how).await;
     if went_well.is_err() {
-        session.finish().await;
+        flow.leave().await;
     }
     let code = exit::of(went_well?);
     let has_failed = code != exit::OK && prepared.planned.shown.problems.is_empty();
-    finish(&run, session, code, has_failed.then(|| format!("stack ps {}", read.1.name))).await
+    Ok(flow.end_on_swarm(code, has_failed.then(|| format!("stack ps {}", read.1.name))).await)
 }
 
 impl Files {
@@ -143,26 +144,25 @@ pub(crate) struct DeployMode {
 
 /// Shows a plan, asks, deploys and waits. Returns whether the stack runs.
 pub(crate) async fn carry_out(
-    run: &Run<'_>,
+    flow: &Workflow<'_>,
     manager: &Manager,
     prepared: &Prepared<'_>,
     how: DeployMode,
 ) -> Result<bool, Failure> {
     let Prepared { wanted, planned, versions, contents, logins, transfers } = prepared;
     let shown = &planned.shown;
-    (run.sink)(Event::StackPlanned { plan: shown.clone() });
-    if !shown.problems.is_empty() || run.stop.is_asked() || !(shown.is_empty() || ask::go_ahead(run, DO_THIS))
-    {
+    if !flow.agree_on_stack(DO_THIS, shown) {
         return Ok(false);
     }
     if shown.is_empty() && shown.unsettled.is_empty() {
         return Ok(true);
     }
-    image::pull::carry_out(run, transfers, how.sends_logins).await?;
+    image::pull::carry_out(flow, transfers, how.sends_logins).await?;
     labels::set(manager, &shown.labels).await?;
-    folders::make(run, &shown.folders).await?;
-    plugins::install(run, manager, planned, logins).await?;
-    let (logins, detach, waiting) = (how.sends_logins.then_some(logins), how.detach, waiting(run, how.limit));
+    folders::make(flow, &shown.folders).await?;
+    plugins::install(flow, manager, planned, logins).await?;
+    let (logins, detach, waiting) =
+        (how.sends_logins.then_some(logins), how.detach, waiting(&flow.run, how.limit));
     let deploy = stack::Deploy { stack: wanted, planned, versions, contents, logins, detach, waiting };
     let went_well = stack::deploy(manager, &deploy).await?;
     if went_well {
@@ -175,7 +175,7 @@ pub(crate) async fn carry_out(
             .map(|service| (tasks::name(service).to_owned(), addresses::of(service, &observed)));
         let addresses: BTreeMap<_, _> = each.filter(|(_, addresses)| !addresses.is_empty()).collect();
         if !addresses.is_empty() && !how.detach {
-            (run.sink)(Event::StackReachable { addresses });
+            (flow.run.sink)(Event::StackReachable { addresses });
         }
     }
     Ok(went_well)

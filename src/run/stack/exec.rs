@@ -6,6 +6,7 @@ use clap::Args;
 use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
+use crate::docker::{Node, Task};
 use crate::engine::{Api, SOCKET, take_frame};
 use crate::event::Command;
 use crate::run::failure::Failure;
@@ -15,7 +16,7 @@ use crate::run::stack::{manager, select};
 use crate::run::terminal::{self, Terminal};
 use crate::run::{Run, exit};
 use crate::stack::plan::Observed;
-use crate::stack::tasks::{name, node_name, should_run, state, text};
+use crate::stack::tasks::{name, node_name, should_run, state};
 
 /// Starts the best shell that an image has.
 const SHELL: [&str; 3] = ["sh", "-c", "command -v bash >/dev/null && exec bash; exec sh"];
@@ -45,7 +46,7 @@ pub(crate) async fn run(common: &Common, arguments: &Exec) -> Result<u8, Failure
     }
     let api = Api::new(session.dialer(SOCKET));
     let code = tokio::select! {
-            code = attach(&api, text(&task["Status"]["ContainerStatus"]["ContainerID"]), arguments) => code,
+            code = attach(&api, Task(task).container_id().unwrap_or_default(), arguments) => code,
             () = run.stop.asked() => Ok(exit::INTERRUPTED),
     };
     session.finish().await;
@@ -60,14 +61,14 @@ fn task<'o>(observed: &'o Observed, written: &str) -> Result<(&'o Value, &'o str
     let tasks = observed
         .tasks_of(service)
         .filter(|task| observed.is_alive(task) && ["running", "starting"].contains(&state(task)));
-    let tasks =
-        tasks.filter(|task| slot.is_empty() || slot.parse::<u64>().is_ok_and(|slot| task["Slot"] == slot));
-    let placed = tasks.filter_map(|task| Some((task, observed.node_of(task)?)));
-    let placed =
-        placed.filter(|(_, own)| ["", node_name(own), text(&own["Description"]["Hostname"])].contains(&node));
-    let best = placed.map(|(task, own)| (task, node_name(own))).min_by_key(|(task, node)| {
-        (!should_run(task), state(task) != "running", task["Slot"].as_u64(), *node)
+    let tasks = tasks.filter(|task| {
+        slot.is_empty() || slot.parse::<u64>().is_ok_and(|slot| Task(task).slot() == Some(slot))
     });
+    let placed = tasks.filter_map(|task| Some((task, observed.node_of(task)?)));
+    let placed = placed.filter(|(_, own)| ["", node_name(own), Node(own).hostname()].contains(&node));
+    let best = placed
+        .map(|(task, own)| (task, node_name(own)))
+        .min_by_key(|(task, node)| (!should_run(task), state(task) != "running", Task(task).slot(), *node));
     best.ok_or_else(|| {
         Failure::failed(format!("`{written}` has no running task"))
             .help(format!("see `skep status` and `skep stack logs {}`", name(service)))

@@ -2,10 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use super::on_nodes;
 use crate::fleet::HostSession;
-use crate::run::Run;
 use crate::run::failure::Failure;
+use crate::run::workflow::Workflow;
 use crate::stack::plan::Folder;
 use crate::words::shell_word;
 
@@ -27,12 +26,12 @@ make() {
 const MOST_PRINTED: u64 = 64 << 10;
 
 /// Creates folders in shares. Each gets the owner and mode of the folder that it is in.
-pub(crate) async fn make(run: &Run<'_>, folders: &[Folder]) -> Result<(), Failure> {
+pub(crate) async fn make(flow: &Workflow<'_>, folders: &[Folder]) -> Result<(), Failure> {
     let make = async |session: &HostSession| {
         let own = folders.iter().filter(|folder| folder.node == *session.node());
         session.output_of(&script(own.map(|folder| folder.path.as_path())), MOST_PRINTED).await
     };
-    for (node, made) in on_nodes(run, |node| folders.iter().any(|folder| folder.node == *node), make).await {
+    for (node, made) in flow.on_nodes(|node| folders.iter().any(|folder| folder.node == *node), make).await {
         made.map_err(|fault| Failure::failed(format!("cannot create a folder on {node}: {fault}")))?;
     }
     Ok(())

@@ -4,12 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::on_nodes;
 use crate::facts::Support;
 use crate::fleet::HostSession;
 use crate::inventory::model::Inventory;
 use crate::resource::{Key, Observed, directory};
-use crate::run::Run;
+use crate::run::workflow::Workflow;
 use crate::stack::hosts::{HostAnswer, Question, findings, questions};
 use crate::stack::plan::{Folder, Planned};
 use crate::stack::volumes::folder;
@@ -19,19 +18,19 @@ use crate::stack::{listeners, plugins, trial};
 const MOST_PRINTED: u64 = 1 << 20;
 
 /// Adds to the plan what the nodes lack. Ignores nodes that do not answer.
-pub(crate) async fn check(run: &Run<'_>, planned: &mut Planned, members: &[Value], detach: bool) {
+pub(crate) async fn check(flow: &Workflow<'_>, planned: &mut Planned, members: &[Value], detach: bool) {
     let questions = questions(&planned.work, members);
-    if !run.inventory.nodes.iter().any(|node| questions.contains_key(&node.name)) {
+    if !flow.run.inventory.nodes.iter().any(|node| questions.contains_key(&node.name)) {
         return;
     }
     let ask = async |session: &HostSession| Ok(look(session, questions[session.node()].clone()).await);
-    let seen = on_nodes(run, |node| questions.contains_key(node), ask).await.into_iter();
+    let seen = flow.on_nodes(|node| questions.contains_key(node), ask).await.into_iter();
     let mut seen: BTreeMap<_, _> = seen.filter_map(|(node, seen)| Some((node, seen.ok()??))).collect();
     for seen in seen.values_mut() {
-        planned.shown.folders.extend(take_folders(run.inventory, seen));
+        planned.shown.folders.extend(take_folders(flow.run.inventory, seen));
         // `up` installs these before it deploys.
         if let Some(plugins) = &mut seen.plugins {
-            plugins.extend(run.inventory.plugins.iter().map(|plugin| plugin.name.clone()));
+            plugins.extend(flow.run.inventory.plugins.iter().map(|plugin| plugin.name.clone()));
         }
         if detach {
             seen.volumes.retain(|(_, fault)| !matches!(fault, trial::VolumeTrouble::Mount(_)));

@@ -9,6 +9,7 @@ use serde_json::json;
 
 use super::merged_logs::{MergedLogs, Next};
 use crate::apply::stack::{LogRange, Manager, logs};
+use crate::docker::id;
 use crate::event::Command;
 use crate::report::{Printer, Tone, printable};
 use crate::run::failure::Failure;
@@ -16,7 +17,7 @@ use crate::run::inputs::{choices, load_without_files};
 use crate::run::options::Common;
 use crate::run::stack::{manager, select};
 use crate::run::{Run, exit};
-use crate::stack::tasks::{name, text};
+use crate::stack::tasks::name;
 use crate::watch::details::LogLine;
 
 /// Each log needs a channel, and sshd allows ten on one connection.
@@ -64,7 +65,7 @@ pub(crate) async fn run(common: &Common, arguments: &Logs) -> Result<u8, Failure
             sessions.push(manager::connect(&run).await?.0);
         }
         let own = Manager::new(&sessions[number / LOGS_PER_CONNECTION]);
-        opened.push((name(service).to_owned(), logs(own.api(), text(&service["ID"]), range).await?));
+        opened.push((name(service).to_owned(), logs(own.api(), id(service), range).await?));
     }
     let mut merged = MergedLogs::new(opened, range, arguments.grep.clone(), (manager, Arc::new(observed)));
     let printer = common.printer();

@@ -12,6 +12,7 @@ use serde_json::Value;
 use tokio::time::{Instant, sleep_until};
 
 use crate::apply::stack::{Line, LogRange, Logs, Manager};
+use crate::docker::{self, Node, Task};
 use crate::stack::plan::Observed;
 use crate::stack::tasks::{is_down, node_name, task_name};
 use crate::watch::details::LogLine;
@@ -117,7 +118,7 @@ impl MergedLogs {
     /// The task that printed a line, and its node. Asks the manager about a task that is new.
     async fn origin(&mut self, service: &str, line: &Line) -> (String, String) {
         fn find<'v>(all: &'v [Value], id: &str) -> &'v Value {
-            all.iter().find(|one| one["ID"] == id).unwrap_or(&Value::Null)
+            all.iter().find(|one| docker::id(one) == id).unwrap_or(&Value::Null)
         }
         let [task, node] = ["com.docker.swarm.task.id", "com.docker.swarm.node.id"]
             .map(|label| line.labels.get(label).map_or("", String::as_str));
@@ -127,7 +128,9 @@ impl MergedLogs {
             {
                 self.observed = Arc::new(now);
             }
-            let node = find(&self.observed.nodes, node)["Description"]["Hostname"].as_str().unwrap_or("?");
+            let node = Some(Node(find(&self.observed.nodes, node)).hostname())
+                .filter(|name| !name.is_empty())
+                .unwrap_or("?");
             let name = task_name(service, find(&self.observed.tasks, task));
             self.origins.insert(task.to_owned(), (name, node.to_owned()));
         }
@@ -138,6 +141,6 @@ impl MergedLogs {
 fn nodes_down<'o>(logs: &[(String, Logs)], observed: &'o Observed) -> Vec<&'o str> {
     let services = logs.iter().filter_map(|(name, _)| observed.service(name));
     let tasks: Vec<_> = services.flat_map(|service| observed.tasks_of(service)).collect();
-    let used = observed.nodes.iter().filter(|node| tasks.iter().any(|task| task["NodeID"] == node["ID"]));
+    let used = observed.nodes.iter().filter(|node| tasks.iter().any(|task| Task(task).is_on(Node(node))));
     used.filter(|node| is_down(node)).map(node_name).collect()
 }

@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
-use serde_json::Value;
 
 use crate::apply::stack::Manager;
 use crate::cluster::Finding;
+use crate::docker::{Service, Spec};
 use crate::download::Registries;
-use crate::stack::convert::IMAGE;
+
 use crate::stack::image::Image;
 use crate::stack::login::Logins;
 use crate::stack::plan::{Observed, advice};
-use crate::stack::tasks::{name, text};
+use crate::stack::tasks::name;
 use crate::words::list;
 
 #[derive(Default)]
@@ -29,7 +29,7 @@ pub(crate) struct Outdated {
 pub(crate) async fn find(manager: &Manager, observed: &Observed) -> Outdated {
     let mut tags: BTreeMap<String, Vec<(&str, String)>> = BTreeMap::new();
     for service in &observed.services {
-        if let Some((tag, digest)) = followed_tag(&service["Spec"]) {
+        if let Some((tag, digest)) = followed_tag(Service(service).spec()) {
             tags.entry(tag).or_default().push((name(service), digest));
         }
     }
@@ -60,9 +60,9 @@ pub(crate) async fn find(manager: &Manager, observed: &Observed) -> Outdated {
 }
 
 /// The image of a stack's service with its tag, and the digest that runs. None if its file names a digest.
-pub(crate) fn followed_tag(spec: &Value) -> Option<(String, String)> {
-    spec["Labels"][IMAGE].as_str().filter(|written| !written.contains('@'))?;
-    let mut image = Image::read(text(&spec["TaskTemplate"]["ContainerSpec"]["Image"]));
+pub(crate) fn followed_tag(spec: Spec<'_>) -> Option<(String, String)> {
+    spec.written_image().filter(|written| !written.contains('@'))?;
+    let mut image = Image::read(spec.image());
     let digest = image.digest.take().filter(|_| image.tag.is_some())?;
     Some((image.familiar(), digest))
 }

@@ -5,15 +5,14 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use tokio::time::sleep;
 
-use super::on_nodes;
 use crate::apply::stack::Manager;
 use crate::engine;
 use crate::fleet::HostSession;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::registry::engine_help;
-use crate::run::Run;
 use crate::run::failure::Failure;
+use crate::run::workflow::Workflow;
 use crate::stack::image::Image;
 use crate::stack::login::Logins;
 use crate::stack::plan::{Planned, advice};
@@ -54,7 +53,7 @@ pub(in crate::run) async fn rights(manager: &Manager, name: &str, logins: &Login
 
 /// Installs the missing plugins, and waits until the swarm knows them.
 pub(crate) async fn install(
-    run: &Run<'_>,
+    flow: &Workflow<'_>,
     manager: &Manager,
     planned: &Planned,
     logins: &Logins,
@@ -62,12 +61,12 @@ pub(crate) async fn install(
     for plugin in &planned.shown.plugins {
         let login = logins.to(&Image::read(&plugin.name).registry);
         let install = async |session: &HostSession| one(session, plugin, login.as_ref()).await;
-        for (node, done) in on_nodes(run, |node| plugin.nodes.contains(node), install).await {
+        for (node, done) in flow.on_nodes(|node| plugin.nodes.contains(node), install).await {
             done.map_err(|fault| does_not_work(plugin, &node, &fault))?;
         }
     }
     let deadline = Instant::now() + KNOWN;
-    while !planned.shown.plugins.is_empty() && Instant::now() < deadline && !run.stop.is_asked() {
+    while !planned.shown.plugins.is_empty() && Instant::now() < deadline && !flow.run.stop.is_asked() {
         if missing(&planned.work, &manager.api().list("list the nodes", "/nodes").await?).is_empty() {
             break;
         }

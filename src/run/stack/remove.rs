@@ -3,22 +3,22 @@
 use futures_util::future::try_join_all;
 
 use crate::apply::stack::remove;
-use crate::event::{Command, Event};
+use crate::docker::name;
+use crate::event::Command;
+use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
-use crate::run::stack::{finish, manager};
-use crate::run::{Run, ask, exit};
+use crate::run::workflow::Workflow;
 use crate::stack::plan::{ServiceAction, ServicePlan, StackPlan, of_stack};
 
 pub(crate) async fn run(common: &Common, stacks: &[String]) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let run = Run::about_services(common, &inventory, Command::StackRm, true)?;
-    let (session, manager, observed) = manager::connect(&run).await?;
+    let (flow, manager, observed) = Workflow::begin_on_swarm(common, &inventory, Command::StackRm).await?;
     let mut known = Vec::new();
     for stack in stacks {
         let gone = |service: &serde_json::Value| ServicePlan {
-            name: service["Spec"]["Name"].as_str().unwrap_or_default().to_owned(),
+            name: name(service).to_owned(),
             fate: ServiceAction::Removed,
             restarts: false,
             changes: Vec::new(),
@@ -29,13 +29,14 @@ pub(crate) async fn run(common: &Common, stacks: &[String]) -> Result<u8, Failur
             common.printer().note(&format!("the swarm has no stack `{stack}`"));
             continue;
         }
-        let plan = StackPlan { services, ..StackPlan::of(stack) };
-        (run.sink)(Event::StackPlanned { plan });
-        known.push(stack);
+        known.push(StackPlan { services, ..StackPlan::of(stack) });
     }
-    let agreed = known.is_empty() || ask::go_ahead(&run, "Remove this? Volumes stay.");
+    known.iter().for_each(|plan| flow.show_stack(plan));
+    // A stack without services still has networks or configs to lose.
+    let agreed = known.is_empty() || flow.confirm("Remove this? Volumes stay.");
     if agreed {
-        try_join_all(known.iter().map(|stack| remove(&manager, stack, &observed, &run.sink))).await?;
+        try_join_all(known.iter().map(|plan| remove(&manager, &plan.stack, &observed, &flow.run.sink)))
+            .await?;
     }
-    finish(&run, session, exit::of(agreed), None).await
+    Ok(flow.end_on_swarm(exit::of(agreed), None).await)
 }

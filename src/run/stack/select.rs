@@ -2,10 +2,11 @@
 
 use serde_json::Value;
 
+use crate::docker::Labels;
 use crate::run::failure::Failure;
-use crate::stack::convert::NAMESPACE;
+
 use crate::stack::plan::{Observed, of_stack};
-use crate::stack::tasks::{name, text};
+use crate::stack::tasks::name;
 use crate::words::list;
 
 /// A stack, a stack and some of its services, or services of any stacks.
@@ -35,8 +36,9 @@ pub(super) fn service<'o>(all: Vec<&'o Value>, word: &str) -> Result<&'o Value, 
     if let Some(exact) = all.iter().find(|service| name(service) == word.replace('/', "_")) {
         return Ok(exact);
     }
-    let has_key =
-        |service: &&Value| name(service) == format!("{}_{word}", text(&service["Spec"]["Labels"][NAMESPACE]));
+    let has_key = |service: &&Value| {
+        name(service) == format!("{}_{word}", Labels::of(service).stack().unwrap_or_default())
+    };
     match all.into_iter().filter(has_key).collect::<Vec<_>>()[..] {
         [only] => Ok(only),
         [] => Err(Failure::failed(format!("there is no `{word}` in the swarm"))

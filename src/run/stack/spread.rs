@@ -6,13 +6,14 @@ use serde_json::Value;
 
 use super::{START_LIMIT, unknown_stack, waiting};
 use crate::apply::stack::{Manager, restart};
-use crate::event::{Command, Event};
+use crate::docker::{Task, id};
+use crate::event::Command;
+use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
-use crate::run::stack::{finish, manager};
 use crate::run::workflow::DO_THIS;
-use crate::run::{Run, ask, exit};
+use crate::run::workflow::Workflow;
 use crate::stack::compare::Change;
 use crate::stack::plan::{Observed, ServiceAction, ServicePlan, StackPlan, of_stack};
 use crate::stack::spread::{Uneven, uneven};
@@ -20,29 +21,35 @@ use crate::stack::tasks::{name, node_name, should_run};
 
 pub(crate) async fn run(common: &Common, stack: Option<&str>) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let run = Run::about_services(common, &inventory, Command::StackSpread, true)?;
-    let (session, manager, observed) = manager::connect(&run).await?;
+    let (flow, manager, observed) =
+        Workflow::begin_on_swarm(common, &inventory, Command::StackSpread).await?;
     if let Some(stack) = stack.filter(|stack| of_stack(&observed.services, stack).next().is_none()) {
         return Err(unknown_stack(stack));
     }
-    let went_well = spread(&run, &manager, &observed, stack, || ask::go_ahead(&run, DO_THIS)).await;
-    finish(&run, session, exit::of(went_well), None).await
+    let went_well = spread(&flow, &manager, &observed, stack, || flow.confirm(DO_THIS)).await;
+    Ok(flow.end_on_swarm(exit::of(went_well), None).await)
 }
 
 /// Spreads the tasks that the first nodes got. Returns whether all of them run again.
-pub(crate) async fn after_start(run: &Run<'_>, manager: &Manager) -> Result<bool, Failure> {
+pub(crate) async fn after_start(flow: &Workflow<'_>, manager: &Manager) -> Result<bool, Failure> {
     // The scheduler needs up to a second. A task that fits no node never gets one.
     for _ in 0..12 {
-        if manager.running().await?.tasks.iter().all(|task| !should_run(task) || task["NodeID"].is_string()) {
+        if manager
+            .running()
+            .await?
+            .tasks
+            .iter()
+            .all(|task| !should_run(task) || Task(task).node_id().is_some())
+        {
             break;
         }
         tokio::time::sleep(Duration::from_millis(250)).await;
     }
-    Ok(spread(run, manager, &manager.running().await?, None, || true).await)
+    Ok(spread(flow, manager, &manager.running().await?, None, || true).await)
 }
 
 async fn spread(
-    run: &Run<'_>,
+    flow: &Workflow<'_>,
     manager: &Manager,
     observed: &Observed,
     stack: Option<&str>,
@@ -56,20 +63,22 @@ async fn spread(
     let uneven = uneven(&services, &observed.tasks, &observed.nodes);
     let (staying, moving): (Vec<_>, Vec<_>) = uneven.iter().partition(|one| one.has_local_data);
     for one in staying {
-        run.note(&format!("{} stays where it is, because it may have data there", name(one.service)));
+        flow.run.note(&format!("{} stays where it is, because it may have data there", name(one.service)));
     }
     if moving.is_empty() {
-        run.note("no task has to move");
+        flow.run.note("no task has to move");
         return true;
     }
     let services = moving.iter().map(|one| shown(one, &observed.nodes)).collect();
-    (run.sink)(Event::StackPlanned { plan: StackPlan { services, ..StackPlan::of(stack.unwrap_or("*")) } });
+    flow.show_stack(&StackPlan { services, ..StackPlan::of(stack.unwrap_or("*")) });
     let services: Vec<&Value> = moving.iter().map(|one| one.service).collect();
-    !run.stop.is_asked() && agrees() && restart(manager, &services, waiting(run, START_LIMIT)).await
+    !flow.run.stop.is_asked()
+        && agrees()
+        && restart(manager, &services, waiting(&flow.run, START_LIMIT)).await
 }
 
 fn shown(one: &Uneven<'_>, nodes: &[Value]) -> ServicePlan {
-    let place = |node: &Value| Some(format!("{} on {}", one.now.get(node["ID"].as_str()?)?, node_name(node)));
+    let place = |node: &Value| Some(format!("{} on {}", one.now.get(id(node))?, node_name(node)));
     let before = Some(nodes.iter().filter_map(place).collect::<Vec<_>>().join(", "));
     let changes =
         vec![Change { key: "tasks".to_owned(), before, after: Some("on the emptiest nodes".to_owned()) }];

@@ -6,6 +6,7 @@ use futures_util::future::join_all;
 use serde_json::Value;
 
 use crate::apply::stack::Manager;
+use crate::docker::{Service, VolumeOptions};
 use crate::engine::Error;
 use crate::event::Command;
 use crate::inventory::model::NodeName;
@@ -42,7 +43,7 @@ pub(crate) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
 fn wanted(stack: &str, observed: &Observed) -> Wanted {
     let mut wanted = Wanted::new();
     for service in of_stack(&observed.services, stack) {
-        let (spec, nodes) = (&service["Spec"], &observed.nodes);
+        let (spec, nodes) = (Service(service).spec().0, &observed.nodes);
         let names = eligible(spec, nodes).into_iter().filter_map(crate::stack::tasks::inventory_name);
         for name in names {
             wanted.entry(name.into()).or_default().extend(volumes(spec));
@@ -74,7 +75,7 @@ async fn find(
 
 async fn kind(manager: &Manager, name: &str, own: &Value) -> Result<OldVolume, Error> {
     // Without a device, the files are on the node itself.
-    if own["device"].as_str().is_none_or(str::is_empty) {
+    if VolumeOptions(own).device().is_none_or(str::is_empty) {
         return Ok(OldVolume::Directory);
     }
     let is_used = manager.api().is_volume_in_use(name).await?;

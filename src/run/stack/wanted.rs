@@ -2,14 +2,14 @@
 //! complete.
 
 use crate::apply::stack::{Manager, Resolve};
-use crate::event::Event;
+
 use crate::inventory::Inventory;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::stack::deploy::{DeployMode, Prepared, carry_out};
 use crate::run::stack::options::Sources;
 use crate::run::stack::{START_LIMIT, manager, project};
-use crate::run::{Observation, Run};
+use crate::run::workflow::Workflow;
 use crate::stack::convert::Stack;
 use crate::stack::load::Project;
 use crate::stack::plan::Options;
@@ -30,13 +30,13 @@ pub(crate) fn read(common: &Common, inventory: &Inventory) -> Result<Stacks, Fai
 impl Stacks {
     /// Shows what would change in the stacks. Returns whether anything would change. Shows nothing without a swarm
     /// yet.
-    pub(crate) async fn plan(&self, run: &Run<'_>, observation: &Observation) -> Result<bool, Failure> {
+    pub(crate) async fn plan(&self, flow: &Workflow<'_>) -> Result<bool, Failure> {
         let mut pending = false;
-        if let Some(manager) = self.manager(run, observation) {
+        if let Some(manager) = self.manager(flow) {
             for read in &self.0 {
-                let prepared = prepare(run, &manager, read).await?;
+                let prepared = prepare(flow, &manager, read).await?;
                 pending |= !prepared.planned.shown.is_empty();
-                (run.sink)(Event::StackPlanned { plan: prepared.planned.shown });
+                flow.show_stack(&prepared.planned.shown);
             }
         }
         Ok(pending)
@@ -44,19 +44,20 @@ impl Stacks {
 
     /// Deploys all stacks, one after another, except those that need one that has failed. Returns
     /// whether all run.
-    pub(crate) async fn deploy(&self, run: &Run<'_>, observation: &Observation) -> bool {
-        let Some(manager) = self.manager(run, observation) else { return true };
+    pub(crate) async fn deploy(&self, flow: &Workflow<'_>) -> bool {
+        let Some(manager) = self.manager(flow) else { return true };
         let mut failed = Vec::new();
-        for (read, named) in self.0.iter().zip(&run.inventory.stacks) {
+        for (read, named) in self.0.iter().zip(&flow.run.inventory.stacks) {
             let went_well = match named.needs.iter().find(|needed| failed.contains(needed)) {
-                _ if run.stop.is_asked() => return false,
+                _ if flow.run.stop.is_asked() => return false,
                 Some(needed) => Err(Failure::failed(format!(
                     "{} is not deployed, because {needed} failed or was declined",
                     named.name
                 ))),
-                None => one(run, &manager, read).await,
+                None => one(flow, &manager, read).await,
             };
-            if !went_well.inspect_err(|failure| failure.print(&run.common.printer())).unwrap_or_default() {
+            if !went_well.inspect_err(|failure| failure.print(&flow.run.common.printer())).unwrap_or_default()
+            {
                 failed.push(&named.name);
             }
         }
@@ -72,22 +73,22 @@ impl Stacks {
         self.0.is_empty()
     }
 
-    fn manager(&self, run: &Run<'_>, observation: &Observation) -> Option<Manager> {
-        manager::of(run, observation).filter(|_| !self.is_empty())
+    fn manager(&self, flow: &Workflow<'_>) -> Option<Manager> {
+        manager::of(&flow.run, &flow.observation).filter(|_| !self.is_empty())
     }
 }
 
 async fn prepare<'a>(
-    run: &Run<'_>,
+    flow: &Workflow<'_>,
     manager: &Manager,
     read: &'a (Project, Stack),
 ) -> Result<Prepared<'a>, Failure> {
     let options = Options { prune: true, ..Options::default() };
     let observed = manager.observe().await?;
-    Prepared::make(run, manager, &observed, read, Resolve::Always, &options).await
+    Prepared::make(flow, manager, &observed, read, Resolve::Always, &options).await
 }
 
-async fn one(run: &Run<'_>, manager: &Manager, read: &(Project, Stack)) -> Result<bool, Failure> {
+async fn one(flow: &Workflow<'_>, manager: &Manager, read: &(Project, Stack)) -> Result<bool, Failure> {
     let how = DeployMode { sends_logins: true, detach: false, limit: START_LIMIT };
-    carry_out(run, manager, &prepare(run, manager, read).await?, how).await
+    carry_out(flow, manager, &prepare(flow, manager, read).await?, how).await
 }

@@ -9,10 +9,11 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::monitor::Judgement;
 use crate::apply::stack::{LogRange, Manager, logs};
+use crate::docker::id;
 use crate::report::Overview;
 use crate::run::stack::merged_logs::{MergedLogs, Next};
 use crate::stack::plan::Observed;
-use crate::stack::tasks::text;
+
 use crate::web::{self, Access, Feed, LogRequest};
 
 /// The time between two looks while somebody has the page open.
@@ -86,10 +87,10 @@ async fn answer_requests(mut requests: mpsc::Receiver<LogRequest>, running: watc
 
 async fn follow(LogRequest { service, lines }: &LogRequest, running: Running) -> Result<(), String> {
     let (manager, observed) = running.ok_or("no manager answers, so there are no logs")?;
-    let id = &observed.service(service).ok_or("the swarm no longer has this service")?["ID"];
+    let id = id(observed.service(service).ok_or("the swarm no longer has this service")?);
     let range = LogRange { tail: Some(TAIL), since: None, follow: true };
     let own = manager.apart();
-    let log = logs(own.api(), text(id), range).await.map_err(|error| error.to_string())?;
+    let log = logs(own.api(), id, range).await.map_err(|error| error.to_string())?;
     let mut merged = MergedLogs::new(vec![(service.clone(), log)], range, None, (manager, observed));
     loop {
         let next = merged.next().await;

@@ -2,8 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use serde_json::Value;
-
+use crate::docker::Spec;
 use crate::inventory::Inventory;
 use crate::inventory::model::{Jump, Login};
 use crate::inventory::serve::GitRepository;
@@ -90,12 +89,7 @@ fn use_own_logins(inventory: &mut Inventory) {
 
 /// The paths on the nodes that a service binds.
 pub(super) fn binds(service: &Service) -> impl Iterator<Item = &Path> {
-    let mounts = service.spec["TaskTemplate"]["ContainerSpec"]["Mounts"].as_array().into_iter().flatten();
-    mounts
-        .filter(|mount| mount["Type"] == "bind")
-        .map(|mount| &mount["Source"])
-        .filter_map(Value::as_str)
-        .map(Path::new)
+    Spec(&service.spec).mounts().filter_map(|mount| mount.bound_path()).map(Path::new)
 }
 
 fn refuse_binds(stack: &Stack, tree: &Path) -> Result<(), Failure> {

@@ -3,17 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ring::hmac::Key;
-use serde_json::json;
 
 use super::Findings;
 use super::read::{CommitFiles, binds};
 use crate::apply::ledger::Ledger;
 use crate::apply::stack::Resolve;
+use crate::docker::{EditSpec, Network, request};
 use crate::event::Command;
 use crate::plan::serve::files_key;
 use crate::run::failure::Failure;
+use crate::run::stack::START_LIMIT;
 use crate::run::stack::deploy::{DeployMode, Prepared, carry_out};
-use crate::run::stack::{START_LIMIT, sum_up};
+use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
 use crate::serve::look::Look;
 use crate::serve::sources;
@@ -89,15 +90,17 @@ impl Deployment<'_> {
         kept.retain(|name| !changed.iter().any(|key| *name == format!("{}_{key}", stack.name)));
         let options = Options { prune: true, kept, ..Options::default() };
         let run = Run::about_services(&self.files.common, &self.files.inventory, Command::StackDeploy, true)?;
+        let flow = Workflow::without_hosts(run);
         // Only `serve.images` decides when a tag gets another image.
-        let mut prepared = Prepared::make(&run, manager, &observed, read, Resolve::Changed, &options).await?;
+        let mut prepared =
+            Prepared::make(&flow, manager, &observed, read, Resolve::Changed, &options).await?;
         prepared.planned.shown.services.retain(|service| !options.kept.contains(&service.name));
         for work in &mut prepared.planned.work {
-            work.spec["Labels"][COMMIT] = self.commit.into();
+            EditSpec(&mut work.spec).set_label(COMMIT, self.commit);
         }
         let how = DeployMode { sends_logins: true, detach: false, limit: START_LIMIT };
-        let went_well = carry_out(&run, manager, &prepared, how).await?;
-        sum_up(&run, exit::of(went_well), None);
+        let went_well = carry_out(&flow, manager, &prepared, how).await?;
+        flow.end_on_swarm(exit::of(went_well), None).await;
         let problem = prepared.planned.shown.problems.first().map(|problem| format!(": {}", problem.message));
         let failure =
             Failure::usage(format!("the stack {} failed{}", stack.name, problem.unwrap_or_default()));
@@ -111,8 +114,8 @@ impl Deployment<'_> {
         for network in
             stack.networks.iter().filter(|network| network.spec.is_none() && !network.is_of_the_node())
         {
-            if !observed.networks.iter().any(|there| there["Name"] == network.name.as_str()) {
-                let spec = json!({ "Name": network.name, "Driver": "overlay", "Attachable": true, "CheckDuplicate": true });
+            if !observed.networks.iter().any(|there| Network(there).name() == network.name) {
+                let spec = request::overlay_network(&network.name);
                 manager.api().post("make a network", "/networks/create", &spec, None).await?;
                 self.look.say(&format!("made the external network {}", network.name));
                 observed = manager.observe().await?;

@@ -1,5 +1,7 @@
 //! Tests which differences count as changes, and how they are shown.
 
+use serde_json::json;
+
 use super::*;
 
 fn spec(task: &Value, rest: &Value) -> Value {

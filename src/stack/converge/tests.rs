@@ -187,3 +187,14 @@ fn passwords_of_mounts_are_never_told() {
     assert_eq!(without_passwords("password=open barley: no such device"), "password=***: no such device");
     assert!(without_passwords("password=barley: no such device").ends_with(" no such device"));
 }
+
+#[test]
+fn old_tasks_count_as_running_but_not_as_progress() {
+    let seen = swarm(2, "updating", &[old(1), old(2), task(1, 1, "starting")]);
+    assert_eq!(health(&seen), (Condition::Starting, "2/2 running: old tasks are being replaced".into()));
+    let mut watcher = ServiceWatcher::new(seen.services[0]["Spec"].clone(), Sent::NewTasks);
+    let state = watcher.look(&seen.services[0], &seen, Duration::ZERO);
+    assert!(matches!(state, State::Underway(ServiceHealth { running: 0, .. })), "{state:?}");
+    let stuck = swarm(2, "updating", &[old(1), old(2), task(1, 1, "pending")]);
+    assert_eq!(health(&stuck).1, "2/2 running: the new version fails: no suitable node");
+}

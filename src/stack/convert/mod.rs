@@ -24,15 +24,10 @@ pub use networks::Network;
 pub use service::Service;
 
 use super::load::Project;
+pub use crate::docker::{IMAGE, NAMESPACE};
 use crate::inventory::yaml::Yaml;
 use crate::inventory::{Diagnostic, Location};
 use read::{Problems, Section};
-
-/// The label that everything in a stack has. Its value is the name of the stack.
-pub const NAMESPACE: &str = "com.docker.stack.namespace";
-
-/// The label with the image of a service, as written in the compose file.
-pub const IMAGE: &str = "com.docker.stack.image";
 
 /// A stack as its files describe it.
 #[derive(Debug, Clone, Default)]

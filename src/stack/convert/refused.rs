@@ -6,10 +6,10 @@ use serde_json::Value;
 
 use super::read::Section;
 use super::templates;
+use crate::docker::Spec;
 use crate::stack::image::Image;
-use crate::stack::local_files::mounts;
+
 use crate::stack::placement;
-use crate::stack::published::ports;
 
 /// The smallest values other than 0: the key in the file, the place in the specification, the value and its text.
 const SMALLEST: [(&str, &str, i64, &str); 19] = [
@@ -58,8 +58,10 @@ fn refuse(service: Section<'_>, key: &str, message: &str, help: &str) {
 /// Reports ports that two services of the stack publish.
 pub(super) fn shared_ports(services: &[super::Service], top: Section<'_>) {
     for (position, service) in services.iter().enumerate() {
-        for port in ports(&service.spec) {
-            if let Some(owner) = services[..position].iter().find(|other| port.conflicts_with(&other.spec)) {
+        for port in Spec(&service.spec).ports() {
+            if let Some(owner) =
+                services[..position].iter().find(|other| port.conflicts_with(Spec(&other.spec)))
+            {
                 let message = format!("port {port} is used by {}", owner.name);
                 top.refuse(&service.place, message, "publish another port, such as `8081:80`");
             }
@@ -107,13 +109,13 @@ fn deployment(spec: &Value, service: Section<'_>) {
 }
 
 fn published(spec: &Value, service: Section<'_>) {
-    if spec["EndpointSpec"]["Mode"] == "dnsrr" && ports(spec).any(|port| !port.on_host) {
+    if spec["EndpointSpec"]["Mode"] == "dnsrr" && Spec(spec).ports().any(|port| !port.on_host) {
         let help =
             "write each port as `{target: 80, published: 8080, mode: host}`, or remove `endpoint_mode`";
         refuse(service, "deploy.endpoint_mode", "with `dnsrr`, ports cannot be published on all nodes", help);
     }
     let mut seen = BTreeSet::new();
-    for port in ports(spec).filter(|port| port.is_fixed() && !seen.insert(port.to_string())) {
+    for port in Spec(spec).ports().filter(|port| port.is_fixed() && !seen.insert(port.to_string())) {
         refuse(
             service,
             "ports",
@@ -124,7 +126,7 @@ fn published(spec: &Value, service: Section<'_>) {
 }
 
 fn placeholders(spec: &Value, service: Section<'_>) {
-    let in_mounts = mounts(spec).flat_map(|mount| {
+    let in_mounts = Spec(spec).mounts().map(|mount| mount.0).flat_map(|mount| {
         let volume = &mount["VolumeOptions"];
         let maps =
             [&volume["Labels"], &volume["DriverConfig"]["Options"]].into_iter().filter_map(Value::as_object);

@@ -4,8 +4,9 @@ use serde_json::{Value, json};
 
 use super::{ImageSource, Images, Resolved, Versions, advice};
 use crate::cluster::Finding;
+use crate::docker::{self, ConfigKind, EditSpec, Spec};
 use crate::registry::engine_help;
-use crate::stack::convert::{IMAGE, Service};
+use crate::stack::convert::Service;
 use crate::stack::image::Image;
 
 /// The specification to send, with the digest of the image and the current versions of configs and secrets.
@@ -16,41 +17,28 @@ pub(super) fn specification(
     versions: &Versions,
     warnings: &mut Vec<Finding>,
 ) -> Value {
-    let mut spec = service.spec.clone();
-    for (section, list, name_key) in
-        [("configs", "Configs", "ConfigName"), ("secrets", "Secrets", "SecretName")]
-    {
-        for reference in spec["TaskTemplate"]["ContainerSpec"][list].as_array_mut().into_iter().flatten() {
-            let key = format!("{section}/{}", reference[name_key].as_str().unwrap_or_default());
-            if let Some(version) = versions.get(&key) {
-                reference[name_key] = version.name.clone().into();
-            }
-        }
+    let (mut spec, running) = (service.spec.clone(), running.map(|running| docker::Service(running).spec()));
+    let mut edit = EditSpec(&mut spec);
+    for kind in ConfigKind::ALL {
+        edit.rename_configs(kind, |name| Some(versions.get(&kind.key(name))?.name.clone()));
     }
     let (image, platforms) = image(service, running, images, warnings);
-    let task = &mut spec["TaskTemplate"];
-    task["ContainerSpec"]["Image"] = image.into();
-    if !platforms.is_null() {
-        task["Placement"]["Platforms"] = platforms;
-    }
-    if let Some(running) = running {
-        task["ForceUpdate"] = running["Spec"]["TaskTemplate"]["ForceUpdate"].clone();
-    }
+    edit.set_image(&image, platforms);
+    running.into_iter().for_each(|running| edit.keep_forced_updates(running));
     spec
 }
 
 /// The image with its digest, and its platforms. If the registry does not answer, the running image stays.
 fn image(
     service: &Service,
-    running: Option<&Value>,
+    running: Option<Spec<'_>>,
     images: &Images,
     warnings: &mut Vec<Finding>,
 ) -> (String, Value) {
     let image = Image::read(&service.image);
-    let task = running.map(|running| &running["Spec"]["TaskTemplate"]);
-    let runs = task.and_then(|task| task["ContainerSpec"]["Image"].as_str());
-    let runs_on = || task.map(|task| task["Placement"]["Platforms"].clone()).unwrap_or_default();
-    let same_name = running.is_some_and(|running| running["Spec"]["Labels"][IMAGE] == service.image.as_str());
+    let runs = running.map(Spec::image).filter(|image| !image.is_empty());
+    let runs_on = || running.map(|running| running.platforms().clone()).unwrap_or_default();
+    let same_name = running.and_then(Spec::written_image) == Some(&service.image);
     match images.get(&service.image) {
         Some(Ok(Resolved { digest, platforms, source })) => {
             let real = if image.digest.is_some() { image.familiar() } else { image.pinned(digest) };

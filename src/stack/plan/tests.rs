@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::stack::convert::convert;
+use crate::stack::convert::{NAMESPACE, convert};
 use crate::stack::load::{Request, load};
 
 fn stack(text: &str) -> Stack {

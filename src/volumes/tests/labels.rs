@@ -71,14 +71,26 @@ fn a_service_counts_as_back_once_one_task_has_run_for_a_while() {
     let (node, after) = ("n2".into(), Duration::from_secs);
     let mut watch = StartWatch::new("db", &node);
     let (none, mut runs) = (database().stopped().swarm, database().swarm);
+    runs.tasks[0]["Spec"] = runs.services[0]["Spec"]["TaskTemplate"].clone();
+    runs.at = jiff::Timestamp::MAX;
+    let checking = Start::Waits("checking that it keeps running".to_owned());
     assert_eq!(watch.look(&none, after(0)), Start::Waits("no task".to_owned()));
     assert_eq!(watch.look(&none, after(5)), Start::NeedsRestart);
-    assert_eq!(watch.look(&runs, after(6)), Start::Waits("started".to_owned()));
+    assert_eq!(watch.look(&runs, after(6)), checking);
     runs.tasks[0]["ID"] = "second".into();
-    assert_eq!(watch.look(&runs, after(11)), Start::Waits("started".to_owned()));
+    assert_eq!(watch.look(&runs, after(11)), checking);
     assert_eq!(watch.look(&runs, after(16)), Start::Runs);
-    let failed =
-        |id| json!({"ID": id, "ServiceID": "db", "NodeID": "n2", "Status": {"State": "failed", "Err": "no"}});
+
+    let mut slow = runs.clone();
+    slow.services[0]["Spec"]["UpdateConfig"]["Monitor"] = 60_000_000_000_u64.into();
+    let mut patient = StartWatch::new("db", &node);
+    let states = [0, 59, 60].map(|at| patient.look(&slow, after(at)));
+    assert_eq!(states, [checking.clone(), checking, Start::Runs], "`update_config.monitor` counts");
+
+    let failed = |id| {
+        let status = json!({"State": "failed", "Err": "no"});
+        json!({"ID": id, "ServiceID": "db", "NodeID": "n2", "Spec": runs.tasks[0]["Spec"], "Status": status})
+    };
     runs.tasks = ["a", "b", "c"].map(failed).into();
     assert!(matches!(watch.look(&runs, after(20)), Start::Fails(_)));
 }

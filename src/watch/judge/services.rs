@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use crate::apply::ledger::{ImageState, Ledger};
 use crate::cluster::{Finding, View};
+use crate::docker::Service;
 use crate::inventory::model::NodeName;
 use crate::plan::serve::UNIT;
 use crate::stack::health::{Condition, ServiceHealth};
@@ -24,14 +25,13 @@ pub(super) fn problems(troubles: &Troubles, now: Timestamp) -> Vec<Problem> {
     let health = &troubles.health;
     let warning =
         |state: String| Finding::warning(format!("{}: {state}", health.service)).remedy(health.help());
-    let is_late =
-        health.running + troubles.old < health.wanted && now.duration_since(troubles.changed) > START;
+    let is_late = health.running < health.wanted && now.duration_since(troubles.changed) > START;
     let state = health.finding().or_else(|| is_late.then(|| warning(health.summary())));
     let rolled_back = troubles.rolled_back.as_ref().filter(|(at, _)| now.duration_since(*at) < ROLLBACK);
     let failures = troubles.failures.as_ref().filter(|(number, _)| *number >= FAILURES);
     let lost = troubles.lost_nodes.iter().map(|name| NodeName::from(name.as_str()));
     let found = [
-        state.map(|finding| (kind(health, troubles.old), finding.about(lost))),
+        state.map(|finding| (kind(health), finding.about(lost))),
         rolled_back
             .map(|(_, why)| (ProblemKind::RolledBack, warning(format!("its update was rolled back: {why}")))),
         failures.map(|(number, why)| {
@@ -44,12 +44,12 @@ pub(super) fn problems(troubles: &Troubles, now: Timestamp) -> Vec<Problem> {
 }
 
 pub(super) fn writers(service: &Value, view: &View<'_>) -> Option<Problem> {
-    let finding = Writers::of(&service["Spec"], &view.inventory.shares)?.running();
+    let finding = Writers::of(Service(service).spec().0, &view.inventory.shares)?.running();
     Some(Problem::new(ProblemKind::Differs, Subject::Service(name(service).to_owned()), finding))
 }
 
-fn kind(health: &ServiceHealth, old: usize) -> ProblemKind {
-    match health.running + old {
+fn kind(health: &ServiceHealth) -> ProblemKind {
+    match health.running {
         _ if health.condition == Condition::Stopped => ProblemKind::UpdateFailed,
         0 => ProblemKind::NoTask,
         _ => ProblemKind::FewTasks,

@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
-use super::answers::{list, string, texts};
+use crate::docker::Info;
 
 /// How an engine runs, from `GET /info`. What the engine does not report is empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,24 +30,15 @@ pub struct Settings {
 const LOOPBACK: [&str; 2] = ["127.0.0.0/8", "::1/128"];
 
 /// Reads the settings from the answer to `/info`.
-pub(super) fn settings(info: &Value) -> Settings {
+pub(super) fn settings(info: Info<'_>) -> Settings {
+    let insecure = info.insecure_registries().filter(|network| !LOOPBACK.contains(network));
     Settings {
-        root: string(info, "/DockerRootDir"),
-        storage: list(&info["DriverStatus"])
-            .filter_map(|pair| Some((pair[0].as_str()?.to_owned(), pair[1].as_str()?.to_owned())))
-            .collect(),
-        cgroup_driver: string(info, "/CgroupDriver"),
-        log_driver: string(info, "/LoggingDriver"),
-        security: texts(&info["SecurityOptions"]),
-        warnings: texts(&info["Warnings"]),
-        insecure_registries: insecure(&info["RegistryConfig"]),
+        root: info.root().to_owned(),
+        storage: info.storage().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+        cgroup_driver: info.cgroup_driver().to_owned(),
+        log_driver: info.log_driver().to_owned(),
+        security: info.security().map(str::to_owned).collect(),
+        warnings: info.warnings().map(str::to_owned).collect(),
+        insecure_registries: insecure.map(str::to_owned).collect(),
     }
-}
-
-fn insecure(registries: &Value) -> Vec<String> {
-    let networks = list(&registries["InsecureRegistryCIDRs"]).filter_map(Value::as_str);
-    let networks = networks.filter(|network| !LOOPBACK.contains(network)).map(str::to_owned);
-    let hosts = registries["IndexConfigs"].as_object().into_iter().flatten();
-    let hosts = hosts.filter(|(_, registry)| registry["Secure"] == false).map(|(host, _)| host.clone());
-    networks.chain(hosts).collect()
 }

@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use super::super::path::{End, follow};
 use super::is_nfs;
+use crate::docker::{ContainerFile, VolumeFile};
 use crate::facts::read::names_in;
 use crate::host::mounts::Row;
 use crate::host::{Host, engine_data, text};
@@ -65,10 +66,10 @@ pub(super) fn volumes(host: &Host, table: &[Row], roots: &BTreeSet<PathBuf>) -> 
     for (name, folder) in folders(host, table, roots, "volumes") {
         let file = folder.join("opts.json");
         let options = json(host, &file);
-        let word = |key: &str| options[key].as_str().unwrap_or_default().to_owned();
-        let fstype = word("MountType");
-        let of_nfs = |key: &str| if is_nfs(&fstype) { word(key) } else { String::new() };
-        let (options, device) = (of_nfs("MountOpts"), of_nfs("MountDevice"));
+        let options = VolumeFile(&options);
+        let fstype = options.file_system().to_owned();
+        let of_nfs = |text: &str| if is_nfs(&fstype) { text.to_owned() } else { String::new() };
+        let (options, device) = (of_nfs(options.mount_options()), of_nfs(options.device()));
         if !(fstype.is_empty() && is_id(&name)) {
             volumes.push(Volume { name, file, fstype, options, device });
         }
@@ -91,14 +92,15 @@ pub(super) fn failed(
     }
     for (id, folder) in folders(host, table, roots, "containers") {
         let it = json(host, &folder.join("config.v2.json"));
-        let (name, _) = name(&it);
-        match failure(&id, &name, &it, points) {
+        let it = ContainerFile(&it);
+        let (name, _) = name(it);
+        match failure(&id, &name, it, points) {
             // A swarm creates a new container for each attempt and keeps the last ones. A second failure means that it
             // tries again and again.
             Some(found) => {
                 failed.entry(name).and_modify(|first| first.again = true).or_insert(found);
             }
-            None if it["State"]["Running"] == true => {
+            None if it.is_running() == Some(true) => {
                 well.insert(name);
             }
             None => {}
@@ -108,29 +110,26 @@ pub(super) fn failed(
 }
 
 /// The name of a container's service, or else its own name. Also returns whether it has a service.
-pub(super) fn name(it: &Value) -> (String, bool) {
-    let service = it["Config"]["Labels"]["com.docker.swarm.service.name"].as_str();
-    let name = service.or(it["Name"].as_str()).unwrap_or_default().trim_start_matches('/');
-    (name.to_owned(), service.is_some())
+pub(super) fn name(it: ContainerFile<'_>) -> (String, bool) {
+    (it.service().unwrap_or(it.name()).to_owned(), it.service().is_some())
 }
 
 /// The name of the container whose ID begins with `id`, as [`name`] returns it.
 pub(super) fn name_of(host: &Host, table: &[Row], roots: &BTreeSet<PathBuf>, id: &str) -> Option<String> {
     let folders = folders(host, table, roots, "containers");
     let (_, folder) = folders.into_iter().find(|(whole, _)| whole.starts_with(id))?;
-    Some(name(&json(host, &folder.join("config.v2.json"))).0).filter(|name| !name.is_empty())
+    Some(name(ContainerFile(&json(host, &folder.join("config.v2.json")))).0).filter(|name| !name.is_empty())
 }
 
 /// The failure of a container on a share, from the container's own file.
-fn failure(id: &str, name: &str, it: &Value, points: &[PathBuf]) -> Option<Failed> {
-    let state = &it["State"];
-    let again = state["Restarting"] == true;
-    if !again && state["Running"] != false {
+fn failure(id: &str, name: &str, it: ContainerFile<'_>, points: &[PathBuf]) -> Option<Failed> {
+    let again = it.is_restarting();
+    if !again && it.is_running() != Some(false) {
         return None;
     }
     // From 125 on, the container was never started, or it was killed.
-    let code = state["ExitCode"].as_i64().filter(|code| (1..125).contains(code))?;
-    let mut sources = it["MountPoints"].as_object()?.values().filter_map(|mount| mount["Source"].as_str());
+    let code = it.exit_code().filter(|code| (1..125).contains(code))?;
+    let mut sources = it.mounts().filter_map(|mount| mount.source());
     let from = sources.find(|source| points.iter().any(|point| Path::new(source).starts_with(point)))?;
     let id = id.chars().take(12).collect();
     Some(Failed { id, name: name.to_owned(), from: from.into(), code, again })

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::path::{End, follow};
 use super::{docker, is_nfs};
+use crate::docker::ContainerFile;
 use crate::facts::read::mount_table;
 use crate::host::Host;
 use crate::host::mounts::{Row, covering};
@@ -45,12 +46,10 @@ pub(super) fn read(
     let (mut kept, mut replaced) = (Vec::new(), Vec::new());
     for (id, folder) in docker::folders(host, table, roots, "containers") {
         let it = docker::json(host, &folder.join("config.v2.json"));
-        let pid = it["State"]["Pid"].as_u64().filter(|_| it["State"]["Running"] == true);
-        let (Some(pid), Some(bound)) = (pid, it["MountPoints"].as_object()) else { continue };
-        let bound = bound.values().filter(|point| point["Type"] == "bind");
-        let bound: Vec<_> = bound
-            .filter_map(|point| Some((point["Destination"].as_str()?, point["Source"].as_str()?)))
-            .collect();
+        let it = ContainerFile(&it);
+        let Some(pid) = it.pid() else { continue };
+        let bound = it.mounts().filter(|mount| mount.is_bind());
+        let bound: Vec<_> = bound.filter_map(|mount| mount.destination().zip(mount.source())).collect();
         if bound.is_empty() {
             continue;
         }
@@ -63,7 +62,7 @@ pub(super) fn read(
                 true => &mut replaced,
                 false => continue,
             };
-            let (name, service) = docker::name(&it);
+            let (name, service) = docker::name(it);
             let source = match is_nfs(&row.info.fstype) {
                 true => row.info.source.clone(),
                 false => row.root.display().to_string(),

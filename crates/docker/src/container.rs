@@ -1,0 +1,145 @@
+//! Containers, and the commands that run in them.
+
+use serde_json::Value;
+
+use crate::Labels;
+use crate::json::{items, text};
+use crate::labels::SERVICE;
+
+view! {
+    /// An item of `/containers/json`.
+    Container
+}
+
+impl<'a> Container<'a> {
+    /// The items of such a list.
+    pub fn all(list: &'a Value) -> impl Iterator<Item = Self> {
+        items(list).map(Self)
+    }
+
+    /// Its ID.
+    pub fn id(self) -> &'a str {
+        text(&self.0["Id"])
+    }
+
+    /// Its service. None if it is not a task.
+    pub fn service(self) -> Option<&'a str> {
+        Labels::of(self.0).get(SERVICE)
+    }
+
+    /// The name of its image.
+    pub fn image(self) -> &'a str {
+        text(&self.0["Image"])
+    }
+
+    /// The ID of its image.
+    pub fn image_id(self) -> &'a str {
+        text(&self.0["ImageID"])
+    }
+
+    /// Whether it runs, and is not frozen.
+    pub fn is_running(self) -> bool {
+        self.0["State"] == "running"
+    }
+
+    /// Whether it is frozen.
+    pub fn is_paused(self) -> bool {
+        self.0["State"] == "paused"
+    }
+
+    /// Whether it has processes, frozen or not.
+    pub fn is_alive(self) -> bool {
+        self.is_running() || self.is_paused() || self.0["State"] == "restarting"
+    }
+
+    /// Its mounts.
+    pub fn mounts(self) -> impl Iterator<Item = ContainerMount<'a>> {
+        items(&self.0["Mounts"]).map(ContainerMount)
+    }
+}
+
+view! {
+    /// A container as the engine keeps it on its disk, in `config.v2.json`.
+    ContainerFile
+}
+
+impl<'a> ContainerFile<'a> {
+    /// Its own name.
+    pub fn name(self) -> &'a str {
+        text(&self.0["Name"]).trim_start_matches('/')
+    }
+
+    /// Its service. None if it is not a task.
+    pub fn service(self) -> Option<&'a str> {
+        Labels(&self.0["Config"]["Labels"]).get(SERVICE)
+    }
+
+    /// Whether it runs. None if the file does not say.
+    pub fn is_running(self) -> Option<bool> {
+        self.0["State"]["Running"].as_bool()
+    }
+
+    /// Whether the engine is about to start it again.
+    pub fn is_restarting(self) -> bool {
+        self.0["State"]["Restarting"] == true
+    }
+
+    /// Its first process, while it runs.
+    pub fn pid(self) -> Option<u64> {
+        self.0["State"]["Pid"].as_u64().filter(|_| self.is_running() == Some(true))
+    }
+
+    /// The last exit code of that process.
+    pub fn exit_code(self) -> Option<i64> {
+        self.0["State"]["ExitCode"].as_i64()
+    }
+
+    /// Its mounts.
+    pub fn mounts(self) -> impl Iterator<Item = ContainerMount<'a>> {
+        self.0["MountPoints"].as_object().into_iter().flat_map(|all| all.values()).map(ContainerMount)
+    }
+}
+
+view! {
+    /// A mount of a container.
+    ContainerMount
+}
+
+impl<'a> ContainerMount<'a> {
+    /// The name of its volume.
+    pub fn volume(self) -> Option<&'a str> {
+        self.0["Name"].as_str()
+    }
+
+    /// Its path on the host.
+    pub fn source(self) -> Option<&'a str> {
+        self.0["Source"].as_str()
+    }
+
+    /// Its path in the container.
+    pub fn destination(self) -> Option<&'a str> {
+        self.0["Destination"].as_str()
+    }
+
+    /// Whether it binds a path of the host.
+    pub fn is_bind(self) -> bool {
+        self.0["Type"] == "bind"
+    }
+
+    /// Whether the container may write to it.
+    pub fn is_writable(self) -> bool {
+        self.0["RW"] != false
+    }
+}
+
+view! {
+    /// The state of a command in a container.
+    Exec
+}
+
+impl Exec<'_> {
+    /// None while it runs.
+    pub fn exit_code(self) -> Option<i64> {
+        self.0["ExitCode"].as_i64().filter(|_| self.0["Running"] != true)
+    }
+}

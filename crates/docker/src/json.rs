@@ -1,0 +1,25 @@
+//! Reads plain values.
+
+use serde_json::Value;
+
+/// The text of a value. Empty if it has none.
+pub fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+/// The ID of any object, or of the answer to the request that has made it. The API has two spellings.
+pub fn id(object: &Value) -> &str {
+    text(object.get("ID").unwrap_or(&object["Id"]))
+}
+
+pub(crate) fn items(list: &Value) -> std::slice::Iter<'_, Value> {
+    list.as_array().map_or(&[][..], Vec::as_slice).iter()
+}
+
+pub(crate) fn texts(list: &Value) -> impl Iterator<Item = &str> {
+    items(list).filter_map(Value::as_str)
+}
+
+pub(crate) fn filled(value: &Value) -> Option<&str> {
+    value.as_str().filter(|text| !text.is_empty())
+}

@@ -1,0 +1,49 @@
+//! The labels of objects.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+/// The label with the name of the stack that something belongs to.
+pub const NAMESPACE: &str = "com.docker.stack.namespace";
+
+/// The label with the image of a service as its file names it.
+pub const IMAGE: &str = "com.docker.stack.image";
+
+/// Node label that binds a member to its name in the inventory.
+pub const NODE_LABEL: &str = "skep.node";
+
+/// The label of a container with the name of its service.
+pub(crate) const SERVICE: &str = "com.docker.swarm.service.name";
+
+view! {
+    /// Labels.
+    Labels
+}
+
+impl<'a> Labels<'a> {
+    /// Those of a service, config, secret or network.
+    pub fn of(object: &'a Value) -> Self {
+        Self(&object.get("Spec").unwrap_or(object)["Labels"])
+    }
+
+    /// The value of one.
+    pub fn get(self, key: &str) -> Option<&'a str> {
+        self.0[key].as_str()
+    }
+
+    /// All keys with their values.
+    pub fn pairs(self) -> impl Iterator<Item = (&'a str, &'a str)> {
+        self.0.as_object().into_iter().flatten().filter_map(|(key, value)| Some((&**key, value.as_str()?)))
+    }
+
+    /// A copy of them.
+    pub fn to_map(self) -> BTreeMap<String, String> {
+        self.pairs().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
+    }
+
+    /// The stack that the object belongs to.
+    pub fn stack(self) -> Option<&'a str> {
+        self.get(NAMESPACE)
+    }
+}

@@ -1,0 +1,104 @@
+//! Changes the specification of a service. All other fields stay as they are.
+
+use serde_json::{Value, json};
+
+use super::{ConfigKind, Mount, Spec};
+use crate::json::text;
+
+/// A specification that is being changed.
+#[derive(Debug)]
+pub struct EditSpec<'a>(pub &'a mut Value);
+
+impl EditSpec<'_> {
+    /// Sets a label of the service.
+    pub fn set_label(&mut self, key: &str, value: &str) {
+        self.0["Labels"][key] = value.into();
+    }
+
+    /// Sets a label of its containers, which replaces its tasks.
+    pub fn set_container_label(&mut self, key: &str, value: &str) {
+        self.container()["Labels"][key] = value.into();
+    }
+
+    /// Sets its image, and the list of that image's platforms unless this is null.
+    pub fn set_image(&mut self, image: &str, platforms: Value) {
+        self.container()["Image"] = image.into();
+        if !platforms.is_null() {
+            self.placement()["Platforms"] = platforms;
+        }
+    }
+
+    /// Replaces its constraints.
+    pub fn set_constraints(&mut self, constraints: Vec<String>) {
+        self.placement()["Constraints"] = constraints.into();
+    }
+
+    /// Gives it an empty placement if it has none. Without one, the leader's engine crashes if an update finds a task
+    /// that is right already.
+    pub fn add_placement(&mut self) {
+        if self.placement().is_null() {
+            *self.placement() = json!({});
+        }
+    }
+
+    /// Lets it publish no port.
+    pub fn remove_ports(&mut self) {
+        self.0["EndpointSpec"]["Ports"] = Value::Null;
+    }
+
+    /// Makes the swarm replace its tasks.
+    pub fn force_update(&mut self) {
+        let counter = &mut self.0["TaskTemplate"]["ForceUpdate"];
+        *counter = (counter.as_u64().unwrap_or_default() + 1).into();
+    }
+
+    /// Takes over the count of forced updates, because any other number would replace the tasks.
+    pub fn keep_forced_updates(&mut self, running: Spec<'_>) {
+        self.0["TaskTemplate"]["ForceUpdate"] = running.template().0["ForceUpdate"].clone();
+    }
+
+    /// Spells its tasks as the swarm has them, which must mean the same. The swarm compares exactly: it replaces tasks
+    /// for another order of variables, and for the empty sections that `docker service update` adds.
+    pub fn keep_tasks(&mut self, running: Spec<'_>) {
+        let placement = self.placement().take();
+        for key in ["TaskTemplate", "EndpointSpec"] {
+            self.0[key] = running.0[key].clone();
+        }
+        *self.placement() = placement;
+    }
+
+    /// Replaces the bound paths for which `other` has another one.
+    pub fn replace_bound_paths(&mut self, mut other: impl FnMut(&str) -> Option<String>) {
+        for mount in self.container()["Mounts"].as_array_mut().into_iter().flatten() {
+            if let Some(path) = Mount(mount).bound_path().and_then(&mut other) {
+                mount["Source"] = path.into();
+            }
+        }
+    }
+
+    /// Replaces the names of the configs or secrets for which `other` has another one.
+    pub fn rename_configs(&mut self, kind: ConfigKind, other: impl Fn(&str) -> Option<String>) {
+        let (list, name, _) = kind.fields();
+        for reference in self.container()[list].as_array_mut().into_iter().flatten() {
+            if let Some(other) = other(text(&reference[name])) {
+                reference[name] = other.into();
+            }
+        }
+    }
+
+    /// Sets the IDs of its configs or secrets by their names.
+    pub fn set_config_ids(&mut self, kind: ConfigKind, id_of: impl Fn(&str) -> Option<String>) {
+        let (list, name, id) = kind.fields();
+        for reference in self.container()[list].as_array_mut().into_iter().flatten() {
+            reference[id] = id_of(text(&reference[name])).into();
+        }
+    }
+
+    fn container(&mut self) -> &mut Value {
+        &mut self.0["TaskTemplate"]["ContainerSpec"]
+    }
+
+    fn placement(&mut self) -> &mut Value {
+        &mut self.0["TaskTemplate"]["Placement"]
+    }
+}

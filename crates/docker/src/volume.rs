@@ -1,0 +1,93 @@
+//! The volumes of one engine.
+
+use serde_json::Value;
+
+use crate::Labels;
+use crate::json::{items, text};
+
+view! {
+    /// A volume.
+    Volume
+}
+
+impl<'a> Volume<'a> {
+    /// Those in the answer to `/volumes` or `/system/df`. Engine 29 has moved the list of the latter.
+    pub fn all(answer: &'a Value) -> impl Iterator<Item = Self> {
+        let list = &answer["Volumes"];
+        items(if list.is_array() { list } else { &answer["VolumeUsage"]["Items"] }).map(Self)
+    }
+
+    /// Its name.
+    pub fn name(self) -> &'a str {
+        text(&self.0["Name"])
+    }
+
+    /// Its folder.
+    pub fn path(self) -> &'a str {
+        text(&self.0["Mountpoint"])
+    }
+
+    /// Its labels.
+    pub fn labels(self) -> Labels<'a> {
+        Labels::of(self.0)
+    }
+
+    /// The options that it was created with.
+    pub fn options(self) -> VolumeOptions<'a> {
+        VolumeOptions(&self.0["Options"])
+    }
+
+    /// Whether its files are in the engine's data directory.
+    pub fn is_plain(self) -> bool {
+        self.0["Driver"] == "local" && self.options().device().is_none()
+    }
+
+    /// Its size, if the engine has measured it.
+    pub fn bytes(self) -> Option<u64> {
+        self.0["UsageData"]["Size"].as_u64()
+    }
+}
+
+view! {
+    /// The options of a volume of the driver `local`: the arguments of a mount.
+    VolumeOptions
+}
+
+impl<'a> VolumeOptions<'a> {
+    /// The file system. `none` binds a path.
+    pub fn file_system(self) -> Option<&'a str> {
+        self.0["type"].as_str()
+    }
+
+    /// The options of the mount.
+    pub fn mount_options(self) -> &'a str {
+        text(&self.0["o"])
+    }
+
+    /// What is mounted.
+    pub fn device(self) -> Option<&'a str> {
+        self.0["device"].as_str()
+    }
+}
+
+view! {
+    /// The options of a volume as the engine keeps them on its disk, in `opts.json`.
+    VolumeFile
+}
+
+impl<'a> VolumeFile<'a> {
+    /// The file system.
+    pub fn file_system(self) -> &'a str {
+        text(&self.0["MountType"])
+    }
+
+    /// The options of the mount.
+    pub fn mount_options(self) -> &'a str {
+        text(&self.0["MountOpts"])
+    }
+
+    /// What is mounted.
+    pub fn device(self) -> &'a str {
+        text(&self.0["MountDevice"])
+    }
+}
