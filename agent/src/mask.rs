@@ -19,7 +19,8 @@ pub fn masked(text: &str) -> String {
     mask(text, Writer::Skep)
 }
 
-/// The same for a text that is not skep's own, such as a file or a log. It also hides the value of `NAME: VALUE`.
+/// The same for a text that is not skep's own, such as a file or a log. It also hides the values of `NAME: VALUE`,
+/// `NAME = VALUE`, `--NAME VALUE` and `<NAME>VALUE`.
 pub fn masked_output(text: &str) -> String {
     mask(text, Writer::Other)
 }
@@ -36,11 +37,13 @@ fn mask(text: &str, writer: Writer) -> String {
     let (mut copied, mut at) = (0, 0);
     // Up to here, the text is another writer's.
     let mut foreign = if writer == Writer::Other { text.len() } else { 0 };
-    while let Some(offset) = text[at..].find(['"', ':', '=']) {
+    while let Some(offset) = text[at..].find(['"', ':', '=', ' ', '>']) {
         at += offset;
         let secret = match text.as_bytes()[at] {
             b':' => userinfo(text, at).or_else(|| (at < foreign).then(|| named_secret(text, copied, at))?),
             b'=' => assigned_secret(text, at),
+            b' ' => (at < foreign).then(|| spaced_secret(text, copied, at)).flatten(),
+            b'>' => (at < foreign).then(|| tagged_secret(text, copied, at)).flatten(),
             _ => {
                 let is_file = |key: &str| at >= foreign && ["before", "after"].contains(&key);
                 foreign = string_value(text, copied, at, is_file).map_or(foreign, |file| file.end);
@@ -82,12 +85,21 @@ fn userinfo(text: &str, colon: usize) -> Option<Range<usize>> {
             '@' => end = Some(start + index),
             // `\u0026`, which some programs write for `&`.
             '\\' if text[start + index..].trim_start_matches('\\').starts_with('u') => {}
+            // What follows a colon and is no port is a password, and one in base64 may have slashes.
+            '/' if end.is_none() && has_password(&text[start..start + index]) => {}
             '/' | '?' | '#' | '"' | '\\' | '<' | '>' | '`' => break,
             char if char.is_whitespace() || char.is_control() => break,
             _ => {}
         }
     }
     end.map(|end| start..end)
+}
+
+fn has_password(authority: &str) -> bool {
+    let first = authority.split('/').next().filter(|first| !first.starts_with('['));
+    first
+        .and_then(|first| first.split_once(':'))
+        .is_some_and(|(_, port)| !port.bytes().all(|it| it.is_ascii_digit()))
 }
 
 /// The place of the string value whose key ends at `quote`. The key begins at `from` or later. None unless the key
@@ -125,6 +137,29 @@ fn named_secret(text: &str, from: usize, colon: usize) -> Option<Range<usize>> {
     // A mapping, a list or a block follows, or the name is the end of a path.
     let is_plain = !value.starts_with(['{', '[', '|', '>', '#']) && !before.ends_with('/');
     (is_plain && is_secret_name(name)).then(|| value_place(text, before, value))?
+}
+
+/// The place of the value after the blank at `blank`, if the name before it looks secret: `password = x`, `--db-pass x`.
+/// The name begins at `from` or later.
+fn spaced_secret(text: &str, from: usize, blank: usize) -> Option<Range<usize>> {
+    let (before, name) = name_before(&text[from..blank]);
+    // Most blanks are between ordinary words, or follow other blanks.
+    let rest = (!name.is_empty()).then(|| text[blank..].trim_start_matches(' '))?;
+    let (value, before) = match rest.strip_prefix('=') {
+        Some(value) => (value.trim_start_matches(' '), before),
+        // Other arguments may follow in the line.
+        None => (name.starts_with("--").then_some(rest)?, "="),
+    };
+    (is_secret_name(name) && !value.starts_with(['=', '-'])).then(|| value_place(text, before, value))?
+}
+
+/// The place of the text after the `>` at `sign`, if its element of XML looks secret: `<Password>x</Password>`.
+fn tagged_secret(text: &str, from: usize, sign: usize) -> Option<Range<usize>> {
+    let (before, name) = name_before(&text[from..sign]);
+    let rest = (before.ends_with('<') && is_secret_name(name)).then(|| &text[sign + 1..])?;
+    let value = &rest[..rest.find(['<', '"', '\\', '\n', '\r'])?];
+    let is_secret = rest[value.len()..].starts_with("</") && !value.is_empty() && !is_harmless_value(value);
+    is_secret.then_some(sign + 1..sign + 1 + value.len())
 }
 
 /// Splits a text before the name at its end. The `n` of an escaped line break is not part of the name.
@@ -239,6 +274,19 @@ mod tests {
         for (text, wanted) in [
             ("password: open barley\nuser: pi", "password: ***\nuser: pi"),
             ("INFO db_pass: x port: 1", "INFO db_pass: *** port: 1"),
+            (
+                "password = a b\ndb_token  = \"c\"\nuser = pi",
+                "password = ***\ndb_token  = \"***\"\nuser = pi",
+            ),
+            (
+                "--db-pass a --host b --no-auth --password c d",
+                "--db-pass *** --host b --no-auth --password *** d",
+            ),
+            (
+                "<ApiKey>a b</ApiKey><Port>1</Port> <token> if key == 1",
+                "<ApiKey>***</ApiKey><Port>1</Port> <token> if key == 1",
+            ),
+            ("postgres://u:a/b@db/x", "postgres://***@db/x"),
             (
                 "sent Authorization: Bearer abc.d to {'token': 'a b'}",
                 "sent Authorization: Bearer *** to {'token': '***'}",

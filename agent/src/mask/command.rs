@@ -20,13 +20,13 @@ pub fn masked_arguments<T: AsRef<str>>(arguments: &[T]) -> Vec<String> {
     let mut reader = ArgumentReader::default();
     let argument = |text: &str| match reader.secret_follows || text.starts_with('-') {
         true => reader.word(text),
-        false => words(text).map(|word| reader.word(word)).collect::<Vec<_>>().join(" "),
+        false => split_script(text).map(|word| reader.word(word)).collect::<Vec<_>>().join(" "),
     };
     arguments.iter().map(AsRef::as_ref).map(argument).collect()
 }
 
 /// Splits a script at blanks outside quotes.
-fn words(script: &str) -> impl Iterator<Item = &str> {
+fn split_script(script: &str) -> impl Iterator<Item = &str> {
     let mut quote = None;
     let is_gap = move |sign: char| {
         match quote {

@@ -23,7 +23,7 @@ pub fn is_secret_name(name: &str) -> bool {
     if ["key", "keys", "PWD"].contains(&name) {
         return false;
     }
-    let words = words(name);
+    let words = split_name(name);
     let is_secret = |(place, word): (usize, &String)| {
         let word = word.strip_suffix('s').filter(|word| !word.ends_with('s')).unwrap_or(word);
         let is_public = word == "key" && words[..place].last().is_some_and(|it| PUBLIC.contains(&&**it));
@@ -45,7 +45,7 @@ pub(super) fn is_harmless_value(value: &str) -> bool {
 }
 
 /// The words of `DB_PASS2` or `apiKey`, in lower case.
-fn words(name: &str) -> Vec<String> {
+fn split_name(name: &str) -> Vec<String> {
     let (mut words, mut before) = (Vec::<String>::new(), ' ');
     for letter in name.chars() {
         let continues =
