@@ -8,12 +8,12 @@ use serde::de::DeserializeOwned;
 
 use crate::facts::system::assignments;
 use crate::host::dpkg::Status;
+pub use crate::inventory::fuzzing::{address, meaning, tree};
 use crate::inventory::import::import_text;
-use crate::inventory::model::{Inventory, Position};
 use crate::inventory::show::show;
 use crate::inventory::{Diagnostics, Loaded, Surroundings, read};
 use crate::resource::exports::parse;
-use crate::ssh::known_hosts::{HostRecords, Names, Verdict, line};
+pub use crate::ssh::fuzzing::known_hosts;
 use crate::stack::compare::{Difference, compare_services};
 use crate::stack::convert::convert;
 use crate::stack::env_file::EnvFile;
@@ -37,9 +37,6 @@ pub const TARGETS: [(&str, Target); 11] = [
     ("os_release", os_release),
     ("webhook", webhook),
 ];
-
-/// An ed25519 public key that no host has.
-const KEY: &str = "AAAAC3NzaC1lZDI1NTE5AAAAIAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
 
 /// A variable file, then the same bytes as a compose file. A service must not differ from itself, or skep would update it
 /// in every run.
@@ -70,7 +67,7 @@ pub fn download(bytes: &[u8]) {
 
 /// Headers, an empty line and a body. Without the secret no request is accepted, and hints are plain text.
 pub fn webhook(bytes: &[u8]) {
-    use crate::serve::signature::{Proof, Secrets};
+    use crate::notify::signature::{Proof, Secrets};
     let text = String::from_utf8_lossy(bytes);
     let (head, body) = text.split_once("\n\n").unwrap_or(("", &text));
     let header = |line: &str| {
@@ -88,16 +85,6 @@ pub fn webhook(bytes: &[u8]) {
     crate::inventory::serve::GitAddress::read(head);
 }
 
-/// The address of a target of messages. What is shown of it has nothing of its path, and is an address again.
-pub fn address(bytes: &[u8]) {
-    use crate::inventory::notify::Address;
-    let Ok(address) = Address::read(&String::from_utf8_lossy(bytes)) else { return };
-    let Ok(shown) = Address::read(&address.masked()) else { panic!("{address:?} cannot be read") };
-    assert_eq!((shown.service, &shown.origin), (address.service, &address.origin));
-    assert!(format!("{}{}", shown.login, shown.path).chars().all(|c| "/*!".contains(c)));
-    assert_eq!(Address::read(&String::from(address.clone())), Ok(address));
-}
-
 /// The target of backups, a file with a login to S3, and the value of `--from`. A target means the same when it is
 /// shown, and ssh takes no part of it for an option.
 pub fn backup(bytes: &[u8]) {
@@ -111,27 +98,6 @@ pub fn backup(bytes: &[u8]) {
         assert!((3..=4).contains(&login.lines().count()), "a value has added a line");
     }
     let _ = text.parse::<crate::volumes::snapshots::Moment>();
-}
-
-/// A first line with a host and its port, then a known_hosts file.
-pub fn known_hosts(bytes: &[u8]) {
-    let text = String::from_utf8_lossy(bytes);
-    let (first, file) = text.split_once('\n').unwrap_or((&text, ""));
-    let (host, port) = first.rsplit_once(' ').unwrap_or((first, "22"));
-    let port = port.parse().unwrap_or(22);
-    let Ok(key) = russh::keys::parse_public_key_base64(KEY) else { unreachable!("the key is a key") };
-    let names = Names::of(host, port, None);
-    let before = HostRecords::find(file, &names);
-    let verdict = before.judge(&key);
-    before.algorithms().for_each(drop);
-    before.authority();
-    HostRecords::revocations(file);
-    // If the name can be that of a host, the line that skep adds for it must be found again.
-    let plain = |c: char| c.is_ascii_alphanumeric() || ".:-".contains(c);
-    if verdict == Verdict::Unknown && !host.is_empty() && host.chars().all(plain) {
-        let more = format!("{file}{}", line(names.own(), &key, !file.is_empty() && !file.ends_with('\n')));
-        assert_eq!(HostRecords::find(&more, &names).judge(&key), Verdict::Known, "{more}");
-    }
 }
 
 /// An inventory file.
@@ -154,21 +120,6 @@ pub fn inventory(bytes: &[u8]) {
             render(&wrong);
         }
     }
-}
-
-/// The first document of a text, with the places of its keys and values.
-pub fn tree(text: &str) -> Option<crate::inventory::yaml::Yaml> {
-    use crate::inventory::yaml::{Dialect, documents};
-    documents(text, Dialect::Edited).ok()?.into_iter().next()
-}
-
-/// What an inventory means, as text: without its path, and without the lines and columns of its parts.
-pub fn meaning(mut inventory: Inventory) -> String {
-    let nowhere = Position::default();
-    inventory.path = "".into();
-    inventory.nodes.iter_mut().for_each(|node| node.place = nowhere);
-    inventory.shares.iter_mut().for_each(|share| share.place = nowhere);
-    format!("{inventory:#?}")
 }
 
 fn surroundings() -> Surroundings {

@@ -2,41 +2,37 @@
 //! It shows the difference before it changes anything.
 //!
 //! A run goes through [`inventory`] → [`fleet`] → [`facts`] → [`plan`] → [`apply`]. It sends [`event`]s, which
-//! [`report`] shows. [`audit`] finds problems on hosts and changes nothing. The agent that runs on hosts is a crate of
-//! its own, `skep_agent`.
+//! [`report`] shows. [`audit`] finds problems on hosts and changes nothing. These modules are crates of their own, and
+//! so is the agent that runs on hosts. This crate has the commands and their workflows.
 
 use skep_agent::mask;
-pub use skep_agent::{backup, facts, host, resource, wire};
+use skep_base::{atomic, duration, encoding, user_file, words};
 use skep_docker as docker;
+use skep_registry as registry;
 
-pub mod apply;
-mod atomic;
-pub mod audit;
+#[cfg(test)]
+#[expect(dead_code, reason = "the tests of other crates use the rest")]
+#[path = "../tests/support/world.rs"]
+mod world;
+
+pub use skep_agent::{backup, facts, host, resource, wire};
+pub use skep_exec::{apply, download, fleet};
+pub use skep_plan::{cluster, plan, rules};
+pub use skep_ssh::scan;
+pub use skep_stack::{event, volumes, watch};
+pub use skep_view::{notify, report, web};
+pub use {
+    skep_audit as audit, skep_engine as engine, skep_inventory as inventory, skep_lab as lab, skep_ssh as ssh,
+};
+
 pub mod cli;
-pub mod cluster;
-pub mod download;
-mod duration;
-mod encoding;
-pub mod engine;
-pub mod event;
-pub mod fleet;
 #[doc(hidden)]
 pub mod fuzzing;
-pub mod inventory;
-pub mod lab;
-pub mod notify;
-pub mod plan;
-mod registry;
-pub mod report;
-pub mod rules;
 mod run;
-pub mod scan;
 mod serve;
-pub mod ssh;
-pub mod stack;
-mod subnets;
-mod user_file;
-pub mod volumes;
-pub mod watch;
-pub mod web;
-mod words;
+
+/// Reads the compose files of stacks and plans what the swarm needs to match them.
+pub mod stack {
+    pub use skep_exec::content;
+    pub use skep_stack::stack::*;
+}

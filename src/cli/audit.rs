@@ -12,6 +12,7 @@ use clap_complete::engine::ArgValueCandidates;
 use super::complete;
 use crate::apply::Accounts;
 use crate::audit::{self, AuditedNode, CheckInput, Report};
+use crate::run::probes;
 
 use crate::cluster::health::Health;
 use crate::cluster::{Choices, Severity, View};
@@ -69,15 +70,15 @@ pub(super) async fn run(common: &Common, command: &Audit) -> Result<u8, Failure>
     let reach = async {
         match command.no_ports {
             true => None,
-            false => Some(audit::reach::drive(&view, &observation.sessions).await),
+            false => Some(probes::reach::drive(&view, &observation.sessions).await),
         }
     };
-    let (reach, services) = tokio::join!(reach, audit::services::read(&view, &observation.sessions));
+    let (reach, services) = tokio::join!(reach, probes::services::read(&view, &observation.sessions));
     let services = services.as_ref();
     let plan = Some(&crate::plan::make(&View { choices: Choices::default(), ..view.clone() }));
     let case = CheckInput { view: &view, plan, unreachable, reach: reach.as_ref(), deep: None, services };
     let deep = match command.deep {
-        true => Some(audit::deep::drive(&case, &observation.sessions, run.id()).await),
+        true => Some(probes::shares::drive(&case, &observation.sessions, run.id()).await),
         false => None,
     };
     let case = CheckInput { deep: deep.as_ref(), ..case };

@@ -79,7 +79,9 @@ pub(super) fn run(common: &Common, command: Arguments) -> Result<u8, Failure> {
 
 fn check(common: &Common) -> Result<u8, Failure> {
     let printer = common.printer();
-    let (good, found, code) = match inputs::read_all(&common.inventory).map(with_named_files) {
+    let mut absent = Vec::new();
+    let read = inputs::read_all(&common.inventory).map(|loaded| with_named_files(loaded, &mut absent));
+    let (good, found, code) = match read {
         Ok(loaded) => match managers::refusal(&loaded.inventory) {
             _ if loaded.warnings.has_errors() => (None, loaded.warnings, exit::USAGE),
             Some((refusal, node)) => {
@@ -96,6 +98,10 @@ fn check(common: &Common) -> Result<u8, Failure> {
     } else if let Some(good) = &good {
         printer.note(&found.render(printer.stderr().colour));
         stack::read_wanted(common, good)?;
+        if !absent.is_empty() {
+            let paths: Vec<_> = absent.iter().map(|path| path.display().to_string()).collect();
+            printer.note(&format!("not checked, because this computer lacks them: {}", paths.join(", ")));
+        }
         printer.result(&summary(good, &found));
     } else {
         printer.error(&found.render(printer.stderr().colour));
@@ -104,8 +110,8 @@ fn check(common: &Common) -> Result<u8, Failure> {
 }
 
 /// Adds what only the inventory's other files show. Errors in the files of stacks are reported later.
-fn with_named_files(mut loaded: Loaded) -> Loaded {
-    loaded.check_named_files();
+fn with_named_files(mut loaded: Loaded, absent: &mut Vec<PathBuf>) -> Loaded {
+    *absent = loaded.check_named_files();
     let inventory = Some(&loaded.inventory);
     let read = |named: &Stack| {
         let (project, stack) =

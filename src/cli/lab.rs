@@ -118,7 +118,7 @@ pub(super) fn up(common: &Common, spec: &Spec) -> Result<Lab, Failure> {
             return building.get_or_insert_with(|| Activity::begin(&printer, title)).show(line);
         }
         building = None;
-        printer.note(&describe(&progress));
+        printer.note(&progress.to_string());
     })?;
     printer.note(&format!("lab {} is up; its inventory:", spec.name));
     match common.json {
@@ -143,20 +143,6 @@ fn install_missing(common: &Common, spec: &Spec, printer: &Printer) -> Result<()
     let installing = Activity::begin(printer, &format!("installing {}", names.join(" ")));
     lab::install(&missing, &mut |line| installing.show(line))?;
     Ok(())
-}
-
-fn describe(progress: &lab::Progress) -> String {
-    match progress {
-        lab::Progress::Base(line) => line.clone(),
-        lab::Progress::Network { bridge, subnet } => format!("network {subnet} on {bridge}"),
-        lab::Progress::Starting { node } => format!("{node} is starting"),
-        lab::Progress::Ready { node, address, after } => {
-            format!("{node} answers at {address} after {:.1} s", after.as_secs_f64())
-        }
-        lab::Progress::InventoryKept { path } => {
-            format!("{} was changed by hand, so new nodes were not written into it", path.display())
-        }
-    }
 }
 
 /// A lab as one line of JSON.

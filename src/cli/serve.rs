@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use futures_util::future::join_all;
 use hyper::Uri;
 
-use crate::apply::ledger::Ledger;
+use crate::apply::ledger;
 use crate::apply::state_dir;
 use crate::event::Command;
 use crate::fleet::HostSession;
@@ -22,8 +22,9 @@ use crate::run::serve_setup::{SecretIs, instructions};
 use crate::run::stack::manager;
 use crate::run::watch::messages;
 use crate::run::{Run, exit};
-use crate::serve::look::{self, Scope};
+use crate::serve::reconcile::{self, Scope};
 use crate::serve::{control, daemon, forward};
+use crate::stack::ledger::Ledger;
 use crate::words::{list, typed_word};
 
 #[derive(Debug, Args)]
@@ -97,7 +98,7 @@ pub(super) async fn run(common: &Common, serve: Serve) -> Result<u8, Failure> {
             super::require_linux("the daemon of `skep serve`", help)?;
             return daemon::run().await;
         }
-        (Some(ServeCommand::Look(scope)), _) => return look::run(common, scope).await,
+        (Some(ServeCommand::Look(scope)), _) => return reconcile::run(common, scope).await,
         (Some(command), _) => command,
     };
     let inventory = load_without_files(common)?;
@@ -201,7 +202,7 @@ async fn pause(run: &Run<'_>, services: Vec<String>) -> Result<u8, Failure> {
         ledger.paused.extend(patterns.iter().cloned());
         ledger.lease.is_some()
     };
-    let is_busy = Ledger::change(manager.api(), add).await?;
+    let is_busy = ledger::change(manager.api(), add).await?;
     session.finish().await;
     let busy = if is_busy { "; the deploy that is running goes on" } else { "" };
     run.common.printer().note(&format!("paused {} until `skep serve resume`{busy}", shown(&patterns)));
@@ -224,7 +225,7 @@ async fn resume(run: &Run<'_>, sessions: &Sessions, services: &[String]) -> Resu
             Ok(())
         }
     };
-    let removed = Ledger::change(manager.api(), remove).await?;
+    let removed = ledger::change(manager.api(), remove).await?;
     session.finish().await;
     removed.map_err(|(other, paused)| {
         let help = if paused.is_empty() {

@@ -33,9 +33,10 @@ impl Run<'_> {
         let names = names.chain(end.accounts.contains_key(&controller).then_some(&controller));
         let nodes: Vec<_> = names.map(|name| self.node_summary(name, end)).collect();
         let exit_code = end.code.unwrap_or_else(|| exit_code(&nodes, end));
-        let mut next = next_steps(&self.again(), &self.words(), exit_code, &nodes);
+        let mut next = next_steps(&self.again(), &self.repeated_arguments(), exit_code, &nodes);
+        let is_off = || self.words.iter().any(|word| end.unreachable.contains_key(&word.as_str().into()));
         // A swarm moves no task to a node that has become available.
-        if self.command.makes_room() && exit_code == exit::OK && !end.accounts.is_empty() {
+        if self.command.makes_room() && exit_code == exit::OK && !end.accounts.is_empty() && !is_off() {
             next.push("stack spread".to_owned());
         }
         // `up` would not repeat a change that is not in the inventory.

@@ -9,6 +9,7 @@ use crate::cluster::Finding;
 use crate::inventory::model::NodeName;
 use crate::plan::Plan;
 use crate::plan::swarm::SwarmAction;
+use crate::run::probes;
 use crate::run::{Observation, Run};
 
 /// The nodes that join the swarm in a plan.
@@ -26,7 +27,7 @@ pub(crate) async fn findings(run: &Run<'_>, observation: &mut Observation) -> Ve
         return Vec::new();
     }
     let view = run.view(observation);
-    let reach = audit::reach::drive_newcomers(&view, &observation.sessions, &observation.joined).await;
+    let reach = probes::reach::drive_newcomers(&view, &observation.sessions, &observation.joined).await;
     let findings = audit::joined::findings(&view, &reach, &observation.joined);
     if findings.is_empty() {
         return findings;

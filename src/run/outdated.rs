@@ -25,8 +25,8 @@ pub(crate) fn outdated_hosts(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::world::{World, outside};
     use crate::facts::{Engine, SwarmState};
+    use crate::world::{World, outside};
 
     #[test]
     fn members_are_looked_at_again_and_only_after_a_while() {

@@ -21,7 +21,7 @@ use crate::wire::{Claim, LockOwner};
 
 /// What was seen of the hosts so far.
 #[derive(Default)]
-struct Look {
+struct Readings {
     observation: Observation,
     looked_at: BTreeMap<NodeName, Instant>,
     /// The hosts whose state could not be read, with the reason.
@@ -30,11 +30,11 @@ struct Look {
 
 impl<'a> Run<'a> {
     pub(crate) async fn look(&self, lock: bool) -> Result<Observation, Failure> {
-        let mut look = Look::default();
+        let mut look = Readings::default();
         self.look_until_free(lock, &mut look).await?;
         look.observation.missed_members = self.missed_members(&look.observation, &look.missed);
         self.await_booting(lock, &mut look).await?;
-        let Look { mut observation, looked_at, missed } = look;
+        let Readings { mut observation, looked_at, missed } = look;
         for (name, why) in missed {
             observation.busy |= matches!(why, Unobserved::Busy(_));
             let (obstacle, fault) = (why.obstacle(), why.fault(&name));
@@ -48,7 +48,7 @@ impl<'a> Run<'a> {
     }
 
     /// Looks at all nodes. If another run started at the same time and stops for this one, waits until it has.
-    async fn look_until_free(&self, lock: bool, look: &mut Look) -> Result<(), Failure> {
+    async fn look_until_free(&self, lock: bool, look: &mut Readings) -> Result<(), Failure> {
         let options = self.fleet_options();
         let mut nodes = self.inventory.nodes.clone();
         let begun = Instant::now();
@@ -72,7 +72,7 @@ impl<'a> Run<'a> {
     }
 
     /// Waits for members that may be booting. With `--wait`, skep has waited already.
-    async fn await_booting(&self, lock: bool, look: &mut Look) -> Result<(), Failure> {
+    async fn await_booting(&self, lock: bool, look: &mut Readings) -> Result<(), Failure> {
         let members = &look.observation.missed_members;
         let booting = self.nodes(|name| {
             members.contains(name) && matches!(look.missed.get(name), Some(Unobserved::Away(_)))
@@ -93,7 +93,7 @@ impl<'a> Run<'a> {
         nodes: &[Node],
         options: &fleet::Options,
         lock: bool,
-        look: &mut Look,
+        look: &mut Readings,
     ) -> Result<Vec<(NodeName, LockOwner)>, Failure> {
         let survey = |node, session| self.see(node, session, lock);
         let surveys = fleet::connect_all(nodes, options, Arc::clone(&self.sink), survey).await;
@@ -129,7 +129,7 @@ impl<'a> Run<'a> {
     ) -> Result<(), Failure> {
         let nodes = self.nodes(|name| !observation.hosts.contains_key(name));
         let options = fleet::Options { connect_timeout: limit, ..self.fleet_options() };
-        let mut look = Look { observation: std::mem::take(observation), ..Look::default() };
+        let mut look = Readings { observation: std::mem::take(observation), ..Readings::default() };
         let busy = self.look_at(&nodes, &options, lock, &mut look).await;
         *observation = look.observation;
         busy?;

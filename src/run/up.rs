@@ -188,7 +188,12 @@ fn differences(flow: &Workflow<'_>) -> Differences {
     let health = if apply::any_failed(accounts) { Vec::new() } else { Health::of(&view).findings(&view) };
     let lasting = left.problems.iter().chain(&left.refusals).cloned();
     // A problem of the plan names the cause, and the other findings about its nodes only the effect.
-    let is_explained = |finding: &Finding| left.problems.iter().any(|problem| problem.nodes == finding.nodes);
+    let is_explained = |finding: &Finding| {
+        let names = |problem: &Finding| finding.nodes.iter().all(|node| problem.nodes.contains(node));
+        left.problems
+            .iter()
+            .any(|problem| names(problem) && problem.nodes.is_empty() == finding.nodes.is_empty())
+    };
     let health = health.into_iter().filter(|finding| !is_explained(finding));
     let passing = undone.chain(health).filter(|finding| !is_expected(finding));
     let lasting = lasting.chain(plan::passwords_owed(&view));

@@ -9,13 +9,13 @@ use std::path::Path;
 
 use ring::hmac::{HMAC_SHA256, Key};
 
-use super::look::Look;
+use super::reconcile::Reconciler;
 use super::sources::keyed_sum;
 use super::{RUNTIME, git, installed, lease};
-use crate::apply::ledger::{CommitRecord, Ledger};
 use crate::inventory::serve::GitRepository;
 use crate::run::exit;
 use crate::run::failure::Failure;
+use crate::stack::ledger::{CommitRecord, Ledger};
 use crate::words::shortened;
 
 /// How often a commit is tried if the cause of its failure may pass.
@@ -33,31 +33,32 @@ struct Findings {
 }
 
 impl Findings {
-    fn fail(&mut self, look: &Look, failure: &Failure) {
-        failure.print(&look.common.printer());
+    fn fail(&mut self, reconciler: &Reconciler, failure: &Failure) {
+        failure.print(&reconciler.common.printer());
         self.problems.push(shortened(failure.text().trim(), 2000));
         self.may_pass |= failure.code != exit::USAGE;
     }
 }
 
-pub(super) async fn follow(look: &Look) -> Result<u8, Failure> {
-    let Some(repository) = &look.installation.settings.policy.repository else {
+pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
+    let Some(repository) = &reconciler.installation.settings.policy.repository else {
         // The ledger may still have a commit from an earlier repository.
-        look.note(|ledger| ledger.commit = None).await?;
+        reconciler.note(|ledger| ledger.commit = None).await?;
         return Ok(exit::OK);
     };
-    let (ledger, head) = (look.ledger().await?, git::head(repository).await?);
+    let (ledger, head) = (reconciler.ledger().await?, git::head(repository).await?);
     let key = fs::read(installed("key"))
         .map_err(|error| Failure::failed(format!("cannot read its key: {error}")))?;
     let key = Key::new(HMAC_SHA256, &key);
-    if tries_left(look, &ledger, &head, &basis(&key, &ledger)) == 0 {
+    if tries_left(reconciler, &ledger, &head, &basis(&key, &ledger)) == 0 {
         return Ok(exit::OK);
     }
     let tree = Path::new(RUNTIME).join("repository");
     let _ = fs::remove_dir_all(&tree);
     fs::create_dir(&tree)
         .map_err(|error| Failure::failed(format!("cannot make {}: {error}", tree.display())))?;
-    let ended = lease::holding(&look.installation.node, deploy(look, repository, &key, &tree)).await;
+    let ended =
+        lease::holding(&reconciler.installation.node, deploy(reconciler, repository, &key, &tree)).await;
     let _ = std::env::set_current_dir("/").and_then(|()| fs::remove_dir_all(&tree));
     ended
 }
@@ -67,37 +68,51 @@ fn basis(key: &Key, ledger: &Ledger) -> String {
     keyed_sum(key, files.into_iter().chain(ledger.paused.iter().map(|pattern| pattern.clone().into())))
 }
 
-fn tries_left(look: &Look, ledger: &Ledger, id: &str, basis: &str) -> u8 {
+fn tries_left(reconciler: &Reconciler, ledger: &Ledger, id: &str, basis: &str) -> u8 {
     match ledger.commit.as_ref().filter(|tried| tried.id == id && tried.basis == basis) {
-        Some(tried) if !look.scope.again || tried.problems.is_empty() => tried.tries_left,
+        Some(tried) if !reconciler.scope.again || tried.problems.is_empty() => tried.tries_left,
         _ => TRIES,
     }
 }
 
 /// The branch is fetched with the lease, so an older commit never follows a newer one.
-async fn deploy(look: &Look, repository: &GitRepository, key: &Key, tree: &Path) -> Result<u8, Failure> {
+async fn deploy(
+    reconciler: &Reconciler,
+    repository: &GitRepository,
+    key: &Key,
+    tree: &Path,
+) -> Result<u8, Failure> {
     let (id, subject) = git::check_out(repository, tree).await?;
-    let ledger = look.ledger().await?;
+    let ledger = reconciler.ledger().await?;
     let basis = basis(key, &ledger);
-    let Some(tries_left) = tries_left(look, &ledger, &id, &basis).checked_sub(1) else { return Ok(exit::OK) };
-    look.say(&format!("commit {id:.7}: {subject}"));
+    let Some(tries_left) = tries_left(reconciler, &ledger, &id, &basis).checked_sub(1) else {
+        return Ok(exit::OK);
+    };
+    reconciler.say(&format!("commit {id:.7}: {subject}"));
     let mut findings = Findings::default();
-    match read::files(look, repository, tree).await {
+    match read::files(reconciler, repository, tree).await {
         Ok(files) => {
-            let behind = hosts::bring_up(look, &files, &ledger, &mut findings).await;
-            stacks::Deployment { look, files: &files, ledger: &ledger, key, commit: &id, behind: &behind }
-                .run(&mut findings)
-                .await;
+            let behind = hosts::bring_up(reconciler, &files, &ledger, &mut findings).await;
+            stacks::Deployment {
+                reconciler,
+                files: &files,
+                ledger: &ledger,
+                key,
+                commit: &id,
+                behind: &behind,
+            }
+            .run(&mut findings)
+            .await;
         }
-        Err(failure) => findings.fail(look, &failure),
+        Err(failure) => findings.fail(reconciler, &failure),
     }
     let Findings { problems, may_pass, waiting } = findings;
     if !waiting.is_empty() {
-        look.say(&format!("waiting for `skep up`: {}", waiting.join(", ")));
+        reconciler.say(&format!("waiting for `skep up`: {}", waiting.join(", ")));
     }
     let tries_left = if may_pass { tries_left } else { 0 };
     let code = if tries_left > 0 { exit::UNREACHABLE } else { exit::of(problems.is_empty()) };
     let record = CommitRecord { id, at: jiff::Timestamp::now(), basis, problems, tries_left, waiting };
-    look.note(|ledger| ledger.commit = Some(record.clone())).await?;
+    reconciler.note(|ledger| ledger.commit = Some(record.clone())).await?;
     Ok(code)
 }

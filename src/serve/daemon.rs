@@ -18,18 +18,19 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::journal::{Journal, JournalLine, ServeEvent};
 use super::listener::{self, Listener, Receiver, Reply};
-use super::look::Scope;
-use super::senders::{Hint, Subject};
+use super::reconcile::Scope;
+use super::senders::{Subject, Webhook};
 use super::standby::{self, Duty};
 use super::watcher::Watcher;
 use super::{Installation, RUNTIME, STATE, forward, installed};
-use crate::apply::ledger::Ledger;
+use crate::apply::ledger;
 use crate::apply::stack::Manager;
 use crate::atomic;
 use crate::host::locked;
 use crate::inventory::model::NodeName;
 use crate::run::exit;
 use crate::run::failure::Failure;
+use crate::stack::ledger::Ledger;
 use crate::words::shortened;
 
 /// How long a look may take.
@@ -55,7 +56,7 @@ pub(crate) struct LastLooks {
 #[derive(Default)]
 struct Due {
     scope: Scope,
-    hints: Vec<Hint>,
+    hints: Vec<Webhook>,
 }
 
 struct Daemon {
@@ -68,11 +69,11 @@ struct Daemon {
 }
 
 impl Receiver for Daemon {
-    fn why_ignored(&self, hint: &Hint) -> Option<String> {
+    fn why_ignored(&self, hint: &Webhook) -> Option<String> {
         hint.why_ignored(&self.installation.settings.policy)
     }
 
-    fn take(&self, hint: Hint) {
+    fn take(&self, hint: Webhook) {
         let scope = Scope {
             commit: hint.subject != Subject::Image,
             images: hint.subject != Subject::Push,
@@ -249,7 +250,7 @@ async fn note_failure(printed: Option<&String>) {
     });
     let note =
         |ledger: &mut Ledger| ledger.failure = cause.as_ref().and(ledger.failure.take().or(cause.clone()));
-    let _ = timeout(PAUSES[0], Ledger::change(Manager::local().api(), note)).await;
+    let _ = timeout(PAUSES[0], ledger::change(Manager::local().api(), note)).await;
 }
 
 /// Up to a tenth less, so that many swarms do not ask a registry at the same moment.

@@ -13,9 +13,9 @@ use tokio::time::sleep;
 
 use super::journal::{Journal, ServeEvent};
 use super::listener::{self, Listener, Receiver, Reply};
-use super::senders::{Hint, PASSED_ON, Subject};
-use super::signature::Secrets;
+use super::senders::{PASSED_ON, Subject, Webhook};
 use crate::host::locked;
+use crate::notify::signature::Secrets;
 use crate::registry::http;
 use crate::run::failure::Failure;
 use crate::words::count;
@@ -27,22 +27,22 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
 struct Waiting {
-    hints: Mutex<BTreeSet<Hint>>,
+    hints: Mutex<BTreeSet<Webhook>>,
     /// Why the last try failed.
     trouble: Mutex<Option<String>>,
     arrived: Notify,
 }
 
 impl Receiver for Waiting {
-    fn why_ignored(&self, _: &Hint) -> Option<String> {
+    fn why_ignored(&self, _: &Webhook) -> Option<String> {
         None
     }
 
-    fn take(&self, hint: Hint) {
+    fn take(&self, hint: Webhook) {
         let mut hints = locked(&self.hints);
         let (repository, name) = Default::default();
         let anything =
-            Hint { subject: Subject::Anything, source: "a full queue".to_owned(), repository, name };
+            Webhook { subject: Subject::Anything, source: "a full queue".to_owned(), repository, name };
         let has_room = hints.len() < MOST_WAITING;
         hints.insert(if has_room { hint } else { anything });
         self.arrived.notify_one();
@@ -95,7 +95,7 @@ pub(crate) async fn run(inner: &[Uri], secrets: PathBuf, port: u16, state: &Path
     }
 }
 
-fn not_passed_on(journal: &Journal) -> Vec<Hint> {
+fn not_passed_on(journal: &Journal) -> Vec<Webhook> {
     let mut accepted = std::collections::BTreeMap::new();
     for line in journal.read() {
         match line.event {
@@ -110,7 +110,7 @@ fn not_passed_on(journal: &Journal) -> Vec<Hint> {
 }
 
 /// Sends a hint, signed with the time, to the first of these instances that takes it.
-pub(super) async fn pass_on(instances: &[Uri], secrets: &Path, hint: &Hint) -> Result<(), String> {
+pub(super) async fn pass_on(instances: &[Uri], secrets: &Path, hint: &Webhook) -> Result<(), String> {
     let (secrets, body) = (Secrets::of_file(secrets)?, serde_json::json!(hint).to_string().into_bytes());
     let mut troubles = Vec::new();
     for url in instances {

@@ -6,9 +6,8 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::lease;
-use super::look::Look;
+use super::reconcile::Reconciler;
 use crate::apply::Stop;
-use crate::apply::ledger::{ImageRecord, ImageState, Ledger};
 use crate::apply::stack::{self, Waiting};
 use crate::docker::{EditSpec, Labels, Service, Spec, UpdateState, id};
 use crate::event::Sink;
@@ -19,6 +18,7 @@ use crate::run::failure::Failure;
 use crate::run::shared_reporter::SharedReporter;
 use crate::run::stack::START_LIMIT;
 use crate::run::stack::outdated::{self, followed_tag};
+use crate::stack::ledger::{ImageRecord, ImageState, Ledger};
 
 use crate::stack::image::Image;
 use crate::stack::login::Logins;
@@ -26,17 +26,17 @@ use crate::stack::placement::eligible;
 use crate::stack::tasks::{is_down, name, node_name};
 use crate::words::list;
 
-pub(super) async fn follow(look: &Look) -> Result<u8, Failure> {
-    let policy = &look.installation.settings.policy;
-    let ledger = look.ledger().await?;
+pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
+    let policy = &reconciler.installation.settings.policy;
+    let ledger = reconciler.ledger().await?;
     if policy.images.is_empty() && ledger.images.is_empty() {
         return Ok(exit::OK);
     }
-    let mut observed = look.manager.running().await?;
+    let mut observed = reconciler.manager.running().await?;
     observed.services.retain(|service| rule(policy, service) != ImageRule::Ignore);
     observed.services.sort_by(|one, other| name(one).cmp(name(other)));
-    let found = outdated::find(&look.manager, &observed).await;
-    let printer = look.common.printer();
+    let found = outdated::find(&reconciler.manager, &observed).await;
+    let printer = reconciler.common.printer();
     found
         .unknown
         .iter()
@@ -55,7 +55,7 @@ pub(super) async fn follow(look: &Look) -> Result<u8, Failure> {
         let case = Case {
             rule: rule(policy, service),
             may_change: is_open && !is_paused(&ledger, service),
-            again: look.scope.again,
+            again: reconciler.scope.again,
         };
         match case.state(service, digest, tried) {
             Some(state) => drop(records.insert(name(service).to_owned(), record(state))),
@@ -66,14 +66,16 @@ pub(super) async fn follow(look: &Look) -> Result<u8, Failure> {
         records.iter().filter(|(service, record)| ledger.images.get(*service) != Some(record))
     {
         if matches!(record.state, ImageState::Available | ImageState::Waiting) {
-            look.say(&format!("{service}: {} has a newer image", record.image));
+            reconciler.say(&format!("{service}: {} has a newer image", record.image));
         }
     }
-    look.note(|ledger| ledger.images = records.clone()).await?;
+    reconciler.note(|ledger| ledger.images = records.clone()).await?;
     let mut code = exit::of(found.unknown.is_empty());
     if !due.is_empty() {
-        code =
-            code.max(lease::holding(&look.installation.node, update_all(look, due, &observed.nodes)).await?);
+        code = code.max(
+            lease::holding(&reconciler.installation.node, update_all(reconciler, due, &observed.nodes))
+                .await?,
+        );
     }
     Ok(code)
 }
@@ -132,39 +134,45 @@ impl Case {
 }
 
 /// A service that cannot be updated does not hold up the others.
-async fn update_all(look: &Look, due: Vec<(&Value, ImageRecord)>, nodes: &[Value]) -> Result<u8, Failure> {
+async fn update_all(
+    reconciler: &Reconciler,
+    due: Vec<(&Value, ImageRecord)>,
+    nodes: &[Value],
+) -> Result<u8, Failure> {
     let (logins, mut code, mut resolved) = (Logins::of_environment(), exit::OK, BTreeMap::new());
     for (service, mut record) in due {
         let pinned = Image::read(&record.image).pinned(&record.digest);
         // The engine downloads the manifest, with the login that the nodes will get.
         if !resolved.contains_key(&pinned) {
-            resolved.insert(pinned.clone(), stack::image(look.manager.api(), &pinned, &logins).await);
+            resolved.insert(pinned.clone(), stack::image(reconciler.manager.api(), &pinned, &logins).await);
         }
         let ready = match &resolved[&pinned] {
-            Ok(found) => unchanged(look, service).await.map(|()| found),
+            Ok(found) => unchanged(reconciler, service).await.map(|()| found),
             Err(why) => Err(format!("cannot look up {}: {why}", record.image)),
         };
-        let Ok(found) = ready.inspect_err(|why| look.say(&format!("{}: {why}", name(service)))) else {
+        let Ok(found) = ready.inspect_err(|why| reconciler.say(&format!("{}: {why}", name(service)))) else {
             code = exit::UNREACHABLE;
             continue;
         };
-        look.say(&format!("{}: updating to {} ({:.19})", name(service), record.image, record.digest));
+        reconciler.say(&format!("{}: updating to {} ({:.19})", name(service), record.image, record.digest));
         let updated = match with_image(service, &pinned, &found.platforms, nodes) {
-            Ok(spec) => update(look, service, &spec, &logins).await,
+            Ok(spec) => update(reconciler, service, &spec, &logins).await,
             Err(why) => Err(why),
         };
         if let Err(why) = updated {
-            look.say(&format!("{}: {why}; skep does not try this image again", name(service)));
+            reconciler.say(&format!("{}: {why}; skep does not try this image again", name(service)));
             (record.state, code) = (ImageState::Failed(why), code.max(exit::FAILED));
         }
-        look.note(|ledger| drop(ledger.images.insert(name(service).to_owned(), record.clone()))).await?;
+        reconciler
+            .note(|ledger| drop(ledger.images.insert(name(service).to_owned(), record.clone())))
+            .await?;
     }
     Ok(code)
 }
 
 /// Fails if the service has changed since the look began.
-async fn unchanged(look: &Look, service: &Value) -> Result<(), String> {
-    let now = look.manager.api().get("read a service", &format!("/services/{}", id(service))).await;
+async fn unchanged(reconciler: &Reconciler, service: &Value) -> Result<(), String> {
+    let now = reconciler.manager.api().get("read a service", &format!("/services/{}", id(service))).await;
     let is_same = Service(&now.map_err(|error| error.to_string())?).spec() == Service(service).spec();
     if is_same { Ok(()) } else { Err("somebody has just changed it".to_owned()) }
 }
@@ -183,12 +191,17 @@ fn with_image(service: &Value, pinned: &str, platforms: &[Value], nodes: &[Value
     }
 }
 
-async fn update(look: &Look, service: &Value, spec: &Value, logins: &Logins) -> Result<(), String> {
-    let reporter = SharedReporter::new(report::reporter(&look.common.printer()));
+async fn update(
+    reconciler: &Reconciler,
+    service: &Value,
+    spec: &Value,
+    logins: &Logins,
+) -> Result<(), String> {
+    let reporter = SharedReporter::new(report::reporter(&reconciler.common.printer()));
     let sink: Sink = Arc::new(move |event| reporter.event(event));
     let waiting = Waiting { limit: START_LIMIT, sink: &sink, stop: &Stop::default() };
     let login = logins.to(&Image::read(Spec(spec).image()).registry);
-    let runs = stack::replace(&look.manager, service, spec, login.as_ref(), waiting).await;
+    let runs = stack::replace(&reconciler.manager, service, spec, login.as_ref(), waiting).await;
     if runs { Ok(()) } else { Err("its update failed".to_owned()) }
 }
 
@@ -197,7 +210,7 @@ mod tests {
     use super::ImageState::*;
     use super::*;
     use crate::docker::{IMAGE, NAMESPACE};
-    use crate::inventory::serve::tests::policy;
+    use crate::world::policy;
 
     fn service(runs: &str, before: &str, update: &str) -> Value {
         let spec = |image: &str| {

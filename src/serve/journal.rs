@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::senders::Hint;
+use super::senders::Webhook;
 use crate::atomic;
 use crate::host::locked;
 
@@ -31,14 +31,14 @@ pub(crate) struct JournalLine {
 #[serde(tag = "event", rename_all = "snake_case")]
 pub(crate) enum ServeEvent {
     Accepted {
-        hint: Hint,
+        hint: Webhook,
     },
     /// A request did not lead to a look.
     Ignored {
         why: String,
     },
     PassedOn {
-        hint: Hint,
+        hint: Webhook,
     },
     /// What a look has printed.
     Looked {

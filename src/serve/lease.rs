@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::apply::ledger::Ledger;
+use crate::apply::ledger;
 use crate::apply::stack::Manager;
 use crate::engine::Api;
 use crate::inventory::model::NodeName;
 use crate::run::failure::Failure;
+use crate::stack::ledger::Ledger;
 
 /// How often the holder increases the number.
 const BEAT: Duration = Duration::from_secs(5);
@@ -38,16 +39,16 @@ pub(super) async fn holding<T>(
 /// Gives the lease back if this node has it, also that of a look that was killed.
 pub(super) async fn release(node: &NodeName) {
     let release = |ledger: &mut Ledger| drop(ledger.lease.take_if(|(holder, _)| holder == node));
-    let _ = Ledger::change(Manager::local().api(), release).await;
+    let _ = ledger::change(Manager::local().api(), release).await;
 }
 
 /// Returns a time at which the lease was not taken yet.
 async fn take(api: &Api, node: &NodeName) -> Result<Instant, Failure> {
-    let (first, since) = (Ledger::read(api).await?.lease, Instant::now());
+    let (first, since) = (ledger::read(api).await?.lease, Instant::now());
     loop {
         let asked = Instant::now();
         let is_over = asked - since > TAKE_OVER;
-        let other = Ledger::change(api, |ledger| match &ledger.lease {
+        let other = ledger::change(api, |ledger| match &ledger.lease {
             Some(other) if other.0 != *node && !(is_over && ledger.lease == first) => Some(other.clone()),
             held => {
                 ledger.lease = Some((node.clone(), held.as_ref().map_or(0, |(_, beat)| beat + 1)));
@@ -75,7 +76,7 @@ async fn keep(api: &Api, node: &NodeName, mut renewed: Instant) {
         if asked - renewed > GIVE_UP {
             return;
         }
-        match timeout_at(renewed + GIVE_UP, Ledger::change(api, beat)).await {
+        match timeout_at(renewed + GIVE_UP, ledger::change(api, beat)).await {
             Ok(Ok(Some(()))) => renewed = asked,
             Ok(Err(_)) => {}
             Ok(Ok(None)) | Err(_) => return,

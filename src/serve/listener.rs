@@ -19,9 +19,9 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::journal::{Journal, ServeEvent};
-use super::senders::{self, Hint};
-use super::signature::{Proof, Secrets};
+use super::senders::{self, Webhook};
 use crate::host::locked;
+use crate::notify::signature::{Proof, Secrets};
 use crate::run::failure::Failure;
 use crate::web::accept;
 
@@ -39,9 +39,9 @@ pub(super) type Reply = (StatusCode, String);
 
 /// What gets the hints.
 pub(super) trait Receiver: Send + Sync {
-    fn why_ignored(&self, hint: &Hint) -> Option<String>;
+    fn why_ignored(&self, hint: &Webhook) -> Option<String>;
     /// Takes a hint that is in the journal.
-    fn take(&self, hint: Hint);
+    fn take(&self, hint: Webhook);
     /// The answer to `/healthz`.
     fn health(&self) -> BoxFuture<'_, Reply>;
 }
@@ -141,7 +141,7 @@ impl Listener {
         worst.unwrap_or((StatusCode::OK, "ignored: no tag was pushed".to_owned()))
     }
 
-    async fn store(&self, hint: Hint) -> Reply {
+    async fn store(&self, hint: Webhook) -> Reply {
         if let Some(why) = self.receiver.why_ignored(&hint) {
             return self.ignore(StatusCode::OK, format!("{hint}, but {why}")).await;
         }

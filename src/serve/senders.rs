@@ -7,8 +7,8 @@ use hyper::HeaderMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::signature::header;
 use crate::inventory::serve::{GitAddress, ServePolicy};
+use crate::notify::signature::header;
 use crate::stack::tasks::text;
 use crate::words::shortened;
 
@@ -28,7 +28,7 @@ const EVENTS: [(&str, &str); 6] = [
 
 /// A sign that something may have changed.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Hint {
+pub(crate) struct Webhook {
     pub(crate) subject: Subject,
     pub(crate) source: String,
     pub(crate) repository: String,
@@ -45,7 +45,7 @@ pub(crate) enum Subject {
     Anything,
 }
 
-impl fmt::Display for Hint {
+impl fmt::Display for Webhook {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { subject, source, repository, name } = self;
         match subject {
@@ -56,7 +56,7 @@ impl fmt::Display for Hint {
     }
 }
 
-impl Hint {
+impl Webhook {
     fn new(subject: Subject, source: &str, repository: &str, name: &str) -> Self {
         let [source, repository, name] = [source, repository, name].map(shown);
         Self { subject, source, repository, name }
@@ -86,9 +86,9 @@ fn shown(text: &str) -> String {
 }
 
 /// The hints of a webhook. Fails with what the request is, if it has none.
-pub(crate) fn read(headers: &HeaderMap, payload: &[u8]) -> Result<Vec<Hint>, String> {
+pub(crate) fn read(headers: &HeaderMap, payload: &[u8]) -> Result<Vec<Webhook>, String> {
     if payload.trim_ascii().is_empty() {
-        return Ok(vec![Hint::new(Subject::Anything, "a request", "", "")]);
+        return Ok(vec![Webhook::new(Subject::Anything, "a request", "", "")]);
     }
     let body: Value = serde_json::from_slice(payload).map_err(|_| "its body is not JSON")?;
     let named = EVENTS.into_iter().map(|(name, source)| (source, header(headers, name)));
@@ -103,12 +103,12 @@ pub(crate) fn read(headers: &HeaderMap, payload: &[u8]) -> Result<Vec<Hint>, Str
     Ok(hints)
 }
 
-fn passed_on(body: Value) -> Vec<Hint> {
-    let hint = serde_json::from_value::<Hint>(body).ok();
-    Vec::from_iter(hint.map(|hint| Hint::new(hint.subject, &hint.source, &hint.repository, &hint.name)))
+fn passed_on(body: Value) -> Vec<Webhook> {
+    let hint = serde_json::from_value::<Webhook>(body).ok();
+    Vec::from_iter(hint.map(|hint| Webhook::new(hint.subject, &hint.source, &hint.repository, &hint.name)))
 }
 
-fn of_git_server(source: &str, event: &str, body: &Value) -> Result<Vec<Hint>, String> {
+fn of_git_server(source: &str, event: &str, body: &Value) -> Result<Vec<Webhook>, String> {
     // GitLab's hooks for a whole server name their event only in the body.
     let event = if event == "System Hook" { body["event_name"].as_str().unwrap_or(event) } else { event };
     let names = match event {
@@ -133,7 +133,7 @@ fn of_git_server(source: &str, event: &str, body: &Value) -> Result<Vec<Hint>, S
     if names.is_empty() {
         return Err(format!("{source} reports that a branch or tag was deleted"));
     }
-    Ok(names.iter().map(|name| Hint::new(Subject::Push, source, &repository(body), name)).collect())
+    Ok(names.iter().map(|name| Webhook::new(Subject::Push, source, &repository(body), name)).collect())
 }
 
 fn repository(body: &Value) -> String {
@@ -154,7 +154,7 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
 }
 
 /// The tag has one place at GHCR, another at GitHub's older registry, and a third at Gitea.
-fn of_package(source: &str, package: &Value) -> Option<Hint> {
+fn of_package(source: &str, package: &Value) -> Option<Webhook> {
     let version = &package["package_version"];
     let places = [&version["container_metadata"]["tag"]["name"], &version["version"], &package["version"]];
     let tag = places.into_iter().find(|tag| tag.is_string())?;
@@ -162,12 +162,12 @@ fn of_package(source: &str, package: &Value) -> Option<Hint> {
 }
 
 /// None for a manifest without a tag.
-fn image(source: &str, repository: &Value, tag: &Value) -> Option<Hint> {
-    (!text(tag).is_empty()).then(|| Hint::new(Subject::Image, source, text(repository), text(tag)))
+fn image(source: &str, repository: &Value, tag: &Value) -> Option<Webhook> {
+    (!text(tag).is_empty()).then(|| Webhook::new(Subject::Image, source, text(repository), text(tag)))
 }
 
 /// Registries also report each pull and each layer. These are not hints, and too many for the log.
-fn of_registry(body: &Value) -> Result<Vec<Hint>, String> {
+fn of_registry(body: &Value) -> Result<Vec<Webhook>, String> {
     if let Some(events) = body["events"].as_array() {
         let pushes = events.iter().filter(|event| event["action"] == "push").map(|event| &event["target"]);
         return Ok(pushes
@@ -197,8 +197,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::inventory::serve::tests::policy;
-    use crate::serve::signature::tests::headers;
+    use crate::world::policy;
 
     fn said(pairs: &[(&'static str, &str)], body: &Value) -> String {
         match read(&headers(pairs), body.to_string().as_bytes()) {
@@ -270,7 +269,7 @@ mod tests {
     #[test]
     fn only_the_branch_of_the_repository_counts() {
         let counts = |(repository, name)| {
-            Hint::new(Subject::Push, "x", repository, name).why_ignored(&policy()).is_none()
+            Webhook::new(Subject::Push, "x", repository, name).why_ignored(&policy()).is_none()
         };
         assert!(counts(("Home/Stacks", "refs/heads/main")));
         let others = [
@@ -290,5 +289,9 @@ mod tests {
             let text = hints[0].to_string();
             assert!(text.chars().count() < 320 && !text.contains(char::is_control));
         }
+    }
+
+    fn headers(pairs: &[(&'static str, &str)]) -> HeaderMap {
+        pairs.iter().map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap())).collect()
     }
 }

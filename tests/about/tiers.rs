@@ -103,7 +103,8 @@ mod tests {
     #[test]
     fn no_test_without_nodes_is_left_out_of_cargo_test() {
         let (mark, test) = (concat!("#[", "ignore"), concat!("#[", "test]"));
-        let sources = ["src", "agent", "tests", "xtask"].map(|folder| texts(&root().join(folder))).concat();
+        let sources =
+            ["src", "agent", "crates", "tests", "xtask"].map(|folder| texts(&root().join(folder))).concat();
         assert!(sources.len() > 100, "the sources were not found");
         let ignored: Vec<_> =
             sources.iter().filter(|(_, text)| text.contains(mark)).map(|(path, _)| path).collect();

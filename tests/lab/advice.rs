@@ -67,13 +67,15 @@ pub(crate) fn follow_with(
     }
 }
 
-/// The line with the fault, and the indented lines below it.
+/// A line with the fault, and the indented lines below it. Lines of progress name it too, but have no help.
 fn report(printed: &str, fault: &str) -> Option<String> {
-    let mut lines = printed.lines().skip_while(|line| !line.contains(fault));
-    let first = lines.next()?;
-    Some(
-        lines.take_while(|line| line.starts_with("  ")).fold(first.to_owned(), |all, line| all + "\n" + line),
-    )
+    let lines: Vec<_> = printed.lines().collect();
+    let report = |at: usize| {
+        let below = lines[at + 1..].iter().take_while(|line| line.starts_with("  "));
+        below.fold(lines[at].to_owned(), |all, line| all + "\n" + line)
+    };
+    let reports = (0..lines.len()).filter(|at| lines[*at].contains(fault)).map(report);
+    reports.min_by_key(|report| !report.contains("help:"))
 }
 
 /// The first command or option of a help, and those that it names after "then".

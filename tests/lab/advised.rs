@@ -109,9 +109,13 @@ fn a_wrong_tag_is_no_lost_volume(bench: &Bench) {
 }
 
 fn secrets_of_a_crash(bench: &Bench) {
-    let script = "for name in API_KEY= DB_PASS= \"password: \"; do echo \"$${name}hun\"ter2; done; exit 3";
-    let crash = deploy(bench, "crash", &service("a", script, "", ""), &[]).exits(1);
-    crash.says("API_KEY=***").says("password: ***").never("hunter2");
+    let script = "for name in API_KEY= DB_PASS= \"password: \"; do echo \"$${name}hun\"ter2; done; \
+                  echo login with $$DB_PASSWORD and $$(cat /run/secrets/s); exit 3";
+    fs::write(bench.file("s.txt"), "hunter2-file\n").unwrap();
+    let more = "environment: {DB_PASSWORD: hunter2-env}, secrets: [s]";
+    let file = service("a", script, "", more) + "secrets: {s: {file: s.txt}}\n";
+    let crash = deploy(bench, "crash", &file, &[]).exits(1);
+    crash.says("API_KEY=***").says("password: ***").says("login with *** and ***").never("hunter2");
     for journal in fs::read_dir(bench.state().join("skep/runs")).unwrap() {
         assert!(!fs::read_to_string(journal.unwrap().path()).unwrap().contains("hunter2"));
     }

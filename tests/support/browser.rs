@@ -267,7 +267,7 @@ fn axe_source() -> Result<String, String> {
         run(Command::new("npm").args(["pack", "--ignore-scripts", &wanted]).current_dir(&folder))?;
         fs::rename(folder.path().join(name), &package).unwrap();
     }
-    let hash = skep::host::hex(&Sha256::digest(fs::read(&package).unwrap()));
+    let hash = skep_agent::host::hex(&Sha256::digest(fs::read(&package).unwrap()));
     assert_eq!(hash, AXE.1, "{} is not the expected package", package.display());
     run(Command::new("tar").arg("-xzOf").arg(&package).arg("package/axe.min.js"))
 }

@@ -18,9 +18,9 @@ const LONG: Duration = Duration::from_secs(6 * 3600);
 
 /// The engine of this node.
 #[derive(Clone, Copy)]
-pub(super) struct Engine<'h>(pub(super) &'h Host);
+pub(super) struct LocalEngine<'h>(pub(super) &'h Host);
 
-impl Engine<'_> {
+impl LocalEngine<'_> {
     pub(super) fn volumes(self) -> Result<Vec<Volume>, Fault> {
         Ok(Volume::all(&self.get("/volumes")?, &self.get("/containers/json?all=true")?))
     }

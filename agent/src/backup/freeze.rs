@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::Duration;
 
-use super::engine::Engine;
+use super::engine::LocalEngine;
 use super::places::JOBS;
 use super::volume::Volume;
 use crate::host::{Fault, files_in};
@@ -18,13 +18,13 @@ pub(super) const LIST: &str = "frozen";
 
 /// Containers that this job has frozen.
 pub(super) struct Freeze<'h> {
-    engine: Engine<'h>,
+    engine: LocalEngine<'h>,
     list: PathBuf,
 }
 
 impl<'h> Freeze<'h> {
     /// Freezes the containers that write to these volumes. One that the user has paused stays paused afterwards.
-    pub(super) fn begin(engine: Engine<'h>, list: PathBuf, volumes: &[Volume]) -> Result<Self, Fault> {
+    pub(super) fn begin(engine: LocalEngine<'h>, list: PathBuf, volumes: &[Volume]) -> Result<Self, Fault> {
         let mut ids: Vec<&str> = Vec::new();
         for writer in volumes.iter().flat_map(Volume::writers).filter(|writer| !writer.is_paused) {
             if !ids.contains(&&*writer.id) {
@@ -43,7 +43,7 @@ impl<'h> Freeze<'h> {
 }
 
 /// Thaws what a killed job has frozen.
-pub(super) fn thaw_after_kill(engine: Engine<'_>, list: &Path) -> Result<(), Fault> {
+pub(super) fn thaw_after_kill(engine: LocalEngine<'_>, list: &Path) -> Result<(), Fault> {
     if list.exists() {
         // The engine may still be working on the last request of the job.
         sleep(Duration::from_secs(1));
@@ -52,13 +52,13 @@ pub(super) fn thaw_after_kill(engine: Engine<'_>, list: &Path) -> Result<(), Fau
 }
 
 /// Thaws what earlier jobs have left frozen. The caller must have the lock.
-pub(super) fn thaw_leftovers(engine: Engine<'_>) -> Result<(), Fault> {
+pub(super) fn thaw_leftovers(engine: LocalEngine<'_>) -> Result<(), Fault> {
     let lists = files_in(engine.0, JOBS).into_iter().filter(|path| path.ends_with(LIST));
     lists.into_iter().try_for_each(|list| thaw(engine, &engine.0.path(list)))
 }
 
 /// Tries for a minute, until the engine reports none of the containers as frozen.
-fn thaw(engine: Engine<'_>, list: &Path) -> Result<(), Fault> {
+fn thaw(engine: LocalEngine<'_>, list: &Path) -> Result<(), Fault> {
     let Ok(ids) = fs::read_to_string(list) else { return Ok(()) };
     let mut tries = 0..60;
     loop {

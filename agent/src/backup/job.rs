@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use super::engine::Engine;
+use super::engine::LocalEngine;
 use super::places::{JOBS, NIGHTLY, SETTINGS, SWARM_FILE, SWARM_TAG};
 use super::restic::{LONG, Restic};
 use super::{Settings, State, freeze};
@@ -65,7 +65,7 @@ pub struct Source {
 /// A job while it runs.
 pub(super) struct Worker<'h> {
     pub(super) host: &'h Host,
-    pub(super) engine: Engine<'h>,
+    pub(super) engine: LocalEngine<'h>,
     pub(super) restic: &'h Restic<'h>,
     pub(super) settings: &'h Settings,
     pub(super) id: &'h str,
@@ -89,7 +89,7 @@ pub(super) fn noted(host: &Host, id: &str, done: Result<(), Fault>) -> Result<()
 
 /// Cleans up after a job, however it ended. systemd runs this once all processes of the job are gone.
 pub(super) fn end(host: &Host, id: &str) -> Result<(), Fault> {
-    freeze::thaw_after_kill(Engine(host), &file(host, id, freeze::LIST))?;
+    freeze::thaw_after_kill(LocalEngine(host), &file(host, id, freeze::LIST))?;
     // While the next job runs, the state is its own.
     let lock = lock_file(host)?;
     if fs::remove_file(file(host, id, "copies")).is_ok()
@@ -109,7 +109,7 @@ fn work(host: &Host, id: &str) -> Result<(), Fault> {
         _ if id == NIGHTLY => Job::Backup(Vec::new(), Purpose::Usual),
         read => serde_json::from_slice(&read.unwrap_or_default()).map_err(|error| Fault::new(id, error))?,
     };
-    let engine = Engine(host);
+    let engine = LocalEngine(host);
     freeze::thaw_leftovers(engine)?;
     let restic = &Restic::of(host, SETTINGS)?;
     let state =

@@ -75,7 +75,7 @@ impl Status {
 
     /// Notes the state of a package. Returns whether the package is completely installed.
     fn note_state(&mut self, name: &str, state: &str) -> bool {
-        let words = words(state);
+        let words = split_state(state);
         let (hold, installed) = (words.0 == Some("hold"), is_installed(words));
         if hold {
             self.on_hold.push(name.to_owned());
@@ -130,7 +130,7 @@ impl Status {
 /// The words of a package's state: what is wanted, whether it must be reinstalled, what it is, and anything unexpected.
 type Words<'t> = (Option<&'t str>, Option<&'t str>, Option<&'t str>, Option<&'t str>);
 
-pub(crate) fn words(state: &str) -> Words<'_> {
+pub(crate) fn split_state(state: &str) -> Words<'_> {
     let mut words = state.split_ascii_whitespace();
     (words.next(), words.next(), words.next(), words.next())
 }

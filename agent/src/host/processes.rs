@@ -55,7 +55,7 @@ pub(crate) fn started_at(host: &Host, pid: u32) -> Option<i64> {
 }
 
 /// The command line of the running engine, as words. None if no engine is running.
-pub(crate) fn words(host: &Host) -> Option<Vec<String>> {
+pub(crate) fn engine_command_line(host: &Host) -> Option<Vec<String>> {
     let line = text(host, &format!("/proc/{}/cmdline", pid(host)?));
     Some(line.split_terminator('\0').map(str::to_owned).collect())
 }

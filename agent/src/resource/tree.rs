@@ -3,7 +3,7 @@
 //! A record on the host lists those that skep has created. So skep removes what the user takes out, and never what was
 //! there before. The record also spares reading large files that have not changed since.
 
-mod look;
+mod read;
 mod record;
 mod write;
 
@@ -164,7 +164,7 @@ impl Kind for Tree {
         let record = Record::read(host);
         let none = Own::new();
         keys.iter()
-            .map(|asked| look::look(asked, record.places.get(&asked.path).unwrap_or(&none), host))
+            .map(|asked| read::look(asked, record.places.get(&asked.path).unwrap_or(&none), host))
             .collect()
     }
 

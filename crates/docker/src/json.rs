@@ -19,7 +19,3 @@ pub(crate) fn items(list: &Value) -> std::slice::Iter<'_, Value> {
 pub(crate) fn texts(list: &Value) -> impl Iterator<Item = &str> {
     items(list).filter_map(Value::as_str)
 }
-
-pub(crate) fn filled(value: &Value) -> Option<&str> {
-    value.as_str().filter(|text| !text.is_empty())
-}

@@ -6,13 +6,14 @@ use jiff::Timestamp;
 use serde_json::json;
 
 use super::{Sessions, shown};
-use crate::apply::ledger::{ImageState, Ledger};
+use crate::apply::ledger;
 use crate::apply::stack::Manager;
 use crate::host::Fault;
 use crate::report::{Cell, Surface, Table, Tone};
 use crate::run::failure::Failure;
 use crate::run::{Run, exit};
 use crate::serve::control::{self, Instance};
+use crate::stack::ledger::{ImageState, Ledger};
 use crate::words::rough_time;
 
 /// One line of the status. A bad one makes the command fail.
@@ -35,7 +36,7 @@ pub(super) async fn show(run: &Run<'_>, sessions: &Sessions) -> Result<u8, Failu
             Err(fault) => Err(fault.clone()),
         };
         if let Some(session) = session.as_ref().ok().filter(|_| ledger.is_none()) {
-            ledger = Ledger::read(Manager::new(session).api()).await.ok();
+            ledger = ledger::read(Manager::new(session).api()).await.ok();
         }
         lines.push(about_instance(&node.0, &instance, ledger.as_ref()));
         instances.insert(node, instance.ok());

@@ -7,7 +7,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use tokio::time::timeout;
 
-use crate::apply::ledger::Ledger;
+use crate::apply::ledger;
 use crate::apply::stack::Manager;
 use crate::cluster::health::Health;
 use crate::cluster::{Finding, Severity, View};
@@ -17,6 +17,7 @@ use crate::inventory::model::NodeName;
 use crate::report::{Overview, Status};
 use crate::stack::addresses;
 use crate::stack::health::ServiceHealth;
+use crate::stack::ledger::Ledger;
 use crate::stack::plan::Observed;
 use crate::stack::tasks::name;
 use crate::watch::details::{NodeDetails, Watcher};
@@ -171,7 +172,7 @@ async fn ask(
     let asked = async {
         let observed = manager.running().await?;
         // A ledger from a newer skep says nothing about the services.
-        Ok((observed, if is_served { Ledger::read(manager.api()).await.ok() } else { None }))
+        Ok((observed, if is_served { ledger::read(manager.api()).await.ok() } else { None }))
     };
     match timeout(limit, asked)
         .await

@@ -4,31 +4,31 @@ use std::collections::BTreeSet;
 
 use super::Findings;
 use super::read::CommitFiles;
-use crate::apply::ledger::Ledger;
 use crate::plan::serve::host_sums;
 use crate::run::failure::Failure;
 use crate::run::inputs::choices;
 use crate::run::{exit, up};
-use crate::serve::look::Look;
+use crate::serve::reconcile::Reconciler;
+use crate::stack::ledger::Ledger;
 
 /// Changes the hosts if that is allowed. Returns the parts of the inventory that they still lack.
 pub(super) async fn bring_up(
-    look: &Look,
+    reconciler: &Reconciler,
     files: &CommitFiles,
     ledger: &Ledger,
     findings: &mut Findings,
 ) -> BTreeSet<String> {
-    let (settings, wanted) = (&look.installation.settings, host_sums(&files.inventory));
+    let (settings, wanted) = (&reconciler.installation.settings, host_sums(&files.inventory));
     // If the settings have all sums, the hosts have only been changed by the user since.
     let mut given =
         if settings.host_sums.len() > 1 { settings.host_sums.clone() } else { ledger.host_sums.clone() };
     if settings.policy.changes_hosts(&files.inventory) {
-        match change(look, files).await {
+        match change(reconciler, files).await {
             Ok(()) => given.clone_from(&wanted),
-            Err(failure) => findings.fail(look, &failure),
+            Err(failure) => findings.fail(reconciler, &failure),
         }
     } else if settings.policy.hosts {
-        look.say(
+        reconciler.say(
             "the hosts stay as they are, because the inventory has hooks and `serve.commands` is not set",
         );
     }
@@ -39,11 +39,14 @@ pub(super) async fn bring_up(
     behind
 }
 
-async fn change(look: &Look, CommitFiles { common, inventory, .. }: &CommitFiles) -> Result<(), Failure> {
+async fn change(
+    reconciler: &Reconciler,
+    CommitFiles { common, inventory, .. }: &CommitFiles,
+) -> Result<(), Failure> {
     match up::bring_up(common, &inventory.without_stacks(), choices(common, &Default::default()), None)
         .await?
     {
-        exit::OK => look.note(|ledger| ledger.host_sums = host_sums(inventory)).await,
+        exit::OK => reconciler.note(|ledger| ledger.host_sums = host_sums(inventory)).await,
         _ => Err(Failure::failed("not all hosts are as the commit wants them")),
     }
 }

@@ -11,7 +11,7 @@ use crate::run::inputs::{WholeInventory, read_and_warn};
 use crate::run::options::Common;
 use crate::run::stack::options::Sources;
 use crate::run::stack::project;
-use crate::serve::look::Look;
+use crate::serve::reconcile::Reconciler;
 use crate::serve::{git, installed};
 use crate::stack::convert::{Content, Service, Stack};
 use crate::stack::load::Project;
@@ -25,16 +25,16 @@ pub(super) struct CommitFiles {
 }
 
 pub(super) async fn files(
-    look: &Look,
+    reconciler: &Reconciler,
     repository: &GitRepository,
     tree: &Path,
 ) -> Result<CommitFiles, Failure> {
-    let settings = &look.installation.settings;
+    let settings = &reconciler.installation.settings;
     git::decrypt(tree).await?;
     // Then messages name files as the repository does.
     std::env::set_current_dir(tree).map_err(Failure::failed)?;
     let common =
-        Common { inventory: inventory_path(repository, &settings.file_name)?, ..look.common.clone() };
+        Common { inventory: inventory_path(repository, &settings.file_name)?, ..reconciler.common.clone() };
     let mut inventory = read_and_warn(&common)?;
     if inventory.name != settings.cluster {
         let message = format!(

@@ -6,7 +6,6 @@ use ring::hmac::Key;
 
 use super::Findings;
 use super::read::{CommitFiles, binds};
-use crate::apply::ledger::Ledger;
 use crate::apply::stack::Resolve;
 use crate::docker::{EditSpec, Network, request};
 use crate::event::Command;
@@ -16,16 +15,17 @@ use crate::run::stack::START_LIMIT;
 use crate::run::stack::deploy::{DeployMode, Prepared, carry_out};
 use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
-use crate::serve::look::Look;
+use crate::serve::reconcile::Reconciler;
 use crate::serve::sources;
 use crate::stack::compare::COMMIT;
 use crate::stack::convert::{Service, Stack};
+use crate::stack::ledger::Ledger;
 use crate::stack::load::Project;
 use crate::stack::plan::{Observed, Options, of_stack};
 use crate::stack::tasks::name;
 
 pub(super) struct Deployment<'a> {
-    pub(super) look: &'a Look,
+    pub(super) reconciler: &'a Reconciler,
     pub(super) files: &'a CommitFiles,
     pub(super) ledger: &'a Ledger,
     pub(super) key: &'a Key,
@@ -45,14 +45,16 @@ impl Deployment<'_> {
                 None => self.stack(read, &mut findings.waiting).await,
             };
             if let Err(failure) = deployed {
-                findings.fail(self.look, &failure);
+                findings.fail(self.reconciler, &failure);
                 failed.push(&named.name);
             }
         }
         // A stack that comes back is new.
         let is_named = |name: &String| self.files.inventory.stacks.iter().any(|stack| stack.name == *name);
-        if let Err(failure) = self.look.note(|ledger| ledger.sources.retain(|name, _| is_named(name))).await {
-            findings.fail(self.look, &failure);
+        if let Err(failure) =
+            self.reconciler.note(|ledger| ledger.sources.retain(|name, _| is_named(name))).await
+        {
+            findings.fail(self.reconciler, &failure);
         }
     }
 
@@ -71,7 +73,7 @@ impl Deployment<'_> {
         self.deploy(read, &changed).await?;
         deployed.retain(|key, _| !changed.contains(key));
         deployed.extend(wanted.into_iter().filter(|(key, _)| changed.contains(key)));
-        self.look.note(|ledger| drop(ledger.sources.insert(stack.name.clone(), deployed.clone()))).await
+        self.reconciler.note(|ledger| drop(ledger.sources.insert(stack.name.clone(), deployed.clone()))).await
     }
 
     /// A restart would give the service its old files, and `skep up` would not restart it again.
@@ -82,7 +84,7 @@ impl Deployment<'_> {
     }
 
     async fn deploy(&self, read: &(Project, Stack), changed: &BTreeSet<String>) -> Result<(), Failure> {
-        let (manager, stack) = (&self.look.manager, &read.1);
+        let (manager, stack) = (&self.reconciler.manager, &read.1);
         let observed = self.observe_with_networks(stack).await?;
         let running = of_stack(&observed.services, &stack.name).map(|service| name(service).to_owned());
         let mut kept: Vec<_> =
@@ -109,7 +111,7 @@ impl Deployment<'_> {
 
     /// Makes the external networks that the swarm lacks.
     async fn observe_with_networks(&self, stack: &Stack) -> Result<Observed, Failure> {
-        let manager = &self.look.manager;
+        let manager = &self.reconciler.manager;
         let mut observed = manager.observe().await?;
         for network in
             stack.networks.iter().filter(|network| network.spec.is_none() && !network.is_of_the_node())
@@ -117,7 +119,7 @@ impl Deployment<'_> {
             if !observed.networks.iter().any(|there| Network(there).name() == network.name) {
                 let spec = request::overlay_network(&network.name);
                 manager.api().post("make a network", "/networks/create", &spec, None).await?;
-                self.look.say(&format!("made the external network {}", network.name));
+                self.reconciler.say(&format!("made the external network {}", network.name));
                 observed = manager.observe().await?;
             }
         }

@@ -1,8 +1,8 @@
 use super::*;
 use crate::cluster::REVISIONS_LABEL;
 use crate::cluster::revisions::FileState;
-use crate::cluster::world::{World, lead};
 use crate::inventory::model::Role;
+use crate::world::{World, lead};
 
 #[test]
 fn roles_and_removals_of_a_later_run_count() {

@@ -9,7 +9,7 @@ use hyper::Request;
 use jiff::Timestamp;
 use tokio::time::timeout;
 
-use crate::apply::ledger::Ledger;
+use crate::apply::ledger;
 use crate::atomic;
 use crate::inventory::model::{Inventory, NodeName};
 use crate::inventory::notify::NotifySettings;
@@ -89,7 +89,7 @@ impl<'a> Messages<'a> {
         let told = self.notifier.told();
         if let Some((manager, _)) = judged.running.as_ref().filter(|_| on.len() > 1 && told != stored) {
             let _ =
-                timeout(STORING, Ledger::change(manager.api(), |ledger| ledger.told = Some(told.clone())))
+                timeout(STORING, ledger::change(manager.api(), |ledger| ledger.told = Some(told.clone())))
                     .await;
         }
     }

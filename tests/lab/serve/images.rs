@@ -92,7 +92,8 @@ fn start_unit(house: &House, secret: &str) {
 fn current_image() -> Option<PathBuf> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let image = root.join(format!("target/dist/skep-{}-{ARCH}-image.tar.gz", env!("CARGO_PKG_VERSION")));
-    let sources = ["src", "agent/src", "xtask/src", "Cargo.lock"].map(|path| last_change(&root.join(path)));
+    let sources =
+        ["src", "crates", "agent/src", "xtask/src", "Cargo.lock"].map(|path| last_change(&root.join(path)));
     if sources.iter().all(|source| *source <= last_change(&image)) {
         return Some(image);
     }

@@ -83,7 +83,7 @@ impl Engine {
         };
         let (certificate, root) = (pem("swarm-node.crt"), pem("swarm-root-ca.crt"));
         let order = order::lines(host);
-        let words = processes::words(host).unwrap_or_else(|| order::started_with(&order));
+        let words = processes::engine_command_line(host).unwrap_or_else(|| order::started_with(&order));
         Self {
             flags: flags(&words),
             order: order.into_iter().filter(Line::is_order).collect(),

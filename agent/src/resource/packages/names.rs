@@ -33,7 +33,7 @@ enum DnsReply {
 pub(super) fn explain(host: &Host, name: &str) -> (String, String) {
     let text = host.read_text(FILE).ok().flatten().unwrap_or_default();
     let servers = name_servers(&text);
-    words(name, &at_once(&servers, |server| (*server, ask(SocketAddr::new(*server, 53), name))))
+    cause_and_help(name, &at_once(&servers, |server| (*server, ask(SocketAddr::new(*server, 53), name))))
 }
 
 fn name_servers(text: &str) -> Vec<IpAddr> {
@@ -45,7 +45,7 @@ fn name_servers(text: &str) -> Vec<IpAddr> {
     text.lines().filter_map(server).collect()
 }
 
-fn words(name: &str, asked: &[(IpAddr, DnsReply)]) -> (String, String) {
+fn cause_and_help(name: &str, asked: &[(IpAddr, DnsReply)]) -> (String, String) {
     let set = format!(
         "add a name server that answers to {FILE} (`nameserver ADDRESS`), or to the network's configuration"
     );
@@ -176,7 +176,7 @@ mod tests {
             (&[(one, DnsReply::Silence), (two, DnsReply::Unknown)], "10.0.0.2 does not know deb.example"),
             (&[(one, DnsReply::Failure)], "the name server 10.0.0.1 has no answer"),
         ] {
-            let (cause, help) = words("deb.example", asked);
+            let (cause, help) = cause_and_help("deb.example", asked);
             assert!(cause.contains(expected) && !help.is_empty(), "{cause} for {expected}");
         }
     }

@@ -39,7 +39,7 @@ impl Relations {
         stanza::each(record, |stanza| {
             let (Some(name), Some(state)) = (name.of(stanza), state.of(stanza)) else { return };
             let of = |field: &Field| field.of(stanza).unwrap_or_default().into_owned();
-            if dpkg::is_installed(dpkg::words(&state)) {
+            if dpkg::is_installed(dpkg::split_state(&state)) {
                 let (needs, provides) = ([of(&before), of(&needs)], of(&provides));
                 all.push(Self { name: name.into_owned(), needs, provides });
             }

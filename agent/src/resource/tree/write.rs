@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use super::look::{Found, Location, find};
+use super::read::{Found, Location, find};
 use super::record::{Own, Placed, Record};
 use super::{Change, Entries, Receipt, TreeItem, below, in_source};
 use crate::host::folder::Missing;

@@ -1,7 +1,7 @@
 //! The mounts of a service.
 
+use super::filled;
 use crate::VolumeOptions;
-use crate::json::filled;
 
 view! {
     /// A mount in a specification.

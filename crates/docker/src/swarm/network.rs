@@ -2,7 +2,8 @@
 
 use serde_json::Value;
 
-use crate::json::{filled, items, text};
+use super::filled;
+use crate::json::{items, text};
 
 view! {
     /// An item of `/networks`, or the specification of a new network.

@@ -52,7 +52,7 @@ impl<'a> Right<'a> {
     }
 
     /// Its name, and then what it applies to: `mount`, `/dev`.
-    pub fn words(self) -> Vec<&'a str> {
+    pub fn name_and_values(self) -> Vec<&'a str> {
         [text(&self.0["Name"])]
             .into_iter()
             .chain(texts(&self.0["Value"]).filter(|it| !it.is_empty()))

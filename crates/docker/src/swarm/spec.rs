@@ -213,6 +213,11 @@ impl<'a> Template<'a> {
         text(&self.container()["User"])
     }
 
+    /// The names and the values of its variables.
+    pub fn variables(self) -> impl Iterator<Item = (&'a str, &'a str)> {
+        texts(&self.container()["Env"]).filter_map(|variable| variable.split_once('='))
+    }
+
     /// Whether it sets a health check. Its image may have one too.
     pub fn has_health_check(self) -> bool {
         self.container()["Healthcheck"]["Test"][0].as_str().is_some_and(|kind| kind != "NONE")

@@ -2,9 +2,10 @@
 
 use jiff::Timestamp;
 
+use super::filled;
 use super::{Port, Template, time};
 use crate::Node;
-use crate::json::{filled, text};
+use crate::json::text;
 
 view! {
     /// An item of `/tasks`.

@@ -1,0 +1,306 @@
+//! Healthy made-up hosts for the tests of the checks. Each test adds one fault.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+use super::deep::Deep;
+use super::services::Services;
+use super::{Check, CheckInput, Reach};
+use crate::cluster::Host;
+use crate::cluster::{Finding, Severity};
+use crate::facts::inspection::access::{Account, Sshd};
+use crate::facts::inspection::boot::Names;
+use crate::facts::inspection::network::{Link, Network, Route};
+use crate::facts::inspection::space_and_memory::Disk;
+use crate::facts::inspection::{Access, Boot, Packages, Room, Time};
+use crate::facts::{Facts, Inspection, Storage};
+use crate::host::Fault;
+use crate::inventory::model::{Inventory, NodeName};
+use crate::plan::{Action, Plan, desire};
+use crate::resource::repository::sources::{Source, SourceEntry};
+use crate::resource::{self, Change, Key, Observed};
+use crate::rules::distribution;
+use crate::world::World;
+
+/// Audited hosts. They are healthy until a test changes them.
+///
+/// ```text
+/// let findings = cluster().inspection("n1", |inspection| inspection.packages.interrupted = true).said(&PACKAGES);
+/// ```
+#[derive(Debug, Clone)]
+pub(crate) struct Audited {
+    world: World,
+    unreachable: BTreeMap<NodeName, Fault>,
+    reach: Option<Reach>,
+    deep: Option<Deep>,
+    services: Option<Result<Services, String>>,
+}
+
+/// The manager `n1` and the workers `n2` and `n3`: healthy hosts without an engine.
+pub(crate) fn cluster() -> Audited {
+    Audited::of(World::new("home").manager("n1").worker("n2").worker("n3"))
+}
+
+/// The manager `n1` alone, a healthy host without an engine.
+pub(crate) fn single() -> Audited {
+    Audited::of(World::new("home").manager("n1"))
+}
+
+impl Audited {
+    /// The hosts of a world, and in addition what only an audit reads.
+    pub(crate) fn of(mut world: World) -> Self {
+        for (place, host) in world.hosts.values_mut().enumerate() {
+            make_healthy(&mut host.facts, place + 1);
+            let packages = resource::packages::Observed::default();
+            host.observed
+                .insert(Key::Packages(distribution::asked().into()), Ok(Observed::Packages(packages)));
+        }
+        Self { world, unreachable: BTreeMap::new(), reach: None, deep: None, services: None }
+    }
+
+    /// Changes what the inventory wants.
+    pub(crate) fn inventory(mut self, change: impl FnOnce(&mut Inventory)) -> Self {
+        change(&mut self.world.inventory);
+        self
+    }
+
+    /// Changes what was read from a node.
+    pub(crate) fn host(mut self, node: &str, change: impl FnOnce(&mut Host)) -> Self {
+        change(self.world.hosts.get_mut(&NodeName::from(node)).expect("the host answers"));
+        self
+    }
+
+    /// Changes the facts of a node.
+    pub(crate) fn facts(self, node: &str, change: impl FnOnce(&mut Facts)) -> Self {
+        self.host(node, |host| change(&mut host.facts))
+    }
+
+    /// Changes what only an audit reads on a node.
+    pub(crate) fn inspection(self, node: &str, change: impl FnOnce(&mut Inspection)) -> Self {
+        self.facts(node, |facts| change(facts.inspection.as_mut().expect("the host was inspected")))
+    }
+
+    /// Makes the host stop answering.
+    pub(crate) fn off(mut self, node: &str) -> Self {
+        self.world = self.world.off(node);
+        self.unreachable.insert(node.into(), Fault::new(node, "no answer"));
+        self
+    }
+
+    /// Sets which ports and packet sizes work between the nodes.
+    pub(crate) fn reach(mut self, reach: Reach) -> Self {
+        self.reach = Some(reach);
+        self
+    }
+
+    /// Sets the results of writing to the shares.
+    pub(crate) fn deep(mut self, deep: Deep) -> Self {
+        self.deep = Some(deep);
+        self
+    }
+
+    /// Sets the services of the swarm.
+    pub(crate) fn services(mut self, services: Result<Services, String>) -> Self {
+        self.services = Some(services);
+        self
+    }
+
+    /// What `skep up` would do. Resources that the test has not set up cannot be read.
+    fn plan(&self) -> Plan {
+        let mut world = self.world.clone();
+        for node in &world.inventory.nodes {
+            let Some(host) = world.hosts.get_mut(&node.name) else { continue };
+            for key in desire::keys(&world.inventory, node, &Default::default()) {
+                host.observed.entry(key).or_insert_with(|| Err(Fault::new("test", "not set up")));
+            }
+        }
+        crate::plan::make(&world.view())
+    }
+
+    /// Gives the files of exports, mounts and drop-ins the texts that `skep up` writes.
+    pub(crate) fn written(mut self) -> Self {
+        for (_, step) in self.plan().steps() {
+            let (Action::Change(change), Some(file)) = (&step.action, step.action.describe().text) else {
+                continue;
+            };
+            let host = self.world.hosts.get_mut(&step.node).expect("the host answers");
+            for observed in host.observed.values_mut().flatten() {
+                match (change, observed) {
+                    (Change::Exports(_), Observed::Exports(exports)) => exports.text.clone_from(&file.after),
+                    (Change::Mount(_), Observed::Mount(mount)) => mount.text.clone_from(&file.after),
+                    (Change::Dropin(_), Observed::Dropin(dropin)) => dropin.text.clone_from(&file.after),
+                    _ => {}
+                }
+            }
+        }
+        self
+    }
+
+    /// Runs a check.
+    pub(crate) fn verdicts(&self, check: &Check) -> Vec<Finding> {
+        let view = self.world.view();
+        let plan = self.plan();
+        let case = CheckInput {
+            plan: Some(&plan),
+            view: &view,
+            unreachable: &self.unreachable,
+            reach: self.reach.as_ref(),
+            deep: self.deep.as_ref(),
+            services: self.services.as_ref(),
+        };
+        let verdicts = (check.examine)(&case);
+        for verdict in &verdicts {
+            let bad = verdict.severity <= Severity::Warning;
+            let is_whole = !verdict.evidence.is_empty() && !verdict.remedy.is_empty();
+            assert!(
+                !bad || is_whole,
+                "{}: neither evidence nor remedy may be missing: {verdict:#?}",
+                check.id
+            );
+        }
+        verdicts
+    }
+
+    /// The findings of a check, without those that are ok: `error n3: the host has no machine-id`.
+    pub(crate) fn said(&self, check: &Check) -> Vec<String> {
+        let findings = self.verdicts(check).into_iter().filter(|verdict| verdict.severity != Severity::Ok);
+        findings.map(|verdict| line(&verdict)).collect()
+    }
+
+    /// All results of a check: `ok n1: the machine-id is unique`.
+    pub(crate) fn all(&self, check: &Check) -> Vec<String> {
+        self.verdicts(check).iter().map(line).collect()
+    }
+}
+
+/// A verdict in one line, without evidence and remedy.
+fn line(verdict: &Finding) -> String {
+    let severity = format!("{:?}", verdict.severity).to_lowercase();
+    let words = [severity].into_iter().chain(verdict.nodes.iter().map(ToString::to_string));
+    format!("{}: {}", words.collect::<Vec<_>>().join(" "), verdict.message)
+}
+
+/// Sets the facts of a healthy host that [`World`] does not set.
+fn make_healthy(facts: &mut Facts, place: usize) {
+    facts.system.machine_id = format!("{place:032x}");
+    facts.system.memory = 4 << 30;
+    facts.system.processors = 4;
+    facts.system.free_disk = 20 << 30;
+    facts.kernel.release = "6.1.0-44-amd64".to_owned();
+    for interface in &mut facts.network {
+        interface.mac = format!("02:00:00:00:00:{place:02x}");
+    }
+    facts.storage = ["/etc", "/usr", "/var/lib"].map(disk).into();
+    facts.inspection = Some(Box::new(Inspection {
+        access: access(),
+        boot: boot(&facts.system.hostname, &facts.kernel.release),
+        time: Time { running: vec!["systemd-timesyncd.service".to_owned()], rtc: true, ..Time::default() },
+        room: room(),
+        packages: packages(),
+        network: network(),
+        ..Inspection::default()
+    }));
+    super::kernel::world::make_healthy(facts);
+}
+
+/// Root logs in with a key.
+fn access() -> Access {
+    let options = [
+        ("permitrootlogin", "without-password"),
+        ("pubkeyauthentication", "yes"),
+        ("passwordauthentication", "yes"),
+        ("kbdinteractiveauthentication", "no"),
+        ("maxsessions", "10"),
+        ("maxstartups", "10:30:100"),
+        ("maxauthtries", "6"),
+        ("logingracetime", "120"),
+        ("allowtcpforwarding", "yes"),
+        ("disableforwarding", "no"),
+        ("permitopen", "any"),
+        ("forcecommand", "none"),
+        ("chrootdirectory", "none"),
+    ];
+    let options = options.map(|(name, value)| (name.to_owned(), vec![value.to_owned()]));
+    let account = Account {
+        user: "root".to_owned(),
+        local: true,
+        groups: vec!["root".to_owned()],
+        ..Account::default()
+    };
+    Access { root: true, account, sshd: Sshd::Options(options.into()), ..Access::default() }
+}
+
+fn boot(hostname: &str, kernel: &str) -> Boot {
+    Boot {
+        modular: true,
+        kernels: vec![kernel.to_owned()],
+        names: Names {
+            kernel: hostname.to_owned(),
+            hosts: format!("127.0.1.1 {hostname}"),
+            lookup: "hosts: files dns".to_owned(),
+        },
+        ..Boot::default()
+    }
+}
+
+fn room() -> Room {
+    let holds = ["/", "/etc", "/usr", "/boot", "/var/lib", "/var/log", "/var/lib/docker"];
+    let root = Disk {
+        holds: holds.into_iter().map(Into::into).collect(),
+        kind: "ext4".to_owned(),
+        source: "/dev/sda1".to_owned(),
+        size: 40 << 30,
+        files: Some(2_000_000),
+        storage: disk("/"),
+    };
+    Room { disks: vec![root], memory: 4 << 30, available: 3 << 30, swaps: Vec::new(), ram_log: 0 }
+}
+
+fn packages() -> Packages {
+    let entry = SourceEntry {
+        uri: "http://deb.debian.org/debian".to_owned(),
+        suite: "bookworm".to_owned(),
+        signed_by: String::new(),
+    };
+    let source = Source { file: "/etc/apt/sources.list".to_owned(), entry };
+    Packages { sources: vec![source], ..Packages::default() }
+}
+
+fn network() -> Network {
+    let link = Link { name: "eth0".into(), mtu: 1500, up: true, ..Link::default() };
+    let router = "192.168.2.254".parse().expect("an address");
+    let out = Route { to: (Ipv4Addr::UNSPECIFIED.into(), 0), link: "eth0".into(), router: Some(router) };
+    Network {
+        links: vec![link],
+        routes: vec![out],
+        resolvers: Some(vec![router.to_string()]),
+        ..Network::default()
+    }
+}
+
+/// A file system with much free space.
+pub(crate) fn disk(directory: &str) -> Storage {
+    Storage {
+        directory: directory.into(),
+        read_only: false,
+        noexec: false,
+        free: 20 << 30,
+        free_files: Some(1_000_000),
+    }
+}
+
+#[test]
+fn nothing_is_wrong_with_healthy_hosts() {
+    for check in super::CHECKS {
+        for audited in [single(), cluster()] {
+            // A cluster with one manager always gets this warning.
+            let known =
+                |line: &String| line.starts_with("note") || line.contains("the swarm has only 1 manager");
+            let worse: Vec<_> = audited.said(check).into_iter().filter(|line| !known(line)).collect();
+            assert_eq!(worse, [""; 0], "{}", check.id);
+        }
+    }
+    assert_eq!(cluster().off("n3").unreachable.len(), 1);
+    assert!(cluster().reach(Reach::default()).reach.is_some());
+    assert_eq!(cluster().inventory(|inventory| inventory.nodes.clear()).world.inventory.nodes.len(), 0);
+}

@@ -1,0 +1,33 @@
+//! Whether two tasks can write to the same files of a node.
+
+use crate::docker::Service;
+use crate::rules::or_ok;
+use crate::stack::writers::Writers;
+use crate::{Check, CheckInput, Family, Finding};
+
+pub(crate) const WRITERS: Check = Check {
+    id: "service-writers",
+    family: Family::Swarm,
+    title: "one task at a time writes to local files",
+    explanation: "All tasks of a service on one node get the same volume, and the same bound folder. Most databases \
+        do not notice a second server in another container, and lose data. It is a warning if a service may write to \
+        such files, and has several replicas or is updated with `order: start-first`. Shares, paths of the system \
+        and read-only mounts do not count. A service is also fine if `max_replicas_per_node: 1` or a port with \
+        `mode: host` keeps its tasks apart, or if it has the label `skep.several-writers` with the value `true`. \
+        The check asks one manager for the services.",
+    examine,
+};
+
+fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
+    let Some(Ok(swarm)) = case.services.filter(|read| read.as_ref().is_ok_and(|it| !it.services.is_empty()))
+    else {
+        return Vec::new();
+    };
+    let found = swarm
+        .services
+        .iter()
+        .filter_map(|service| Writers::of(Service(service).spec().0, &case.inventory().shares));
+    or_ok(found.map(|writers| writers.running()), || {
+        Finding::ok("no two tasks write to the same local files")
+    })
+}

@@ -1,0 +1,37 @@
+//! Known faults of single releases of the engine and of containerd.
+
+use super::{INFO, options};
+use crate::packages::STATUS;
+use crate::plan::upgrade::known::{faults, release};
+use crate::rules::or_ok;
+use crate::{Check, Family, Finding, InspectedHost};
+
+pub(crate) const FAULTS: Check = Check {
+    id: "engine-faults",
+    family: Family::Engine,
+    title: "the engine has no known fault",
+    explanation: "Some releases have faults that are hard to trace back to them. Docker 29.4.2 breaks the \
+        network of 32-bit programs. Docker 29 may lose the names of services after a short disconnection; \
+        this was reported up to 29.6.2. Both are warnings. With Docker's containerd.io from 2.1.5 on, a \
+        container may open only 1,024 files unless it asks for more: a note, if `default-ulimits` sets no \
+        other limit. The check asks the engine for its version, and reads dpkg's records.",
+    examine: |case| case.each(judge),
+};
+
+fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
+    let Some(version) = subject.host.engine().map(|running| &running.version) else { return Vec::new() };
+    let warning = |(fault, help)| Finding::warning(format!("Docker {version} {fault}")).remedy(help);
+    let found = release(version).into_iter().flat_map(faults).map(warning).chain(few_files(subject));
+    let found = or_ok(found, || Finding::ok(format!("skep knows no fault of Docker {version}")));
+    found.into_iter().map(|one| one.seen(INFO, format!("ServerVersion {version}"))).collect()
+}
+
+fn few_files(subject: &InspectedHost<'_>) -> Option<Finding> {
+    let version = subject.host.installed("containerd.io")?;
+    let is_set = options(subject).get("default-ulimits").is_some_and(|limits| limits.get("nofile").is_some());
+    (release(version)? >= (2, 1, 5) && !is_set).then(|| {
+        Finding::note("containers may open only 1,024 files: too few for some databases and proxies")
+            .seen(STATUS, format!("containerd.io {version}"))
+            .remedy("write `ulimits: {nofile: 65536}` in such a service")
+    })
+}

@@ -1,0 +1,168 @@
+//! Tests each check with each result.
+
+mod options;
+mod packages;
+mod state;
+mod told;
+
+use serde_json::{Value, json};
+
+use super::access::{GROUP, HOSTS};
+use super::faults::FAULTS;
+use super::info::{CGROUPS, REGISTRIES, SECURITY, WARNINGS};
+use super::logs::LOGS;
+use super::networks::{FIREWALL, NETWORKS};
+use super::options::OPTIONS;
+use super::packages::{PACKAGES, VERSION, VERSIONS};
+use super::state::{BOOT, ENGINE, MOUNTS};
+use super::storage::{DRIVER, PLACE};
+use super::*;
+use crate::Check;
+use crate::audited::{Audited, cluster, single};
+use crate::cluster::Severity;
+use crate::facts::engine::Running;
+use crate::facts::engine::Settings;
+use crate::facts::inspection::engine::{DataDirectory, Line};
+use crate::facts::{Engine, SwarmState};
+use crate::host::Fault;
+use crate::inventory::model::EngineSource;
+use crate::resource::unit;
+use crate::resource::{Key, Observed};
+use crate::world::{outside, running};
+
+/// An engine as Debian's and Docker's packages set it up.
+fn engine(version: &str) -> Engine {
+    let Engine::Running(mut engine) = running(outside(SwarmState::Inactive)) else { unreachable!("it runs") };
+    engine.version = version.to_owned();
+    engine.settings = Settings {
+        root: "/var/lib/docker".to_owned(),
+        storage: [
+            ("Backing Filesystem".to_owned(), "extfs".to_owned()),
+            ("Supports d_type".to_owned(), "true".to_owned()),
+        ]
+        .into(),
+        cgroup_driver: "systemd".to_owned(),
+        log_driver: "json-file".to_owned(),
+        security: vec!["name=apparmor".to_owned(), "name=seccomp,profile=default".to_owned()],
+        ..Settings::default()
+    };
+    Engine::Running(engine)
+}
+
+/// A host with a healthy engine that runs.
+fn healthy() -> Audited {
+    single().facts("n1", |facts| facts.engine = engine("28.5.2")).host("n1", |host| {
+        let unit = unit::Observed {
+            load: "loaded".into(),
+            enabled: "enabled".into(),
+            active: "active".into(),
+            masked_by_package: false,
+        };
+        host.observed.insert(Key::Unit("docker.service".to_owned()), Ok(Observed::Unit(unit)));
+        host.observed.insert(Key::Daemon(()), Ok(Observed::Daemon(written(None))));
+    })
+}
+
+fn written(text: Option<&str>) -> daemon::Observed {
+    daemon::Observed { text: text.map(str::to_owned), running: true, stale: false }
+}
+
+/// A healthy host with this file of options.
+fn file(text: &str) -> Audited {
+    healthy().host("n1", |host| {
+        drop(host.observed.insert(Key::Daemon(()), Ok(Observed::Daemon(written(Some(text))))))
+    })
+}
+
+fn runs(change: impl FnOnce(&mut Running)) -> Audited {
+    healthy().facts("n1", |facts| {
+        let Engine::Running(engine) = &mut facts.engine else { unreachable!("it runs") };
+        change(engine);
+    })
+}
+
+fn is(state: Engine) -> Audited {
+    healthy().facts("n1", |facts| facts.engine = state)
+}
+
+fn unit_is(active: &str, enabled: &str, state: Engine) -> Audited {
+    is(state).host("n1", |host| {
+        let unit = unit::Observed {
+            load: if enabled == "masked" { "masked" } else { "loaded" }.into(),
+            enabled: enabled.into(),
+            active: active.into(),
+            masked_by_package: false,
+        };
+        host.observed.insert(Key::Unit("docker.service".to_owned()), Ok(Observed::Unit(unit)));
+    })
+}
+
+fn flagged(flag: &str) -> Audited {
+    healthy().inspection("n1", |inspection| inspection.engine.flags = vec![flag.to_owned()])
+}
+
+fn wants(audited: Audited, options: Value) -> Audited {
+    audited.inventory(|inventory| inventory.engine.options = options.as_object().expect("an object").clone())
+}
+
+/// Compares the findings, and checks that each has evidence, and each error and warning a remedy.
+#[track_caller]
+fn table(check: &Check, cases: Vec<(Audited, &str)>) {
+    for (audited, expected) in cases {
+        let verdicts = audited.verdicts(check);
+        assert_eq!(audited.all(check).join("\n"), expected, "{}", check.id);
+        for verdict in verdicts {
+            assert!(!verdict.evidence.is_empty(), "{}: {verdict:?}", check.id);
+            let bad = [Severity::Error, Severity::Warning].contains(&verdict.severity);
+            assert!(!bad || !verdict.remedy.is_empty(), "{}: {verdict:?}", check.id);
+        }
+    }
+}
+
+#[test]
+fn names_are_said_once() {
+    let name = NodeName::from("n1");
+    for (message, expected) in
+        [("n1 is down", "is down"), ("n1: full", "full"), ("n10 is down", "n10 is down"), ("is n1", "is n1")]
+    {
+        assert_eq!(without_name(message, &name), expected);
+    }
+}
+
+#[test]
+fn releases_with_known_faults() {
+    let said =
+        |version| healthy().facts("n1", |facts| facts.engine = engine(version)).said(&FAULTS).join("\n");
+    assert_eq!(said("28.5.2"), "");
+    assert!(said("29.4.2").contains("32-bit") && !said("29.4.3").contains("32-bit"));
+    assert!(said("29.6.2").contains("names of services"));
+    for (version, notes) in [("1.7.28-1", 0), ("2.1.5-1~debian.13~trixie", 1)] {
+        let audited = healthy().host("n1", |host| {
+            for observed in host.observed.values_mut() {
+                if let Ok(Observed::Packages(packages)) = observed {
+                    packages.installed.insert("containerd.io".to_owned(), version.to_owned());
+                }
+            }
+        });
+        assert_eq!(audited.all(&FAULTS).iter().filter(|line| line.contains("1,024 files")).count(), notes);
+    }
+}
+
+#[test]
+fn images_that_stay_on_the_disk_of_the_system() {
+    let place = |directory: &str, point: &str, source: &str| DataDirectory {
+        directory: directory.into(),
+        point: point.into(),
+        fstype: "ext4".to_owned(),
+        source: source.to_owned(),
+    };
+    let places =
+        vec![place("/ssd/docker", "/ssd", "/dev/sda1"), place("/var/lib/containerd", "/", "/dev/mmcblk0p1")];
+    let moved = healthy().inspection("n1", |seen| seen.engine.places = places);
+    assert!(moved.said(&PLACE).is_empty());
+    let with_snapshots = moved.facts("n1", |facts| {
+        let Engine::Running(running) = &mut facts.engine else { unreachable!("it runs") };
+        running.settings.storage.insert("driver-type".to_owned(), "io.containerd.snapshotter.v1".to_owned());
+    });
+    assert!(with_snapshots.said(&PLACE)[0].contains("its images still fill the system's disk"));
+}

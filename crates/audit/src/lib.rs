@@ -1,0 +1,265 @@
+//! Checks whether each host can do its job, and says how to fix it if not. Changes nothing.
+//!
+//! Pure, except for [`reach`], [`deep`] and [`services`]: the checks turn the hosts' [`Inspection`]s and facts into a
+//! [`Report`].
+//! Each file has one check, or several that read the same data. [`CHECKS`] lists all of them. The severity depends on
+//! the inventory: a node without shares needs no NFS server.
+
+#![cfg_attr(not(test), warn(unused_crate_dependencies))]
+
+use skep_agent::{facts, host, mask, resource, wire};
+use skep_base::{glob, subnets, words};
+use skep_docker as docker;
+use skep_inventory as inventory;
+use skep_plan::{cluster, plan, rules};
+use skep_stack::stack;
+
+#[cfg(test)]
+#[expect(dead_code, reason = "the tests of other crates use the rest")]
+#[path = "../../../tests/support/world.rs"]
+mod world;
+
+#[cfg(test)]
+mod audited;
+mod boot;
+mod case;
+mod clock;
+mod compare;
+mod data;
+mod days;
+#[doc(hidden)]
+pub mod deep;
+mod engine;
+mod identity;
+#[doc(hidden)]
+pub mod joined;
+pub mod kernel;
+mod login;
+mod network;
+mod nfs;
+mod open_steps;
+mod packages;
+#[doc(hidden)]
+pub mod reach;
+mod report;
+mod services;
+mod space_and_memory;
+mod sshd;
+mod swarm;
+mod system;
+
+use crate::cluster::{Finding, Severity};
+use crate::rules::InspectedHost;
+pub use case::CheckInput;
+pub use compare::{CHANGES_VERSION, Change, ChangeKind, Changes, NodeChange, NodeChanged};
+pub use deep::Deep;
+#[doc(hidden)]
+pub use nfs::wanted as shares_wanted;
+pub use report::{AUDIT_VERSION, AuditedNode, PathMtu, Protocol, Reach, ReadError, Report, Try, TryResult};
+pub use services::Services;
+#[doc(hidden)]
+pub use swarm::PLACES;
+
+use crate::facts::inspection::Wanted;
+use crate::inventory::model::{Inventory, NodeName};
+
+/// One thing that is checked on each node, or on the cluster as a whole.
+#[derive(Debug)]
+pub struct Check {
+    /// Name for `--explain` and in reports, such as `kernel-overlay`. It never changes once it is released.
+    pub id: &'static str,
+    /// The group of checks that it belongs to.
+    pub family: Family,
+    /// What is fine if the check finds no problem: `overlay networks`.
+    pub title: &'static str,
+    /// Text for `--explain`: why the check matters, what it reads, how severe a finding is, and how to fix it.
+    pub explanation: &'static str,
+    /// Judges each node that the check applies to.
+    pub examine: fn(&CheckInput<'_>) -> Vec<Finding>,
+}
+
+/// A group of checks, in the order of the report.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Family {
+    /// Login and privilege.
+    Access,
+    /// Distribution, identity, clock, disk space, packages.
+    System,
+    /// Kernel and cgroups.
+    Kernel,
+    /// The Docker engine.
+    Engine,
+    /// Exports and mounts.
+    Nfs,
+    /// Ports and packet sizes between nodes.
+    Network,
+    /// The swarm as a whole.
+    Swarm,
+}
+
+impl Family {
+    /// The heading of these checks.
+    pub fn title(self) -> &'static str {
+        match self {
+            Self::Access => "Access",
+            Self::System => "System",
+            Self::Kernel => "Kernel",
+            Self::Engine => "Engine",
+            Self::Nfs => "NFS",
+            Self::Network => "Network",
+            Self::Swarm => "Swarm",
+        }
+    }
+}
+
+/// All checks, in the order of the report.
+pub const CHECKS: &[&Check] = &[
+    &login::LOGIN,
+    &login::ACCOUNT,
+    &sshd::LOGIN,
+    &sshd::LIMITS,
+    &sshd::JUMP,
+    &sshd::PASSWORDS,
+    &open_steps::OPEN_STEPS,
+    &system::SYSTEM,
+    &system::ARCHITECTURE,
+    &clock::CLOCK,
+    &clock::SOURCE,
+    &clock::RTC,
+    &identity::HOSTNAME,
+    &identity::LOOKUP,
+    &identity::MACHINE_ID,
+    &identity::HOST_KEY,
+    &identity::ADDRESS,
+    &identity::ENGINE_ID,
+    &space_and_memory::DISK,
+    &space_and_memory::MEMORY,
+    &packages::STATE,
+    &packages::HELD,
+    &packages::SOURCES,
+    &packages::UNATTENDED,
+    &boot::REBOOT_PENDING,
+    &boot::FIRST_BOOT,
+    &boot::AUTOLOGIN,
+    &boot::WAIT_ONLINE,
+    &kernel::configuration::CONFIGURATION,
+    &kernel::cgroup::CGROUP,
+    &kernel::groups::NECESSARY,
+    &kernel::groups::OPTIONAL,
+    &kernel::groups::SWARM,
+    &kernel::groups::OVERLAY,
+    &kernel::groups::ENCRYPTED,
+    &kernel::groups::IPVLAN,
+    &kernel::groups::MACVLAN,
+    &kernel::groups::HELPERS,
+    &kernel::groups::STORAGE,
+    &kernel::iptables::IPTABLES,
+    &kernel::parameters::FORWARDING,
+    &kernel::parameters::LIMITS,
+    &kernel::apparmor::APPARMOR,
+    &kernel::groups::SERVER,
+    &kernel::groups::CLIENT,
+    &engine::state::ENGINE,
+    &engine::state::BOOT,
+    &engine::state::MOUNTS,
+    &engine::packages::PACKAGES,
+    &engine::packages::VERSION,
+    &engine::packages::VERSIONS,
+    &engine::faults::FAULTS,
+    &engine::options::OPTIONS,
+    &engine::access::HOSTS,
+    &engine::access::GROUP,
+    &engine::networks::NETWORKS,
+    &engine::pools::POOLS,
+    &engine::networks::FIREWALL,
+    &engine::logs::LOGS,
+    &engine::info::REGISTRIES,
+    &engine::info::CGROUPS,
+    &engine::info::SECURITY,
+    &engine::info::WARNINGS,
+    &engine::storage::DRIVER,
+    &engine::storage::PLACE,
+    &data::replaced::REPLACED,
+    &data::backups::BACKUPS,
+    &nfs::server::SERVER,
+    &nfs::used::USED,
+    &nfs::exports::EXPORTS,
+    &nfs::shared_with_plans::EXPORT_FILES,
+    &nfs::shared_with_plans::ROOT,
+    &nfs::shared_with_plans::ACCESS,
+    &nfs::shared_with_plans::DIRECTORIES,
+    &nfs::shared_with_plans::FILE_SYSTEMS,
+    &nfs::mounts::MOUNTS,
+    &nfs::shared_with_plans::CONTAINERS,
+    &nfs::volumes::VOLUMES,
+    &nfs::answers::ANSWERS,
+    &data::databases::DATABASES,
+    &network::addresses::ADDRESSES,
+    &network::bridges::DEFAULT_ROUTE,
+    &network::names::DNS,
+    &network::links::LINKS,
+    &network::ports::PORTS,
+    &network::holders::HOLDERS,
+    &network::mtu::MTU,
+    &network::firewall::FIREWALL,
+    &network::bridges::BRIDGE_NETWORKS,
+    &network::forwarding::IP_FORWARDING,
+    &network::forwarding::IPV6_ADVERTISEMENTS,
+    &network::managers::NETWORK_MANAGER,
+    &swarm::quorum::SWARM,
+    &swarm::quorum::MANAGERS,
+    &swarm::spread::SPREAD,
+    &swarm::ingress::INGRESS,
+    &swarm::members::MEMBERS,
+    &swarm::members::NODE,
+    &swarm::address::ADDRESS,
+    &swarm::underlay::UNDERLAY,
+    &swarm::pool::POOL,
+    &swarm::quorum::LOCK,
+    &swarm::certificate::CERTIFICATE,
+    &swarm::certificate::ROOT,
+    &data::moved::MOVED,
+    &data::writers::WRITERS,
+];
+
+/// What an audit must read on this node, but not on every node.
+#[doc(hidden)]
+pub fn wanted(inventory: &Inventory, node: &NodeName) -> Wanted {
+    Wanted { kernel_options: kernel::options(), nfs: nfs::wanted(inventory, node) }
+}
+
+/// Returns the check with this ID.
+pub fn check(id: &str) -> Option<&'static Check> {
+    CHECKS.iter().copied().find(|check| check.id == id)
+}
+
+/// Runs all checks. The worst findings come first. Of the notes, those with a remedy come first, and the other ones about
+/// the kernel last. Then the order is that of [`CHECKS`].
+pub fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
+    let judged = CHECKS.iter().flat_map(|check| {
+        (check.examine)(case).into_iter().map(|verdict| Finding { check: check.id.to_owned(), ..verdict })
+    });
+    let mut verdicts: Vec<_> = judged.collect();
+    verdicts.sort_by_cached_key(|finding| {
+        let needs_nothing = finding.severity == Severity::Note && finding.remedy.is_empty();
+        let of_kernel = check(&finding.check).is_some_and(|check| check.family == Family::Kernel);
+        (finding.severity, needs_nothing, needs_nothing && of_kernel)
+    });
+    verdicts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ids_are_plain_words_and_each_names_one_check() {
+        let mut ids: Vec<_> = CHECKS.iter().map(|check| check.id).collect();
+        let plain = |id: &&str| id.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-');
+        assert!(ids.iter().all(plain), "{ids:?}");
+        ids.sort_unstable();
+        let number = ids.len();
+        ids.dedup();
+        assert_eq!(ids.len(), number);
+    }
+}

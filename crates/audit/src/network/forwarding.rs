@@ -1,0 +1,68 @@
+//! Forwarding of packets, which containers need.
+
+use crate::{Check, Family, Finding, InspectedHost};
+
+pub(crate) const IP_FORWARDING: Check = Check {
+    id: "ip-forwarding",
+    family: Family::Network,
+    title: "forwarding",
+    explanation: "The host forwards the packets from and to containers. The engine switches forwarding on \
+        when it starts, and `skep up` writes it to /etc/sysctl.d. But a file that is read later, such as \
+        /etc/sysctl.conf or one of a hardening tool, can switch it off again whenever the settings are \
+        reloaded. The check reads all sysctl files in the order of sysctl(8), which reads /etc/sysctl.conf \
+        last, and in that of systemd, which reads it only if /etc/sysctl.d has a link to it. Debian 13 has \
+        no such link. It is a warning if the last line about forwarding switches it off in either order.",
+    examine: |case| case.each(|subject| [judge(subject)]),
+};
+
+fn judge(subject: &InspectedHost<'_>) -> Finding {
+    let settings = &subject.inspection.network.forwarding;
+    let by_systemd = settings.iter().rfind(|setting| setting.file != "/etc/sysctl.conf");
+    let mut lasts = settings.last().into_iter().chain(by_systemd);
+    match lasts.find(|last| last.value == "0") {
+        Some(last) => Finding::warning(
+            "a file switches forwarding off when settings are reloaded, but containers need it",
+        )
+        .seen(format!("{}:{}", last.file, last.line), "net.ipv4.ip_forward = 0")
+        .remedy(format!("on {}: `sed -i '{} s/^/#/' {}`", subject.node.name, last.line, last.file)),
+        None => Finding::ok("no file switches forwarding off").seen_all(
+            settings.iter().map(|setting| (format!("{}:{}", setting.file, setting.line), &setting.value)),
+        ),
+    }
+}
+
+pub(crate) const IPV6_ADVERTISEMENTS: Check = Check {
+    id: "ipv6-advertisements",
+    family: Family::Network,
+    title: "IPv6 routes and addresses do not expire",
+    explanation: "A kernel that forwards IPv6 considers itself a router. It then ignores the advertisements \
+        of other routers, unless `accept_ra` of the interface is 2 (Linux, ip-sysctl). Its default route, \
+        and the addresses that it got from advertisements, expire after a while. The check reads \
+        `net.ipv6.conf.all.forwarding`, and `accept_ra` of the interfaces that are in use. If NetworkManager \
+        or systemd-networkd processes the advertisements itself, `accept_ra` is 0 and nothing is wrong. It \
+        is a warning if the other nodes reach the host at an IPv6 address, otherwise a note.",
+    examine: |case| case.each(advertisements),
+};
+
+fn advertisements(subject: &InspectedHost<'_>) -> Option<Finding> {
+    let network = &subject.inspection.network;
+    let has_ipv6 = |name: &str| {
+        let mut interfaces = subject.facts().network.iter().filter(|interface| interface.name == name);
+        interfaces.any(|interface| interface.addresses.iter().any(|(ip, _)| ip.is_ipv6()))
+    };
+    let mut ipv6_links = network.links.iter().filter(|link| link.up && has_ipv6(&link.name));
+    let ignoring = ipv6_links.clone().find(|link| link.accept_ra == Some(1));
+    match (network.forwarding6, ignoring) {
+        (Some(true), Some(link)) => {
+            let message = "forwards IPv6, so it ignores the advertisements of IPv6 routers";
+            let is_advertised = super::address(subject).is_some_and(|own| own.addr().is_ipv6());
+            let finding = if is_advertised { Finding::warning(message) } else { Finding::note(message) };
+            let key = format!("net.ipv6.conf.{}.accept_ra", link.name);
+            Some(finding.seen("net.ipv6.conf.all.forwarding", "1").seen(&key, "1").remedy(format!(
+                "on {}: `echo '{key} = 2' > /etc/sysctl.d/61-accept-ra.conf && sysctl --system`",
+                subject.node.name
+            )))
+        }
+        _ => ipv6_links.next().map(|_| Finding::ok("advertisements of IPv6 routers are used, or not needed")),
+    }
+}

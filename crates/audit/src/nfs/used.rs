@@ -1,0 +1,119 @@
+//! Whether the shares work for the users that write to them.
+
+use super::super::deep::users;
+use super::SKEP_UP;
+use crate::inventory::model::{Share, ShareMount};
+use crate::resource::exports::options::{effective, is_on};
+use crate::wire::exercise::{Exercised, Step};
+use crate::words::list;
+use crate::{Check, CheckInput, Family, Finding, InspectedHost};
+
+pub(crate) const USED: Check = Check {
+    id: "nfs-used",
+    family: Family::Nfs,
+    title: "shares can be used",
+    explanation: "Only with `--deep`, because it writes. In each mounted share, the check writes a small \
+        file to disc, locks it, renames it and removes it. It does so as root and, if the server maps all \
+        users to one (`all_squash`), also as a user that no host has. It compares the owner of the file with \
+        `anonuid` and `anongid`. Read-only shares are only read. Any failure is an error, because a \
+        container would fail, too. So is a file whose owner is not the one in the inventory. If only root \
+        cannot write, because the server maps root to another user, that is a note. Each try ends after half \
+        a minute. If an audit is interrupted, the next one after an hour removes its files.",
+    examine,
+};
+
+fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
+    let Some(deep) = case.deep else { return Vec::new() };
+    case.each(|subject| {
+        let mounts = subject.mounting().filter_map(|(share, mount)| {
+            let used = deep.get(&(subject.node.name.clone(), mount.at.clone()))?;
+            Some(match used {
+                Ok(used) => judge(subject, share, mount, used),
+                Err(why) => Finding::error(format!("{} could not be used: {why}", mount.at.display()))
+                    .seen(mount.at.display().to_string(), why)
+                    .remedy(format!("systemctl status nfs-server   # on {}", share.server)),
+            })
+        });
+        mounts.collect::<Vec<_>>()
+    })
+}
+
+/// The first problem, or that the share works.
+fn judge(subject: &InspectedHost<'_>, share: &Share, mount: &ShareMount, used: &[Exercised]) -> Finding {
+    let at = mount.at.display();
+    let found = used
+        .iter()
+        .find_map(|one| failed(subject, share, mount, one).or_else(|| misplaced(subject, share, mount, one)));
+    let finding = found.unwrap_or_else(|| match users(share, mount).is_empty() {
+        true => Finding::ok(format!("{at} can be read")),
+        false => Finding::ok(format!("files in {at} can be written, locked, renamed and removed")),
+    });
+    finding.seen_all(used.iter().map(|one| (format!("{at} as user {}", one.user), summary(one))))
+}
+
+fn summary(one: &Exercised) -> String {
+    let step = |step: &Step| match &step.trouble {
+        Some(trouble) => format!("{}: {trouble}", step.name),
+        None => step.name.clone(),
+    };
+    let steps = list(&one.steps.iter().map(step).collect::<Vec<_>>());
+    match one.owner {
+        Some((user, group)) => format!("{steps}; the file belonged to {user}:{group}"),
+        None => steps,
+    }
+}
+
+/// Judges the step that failed. Returns `None` if none did.
+fn failed(
+    subject: &InspectedHost<'_>,
+    share: &Share,
+    mount: &ShareMount,
+    one: &Exercised,
+) -> Option<Finding> {
+    let (at, export) = (mount.at.display(), &effective(&share.options));
+    let Step { name, trouble } = one.steps.iter().find(|step| step.trouble.is_some())?;
+    let trouble = trouble.as_deref().unwrap_or_default();
+    let squashed = one.user == 0 && is_on(export, "root_squash") && !is_on(export, "all_squash");
+    if name == "write" && squashed && trouble.contains("ermission denied") {
+        let message = format!("root cannot write in {at}: the server maps root to another user");
+        return Some(Finding::note(message).remedy(format!(
+            "in {}: `options: [rw, all_squash, anonuid=…, anongid=…]` lets all write as one user; then `{SKEP_UP}`",
+            subject.at(share)
+        )));
+    }
+    let path = share.path.display();
+    let remedy = match name.as_str() {
+        "lock" => {
+            format!("systemctl restart nfs-server   # on {}; then `journalctl -u nfs-server`", share.server)
+        }
+        _ if trouble.contains("ead-only") => {
+            format!("findmnt -T {path}   # on {}: is the disc read-only?", share.server)
+        }
+        _ if trouble.contains("No space") => format!("df -h {path}; df -i {path}   # on {}", share.server),
+        _ => format!("ls -ld {path}   # on {}: may that user write there?", share.server),
+    };
+    Some(Finding::error(format!("user {} cannot {name} in {at}: {trouble}", one.user)).remedy(remedy))
+}
+
+/// Judges a file whose owner is not the one in the inventory.
+fn misplaced(
+    subject: &InspectedHost<'_>,
+    share: &Share,
+    mount: &ShareMount,
+    one: &Exercised,
+) -> Option<Finding> {
+    let export = &effective(&share.options);
+    let id = |option: &str| export.get(option).and_then(|id| id.parse::<u32>().ok());
+    let squashed = is_on(export, "all_squash") || one.user == 0 && is_on(export, "root_squash");
+    let (uid, gid) = if squashed { (id("anonuid")?, id("anongid")?) } else { (one.user, one.user) };
+    let (owner, group) = one.owner.filter(|owner| *owner != (uid, gid))?;
+    let (user, at) = (one.user, mount.at.display());
+    let message =
+        format!("files that user {user} writes in {at} belong to {owner}:{group}, not to {uid}:{gid}");
+    let remedy = format!(
+        "exportfs -s   # on {}: if the options differ from those in {}, run `{SKEP_UP}`",
+        share.server,
+        subject.at(share)
+    );
+    Some(Finding::error(message).remedy(remedy))
+}

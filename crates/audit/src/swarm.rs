@@ -1,0 +1,29 @@
+//! Checks of the swarm as a whole, and of each node's membership. Plans use the same rules for membership, quorum and
+//! health, from [`crate::cluster`] and [`crate::plan::swarm`].
+
+pub(super) mod address;
+pub(super) mod certificate;
+pub(super) mod ingress;
+pub(super) mod members;
+pub(super) mod pool;
+pub(super) mod quorum;
+pub(super) mod spread;
+pub(super) mod underlay;
+
+#[doc(hidden)]
+pub use spread::PLACES;
+
+use super::engine::without_name;
+use crate::cluster::{Finding, Severity};
+use crate::inventory::model::NodeName;
+
+/// A plan's finding about a node, as an audit reports it.
+fn of_node(finding: Finding, name: &NodeName, severity: Severity) -> Finding {
+    Finding { message: without_name(&finding.message, name).to_owned(), severity, ..finding }
+}
+
+/// The source of members, roles and managers, for evidence.
+const NODES: &str = "GET /nodes";
+
+#[cfg(test)]
+mod tests;

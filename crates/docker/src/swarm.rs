@@ -1,0 +1,64 @@
+//! What only the controller reads: services and all that belongs to them.
+
+pub mod compare;
+mod config;
+mod edit;
+mod image;
+mod mount;
+mod network;
+mod plugin;
+mod port;
+mod service;
+mod spec;
+mod task;
+
+use std::time::Duration;
+
+pub use config::{Config, ConfigKind};
+pub use edit::EditSpec;
+pub use image::{Credentials, Distribution, StoredImage};
+use jiff::Timestamp;
+pub use mount::{Mount, MountKind};
+pub use network::Network;
+pub use plugin::{Plugin, Right};
+pub use port::Port;
+use serde_json::Value;
+pub use service::{Service, UpdateState};
+pub use spec::{Feature, Spec, Template};
+pub use task::Task;
+
+use crate::json::text;
+
+/// A point in time. 1970 if the value is not one.
+pub fn time(value: &Value) -> Timestamp {
+    text(value).parse().unwrap_or_default()
+}
+
+/// A duration, which engines give in nanoseconds. None for 0.
+pub fn duration(value: &Value) -> Option<Duration> {
+    value.as_u64().filter(|nanoseconds| *nanoseconds > 0).map(Duration::from_nanos)
+}
+
+/// The name of a service, config or secret.
+pub fn name(object: &Value) -> &str {
+    text(&object["Spec"]["Name"])
+}
+
+/// The architecture in the answer to `/version`, as images name it.
+pub fn engine_architecture(version: &Value) -> &str {
+    text(&version["Arch"])
+}
+
+/// The key in the answer to `/swarm/unlockkey`. None if the swarm has no lock.
+pub fn unlock_key(answer: &Value) -> Option<&str> {
+    filled(&answer["UnlockKey"])
+}
+
+/// The number that an update of an object must name, so that it does not overwrite another update.
+fn version(object: &Value) -> u64 {
+    object["Version"]["Index"].as_u64().unwrap_or_default()
+}
+
+fn filled(value: &Value) -> Option<&str> {
+    value.as_str().filter(|text| !text.is_empty())
+}

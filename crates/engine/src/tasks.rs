@@ -1,0 +1,40 @@
+//! Reads what the swarm runs, and waits until it runs again after a drain.
+
+use super::{Api, Engine, Error};
+use crate::stack::plan::Observed;
+use crate::stack::recovery::{self, Running};
+
+impl Api {
+    /// Lists the services, tasks and nodes. The engine must be a manager.
+    #[doc(hidden)]
+    pub async fn running(&self) -> Result<Observed, Error> {
+        Ok(Observed {
+            services: self.list("list the services", "/services").await?,
+            tasks: self.list("list the tasks", "/tasks").await?,
+            nodes: self.list("list the nodes", "/nodes").await?,
+            at: jiff::Timestamp::now(),
+            ..Observed::default()
+        })
+    }
+}
+
+impl Engine {
+    /// How many tasks of each service run. The engine must be a manager.
+    ///
+    /// # Errors
+    /// If the engine is not a manager or the swarm has no leader.
+    pub async fn running_tasks(&self) -> Result<Running, Error> {
+        Ok(recovery::running(&self.api.running().await?))
+    }
+
+    /// Waits until as many tasks run as `before`, or as many as are still wanted. With `moved`, ignores tasks that no
+    /// other node can run, and tasks of global services. The engine must be a manager.
+    ///
+    /// # Errors
+    /// Fails if the tasks do not run in time.
+    pub async fn await_tasks(&self, before: &Running, moved: bool) -> Result<(), Error> {
+        let are_back =
+            async || Ok(recovery::short(before, &self.api.running().await?, moved).is_empty().then_some(()));
+        self.limits.drained("run the services' tasks again", are_back).await
+    }
+}

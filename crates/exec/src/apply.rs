@@ -1,0 +1,275 @@
+//! Executes a plan: phase after phase, nodes in parallel, each node's steps in order.
+//!
+//! If a step fails, its node does nothing more, and the other nodes continue. If a connection is lost, skep waits for
+//! it.
+//!
+//! skep stores no state to resume from. The next run looks at the hosts and the swarm again, and plans what is left.
+
+mod ask;
+pub mod backup;
+mod clones;
+mod history;
+mod hold_back;
+mod journal;
+
+#[doc(hidden)]
+pub mod ledger;
+mod local;
+mod past_members;
+mod place;
+mod port;
+mod power_off;
+mod reboot;
+mod recover;
+
+mod engine_steps;
+mod restart_engine;
+mod script;
+pub mod serve;
+pub mod stack;
+mod state_files;
+mod stop;
+mod swarm;
+#[cfg(test)]
+mod tests;
+
+mod volumes;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use tokio::sync::Semaphore;
+use tracing::Instrument;
+
+pub use ask::{ask_engine, label_swarm};
+pub use history::{Ending, FindRunError, Record, find, list};
+use hold_back::{engine_comes_back, held_back_by};
+pub use journal::{Journal, JournalError, LOG, state_dir};
+pub use past_members::{former_names, past_members};
+pub use state_files::{ARCHIVE, NODE_KEY, fetch_state, remove_state_copies};
+pub use stop::Stop;
+
+use crate::download::Downloads;
+use crate::event::{Event, Sink};
+use crate::fleet::HostSession;
+use crate::host::Fault;
+use crate::inventory::model::{Inventory, NodeName, When};
+use crate::plan::swarm::SwarmReceipt;
+use crate::plan::{Action, Exclusion, Phase, PhaseName, Plan, Step, Turn};
+use crate::resource::{Change, Progress, Receipt};
+
+/// The agents of all nodes that answered.
+pub type Sessions = BTreeMap<NodeName, HostSession>;
+
+/// What a run did on one node.
+#[derive(Debug, Clone, Default)]
+pub struct Account {
+    /// How many steps were done.
+    pub changed: usize,
+    /// Time spent in steps.
+    pub time: Duration,
+    /// The fault that ended work on this node, if there was one.
+    pub fault: Option<Fault>,
+    /// Whether steps were left undone because the user asked to stop.
+    pub stopped: bool,
+}
+
+/// What a run did on each node that had steps.
+pub type Accounts = BTreeMap<NodeName, Account>;
+
+/// Whether a step failed on any node.
+pub fn any_failed(accounts: &Accounts) -> bool {
+    accounts.values().any(|account| account.fault.is_some())
+}
+
+/// Adds the accounts of a further plan in the same run.
+pub fn add(accounts: &mut Accounts, further: Accounts) {
+    for (node, Account { changed, time, fault, stopped }) in further {
+        let account = accounts.entry(node).or_default();
+        account.changed += changed;
+        account.time += time;
+        account.fault = fault.or(account.fault.take());
+        account.stopped |= stopped;
+    }
+}
+
+/// What [`execute`] needs in addition to the plan.
+pub struct ExecuteOptions<'a> {
+    /// The agents.
+    pub sessions: &'a Sessions,
+    /// The ID of the swarm. None before the swarm exists.
+    pub swarm: Option<String>,
+    /// The managers of that swarm that are in the inventory.
+    pub managers: BTreeSet<NodeName>,
+    /// The inventory, with the files that nodes get from this computer.
+    pub inventory: &'a Inventory,
+    /// The ID of the run that holds the run locks.
+    pub run: &'a str,
+    /// How many nodes are worked on at once.
+    pub forks: usize,
+    /// Where events go.
+    pub sink: &'a Sink,
+    /// Says whether the user asked to stop.
+    pub stop: &'a Stop,
+    /// How nodes get their packages.
+    pub downloads: &'a Downloads,
+}
+
+/// Executes a plan.
+pub async fn execute(plan: &Plan, means: ExecuteOptions<'_>) -> Accounts {
+    let ExecuteOptions { sessions, swarm, managers, inventory, run, forks, sink, stop, downloads } = means;
+    let executor = Executor {
+        sessions,
+        inventory,
+        run: run.to_owned(),
+        sink,
+        stop,
+        downloads,
+        forks: Semaphore::new(forks),
+        accounts: Mutex::default(),
+        held_back: Mutex::default(),
+        swarm: swarm::SwarmExecutor::new(sessions, swarm, managers),
+    };
+    for phase in &plan.phases {
+        sink(Event::PhaseStarted { phase: phase.name });
+        let begun = Instant::now();
+        executor.phase(phase).await;
+        sink(Event::PhaseDone { phase: phase.name, ms: millis(begun.elapsed()) });
+    }
+    executor.accounts.into_inner().unwrap_or_else(PoisonError::into_inner)
+}
+
+struct Executor<'a> {
+    sessions: &'a Sessions,
+    inventory: &'a Inventory,
+    run: String,
+    sink: &'a Sink,
+    stop: &'a Stop,
+    downloads: &'a Downloads,
+    forks: Semaphore,
+    accounts: Mutex<Accounts>,
+    /// The sorts of steps that are no longer done on any node, each with the reason.
+    held_back: Mutex<Vec<(Exclusion, Fault)>>,
+    swarm: swarm::SwarmExecutor<'a>,
+}
+
+/// What an undo needs to know about a step.
+#[derive(Default)]
+struct Done {
+    receipt: Option<Receipt>,
+    swarm: Option<SwarmReceipt>,
+}
+
+impl Executor<'_> {
+    async fn phase(&self, phase: &Phase) {
+        let mut places = 0..;
+        for turn in phase.steps.turns() {
+            let mut by_node: BTreeMap<&NodeName, Vec<_>> = BTreeMap::new();
+            for (step, place) in turn.steps.iter().zip(&mut places) {
+                by_node.entry(&step.node).or_default().push((place, step));
+            }
+            join_all(by_node.into_values().map(|steps| self.node(phase.name, turn, steps))).await;
+        }
+    }
+
+    /// Does one node's steps of a turn, until one fails or the user asks to stop. Each has its place in the phase.
+    async fn node(&self, phase: PhaseName, turn: &Turn, steps: Vec<(usize, &Step)>) {
+        let _fork = self.forks.acquire().await;
+        for (place, step) in steps {
+            let has_failed = self.account(&step.node, |account| account.fault.is_some());
+            // An `after` hook on this computer does not run if any step has failed. Nor does the rest of a move.
+            let is_after =
+                matches!(&step.action, Action::Local(hook) if hook.id.when == When::After.to_string());
+            let needs_all = is_after || step.action.exclusion() == Exclusion::Data;
+            if has_failed || (needs_all && any_failed(&locked(&self.accounts))) {
+                return;
+            }
+            if self.stop.is_asked() {
+                return self.account(&step.node, |account| account.stopped = true);
+            }
+            self.step(phase, turn, place, step).await;
+        }
+    }
+
+    async fn step(&self, phase: PhaseName, turn: &Turn, place: usize, step: &Step) {
+        let node = step.node.clone();
+        let title = step.action.describe().title;
+        (self.sink)(Event::StepStarted { node: node.clone(), phase, step: place, title: title.clone() });
+        let begun = Instant::now();
+        let result = match self.held_back(step) {
+            Some(fault) => Err(fault),
+            None => self.act(step).instrument(tracing::debug_span!("step", node = %node, title)).await,
+        };
+        let time = begun.elapsed();
+        self.account(&node, |account| account.time += time);
+        match result {
+            Ok(Done { receipt, swarm }) => {
+                self.account(&node, |account| account.changed += 1);
+                (self.sink)(Event::StepDone { node, phase, step: place, ms: millis(time), receipt, swarm });
+            }
+            Err(fault) => {
+                locked(&self.held_back).extend(held_back_by(step));
+                let changes_host = matches!(step.action, Action::Change(_) | Action::Volumes(_));
+                if turn.drained && changes_host && step.action.exclusion() == Exclusion::Restart {
+                    self.swarm.give_tasks_back(&node).await;
+                }
+                self.account(&node, |account| account.fault = Some(fault.clone()));
+                (self.sink)(Event::StepFailed { node, phase, step: place, fault });
+            }
+        }
+    }
+
+    async fn act(&self, Step { node, action }: &Step) -> Result<Done, Fault> {
+        let mut done = Done::default();
+        match action {
+            Action::Change(Change::Reboot(change)) => done.receipt = Some(self.reboot(node, change).await?),
+            Action::Change(change) if engine_comes_back(change) => {
+                let member = self.swarm.before_restart(node).await;
+                done.receipt = self.change(node, change).await?;
+                self.await_member(node, member.as_deref()).await?;
+            }
+            Action::Change(Change::Tree(change)) => done.receipt = self.place(node, change).await?,
+            Action::Change(change) => done.receipt = self.change(node, change).await?,
+            Action::Swarm(action) => done.swarm = self.change_swarm(node, action).await?,
+            Action::Volumes(action) => self.volumes(node, action).await?,
+            Action::Serve(action) => self.serve(node, action).await?,
+            Action::Backup(action) => Box::pin(self.backup(node, action)).await?,
+            Action::Local(hook) => local::run(hook, self.reporter(node)).await?,
+            Action::PowerOff => self.power_off(node).await?,
+            Action::Repair(repair) => self.repair(node, repair).await?,
+            // `skep up` does first logins before it executes a plan, because a host has no agent before.
+            Action::FirstLogin(_) => {
+                Err(Fault::new(node, "its first login is not done").help("run `skep up` again"))?
+            }
+        }
+        Ok(done)
+    }
+
+    /// Sends the progress of a node's step as events.
+    fn reporter(&self, node: &NodeName) -> impl Fn(Progress) + Send + 'static {
+        let (sink, node) = (Sink::clone(self.sink), node.clone());
+        move |progress| sink(Event::StepProgress { node: node.clone(), progress })
+    }
+
+    /// Why a step is not tried. None if it can be tried.
+    fn held_back(&self, step: &Step) -> Option<Fault> {
+        let holds = |of: Exclusion| of == Exclusion::ControllerHook || of == step.action.exclusion();
+        locked(&self.held_back).iter().find(|(of, _)| holds(*of)).map(|(_, fault)| fault.clone())
+    }
+
+    fn account<T>(&self, node: &NodeName, with: impl FnOnce(&mut Account) -> T) -> T {
+        with(locked(&self.accounts).entry(node.clone()).or_default())
+    }
+}
+
+/// A duration in whole milliseconds.
+#[doc(hidden)]
+pub fn millis(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

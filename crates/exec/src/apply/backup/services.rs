@@ -1,0 +1,105 @@
+//! Stops and starts the services of volumes by the labels of nodes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use tokio::time::sleep;
+
+use crate::apply::Executor;
+use crate::apply::engine_steps::StepError;
+use crate::apply::stack::{Manager, START_LIMIT};
+use crate::cluster::volume_labels::VOLUME_LABEL;
+use crate::docker::Service;
+use crate::host::Fault;
+use crate::inventory::model::NodeName;
+use crate::resource::Progress;
+use crate::stack::pins;
+use crate::volumes::{Start, StartWatch};
+
+impl Executor<'_> {
+    pub(super) async fn label_volumes(
+        &self,
+        node: &NodeName,
+        node_id: &str,
+        volumes: &[String],
+        value: Option<&str>,
+    ) -> Result<(), Fault> {
+        let keys = || volumes.iter().map(|volume| format!("{VOLUME_LABEL}{volume}"));
+        let set: BTreeMap<_, _> = keys().filter_map(|key| Some((key, value?.to_owned()))).collect();
+        let remove: BTreeSet<_> = keys().filter(|_| value.is_none()).collect();
+        let label = async |again| {
+            let (_, manager) = self.swarm.manager(node, again).await?;
+            Ok(manager.set_labels(node_id, &set, &remove).await.map(drop)?)
+        };
+        Box::pin(self.through(node, label)).await
+    }
+
+    pub(super) async fn pin(&self, node: &NodeName, service: &str, volumes: &[String]) -> Result<(), Fault> {
+        let pin = async |again| {
+            let manager = self.stack_manager(node, again).await?;
+            let running = manager.service(service).await?;
+            let mut spec = Service(&running).spec().0.clone();
+            if pins::add(&mut spec, volumes) {
+                manager.send(Some(&running), spec, None).await?;
+                // The swarm must see that the tasks are right as they are, before a label changes.
+                sleep(Duration::from_secs(1)).await;
+            }
+            Ok(())
+        };
+        Box::pin(self.through(node, pin)).await
+    }
+
+    pub(super) async fn await_services(&self, node: &NodeName, services: &[String]) -> Result<(), Fault> {
+        let wait = async |again| {
+            let manager = self.stack_manager(node, again).await?;
+            for service in services {
+                self.await_service(&manager, node, service).await?;
+            }
+            Ok(())
+        };
+        Box::pin(self.through(node, wait)).await
+    }
+
+    async fn await_service(
+        &self,
+        manager: &Manager,
+        node: &NodeName,
+        service: &str,
+    ) -> Result<(), StepError> {
+        let (begun, mut watch, mut reported) =
+            (Instant::now(), StartWatch::new(service, node), String::new());
+        let fault = |cause: &str| {
+            Fault::new(service, format!("it does not run on {node}: {cause}")).help(format!(
+                "`docker service ps --no-trunc {service}` shows more; no copy of its data was removed"
+            ))
+        };
+        loop {
+            let observed = manager.running().await?;
+            match (watch.look(&observed, begun.elapsed()), observed.service(service)) {
+                (Start::Runs, _) | (_, None) => return Ok(()),
+                (Start::Fails(cause), _) => return Err(fault(&cause).into()),
+                (Start::NeedsRestart, Some(running)) => drop(manager.force(running).await?),
+                (Start::Waits(_), _) if self.stop.is_asked() => {
+                    let fault = Fault::new(service, "skep was stopped while it waited for this service");
+                    return Err(fault
+                        .help("`skep status` shows whether it runs, and what is not finished")
+                        .into());
+                }
+                (Start::Waits(cause), _) if begun.elapsed() > START_LIMIT => {
+                    return Err(fault(&cause).into());
+                }
+                (Start::Waits(cause), _) if cause != reported => {
+                    self.reporter(node)(Progress::text(format!("{service}: {cause}")));
+                    reported = cause;
+                }
+                (Start::Waits(_), _) => {}
+            }
+            sleep(Duration::from_millis(500)).await;
+        }
+    }
+
+    async fn stack_manager(&self, node: &NodeName, again: bool) -> Result<Manager, StepError> {
+        let (via, _) = self.swarm.manager(node, again).await?;
+        Ok(Manager::new(self.session(&via)?))
+    }
+}

@@ -1,0 +1,185 @@
+//! Carries out the plan of a stack: makes networks, configs and secrets, then changes the services.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+use tokio::time::sleep;
+
+use super::wait::{Waiting, Watch};
+use super::{Contents, Manager};
+use crate::docker::{ConfigKind, EditSpec, Service};
+use crate::engine::Error;
+use crate::stack::converge::Sent;
+use crate::stack::convert::Stack;
+use crate::stack::health::Condition;
+use crate::stack::image::Image;
+use crate::stack::login::Logins;
+use crate::stack::plan::{Planned, ServiceChange, Versions};
+use crate::stack::tasks::name;
+
+/// How often a network is tried whose name is still in use.
+const TRIES: usize = 5;
+
+/// What [`deploy`] needs in addition to the manager.
+pub struct Deploy<'a> {
+    /// The stack.
+    pub stack: &'a Stack,
+    /// The plan.
+    pub planned: &'a Planned,
+    /// The versions of its configs and secrets.
+    pub versions: &'a Versions,
+    /// The content of configs and secrets that have to be made.
+    pub contents: &'a Contents,
+    /// The user's logins to registries, if the nodes get them.
+    pub logins: Option<&'a Logins>,
+    /// Whether to end without waiting for the tasks.
+    pub detach: bool,
+    /// How to wait otherwise.
+    pub waiting: Waiting<'a>,
+}
+
+/// Carries out a plan, and waits until each service runs or has failed. Returns whether all run.
+///
+/// # Errors
+/// Fails if the engine refuses to make a network, config or secret, or to remove a service. If it refuses to change a
+/// service, only that service fails.
+pub async fn deploy(manager: &Manager, deploy: &Deploy<'_>) -> Result<bool, Error> {
+    let new = deploy.stack.networks.iter().filter(|one| deploy.planned.shown.networks.contains(&one.name));
+    for spec in new.filter_map(|network| network.spec.as_ref()) {
+        manager.make_network(spec).await?;
+    }
+    let ids = manager.make(deploy.versions, deploy.contents).await?;
+    let Planned { work, remove, .. } = deploy.planned;
+
+    let (first, last): (Vec<_>, Vec<_>) =
+        remove.iter().partition(|old| work.iter().any(|work| work.needs_a_port_of(old)));
+    for service in first {
+        manager.delete_service(service).await?;
+    }
+    let watch = Watch::new(manager, deploy.waiting).hiding(deploy.contents.secrets());
+    let rollout = Rollout { manager, deploy, ids, unsent: work.clone(), watch };
+    let went_well = rollout.run().await?;
+    for service in last.into_iter().filter(|_| !deploy.waiting.stop.is_asked()) {
+        manager.delete_service(service).await?;
+    }
+    Ok(went_well)
+}
+
+impl Manager {
+    /// Makes a network. Tries again if the engine refuses, because it may still be removing the network of an earlier
+    /// stack with the same name.
+    async fn make_network(&self, spec: &Value) -> Result<(), Error> {
+        const DOING: &str = "make a network";
+        for _ in 0..TRIES {
+            match self.api.post(DOING, "/networks/create", spec, None).await {
+                Err(Error::Refused { status: 409, .. }) => sleep(Duration::from_secs(1)).await,
+                other => return other.map(drop),
+            }
+        }
+        self.api.post(DOING, "/networks/create", spec, None).await.map(drop)
+    }
+}
+
+/// The services of a plan that is being carried out.
+struct Rollout<'a> {
+    manager: &'a Manager,
+    deploy: &'a Deploy<'a>,
+    /// The IDs of configs and secrets, by [`ConfigKind::key`].
+    ids: BTreeMap<String, String>,
+    unsent: Vec<ServiceChange>,
+    watch: Watch<'a>,
+}
+
+impl Rollout<'_> {
+    async fn run(mut self) -> Result<bool, Error> {
+        for service in self.deploy.planned.unsettled.iter().filter(|_| !self.deploy.detach) {
+            self.watch.announce(name(service));
+            self.follow(service.clone(), Sent::Nothing);
+        }
+        for health in &self.deploy.planned.shown.unsettled {
+            if self.deploy.detach && health.condition == Condition::Stopped {
+                let cause = format!("{}; only a deploy without `--detach` resumes it", health.reason);
+                self.watch.fail(&health.service, cause);
+            }
+        }
+        while !self.unsent.is_empty() {
+            if self.deploy.waiting.stop.is_asked() {
+                return Ok(false);
+            }
+            match self.unsent.iter().position(|work| !self.has_to_wait(work)) {
+                Some(next) => self.start(next).await,
+                None if self.watch.is_idle() => self.break_circle().await?,
+                None => self.watch.look().await,
+            }
+        }
+        Ok(self.watch.finish().await)
+    }
+
+    fn full_name(&self, key: &str) -> String {
+        format!("{}_{key}", self.deploy.stack.name)
+    }
+
+    /// The services that have to run first. The files ask for this with `depends_on` and a condition.
+    fn needed_by(&self, work: &ServiceChange) -> Vec<String> {
+        let services = self.deploy.stack.services.iter();
+        let service = services.filter(|service| service.key == work.key && !self.deploy.detach);
+        service.flat_map(|service| &service.waits_for).map(|key| self.full_name(key)).collect()
+    }
+
+    fn has_to_wait(&self, work: &ServiceChange) -> bool {
+        let is_unsent = |name: &String| self.unsent.iter().any(|other| other.name() == name);
+        work.takes_ports_of.iter().any(is_unsent)
+            || self.needed_by(work).iter().any(|name| is_unsent(name) || self.watch.follows(name))
+    }
+
+    /// Lets the first of the services that wait for each other begin. Those that have its ports lose theirs until their turn.
+    async fn break_circle(&mut self) -> Result<(), Error> {
+        let holders = self.unsent[0].takes_ports_of.clone();
+        for running in self.unsent.iter_mut().filter_map(|work| work.running.as_mut()) {
+            if holders.iter().any(|holder| holder == name(running)) {
+                let mut spec = Service(running).spec().0.clone();
+                EditSpec(&mut spec).remove_ports();
+                *running = self.manager.send(Some(running), spec, None).await?;
+            }
+        }
+        self.start(0).await;
+        Ok(())
+    }
+
+    async fn start(&mut self, position: usize) {
+        let (work, begun) = (self.unsent.remove(position), Instant::now());
+        let needed = self.needed_by(&work);
+        if let Some(failed) = needed.iter().find(|name| self.watch.ended.get(*name) == Some(&false)) {
+            return self.watch.fail(work.name(), format!("not deployed, because {failed} does not run"));
+        }
+        self.watch.announce(work.name());
+        let starts_tasks = work.running.is_none() || work.replace || work.restarts;
+        match self.send(&work).await {
+            Ok(_) if self.deploy.detach => self.watch.done(work.name(), "sent".to_owned(), begun.elapsed()),
+            Ok(stored) => self.follow(stored, if starts_tasks { Sent::NewTasks } else { Sent::Settings }),
+            Err(error) => self.watch.fail(work.name(), error),
+        }
+    }
+
+    fn follow(&mut self, service: Value, sent: Sent) {
+        let mut awaited = self.deploy.stack.services.iter().flat_map(|other| &other.waits_for_end_of);
+        let must_finish = awaited.any(|key| self.full_name(key) == name(&service));
+        self.watch.follow(service, sent).must_finish = must_finish;
+    }
+
+    async fn send(&self, work: &ServiceChange) -> Result<Value, Error> {
+        let mut spec = work.spec.clone();
+        for kind in ConfigKind::ALL {
+            EditSpec(&mut spec).set_config_ids(kind, |name| self.ids.get(&kind.key(name)).cloned());
+        }
+        let mut running = work.running.as_ref();
+        if let Some(old) = running.take_if(|_| work.replace) {
+            self.manager.delete_service(old).await?;
+            // Whatever the old tasks do, the service must not stay deleted.
+            let _ = self.manager.await_no_tasks(&[old]).await;
+        }
+        let login = self.deploy.logins.and_then(|logins| logins.to(&Image::read(&work.image).registry));
+        self.manager.send(running, spec, login.as_ref()).await
+    }
+}

@@ -1,0 +1,236 @@
+//! Versions of configs and secrets. Engines never change the content of such an object, so new content needs a new
+//! object.
+//!
+//! The first version has the name that Docker's own command gives it. Later versions have eight random letters more,
+//! which reveal nothing about the content.
+//!
+//! skep stores no hash of a secret. To find the version with a certain content, it asks the engine to update a secret
+//! with a version number that no object has. The engine always refuses this, and the reason shows whether the content
+//! would change.
+
+use std::collections::BTreeMap;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use secrecy::{ExposeSecret, SecretSlice, SecretString};
+use serde_json::Value;
+
+use super::Manager;
+use crate::content;
+use crate::docker::{Config, ConfigKind, id};
+use crate::engine::Error;
+use crate::inventory::Diagnostic;
+use crate::resource::TextChange;
+use crate::stack::convert::{FileObject, Stack};
+use crate::stack::load::Project;
+use crate::stack::plan::{Observed, Version, Versions, of_stack};
+
+/// The label of later versions. Its value is the name of the first version.
+pub(super) const VERSION_OF: &str = "skep.version-of";
+
+/// The longest name that engines accept.
+const LONGEST: usize = 64;
+
+/// The configs and secrets that have to be made: their specification and content, by [`ConfigKind::key`].
+#[derive(Default)]
+pub struct Contents(BTreeMap<String, (Value, SecretString)>, Vec<SecretString>);
+
+impl Contents {
+    /// The texts of all secrets that were read, also of those that the swarm has already.
+    pub(super) fn secrets(&self) -> &[SecretString] {
+        &self.1
+    }
+}
+
+/// Shows names only, never the content.
+impl std::fmt::Debug for Contents {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_set().entries(self.0.keys()).finish()
+    }
+}
+
+/// Finds the versions of a stack's configs and secrets that have the content of its files. Prepares those that are
+/// missing.
+///
+/// # Errors
+/// Returns a problem for each config or secret that cannot be read or found.
+pub async fn versions(
+    manager: &Manager,
+    project: &Project,
+    stack: &Stack,
+    observed: &Observed,
+) -> Result<(Versions, Contents), Vec<Diagnostic>> {
+    let (mut versions, mut contents, mut problems) = (Versions::new(), Contents::default(), Vec::new());
+    let configs = stack.configs.iter().map(|object| (ConfigKind::Config, object, &observed.configs));
+    let secrets = stack.secrets.iter().map(|object| (ConfigKind::Secret, object, &observed.secrets));
+    for (kind, object, there) in configs.chain(secrets) {
+        let found = async {
+            let named = there.iter().map(Config).find(|there| there.name() == object.name);
+            if object.content.is_none() {
+                return named.map(version).ok_or_else(|| missing(kind.section(), object));
+            }
+            let bytes = content::read(project, object, kind == ConfigKind::Secret).await?;
+            let text = std::str::from_utf8(bytes.expose_secret()).ok().filter(|_| kind == ConfigKind::Secret);
+            contents.1.extend(text.map(SecretString::from));
+            let known: Vec<_> = of_stack(there, &stack.name)
+                .map(Config)
+                .filter(|one| is_version(*one, &object.name))
+                .collect();
+            let holding = manager.holding(kind, &known, object, &bytes).await;
+            if let Some(there) =
+                holding.map_err(|error| Diagnostic::error(&object.place, error.to_string(), ""))?
+            {
+                return Ok(version(there));
+            }
+            let (name, spec) = new(object, named.is_some());
+            contents.0.insert(kind.key(&name), (spec, STANDARD.encode(bytes.expose_secret()).into()));
+            let text = (kind == ConfigKind::Config).then(|| change(&known, object, &bytes)).flatten();
+            Ok(Version { name, id: None, text })
+        };
+        match found.await {
+            Ok(version) => drop(versions.insert(kind.key(&object.name), version)),
+            Err(problem) => problems.push(problem),
+        }
+    }
+    if problems.is_empty() { Ok((versions, contents)) } else { Err(problems) }
+}
+
+fn missing(section: &str, object: &FileObject) -> Diagnostic {
+    let what = section.trim_end_matches('s');
+    let message = format!("`{}` is external, and the swarm has no {what} of that name", object.name);
+    let help = format!("make it on a manager: `docker {what} create {} FILE`", object.name);
+    Diagnostic::error(&object.place, message, help)
+}
+
+fn version(there: Config<'_>) -> Version {
+    Version { name: there.name().into(), id: Some(there.id().into()), text: None }
+}
+
+fn is_version(there: Config<'_>, name: &str) -> bool {
+    there.name() == name || there.labels().get(VERSION_OF) == Some(name)
+}
+
+/// The name and the specification of a new version, without its content.
+fn new(object: &FileObject, taken: bool) -> (String, Value) {
+    let (mut name, mut labels) = (object.name.clone(), object.labels.clone());
+    if taken {
+        labels[VERSION_OF] = name.clone().into();
+        name = format!("{}-{}", &name[..name.len().min(LONGEST - 9)], letters());
+    }
+    let spec = Config::spec(&name, labels, &object.driver);
+    (name, spec)
+}
+
+/// Eight random letters and digits.
+fn letters() -> String {
+    use std::hash::{BuildHasher, RandomState};
+    const LETTERS: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
+    let mut number = RandomState::new().hash_one(std::time::Instant::now());
+    let mut next = || {
+        let letter = LETTERS[(number % 32) as usize];
+        number /= 32;
+        char::from(letter)
+    };
+    (0..8).map(|_| next()).collect()
+}
+
+/// What changes in the text of a config.
+fn change(known: &[Config<'_>], object: &FileObject, bytes: &SecretSlice<u8>) -> Option<TextChange> {
+    let newest = known.iter().max_by_key(|there| there.created());
+    let before = newest.and_then(|there| String::from_utf8(data(*there)?).ok());
+    let after = String::from_utf8(bytes.expose_secret().to_vec()).ok()?;
+    Some(TextChange { path: object.name.clone().into(), before, after: Some(after) })
+}
+
+fn data(there: Config<'_>) -> Option<Vec<u8>> {
+    STANDARD.decode(there.data()?).ok()
+}
+
+impl Manager {
+    /// Finds the object in `known` that has this content.
+    async fn holding<'v>(
+        &self,
+        kind: ConfigKind,
+        known: &[Config<'v>],
+        object: &FileObject,
+        bytes: &SecretSlice<u8>,
+    ) -> Result<Option<Config<'v>>, Error> {
+        for &there in known.iter().filter(|there| there.has_drivers(&object.driver)) {
+            let same = match kind {
+                ConfigKind::Config => data(there).is_some_and(|data| data == bytes.expose_secret()),
+                _ if bytes.expose_secret().is_empty() => true,
+                _ => self.holds_secret(there, bytes).await?,
+            };
+            if same {
+                return Ok(Some(there));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether a secret has this content. The engine always refuses an update with version number 0, but the reason
+    /// depends on whether the content would change.
+    async fn holds_secret(&self, there: Config<'_>, bytes: &SecretSlice<u8>) -> Result<bool, Error> {
+        const DOING: &str = "compare a secret";
+        let spec = there.with_data(&STANDARD.encode(bytes.expose_secret()));
+        let path = format!("/secrets/{}/update?version=0", there.id());
+        match self.api.post(DOING, &path, &spec, None).await {
+            Err(Error::Refused { message, .. }) if message.contains("only updates to Labels") => Ok(false),
+            Err(Error::Refused { message, .. }) if message.contains("out of sequence") => Ok(true),
+            Err(error) => Err(error),
+            Ok(_) => Ok(true),
+        }
+    }
+
+    /// Makes the missing versions. Returns the IDs of all versions, by [`ConfigKind::key`].
+    pub(super) async fn make(
+        &self,
+        versions: &Versions,
+        contents: &Contents,
+    ) -> Result<BTreeMap<String, String>, Error> {
+        let mut ids = BTreeMap::new();
+        for (key, version) in versions {
+            let (kind, doing) = match key.starts_with(ConfigKind::Secret.section()) {
+                true => (ConfigKind::Secret, "make a secret"),
+                false => (ConfigKind::Config, "make a config"),
+            };
+            let key = kind.key(&version.name);
+            if let Some(id) = &version.id {
+                ids.insert(key, id.clone());
+            } else if let Some((spec, data)) = contents.0.get(&key) {
+                let spec = Config::spec_with_data(spec, data.expose_secret());
+                let made = self.api.post(doing, &format!("/{}/create", kind.section()), &spec, None).await?;
+                ids.insert(key, id(&made).to_owned());
+            }
+        }
+        Ok(ids)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn later_versions_have_names_that_fit() {
+        let object = |name: &str| FileObject {
+            name: name.to_owned(),
+            content: None,
+            labels: json!({"a": "b"}),
+            driver: json!({}),
+            place: Default::default(),
+        };
+        let (name, spec) = new(&object("web_conf"), false);
+        assert_eq!((name.as_str(), &spec), ("web_conf", &json!({"Name": "web_conf", "Labels": {"a": "b"}})));
+        let long = "x".repeat(64);
+        let (name, spec) = new(&object(&long), true);
+        assert_eq!(name.len(), 64);
+        assert!(
+            is_version(Config(&json!({ "Spec": spec })), &long)
+                && !is_version(Config(&json!({ "Spec": spec })), "web_conf")
+        );
+        assert_ne!(new(&object("a"), true).0, new(&object("a"), true).0);
+    }
+}

@@ -1,0 +1,165 @@
+//! Watches services until they run or have failed.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use secrecy::{ExposeSecret, SecretString};
+use serde_json::Value;
+use tokio::time::sleep;
+
+use super::Manager;
+use crate::apply::{Stop, millis};
+use crate::docker::{EditSpec, Service, id};
+use crate::event::{Event, Sink};
+use crate::mask::is_secret_name;
+use crate::resource::Progress;
+use crate::stack::compare::RESUMED;
+use crate::stack::converge::{Sent, ServiceWatcher, State};
+use crate::stack::plan::Observed;
+use crate::stack::tasks::{hint, name};
+
+/// How a command waits for services.
+#[derive(Clone, Copy)]
+pub struct Waiting<'a> {
+    /// How long a service may take until it runs, in addition to its `stop_grace_period`.
+    pub limit: Duration,
+    /// Where events go.
+    pub sink: &'a Sink,
+    /// Says whether the user asked to stop.
+    pub stop: &'a Stop,
+}
+
+/// The services that a command waits for.
+pub(super) struct Watch<'a> {
+    manager: &'a Manager,
+    waiting: Waiting<'a>,
+    followed: Vec<Followed>,
+    /// What the lines of a failed task must not show.
+    secrets: &'a [SecretString],
+    /// Services that are finished, and whether they run.
+    pub(super) ended: BTreeMap<String, bool>,
+}
+
+struct Followed {
+    service: Value,
+    watcher: ServiceWatcher,
+    begun: Instant,
+    reported: Option<Progress>,
+}
+
+impl<'a> Watch<'a> {
+    pub(super) fn new(manager: &'a Manager, waiting: Waiting<'a>) -> Self {
+        Self { manager, waiting, followed: Vec::new(), secrets: &[], ended: BTreeMap::new() }
+    }
+
+    pub(super) fn hiding(self, secrets: &'a [SecretString]) -> Self {
+        Self { secrets, ..self }
+    }
+
+    pub(super) fn announce(&self, service: &str) {
+        (self.waiting.sink)(Event::ServiceStarted { service: service.to_owned() });
+    }
+
+    /// Watches a service, as the engine has it now.
+    pub(super) fn follow(&mut self, service: Value, sent: Sent) -> &mut ServiceWatcher {
+        let (watcher, at) =
+            (ServiceWatcher::new(Service(&service).spec().0.clone(), sent), self.followed.len());
+        self.followed.push(Followed { service, watcher, begun: Instant::now(), reported: None });
+        &mut self.followed[at].watcher
+    }
+
+    pub(super) fn follows(&self, service: &str) -> bool {
+        self.followed.iter().any(|one| name(&one.service) == service)
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.followed.is_empty()
+    }
+
+    pub(super) fn done(&mut self, service: &str, how: String, spent: Duration) {
+        self.ended.insert(service.to_owned(), true);
+        (self.waiting.sink)(Event::ServiceDone { service: service.to_owned(), how, ms: millis(spent) });
+    }
+
+    pub(super) fn fail(&mut self, service: &str, cause: impl ToString) {
+        self.fail_with_log(service, cause.to_string(), Vec::new());
+    }
+
+    fn fail_with_log(&mut self, service: &str, mut cause: String, log: Vec<String>) {
+        cause.extend(log.iter().find_map(|line| hint(line)).map(|hint| format!("; {hint}")));
+        self.ended.insert(service.to_owned(), false);
+        (self.waiting.sink)(Event::ServiceFailed { service: service.to_owned(), cause, log });
+    }
+
+    /// Waits for all services. Returns whether they run.
+    pub(super) async fn finish(mut self) -> bool {
+        while !self.is_idle() && !self.waiting.stop.is_asked() {
+            self.look().await;
+        }
+        self.is_idle() && self.ended.values().all(|well| *well)
+    }
+
+    /// Looks at the services once. If the manager does not answer, the next look tries again.
+    pub(super) async fn look(&mut self) {
+        // Most changes are over soon or take long.
+        let shortest = self.followed.iter().map(|one| one.begun.elapsed()).min().unwrap_or_default();
+        sleep((shortest / 16).clamp(Duration::from_millis(250), Duration::from_secs(1))).await;
+        let ids: Vec<_> = self.followed.iter().map(|one| id(&one.service)).collect();
+        let observed = self.manager.look(&ids).await;
+        for one in std::mem::take(&mut self.followed) {
+            match &observed {
+                Ok(observed) => self.judge(one, observed).await,
+                Err(error) => self.keep(one, &error.to_string()),
+            }
+        }
+    }
+
+    async fn judge(&mut self, mut one: Followed, observed: &Observed) {
+        let Some(service) = observed.services.iter().find(|service| id(service) == id(&one.service)) else {
+            return self.fail(name(&one.service), "somebody has removed the service");
+        };
+        match one.watcher.look(service, observed, one.begun.elapsed()) {
+            State::Done(how) => self.done(name(service), how, one.begun.elapsed()),
+            State::Failed { cause, task: None } => self.fail(name(service), cause),
+            State::Failed { cause, task: Some(task) } => {
+                let variables =
+                    Service(service).spec().template().variables().filter(|(name, _)| is_secret_name(name));
+                let secrets = self
+                    .secrets
+                    .iter()
+                    .map(|secret| secret.expose_secret())
+                    .chain(variables.map(|(_, value)| value));
+                let lines = self.manager.last_lines(&task, &secrets.collect::<Vec<_>>()).await;
+                self.fail_with_log(name(service), cause, lines)
+            }
+            State::Resumable => self.resume(service).await,
+            State::Underway(health) => {
+                let (done, total) = (health.running as u64, health.wanted as u64);
+                let progress = Progress { text: health.reason.clone(), done, total };
+                if one.reported.replace(progress.clone()).as_ref() != Some(&progress) {
+                    (self.waiting.sink)(Event::ServiceProgress { service: health.service, progress });
+                }
+                self.keep(one, &format!("{done} of {total} tasks run: {}", health.reason));
+            }
+        }
+    }
+
+    /// Goes on watching a service, unless its time is over.
+    fn keep(&mut self, one: Followed, state: &str) {
+        let grace = Service(&one.service).spec().template().stop_grace_period();
+        let limit = self.waiting.limit.saturating_add(grace.unwrap_or_default());
+        match one.begun.elapsed() > limit {
+            true => self.fail(name(&one.service), format!("after {limit:?}, {state}")),
+            false => self.followed.push(one),
+        }
+    }
+
+    async fn resume(&mut self, service: &Value) {
+        let mut spec = Service(service).spec().0.clone();
+        EditSpec(&mut spec).set_label(RESUMED, &Service(service).version().to_string());
+        match self.manager.send(Some(service), spec, None).await {
+            Ok(stored) => _ = self.follow(stored, Sent::NewTasks),
+            Err(error) => self.fail(name(service), error),
+        }
+    }
+}

@@ -1,0 +1,162 @@
+//! Does the steps that change the swarm, through the engines of the nodes.
+
+mod actions;
+mod back;
+mod join;
+mod leave;
+mod quorum;
+mod roles;
+mod root;
+
+mod vote;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::future::select_all;
+use secrecy::SecretString;
+use tokio::sync::Mutex;
+use tokio::time::sleep;
+
+use super::Sessions;
+use super::ask::connect;
+use super::engine_steps::StepError;
+use crate::cluster::waits;
+use crate::engine::{self, Engine};
+use crate::fleet::HostSession;
+use crate::host::Fault;
+use crate::inventory::model::NodeName;
+use crate::plan::swarm::SwarmReceipt;
+
+/// The pause between two checks.
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// The engines of all nodes, each connected to when first needed.
+pub(super) struct SwarmExecutor<'a> {
+    pub(super) sessions: &'a Sessions,
+    engines: Mutex<BTreeMap<NodeName, Arc<Engine>>>,
+    /// The ID of our swarm. None if it is not made yet. Managers of other swarms are ignored.
+    pub(super) ours: Mutex<Option<String>>,
+    /// The managers of our swarm that have a session here.
+    pub(super) managers: Mutex<BTreeSet<NodeName>>,
+    /// For each drained node, how many tasks of each service ran before.
+    running: Mutex<BTreeMap<NodeName, engine::Running>>,
+    /// Nodes that are no longer managers. They may take a while to notice.
+    pub(super) demoted: Mutex<BTreeSet<NodeName>>,
+    /// The addresses that these nodes advertise.
+    addresses: Mutex<BTreeMap<NodeName, IpAddr>>,
+    /// The key that managers need after a restart. None if they need none.
+    unlock_key: Mutex<Option<SecretString>>,
+}
+
+impl<'a> SwarmExecutor<'a> {
+    pub(super) fn new(sessions: &'a Sessions, ours: Option<String>, managers: BTreeSet<NodeName>) -> Self {
+        Self {
+            sessions,
+            engines: Mutex::default(),
+            ours: Mutex::new(ours),
+            managers: Mutex::new(managers),
+            running: Mutex::default(),
+            demoted: Mutex::default(),
+            addresses: Mutex::default(),
+            unlock_key: Mutex::default(),
+        }
+    }
+
+    /// The engine of a node. All requests to it share one connection, which is opened again if it breaks.
+    pub(super) async fn engine(&self, node: &NodeName) -> Result<Arc<Engine>, StepError> {
+        if let Some(engine) = self.engines.lock().await.get(node) {
+            return Ok(Arc::clone(engine));
+        }
+
+        let engine = Arc::new(connect(self.sessions, node).await?);
+        self.engines.lock().await.insert(node.clone(), Arc::clone(&engine));
+        Ok(engine)
+    }
+
+    /// Finds a manager that answers for the swarm. Every call asks again, because a node may no longer be a manager.
+    /// `about` is the node that the step changes. It is asked last, because it may stop being a manager.
+    ///
+    /// If no manager answers, this waits for an election, and for nodes whose connection is lost. `again` means that a
+    /// connection was lost before, so an engine may still be starting.
+    pub(super) async fn manager(
+        &self,
+        about: &NodeName,
+        again: bool,
+    ) -> Result<(NodeName, Arc<Engine>), StepError> {
+        let mut deadline = Instant::now() + if again { waits::START } else { waits::ELECTION };
+        loop {
+            let candidates = self.candidates(about).await;
+            for (node, _) in &candidates {
+                if let Some(engine) = self.manages(node).await {
+                    return Ok(((*node).clone(), engine));
+                }
+            }
+            let away = candidates.iter().filter(|(_, session)| session.is_away());
+            let back: Vec<_> = away.map(|(_, session)| Box::pin(session.back())).collect();
+            if !back.is_empty() {
+                let _ = select_all(back).await;
+                deadline = Instant::now() + waits::START;
+            } else if Instant::now() < deadline {
+                sleep(PAUSE).await;
+            } else {
+                return Err(Fault::new("swarm", "no manager answers").help("look at `skep status`").into());
+            }
+        }
+    }
+
+    /// The nodes that may be managers. Connected nodes come first, and among them those that were asked before.
+    async fn candidates(&self, about: &NodeName) -> Vec<(&NodeName, &HostSession)> {
+        let known: Vec<NodeName> = self.engines.lock().await.keys().cloned().collect();
+        let demoted = self.demoted.lock().await.clone();
+        let mut candidates: Vec<_> =
+            self.sessions.iter().filter(|(node, _)| !demoted.contains(*node)).collect();
+        candidates.sort_by_key(|(node, session)| (session.is_away(), *node == about, !known.contains(node)));
+        candidates
+    }
+
+    /// The engine of a node. None if it does not manage our swarm.
+    async fn manages(&self, node: &NodeName) -> Option<Arc<Engine>> {
+        let engine = self.engine(node).await.ok()?;
+        let (swarm, ours) = (engine.manages().await.ok()?, self.ours.lock().await.clone());
+        (swarm.is_some() && swarm == ours).then_some(engine)
+    }
+}
+
+/// One try of a step on a node whose engine answers.
+#[derive(Clone, Copy)]
+pub(super) struct Attempt<'a> {
+    pub(super) swarm: &'a SwarmExecutor<'a>,
+    pub(super) node: &'a NodeName,
+    /// The engine of the node.
+    pub(super) own: &'a Engine,
+    /// Whether a connection was lost in an earlier try. Each part of the step may be done already.
+    pub(super) again: bool,
+}
+
+impl Attempt<'_> {
+    async fn manager(self) -> Result<Arc<Engine>, StepError> {
+        Ok(self.swarm.manager(self.node, self.again).await?.1)
+    }
+
+    /// Fails the step because of its node.
+    fn fail<T>(self, cause: impl ToString, help: impl ToString) -> Result<T, StepError> {
+        Err(Fault::new(self.node, cause).help(help).into())
+    }
+}
+
+/// The labels that were changed, with their values before and after.
+pub(super) fn labels_receipt(
+    node_id: String,
+    had: &BTreeMap<String, String>,
+    set: &BTreeMap<String, String>,
+    remove: &BTreeSet<String>,
+) -> SwarmReceipt {
+    let keys = || set.keys().chain(remove).filter(|key| had.get(*key) != set.get(*key));
+    let as_in = |labels: &BTreeMap<String, String>| {
+        keys().map(|key| (key.clone(), labels.get(key).cloned())).collect()
+    };
+    SwarmReceipt::Labels { node_id, before: as_in(had), after: as_in(set) }
+}

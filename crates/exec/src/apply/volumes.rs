@@ -1,0 +1,65 @@
+//! Does steps about volumes and volume plugins.
+
+use super::Executor;
+use super::engine_steps::StepError;
+use super::script::Script;
+use super::swarm::Attempt;
+use crate::engine::Plugin;
+use crate::host::Fault;
+use crate::inventory::model::NodeName;
+use crate::plan::volumes::VolumeAction;
+use crate::registry::{Asker, Cause};
+use crate::stack::image::Image;
+use crate::stack::login::Logins;
+use crate::stack::program;
+
+/// How long the download of a program may take, in seconds.
+const DOWNLOAD: u64 = 600;
+
+impl Executor<'_> {
+    pub(super) async fn volumes(&self, node: &NodeName, action: &VolumeAction) -> Result<(), Fault> {
+        match action {
+            VolumeAction::Forget { names } => {
+                let forget = async |at: Attempt<'_>| {
+                    for name in names {
+                        at.own.api().remove_volume(name).await?;
+                    }
+                    Ok(())
+                };
+                self.on_node(node, forget).await
+            }
+            VolumeAction::Plugin { name, image, settings, rights, update } => {
+                let login = Logins::of_environment().to(&Image::read(image).registry);
+                let plugin = Plugin { name, image, settings, rights, update: *update };
+                let add = async |at: Attempt<'_>| {
+                    let added = at.own.api().add_plugin(&plugin, login.as_ref()).await;
+                    added.map_err(|error| {
+                        let help = Cause::of_engine(&error.to_string()).help(Asker::Engine);
+                        StepError::of(node, error, help.map(str::to_owned))
+                    })
+                };
+                self.on_node(node, add).await
+            }
+            VolumeAction::Program { name, url, sha256, arguments, .. } => {
+                let [unit, first_use] = program::units(name, arguments);
+                let (url, login) = program::split_login(url);
+                let script = Script {
+                    name: &format!("install {name}"),
+                    text: program::INSTALL,
+                    values: &[
+                        ("@NAME@", name),
+                        ("@PROGRAM@", &program::path(name)),
+                        ("@URL@", &url),
+                        ("@LOGIN@", &login),
+                        ("@SHA256@", sha256),
+                        ("@UNIT@", &unit),
+                        ("@FIRST_USE@", &first_use),
+                    ],
+                    limit: DOWNLOAD,
+                    help: "check `plugins` in the inventory, and `journalctl -u 'skep-plugin-*'` on the node",
+                };
+                self.script(node, &script).await
+            }
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! Connects to many hosts at once: logs in, installs the agent if it is missing, and offers a session that takes
+//! requests.
+//!
+//! No other module knows how an agent gets onto its host.
+
+mod agents;
+pub mod aliases;
+mod bootstrap;
+mod connect;
+mod denied;
+mod elevation;
+mod failure;
+#[doc(hidden)]
+pub mod first_login;
+#[doc(hidden)]
+pub mod frames;
+#[doc(hidden)]
+pub mod fresh;
+mod link;
+mod local;
+mod password;
+mod place;
+mod reconnect;
+mod remote;
+mod run_lock;
+mod script;
+mod secrets;
+mod session;
+#[cfg(target_os = "linux")]
+#[cfg(test)]
+mod tests;
+pub mod this_computer;
+mod transfer;
+mod tunnel;
+
+pub use agents::{Agents, Build};
+#[doc(hidden)]
+pub use connect::{Missed, connect_all};
+pub use connect::{NoSession, Options, connect_each, log_in};
+pub use denied::{DenialReason, Denied};
+pub use elevation::Elevation;
+pub use failure::{Bootstrap, SessionError};
+pub use local::Local;
+pub use password::{Keyring, Passwords};
+pub use place::{PLACES, UnfitFolder};
+pub use reconnect::{Keep, LogIn, Mark, Refusal};
+pub use remote::{Channel, Exit, Input, Output, Remote, Status};
+pub use run_lock::{Locked, busy};
+pub use session::{HostSession, Privilege, Relay, Survey};
+pub use tunnel::Listening;
+pub(crate) use tunnel::Tunnel;

@@ -1,0 +1,397 @@
+//! Connects to all hosts of an inventory, a limited number at a time.
+
+mod here;
+mod missed;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::{FutureExt, StreamExt, stream};
+use secrecy::SecretString;
+
+#[doc(hidden)]
+pub use missed::Missed;
+pub use missed::NoSession;
+
+use super::agents::Agents;
+use super::elevation::Elevation;
+use super::failure::Bootstrap;
+use super::first_login::password::ARMBIAN;
+use super::first_login::{
+    FirstLoginRun, KnownPasswords, is_interrupted, is_left_halfway, outlast, replace, settle,
+};
+use super::fresh::{image_of, password_login};
+use super::password::{Keyring, Passwords};
+use super::place::PLACES;
+use super::reconnect::{LogIn, Refusal};
+use super::remote::Remote;
+use super::secrets::Secrets;
+use super::session::{HostSession, Privilege};
+use crate::cluster::open_hosts::PasswordLogin;
+use crate::event::{Event, Sink};
+use crate::host::Fault;
+use crate::inventory::model::{FirstLogin, Login, Node, NodeName};
+use crate::plan::password_that_stays;
+use crate::scan;
+use crate::ssh::{
+    self, AskHostKey, AskSecret, ConnectError, CurrentAddress, Find, Given, Identities, OnRetry, PinLater,
+    Route, SshConfig, Target,
+};
+
+/// How long the SSH server of a host may take to restart during the first boot.
+const RESTART: Duration = Duration::from_secs(10);
+
+/// How long the server may close every connection. After the image's host keys are removed, a host has none until it
+/// has created its own, and a slow host needs a minute for an RSA key.
+const KEYLESS: Duration = Duration::from_secs(90);
+
+/// How long to wait for a server that restarts.
+fn restart(error: &ConnectError) -> Duration {
+    if error.hangs_up() { KEYLESS } else { RESTART }
+}
+
+/// How to connect to hosts.
+#[derive(Clone)]
+pub struct Options {
+    /// How many hosts to connect to at once.
+    pub forks: usize,
+    /// How long a host may take to answer. If None, ssh's configuration decides, or else ten seconds apply.
+    pub connect_timeout: Option<Duration>,
+    /// How long to try again while a host may still be booting. Zero means one try.
+    pub retry_for: Duration,
+    /// Trust and record unknown host keys.
+    pub accept_new_host_keys: bool,
+    /// Asks the user about unknown host keys. If None, they are refused.
+    pub ask: Option<AskHostKey>,
+    /// Asks the user for passphrases, passwords and codes. If None, whatever needs them is skipped.
+    pub ask_secret: Option<AskSecret>,
+    /// Key files, agent and typed passwords: the same for as long as the process runs.
+    pub identities: Arc<Identities>,
+    /// The directory in which the user keeps agents.
+    pub agent_dir: Option<PathBuf>,
+    /// Hosts that need a first login, if the inventory says how. The value is true if a key already opens the host, so
+    /// that only the image's password must be replaced.
+    pub first_logins: BTreeMap<NodeName, bool>,
+}
+
+/// Connects to all of `nodes` and starts their agents. Calls `work` for each host as soon as the host is connected or
+/// has failed, without waiting for others. Returns the results in the order of `nodes`. Sends `Connecting`, `Retrying`,
+/// `Pushing` and `Connected`.
+///
+/// # Errors
+/// Fails if the agents cannot be read. Then no host is tried.
+pub async fn connect_each<'n, T, W: Future<Output = T>>(
+    nodes: &'n [Node],
+    options: &Options,
+    sink: Sink,
+    work: impl Fn(&'n Node, Result<HostSession, NoSession>) -> W,
+) -> Result<Vec<T>, std::io::Error> {
+    connect_all(nodes, options, sink, |node, session| work(node, session.map_err(|missed| missed.no_session)))
+        .await
+}
+
+/// Same as [`connect_each`], with the obstacle of each host that has no session.
+#[doc(hidden)]
+pub async fn connect_all<'n, T, W: Future<Output = T>>(
+    nodes: &'n [Node],
+    options: &Options,
+    sink: Sink,
+    work: impl Fn(&'n Node, Result<HostSession, Missed>) -> W,
+) -> Result<Vec<T>, std::io::Error> {
+    let agents = Arc::new(Agents::find(options.agent_dir.as_deref())?);
+    let ssh = ssh_options(options, &sink);
+    let config = SshConfig::of_user();
+    let secrets = Secrets::resolve(nodes, &options.first_logins).await;
+    let keyring = Arc::new(Keyring::new(options.ask_secret.clone()));
+    let (secrets, ssh, config, work) = (&secrets, &ssh, &config, &work);
+    let opened = stream::iter(nodes.iter().enumerate()).map(|(place, node)| {
+        let (agents, keyring, sink) = (Arc::clone(&agents), Arc::clone(&keyring), &sink);
+        async move {
+            let session = async {
+                let connector = Connector { node, options, secrets, ssh, sink };
+                if node.login.is_this_computer {
+                    return connector.open_here(keyring, agents).await;
+                }
+                let target = target(node, options, config, secrets).await?;
+                let passwords = Passwords {
+                    sudo: secrets.of(node, &node.login.sudo_password)?,
+                    login: target.password.clone(),
+                    ..Passwords::of(&node.name.0, &target.user, keyring)
+                };
+                connector.open(target, passwords, agents).await
+            };
+            (place, work(node, session.await).await)
+        }
+    });
+    // In no order, so that hosts that do not answer do not delay the others.
+    let mut done: Vec<(usize, T)> = opened.buffer_unordered(options.forks.max(1)).collect().await;
+    done.sort_unstable_by_key(|(place, _)| *place);
+    Ok(done.into_iter().map(|(_, done)| done).collect())
+}
+
+/// Logs in to one host, without an agent and without becoming root.
+///
+/// # Errors
+/// Fails if the host cannot be reached, or refuses the login.
+pub async fn log_in(node: &Node, options: &Options, sink: &Sink) -> Result<ssh::Session, Fault> {
+    let secrets = Secrets::resolve(std::slice::from_ref(node), &options.first_logins).await;
+    let target = target(node, options, &SshConfig::of_user(), &secrets).await?;
+    ssh::connect(&target, &ssh_options(options, sink))
+        .await
+        .map_err(|error| Missed::of(node, &error).no_session.into())
+}
+
+fn ssh_options(options: &Options, sink: &Sink) -> ssh::Options {
+    ssh::Options {
+        retry_for: options.retry_for,
+        accept_new_host_keys: options.accept_new_host_keys,
+        ask: options.ask.clone(),
+        ask_secret: options.ask_secret.clone(),
+        on_retry: Some(report_retries(Arc::clone(sink))),
+        find: Some(find(Arc::clone(sink))),
+        ..ssh::Options::new(Arc::clone(&options.identities))
+    }
+}
+
+async fn target(
+    node: &Node,
+    options: &Options,
+    config: &SshConfig,
+    secrets: &Secrets,
+) -> Result<Target, Fault> {
+    let given = Given {
+        password: secrets.of(node, &node.login.password)?,
+        key_passphrase: secrets.of(node, &node.login.key_passphrase)?,
+        connect_timeout: options.connect_timeout,
+        ..given(node)
+    };
+    let target = config.target(given).await;
+    let mut target = target.map_err(|error| Fault::new(&node.name, error.message).help(error.help))?;
+    // A host behind another host is in none of this computer's networks.
+    let direct = matches!(target.route, Route::Direct);
+    target.whereabouts = node.mac.as_deref().filter(|_| direct).map(CurrentAddress::by);
+    Ok(target)
+}
+
+fn report_retries(sink: Sink) -> OnRetry {
+    Arc::new(move |error: &ConnectError| {
+        sink(Event::Retrying {
+            node: NodeName::from(error.target.node.as_str()),
+            cause: error.cause.to_string(),
+        });
+    })
+}
+
+/// Searches for hosts in the networks of this computer, and reports where they are.
+fn find(sink: Sink) -> Find {
+    Arc::new(move |target: Target| {
+        let sink = Arc::clone(&sink);
+        async move {
+            let mac = target.whereabouts?.mac;
+            let found = scan::by_mac(&mac, target.host.parse().ok(), target.port).await?;
+            let cause =
+                format!("it is not at {}; a host with its hardware address {mac} is at {found}", target.host);
+            sink(Event::Retrying { node: NodeName::from(target.node.as_str()), cause });
+            Some(found)
+        }
+        .boxed()
+    })
+}
+
+/// Connects to one host and starts its agent.
+struct Connector<'a> {
+    node: &'a Node,
+    options: &'a Options,
+    secrets: &'a Secrets,
+    ssh: &'a ssh::Options,
+    sink: &'a Sink,
+}
+
+impl Connector<'_> {
+    async fn open(
+        self,
+        target: Target,
+        mut passwords: Passwords,
+        agents: Arc<Agents>,
+    ) -> Result<HostSession, Missed> {
+        let Self { node, ssh, sink, .. } = self;
+        let begun = Instant::now();
+        sink(Event::Connecting { node: node.name.clone() });
+        let first = node.first_login.as_ref();
+        let first_login = first.zip(self.options.first_logins.get(&node.name).copied());
+        let (session, target) = match (first_login, first) {
+            (Some((first, false)), _) => {
+                let new = self.new_password(first)?;
+                // From now on, this is what sudo wants, if it wants a password.
+                passwords.login = new.clone().or(passwords.login);
+                passwords.user.clone_from(&first.user);
+                self.first_login(first, target, new).await?
+            }
+            (_, Some(_)) => self.connect_unless_fresh(target).await?,
+            (_, None) => {
+                (ssh::connect(&target, ssh).await.map_err(|error| Missed::of(node, &error))?, target)
+            }
+        };
+        let session = match first_login {
+            // A key opened the host, or the host was rebooted.
+            Some(_) => outlast(session, &target, ssh, sink, &[]).await?,
+            None => session,
+        };
+        // sudo usually wants the password that was typed for the login.
+        passwords.login = passwords.login.or_else(|| ssh.identities.passwords.known(&target));
+        let (login, host_key) = (password_login(&session, &target.user), session.host_key());
+        let opened = match self.start_agent(Box::new(session), &target.user, passwords, agents).await {
+            Ok(opened) => opened,
+            Err(error) => {
+                return Err(match is_left_halfway(&error, node, &target, ssh).await {
+                    true => Missed::fresh(error.fault(&node.name)),
+                    false => Missed::without_agent(node, &error),
+                });
+            }
+        };
+        if let Some((first, has_key)) = first_login {
+            let replaced = self.replace_image_password(first, &opened).await;
+            // If a key already opened the host, a failure here does not end the session.
+            match replaced {
+                Err(fault) if has_key => opened.set_password_fault(fault),
+                done => done?,
+            }
+        }
+        self.report_connected(begun);
+        opened.note_login(login, host_key);
+        let _ = opened.shared.target.set(target.clone());
+        Ok(opened.reopened_by(log_in_again(target, ssh)))
+    }
+
+    async fn start_agent(
+        &self,
+        remote: Box<dyn Remote>,
+        user: &str,
+        passwords: Passwords,
+        agents: Arc<Agents>,
+    ) -> Result<HostSession, Bootstrap> {
+        let Self { node, sink, .. } = self;
+        let mut on_push = |done, total| sink(Event::Pushing { node: node.name.clone(), done, total });
+        let (elevation, places) = (Elevation::of(node.login.sudo, user), PLACES.map(str::to_owned).to_vec());
+        let privilege = Privilege { elevation, passwords, places };
+        HostSession::open(node.name.clone(), remote, agents, privilege, &mut on_push).await
+    }
+
+    fn report_connected(&self, begun: Instant) {
+        let ms = u64::try_from(begun.elapsed().as_millis()).unwrap_or(u64::MAX);
+        (self.sink)(Event::Connected { node: self.node.name.clone(), ms });
+    }
+
+    /// Logs in to a host that may be freshly flashed. Its key is only recorded once the host has the one that it keeps.
+    async fn connect_unless_fresh(&self, target: Target) -> Result<(ssh::Session, Target), Missed> {
+        // Does not ask for a password that a first login is about to replace.
+        let keys_only = target.password.is_none();
+        let target = Target { pin_later: Some(PinLater::default()), keys_only, ..target };
+        let begun = Instant::now();
+        let session = loop {
+            match ssh::connect(&target, self.ssh).await {
+                Ok(session) => break session,
+                Err(error) if missed::may_be_fresh(self.node, &error) => {
+                    return Err(Missed::fresh(error.fault()));
+                }
+                // The first boot removes the server's keys, creates others, and restarts the server.
+                Err(error) if error.is_restart() && begun.elapsed() < restart(&error) => {
+                    self.ssh.on_retry.iter().for_each(|tell| tell(&error));
+                    tokio::time::sleep(Duration::from_secs(1)).await;
+                }
+                Err(error) => return Err(Missed::of(self.node, &error)),
+            }
+        };
+        let session = match session.unpinned() {
+            Some(_) if is_interrupted(&session).await => {
+                return Err(Missed::fresh(Fault::new(&self.node.name, "its first login was interrupted")));
+            }
+            Some(_) => settle(session, &target, self.ssh, self.sink).await?.0,
+            None => session,
+        };
+        Ok((session, Target { pin_later: None, ..target }))
+    }
+
+    /// Logs in to a freshly flashed host for the first time.
+    async fn first_login(
+        &self,
+        first: &FirstLogin,
+        target: Target,
+        new: Option<SecretString>,
+    ) -> Result<(ssh::Session, Target), Fault> {
+        let image = self.image(first)?;
+        let (node, ssh, sink) = (&self.node.name, self.ssh.clone(), self.sink);
+        FirstLoginRun { node, first, target, ssh, image, new, sink }.enter().await
+    }
+
+    /// Replaces the image's password, if it is still set.
+    async fn replace_image_password(&self, first: &FirstLogin, session: &HostSession) -> Result<(), Fault> {
+        let image = self.image(first)?;
+        let new = self.new_password(first)?;
+        let Login { user, password, sudo_password, .. } = &self.node.login;
+        let needed = user.as_deref().filter(|_| password.is_some() || sudo_password.is_some());
+        replace(session, first, KnownPasswords { image, new, needed }, self.sink).await
+    }
+
+    /// The password that replaces the image's. None stands for a random one. The `password` of the login does not stay
+    /// if it is Armbian's.
+    fn new_password(&self, first: &FirstLogin) -> Result<Option<SecretString>, Fault> {
+        let new = self.secrets.of(self.node, &password_that_stays(self.node))?;
+        let is_chosen = |new: &SecretString| image_of(&first.user, new) != PasswordLogin::Armbian;
+        Ok(new.filter(|new| first.new_password.is_some() || is_chosen(new)))
+    }
+
+    /// The password of the node's image.
+    fn image(&self, first: &FirstLogin) -> Result<SecretString, Fault> {
+        let image = self.secrets.of(self.node, &first.password)?;
+        Ok(image.unwrap_or_else(|| SecretString::from(ARMBIAN)))
+    }
+}
+
+/// Logs in again in the middle of a run. Each call tries once, and does not ask about host keys, since those are
+/// settled.
+fn log_in_again(target: Target, ssh: &ssh::Options) -> LogIn {
+    let ssh = ssh::Options { retry_for: Duration::ZERO, on_retry: None, ask: None, ..ssh.clone() };
+    Arc::new(move || {
+        let (target, ssh) = (target.clone(), ssh.clone());
+        async move {
+            let session = ssh::connect(&target, &ssh).await;
+            session
+                .map(|session| Box::new(session) as Box<dyn Remote>)
+                .map_err(|error| Refusal { fault: error.fault(), passing: error.is_transient() })
+        }
+        .boxed()
+    })
+}
+
+/// What the inventory says about a node.
+pub(super) fn given(node: &Node) -> Given {
+    let (address, login) = (node.address.clone(), node.login.clone());
+    Given { node: node.name.0.clone(), address, login, ..Given::default() }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::ErrorKind;
+
+    use super::*;
+    use crate::ssh::{ConnectFailure, Unreachable};
+
+    #[test]
+    fn a_server_without_keys_is_waited_for_longer_than_one_that_is_not_there() {
+        let connection = |kind: ErrorKind| Unreachable::Connection(kind.into());
+        for (why, passes, wait) in [
+            (Unreachable::Closed { server_said: None }, true, KEYLESS),
+            (Unreachable::Closed { server_said: Some("too busy".to_owned()) }, true, RESTART),
+            (connection(ErrorKind::ConnectionReset), true, KEYLESS),
+            (connection(ErrorKind::ConnectionRefused), true, RESTART),
+            (connection(ErrorKind::HostUnreachable), false, RESTART),
+        ] {
+            let error =
+                ConnectError { target: Box::default(), cause: Box::new(ConnectFailure::Unreachable(why)) };
+            assert_eq!((error.is_restart(), restart(&error)), (passes, wait), "{error}");
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! The first contact with a host that may be freshly flashed, if the inventory has no `first_login` for it.
+
+use secrecy::{ExposeSecret, SecretString};
+
+use super::connect::given;
+use super::first_login::password::ARMBIAN;
+use super::session::HostSession;
+use crate::cluster::open_hosts::PasswordLogin;
+use crate::host::Fault;
+use crate::inventory::model::Node;
+use crate::ssh::{self, SshConfig, Target};
+
+/// The users and published passwords of other images: Raspberry Pi OS until 2022, DietPi, Orange Pi, Ubuntu.
+const OTHER_IMAGES: [(&str, &str); 6] = [
+    ("pi", "raspberry"),
+    ("root", "dietpi"),
+    ("dietpi", "dietpi"),
+    ("root", "orangepi"),
+    ("orangepi", "orangepi"),
+    ("ubuntu", "ubuntu"),
+];
+
+/// Waits up to five minutes for the service that replaces the image's host keys, then prints the public keys. A power cut
+/// leaves empty private keys, which a first login replaces; their public keys are left out.
+const OWN_KEYS: &str = r#"for (1 .. 300) {
+    last if system("systemctl -q is-enabled armbian-firstrun 2>/dev/null && ! systemctl -q is-failed armbian-firstrun");
+    sleep 1;
+}
+system("cut", "-d ", "-f1,2", "$_.pub") for grep { -s } glob("/etc/ssh/ssh_host_*_key");
+__END__
+"#;
+
+/// How skep first logged in to a host.
+pub(super) struct FirstContact {
+    password_login: Option<PasswordLogin>,
+    host_key: Option<String>,
+}
+
+/// Whose password this is. The comparison happens on this computer.
+pub(super) fn image_of(user: &str, password: &SecretString) -> PasswordLogin {
+    match (user, password.expose_secret()) {
+        ("root", ARMBIAN) => PasswordLogin::Armbian,
+        login if OTHER_IMAGES.contains(&login) => PasswordLogin::OtherImage,
+        _ => PasswordLogin::Chosen,
+    }
+}
+
+/// None if a key opened the session.
+pub(super) fn password_login(session: &ssh::Session, user: &str) -> Option<PasswordLogin> {
+    session.password().map(|password| image_of(user, &password))
+}
+
+/// How skep would log in to a node, without its secrets. None if ssh's configuration has an error.
+pub async fn target(node: &Node) -> Option<Target> {
+    SshConfig::of_user().target(given(node)).await.ok()
+}
+
+impl HostSession {
+    pub(super) fn note_login(&self, password_login: Option<PasswordLogin>, host_key: Option<String>) {
+        let _ = self.shared.first_contact.set(FirstContact { password_login, host_key });
+    }
+
+    /// None if no password was needed.
+    pub fn password_login(&self) -> Option<PasswordLogin> {
+        self.shared.first_contact.get()?.password_login
+    }
+
+    /// Waits until a board has made its own host keys. If skep has recorded the image's key, replaces it by these. They
+    /// arrive over the connection that the user has trusted.
+    pub async fn record_own_host_keys(&self) -> Result<(), Fault> {
+        let Some(shown) = self.shared.first_contact.get().and_then(|first| first.host_key.as_deref()) else {
+            return Ok(());
+        };
+        let (_, printed) = self.perl(&OWN_KEYS.into()).await.map_err(|error| error.fault(self.node()))?;
+        let mut own: Vec<String> =
+            printed.lines().filter(|line| line.contains(' ')).map(str::to_owned).collect();
+        if own.is_empty() || own.iter().any(|key| key == shown.trim()) {
+            return Ok(());
+        }
+        // Later logins ask for the kind of key that is recorded first.
+        own.sort_by_key(|key| key.split(' ').next() != shown.split(' ').next());
+        self.replace_host_keys(own, vec![shown.to_owned()]).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_password_is_known_only_for_the_user_of_its_image() {
+        for (user, password, expected) in [
+            ("root", "1234", PasswordLogin::Armbian),
+            ("pi", "raspberry", PasswordLogin::OtherImage),
+            ("root", "12345", PasswordLogin::Chosen),
+            ("pi", "1234", PasswordLogin::Chosen),
+        ] {
+            assert_eq!(image_of(user, &password.into()), expected, "{user} {password}");
+        }
+    }
+}

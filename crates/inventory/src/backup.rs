@@ -1,0 +1,111 @@
+//! The key `backup`: where the volumes of the nodes are copied to, and when.
+
+mod secrets;
+mod target;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+pub(super) use secrets::credentials;
+#[doc(hidden)]
+pub use secrets::s3_login;
+pub use secrets::{Secrets, UnreadSecret};
+pub use target::BackupTarget;
+
+use super::secret::Secret;
+use super::{Entries, SecretSource, Spot};
+
+/// Backups of volumes and shares, with restic. Each node has a timer, and a repository of its own.
+#[derive(Debug, Clone, Default, PartialEq, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "Backup")]
+pub struct BackupKeys {
+    /// The folder for the repositories: a mounted share such as `/mnt/nas/backup`, `sftp:me@nas.lan:/backup`, or
+    /// `s3:https://s3.lan/bucket`.
+    #[schemars(required)]
+    pub to: Option<Spot<String>>,
+    /// Where the password of the repositories comes from. Without it, the backups cannot be read.
+    #[schemars(required)]
+    pub password: Option<Spot<Secret>>,
+    /// A file of your computer. For S3 it has the lines `AWS_ACCESS_KEY_ID=` and `AWS_SECRET_ACCESS_KEY=`. For SFTP it is
+    /// a private key without a passphrase. Default for SFTP: the keys of root on each node.
+    pub credentials: Option<Spot<PathBuf>>,
+    /// The time of the day, in the time zone of each node, or `never`. Default: `"03:00"`.
+    pub at: Option<Spot<String>>,
+    /// How many backups of each volume stay. All backups of the last two days stay too.
+    pub keep: Option<Spot<Keep>>,
+    /// After this time, frozen containers run again, even if that fails their backup. Default: `10m`.
+    #[serde(default, deserialize_with = "super::forms::seconds")]
+    #[schemars(schema_with = "super::forms::seconds_schema")]
+    pub longest_freeze: Option<Spot<u64>>,
+    /// Volumes that are not copied as usual, by their names in the engine, such as `web_cache`. A share is `shares/NAME`.
+    #[serde(default)]
+    pub volumes: Entries<Spot<VolumeRule>>,
+}
+
+/// How many backups of each volume stay. Each key takes a number or `unlimited`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct Keep {
+    /// The last one of so many days. Default: 7.
+    #[serde(deserialize_with = "super::forms::count")]
+    #[schemars(schema_with = "super::forms::count_schema")]
+    pub daily: u16,
+    /// The last one of so many weeks. Default: 4.
+    #[serde(deserialize_with = "super::forms::count")]
+    #[schemars(schema_with = "super::forms::count_schema")]
+    pub weekly: u16,
+    /// The last one of so many months. Default: 6.
+    #[serde(deserialize_with = "super::forms::count")]
+    #[schemars(schema_with = "super::forms::count_schema")]
+    pub monthly: u16,
+    /// The last one of so many years. Default: 0.
+    #[serde(deserialize_with = "super::forms::count")]
+    #[schemars(schema_with = "super::forms::count_schema")]
+    pub yearly: u16,
+}
+
+impl Default for Keep {
+    fn default() -> Self {
+        Self { daily: 7, weekly: 4, monthly: 6, yearly: 0 }
+    }
+}
+
+/// How a volume is copied.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum VolumeRule {
+    /// Its containers are frozen for the last pass. This is the default.
+    Freeze,
+    /// Its containers keep running. A database in it would be copied damaged.
+    Live,
+    /// It is not copied.
+    Skip,
+    /// This shell command runs first, in a container that has the volume, and writes a dump there. Nothing is frozen.
+    Before(String),
+}
+
+/// The backups, with all defaults.
+#[derive(Debug, Clone, Serialize)]
+pub struct Backup {
+    /// Where they go.
+    pub to: BackupTarget,
+    /// Where the password comes from.
+    pub password: SecretSource,
+    /// The file with the login to the target.
+    pub credentials: Option<PathBuf>,
+    /// The time of the day, `03:00`. None: only by hand.
+    pub at: Option<String>,
+    /// What stays.
+    pub keep: Keep,
+    /// How long containers may be frozen, in seconds.
+    pub longest_freeze: u64,
+    /// The exceptions.
+    pub volumes: BTreeMap<String, VolumeRule>,
+    /// The password and the login. Nodes keep theirs if this computer does not have them.
+    #[serde(skip)]
+    pub secrets: Result<Secrets, UnreadSecret>,
+}

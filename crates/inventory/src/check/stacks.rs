@@ -1,0 +1,61 @@
+//! Section `stacks`.
+
+use super::{Checker, is_word, texts};
+use crate::file;
+use crate::located_value::Spot;
+use crate::model::Stack;
+
+/// The longest name of a stack. Together with the name of a service, it must fit into 63 characters.
+const LONGEST: usize = 50;
+
+impl Checker<'_> {
+    /// The stacks, each after the stacks that it needs.
+    pub(super) fn stacks(&mut self) -> Vec<Stack> {
+        let written = &self.file.stacks;
+        let mut stacks: Vec<Stack> = written.iter().map(|(name, stack)| self.stack(name, stack)).collect();
+        for (name, stack) in written.iter() {
+            for needed in &stack.needs {
+                if written.get(needed).is_none() {
+                    let message =
+                        format!("`{}` needs the stack `{}`, which does not exist", name.value, needed.value);
+                    self.error(needed, message, "use a name from `stacks`");
+                }
+            }
+        }
+        let mut ordered: Vec<Stack> = Vec::new();
+        while !stacks.is_empty() {
+            let is_ready = |stack: &Stack| {
+                stack.needs.iter().all(|needed| !stacks.iter().any(|other| other.name == *needed))
+            };
+            let Some(ready) = stacks.iter().position(is_ready) else {
+                let name = &stacks[0].name;
+                let message = format!("`{name}` needs itself, through other stacks");
+                self.error(&written.span_of(name), message, "remove one `needs` from the circle");
+                ordered.append(&mut stacks);
+                break;
+            };
+            ordered.push(stacks.remove(ready));
+        }
+        ordered
+    }
+
+    fn stack(&mut self, name: &Spot<String>, stack: &file::Stack) -> Stack {
+        if !is_word(name, "-_") || name.len() > LONGEST || name.starts_with(['-', '_']) {
+            self.refuse(
+                name,
+                "cannot be the name of a stack",
+                format!("use 1 to {LONGEST} letters, digits, `-` and `_`"),
+            );
+        }
+        if stack.files.is_empty() {
+            let message = format!("the stack `{}` has no compose file", name.value);
+            self.error(name, message, "write `files: [FILE]`");
+        }
+        Stack {
+            name: name.value.clone(),
+            files: self.local_paths(&stack.files),
+            env_files: self.local_paths(&stack.env_files),
+            needs: texts(&stack.needs),
+        }
+    }
+}

@@ -1,0 +1,70 @@
+//! What was read from one host.
+
+use std::collections::BTreeMap;
+
+use crate::facts::engine::Running;
+use crate::facts::{Engine, Facts};
+use crate::host::Fault;
+use crate::resource::{Key, Observed, boot, exports, file, packages, unit};
+
+/// The state of one node.
+#[derive(Debug, Clone)]
+pub struct Host {
+    /// What it is.
+    pub facts: Facts,
+    /// The state of each resource that a plan may need.
+    pub observed: BTreeMap<Key, Result<Observed, Fault>>,
+    /// How far its clock is ahead of this computer's, in milliseconds.
+    pub clock_offset_ms: i64,
+}
+
+/// Each of these returns None if the host lacks the thing, or if it could not be read.
+impl Host {
+    fn state(&self, key: &Key) -> Option<&Observed> {
+        self.observed.get(key)?.as_ref().ok()
+    }
+
+    /// The text of a file that skep reads on every host.
+    #[doc(hidden)]
+    pub fn text(&self, path: &str) -> Option<String> {
+        let Observed::File(file::Observed::File(file)) = self.state(&Key::File(path.into()))? else {
+            return None;
+        };
+        file.text.clone()
+    }
+
+    #[doc(hidden)]
+    pub fn unit(&self, name: &str) -> Option<&unit::Observed> {
+        if let Observed::Unit(unit) = self.state(&Key::Unit(name.to_owned()))? { Some(unit) } else { None }
+    }
+
+    #[doc(hidden)]
+    pub fn exports(&self) -> Option<&exports::Observed> {
+        let state = self.state(&Key::Exports(exports::FILE.into()))?;
+        if let Observed::Exports(exports) = state { Some(exports) } else { None }
+    }
+
+    pub(crate) fn boot(&self) -> Option<&boot::Observed> {
+        if let Observed::Boot(boot) = self.state(&Key::Boot(boot::Key::Running))? { Some(boot) } else { None }
+    }
+
+    /// All answers of dpkg.
+    #[doc(hidden)]
+    pub fn packages(&self) -> impl Iterator<Item = &packages::Observed> {
+        let states = self.observed.values().flatten();
+        states
+            .filter_map(|state| if let Observed::Packages(packages) = state { Some(packages) } else { None })
+    }
+
+    /// The version of an installed package.
+    #[doc(hidden)]
+    pub fn installed(&self, package: &str) -> Option<&String> {
+        self.packages().find_map(|packages| packages.installed.get(package))
+    }
+
+    /// What its engine answers.
+    #[doc(hidden)]
+    pub fn engine(&self) -> Option<&Running> {
+        if let Engine::Running(running) = &self.facts.engine { Some(running) } else { None }
+    }
+}

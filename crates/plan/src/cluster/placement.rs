@@ -1,0 +1,103 @@
+//! Finds the nodes that can run a service, by its constraints and the platforms of its image.
+
+use std::net::IpAddr;
+
+use ipnet::IpNet;
+use serde_json::Value;
+
+use crate::docker::{Node, Spec};
+
+/// The attributes of a node that constraints can test, apart from labels.
+pub const ATTRIBUTES: [&str; 6] =
+    ["node.id", "node.hostname", "node.role", "node.ip", "node.platform.arch", "node.platform.os"];
+
+/// A condition that nodes must meet.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Constraint {
+    pub attribute: String,
+    pub equal: bool,
+    pub value: String,
+}
+
+impl Constraint {
+    pub fn read(text: &str) -> Option<Self> {
+        let (attribute, equal, value) = match (text.split_once("=="), text.split_once("!=")) {
+            (Some((attribute, value)), _) => (attribute, true, value),
+            (_, Some((attribute, value))) => (attribute, false, value),
+            _ => return None,
+        };
+        let (mut attribute, value) = (attribute.trim().to_owned(), value.trim().to_owned());
+        // Only the name of a label depends on upper and lower case.
+        let known = attribute
+            .to_ascii_lowercase()
+            .find(".labels.")
+            .map_or(attribute.len(), |at| at + ".labels.".len());
+        attribute[..known].make_ascii_lowercase();
+        let has_only = |text: &str, signs: &str| {
+            !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || signs.contains(c))
+        };
+        (has_only(&attribute, "-_.") && has_only(&value, ":-_ \t.*()?+[]\\^$|/")).then_some(Self {
+            attribute,
+            equal,
+            value,
+        })
+    }
+
+    /// Whether any node, also a future one, could meet it.
+    pub fn is_possible(&self) -> bool {
+        let value = self.value.to_ascii_lowercase();
+        match self.attribute.as_str() {
+            "node.role" => !self.equal || ["manager", "worker"].contains(&&*value),
+            "node.platform.arch" => !self.equal || !["amd64", "arm64"].contains(&&*value),
+            other => {
+                ATTRIBUTES.contains(&other)
+                    || other.starts_with("node.labels.")
+                    || other.starts_with("engine.labels.")
+            }
+        }
+    }
+
+    pub fn is_met(&self, node: &Value) -> bool {
+        let actual = value_of(node, &self.attribute).unwrap_or_default();
+        if self.attribute == "node.ip" {
+            let network =
+                self.value.parse::<IpNet>().or_else(|_| self.value.parse::<IpAddr>().map(IpNet::from));
+            return network.is_ok_and(|network| {
+                actual.parse::<IpAddr>().is_ok_and(|ip| network.contains(&ip)) == self.equal
+            });
+        }
+        self.is_possible() && actual.eq_ignore_ascii_case(&self.value) == self.equal
+    }
+}
+
+/// The value of a node for the left side of a constraint. None if the attribute or label does not exist.
+pub fn value_of(node: &Value, attribute: &str) -> Option<String> {
+    let node = Node(node);
+    let value = match attribute {
+        "node.id" => node.id(),
+        "node.hostname" => node.hostname(),
+        "node.role" => node.role(),
+        "node.ip" => node.address(),
+        "node.platform.arch" => node.platform().architecture(),
+        "node.platform.os" => node.platform().os(),
+        _ => match (attribute.strip_prefix("node.labels."), attribute.strip_prefix("engine.labels.")) {
+            (Some(name), _) => node.labels().get(name)?,
+            (_, name) => node.engine_labels().get(name?)?,
+        },
+    };
+    Some(value.to_owned())
+}
+
+/// The nodes that meet the constraints of a specification and have a platform of its image.
+pub fn eligible<'n>(spec: &Value, nodes: &'n [Value]) -> Vec<&'n Value> {
+    let constraints: Vec<_> = Spec(spec).constraints().filter_map(Constraint::read).collect();
+    let fits = |node: &&Value| {
+        constraints.iter().all(|constraint| constraint.is_met(node))
+            && Spec(spec).runs_on(Node(node).platform())
+    };
+    nodes.iter().filter(fits).collect()
+}
+
+pub fn constraints(spec: &Value) -> Vec<String> {
+    Spec(spec).constraints().map(str::to_owned).collect()
+}

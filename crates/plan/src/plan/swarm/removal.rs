@@ -1,0 +1,151 @@
+//! Plans how nodes leave the swarm for good.
+
+use crate::cluster::membership::{Membership, NodeStanding, Unknown, is_manager, kept};
+use crate::cluster::obstacle::{self, why_unread};
+use crate::cluster::quorum::{Managers, Shift};
+use crate::cluster::remedy::remedy;
+use crate::cluster::{Finding, View, is_labelled};
+use crate::facts::SwarmNode;
+use crate::inventory::model::NodeName;
+use crate::plan::swarm::SwarmAction;
+use crate::plan::{PhaseName, Plan, Step};
+
+/// The plan after which `nodes` are no longer in the swarm. Workers leave first. Nodes that are in no swarm need no step.
+pub fn removal(view: &View<'_>, nodes: &[NodeName]) -> Plan {
+    let membership = view.membership();
+    let mut managers = membership.managers();
+    let mut nodes: Vec<_> = nodes.iter().collect();
+    nodes.sort_by_key(|name| record(membership, name).is_some_and(is_manager));
+    all_or_nothing(nodes.into_iter().map(|name| leave(membership, &mut managers, name)))
+}
+
+/// The plan after which `nodes` have this availability: `active` or `drain`.
+pub fn availability(view: &View<'_>, nodes: &[NodeName], wanted: &str) -> Plan {
+    all_or_nothing(nodes.iter().map(|name| {
+        let Some((record, via)) = record(view.membership(), name).zip(view.manager()) else {
+            let message = format!("{name} is not in the swarm, or no manager answers");
+            return Err(Finding::of(
+                name,
+                message,
+                "`skep status` shows the swarm, `skep up` lets nodes join it",
+            ));
+        };
+        let (node_id, availability) = (record.id.clone(), wanted.to_owned());
+        let action = SwarmAction::SetAvailability { node_id, name: name.0.clone(), availability };
+        Ok((record.availability != wanted).then(|| Step::swarm(&via, action)))
+    }))
+}
+
+/// A plan with these steps, or without any if one of the nodes is refused.
+fn all_or_nothing(planned: impl Iterator<Item = Result<Option<Step>, Finding>>) -> Plan {
+    let mut refusals = Vec::new();
+    let steps = planned.filter_map(|step| step.map_err(|refusal| refusals.push(refusal)).ok()?).collect();
+    if refusals.is_empty() { Plan::of(PhaseName::Swarm, steps) } else { Plan::refused(refusals) }
+}
+
+/// The member that the node is, or else the one that skep labelled with its name.
+fn record<'m>(membership: &'m Membership, name: &NodeName) -> Option<&'m SwarmNode> {
+    membership.record(name).or_else(|| membership.records().find(|record| is_labelled(record, name)))
+}
+
+/// The step that takes a node out of the swarm. None if it is in none.
+fn leave(membership: &Membership, managers: &mut Managers, name: &NodeName) -> Result<Option<Step>, Finding> {
+    use NodeStanding::{Member, Outside};
+    let mut lose = |record: &SwarmNode, shift| match (is_manager(record), managers.total) {
+        (false, _) => Ok(()),
+        (true, 1) => {
+            let message = format!("{name} is the only manager: without it, the swarm is lost");
+            Err(Finding::of(name, message, "make another node a manager first: `skep node promote`"))
+        }
+        (true, _) => managers.shift(shift, "remove", name),
+    };
+    let is_outside =
+        |standing: &NodeStanding| matches!(standing, Outside | NodeStanding::Unknown(Unknown::Unreachable));
+    match (membership.standing(name), record(membership, name), &membership.ours) {
+        (Outside, None, _) | (NodeStanding::Unknown(_), None, Some(_)) => Ok(None),
+        (Member { node_id, role, .. }, Some(record), _) => {
+            lose(record, Shift::Demote)?;
+            Ok(Some(Step::swarm(name, SwarmAction::Leave { node_id: node_id.clone(), role: *role })))
+        }
+        (NodeStanding::Unknown(_) | Outside, Some(record), Some(roster)) if record.state == "down" => {
+            lose(record, Shift::Forget)?;
+            let (node_id, labels) = (record.id.clone(), kept(record).0);
+            Ok(Some(Step::swarm(&roster.via, SwarmAction::Remove { node_id, name: name.0.clone(), labels })))
+        }
+        (NodeStanding::Unknown(_), Some(_), _) if membership.obstacles.contains_key(name) => {
+            let why = why_unread(std::slice::from_ref(name), &membership.obstacles, "");
+            let help = format!(
+                "{}, or switch it off and wait until `skep status` shows that it is down",
+                obstacle::help(&name.0)
+            );
+            Err(Finding::of(name, format!("{name} still works in the swarm, but {why}"), help))
+        }
+        (NodeStanding::Unknown(_), Some(_), _) => {
+            let help =
+                "let SSH reach it, or switch it off and wait until `skep status` shows that it is down";
+            Err(Finding::of(name, format!("{name} does not answer skep, but still works in the swarm"), help))
+        }
+        // No host that answers is in a swarm.
+        (_, None, None) if membership.standings.values().all(is_outside) => Ok(None),
+        (standing, ..) => {
+            let message = format!("skep cannot tell how {name} leaves the swarm");
+            Err(Finding::of(name, message, remedy(&name.0, standing, membership)))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::inventory::model::Role;
+    use crate::world::{World, down, lead};
+
+    /// The steps and refusals for a swarm in which `off` are down and do not answer.
+    fn planned(roles: &[(&str, Role)], off: &[&str], leaving: &[&str]) -> (Vec<String>, Vec<String>) {
+        let mut world =
+            World::new("home").manager("n1").manager("n2").manager("n3").worker("n4").worker("n5");
+        let record = |(name, role): &(&str, Role)| {
+            let record = world.member(name, *role);
+            if off.contains(name) { down(record) } else { record }
+        };
+        let records = lead(roles.iter().map(record).collect());
+        world = world.roster("c1", Some("home"), records);
+        for name in off {
+            world = world.off(name);
+        }
+        let names: Vec<NodeName> = leaving.iter().map(|name| NodeName::from(*name)).collect();
+        let plan = removal(&world.view(), &names);
+        let steps = plan.steps().map(|(_, step)| format!("{} {}", step.node, step.action.describe().title));
+        (steps.collect(), plan.refusals.into_iter().map(|finding| finding.message).collect())
+    }
+
+    const M: Role = Role::Manager;
+    const W: Role = Role::Worker;
+
+    #[test]
+    fn workers_leave_before_managers_and_the_dead_are_removed_by_others() {
+        let roles = [("n1", M), ("n2", M), ("n3", M), ("n4", W)];
+        let (steps, refusals) = planned(&roles, &[], &["n3", "n4", "n5"]);
+        assert_eq!(steps, ["n4 leave the swarm, as worker", "n3 leave the swarm, as manager"]);
+        assert_eq!(refusals, [""; 0]);
+        let (steps, refusals) = planned(&roles, &["n3"], &["n3"]);
+        assert_eq!(steps, ["n1 remove the member n3 (id-n3), which is not in the inventory"]);
+        assert_eq!(refusals, [""; 0]);
+    }
+
+    #[test]
+    fn a_host_that_was_never_reached_needs_no_step() {
+        let names = ["n2".into()];
+        let bare = World::new("home").manager("n1").worker("n2").off("n2");
+        assert_eq!(removal(&bare.view(), &names), Plan::new(Vec::new()));
+    }
+
+    #[test]
+    fn no_quorum_is_given_up() {
+        let (steps, refusals) = planned(&[("n1", M), ("n4", W)], &[], &["n1"]);
+        assert!(steps.is_empty() && refusals[0].contains("is the only manager"), "{refusals:?}");
+        let three = [("n1", M), ("n2", M), ("n3", M)];
+        let (steps, refusals) = planned(&three, &["n3"], &["n2"]);
+        assert!(steps.is_empty() && refusals[0].contains("cannot remove n2"), "{refusals:?}");
+    }
+}

@@ -1,0 +1,76 @@
+//! Hosts with disks that are not mounted. Files that are written now would be below the mount point, and hidden when
+//! the disk is mounted again.
+
+use std::path::PathBuf;
+
+use crate::cluster::{Finding, Host};
+use crate::facts::unmounted::above;
+use crate::facts::{Engine, SwarmState, Unmounted};
+use crate::host::engine_data::DEFAULT_DATA_ROOT;
+use crate::inventory::model::{Inventory, Node};
+use crate::inventory::sharing;
+use crate::plan::PhaseName;
+
+/// Refuses to write the engine's data or a shared directory to a path whose disk is missing.
+pub(super) fn refusals(
+    inventory: &Inventory,
+    node: &Node,
+    host: &Host,
+    has_steps: impl Fn(PhaseName) -> bool,
+) -> Vec<Finding> {
+    let facts = &host.facts;
+    let in_swarm =
+        matches!(&facts.engine, Engine::Running(running) if running.swarm.state != SwarmState::Inactive);
+    let writes_data = !in_swarm && (has_steps(PhaseName::Packages) || has_steps(PhaseName::Engine));
+    let data = writes_data.then(|| ("its engine's data", data(inventory, host)));
+    let shares = sharing::served(inventory, &node.name).filter(|_| has_steps(PhaseName::Exports));
+    let shares = shares.map(|share| ("a shared directory", share.path.clone()));
+    let missing = data.into_iter().chain(shares);
+    let missing = missing.filter_map(|(what, path)| Some((what, above(&facts.unmounted, &path)?)));
+    missing.map(|(what, unmounted)| refusal(node, what, unmounted)).collect()
+}
+
+fn data(inventory: &Inventory, host: &Host) -> PathBuf {
+    let wanted = inventory.engine.options.get("data-root").and_then(|root| root.as_str()).map(PathBuf::from);
+    wanted.or_else(|| host.facts.swarm_files.root.clone()).unwrap_or_else(|| DEFAULT_DATA_ROOT.into())
+}
+
+fn refusal(node: &Node, what: &str, Unmounted { at, source, by }: &Unmounted) -> Finding {
+    let (name, at) = (&node.name, at.display());
+    Finding::of(
+        name,
+        format!("{name}: the disk for {what} is missing: {source} is not mounted at {at} ({by})"),
+        format!(
+            "connect it and run `mount {at}` on {name}; if it is gone for good, remove its line from {by}"
+        ),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::world::{World, outside, running};
+
+    fn refused(world: &World, phase: PhaseName) -> usize {
+        let view = world.view();
+        let node = &view.inventory.nodes[0];
+        refusals(view.inventory, node, &view.hosts[&node.name], |has| has == phase).len()
+    }
+
+    #[test]
+    fn nothing_is_written_below_an_empty_mount_point() {
+        let mut world = World::new("home").manager("n1");
+        let unmounted =
+            |at: &str| vec![Unmounted { at: at.into(), source: "UUID=1".into(), by: "/etc/fstab:2".into() }];
+        assert_eq!(refused(&world, PhaseName::Packages), 0);
+        world.facts_mut("n1").unmounted = unmounted("/var/lib/docker");
+        assert_eq!(refused(&world, PhaseName::Packages), 1);
+        assert_eq!(refused(&world, PhaseName::Labels), 0, "nothing is written");
+        let member = world.clone().engine("n1", running(outside(SwarmState::Active)));
+        assert_eq!(refused(&member, PhaseName::Engine), 0, "its data are there");
+        world.inventory.engine.options.insert("data-root".into(), "/srv/ssd/docker".into());
+        assert_eq!(refused(&world, PhaseName::Engine), 0);
+        world.facts_mut("n1").unmounted = unmounted("/srv/ssd");
+        assert_eq!(refused(&world, PhaseName::Engine), 1);
+    }
+}

@@ -1,0 +1,127 @@
+//! Releases of Docker that are known to break something. The sources are Docker's release notes and the issues named
+//! here.
+
+use crate::cluster::Finding;
+
+/// Major, minor and patch version.
+pub(crate) type Release = (u32, u32, u32);
+
+/// What a swarm has that a release may break.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Uses<'a> {
+    /// Encrypted overlay networks.
+    pub(super) encrypted: &'a [String],
+    /// The storage drivers of the engines.
+    pub(super) drivers: &'a [&'a str],
+}
+
+/// Reads `5:28.5.2-1~debian.12~bookworm` or `20.10.24`.
+pub fn release(version: &str) -> Option<Release> {
+    let plain = crate::resource::packages::version::plain(version);
+    let mut numbers = plain.split(['.', '~']).map_while(|part| part.parse().ok());
+    Some((numbers.next()?, numbers.next()?, numbers.next().unwrap_or_default()))
+}
+
+/// Judges an upgrade of the engine. Errors refuse it.
+pub(super) fn judge(from: Release, to: Release, uses: &Uses<'_>) -> Vec<Finding> {
+    let mut found = Vec::new();
+    let crosses = |release: Release| from < release && release <= to;
+    let (new, networks) = (text(to), uses.encrypted.join(", "));
+    if is_deaf(to) && !networks.is_empty() {
+        let message = format!(
+            "Docker {new} carries no traffic of encrypted networks to other versions (moby issue 51798), and this \
+             swarm has {networks}"
+        );
+        let help = "upgrade to 29.2.1 or newer: set `engine.version` in the inventory";
+        found.push(Finding::error(message).remedy(help));
+    }
+    for (driver, gone) in [("aufs", (24, 0, 0)), ("overlay", (24, 0, 0)), ("devicemapper", (25, 0, 0))] {
+        if crosses(gone) && uses.drivers.contains(&driver) {
+            let message = format!("Docker {new} does not start with the storage driver {driver}");
+            let help = "move the engine to overlay2 first; its images and containers do not come along";
+            found.push(Finding::error(message).remedy(help));
+        }
+    }
+    if is_deaf(from) && !is_deaf(to) && !networks.is_empty() {
+        let message = format!(
+            "until all nodes are upgraded, the encrypted networks {networks} carry no traffic between old and new engines"
+        );
+        found.push(Finding::warning(message).remedy("choose a quiet hour"));
+    }
+    if crosses((29, 0, 0)) && to < (29, 3, 0) {
+        let message = "Docker 29 refuses clients older than Docker 25 (API 1.44): old versions of Traefik, Portainer \
+                       and similar tools lose their connection";
+        found.push(Finding::warning(message).remedy("update these services first"));
+    }
+    let added = faults(to).filter(|fault| !faults(from).any(|old| old == *fault));
+    found.extend(added.map(|(fault, help)| Finding::warning(format!("Docker {new} {fault}")).remedy(help)));
+    found
+}
+
+/// What is wrong with a release in any swarm, and what to do.
+pub fn faults(release: Release) -> impl Iterator<Item = (&'static str, &'static str)> {
+    let all = [
+        (
+            (29, 4, 2)..=(29, 4, 2),
+            "breaks the network of 32-bit programs in containers",
+            "choose another version with `engine.version`",
+        ),
+        (
+            (29, 0, 0)..=(29, 6, 2),
+            "may lose the names of services after a short disconnection of a node (moby issue 53141)",
+            "`docker service update --force SERVICE` brings a name back; Docker 28 does not have this fault",
+        ),
+    ];
+    all.into_iter()
+        .filter(move |(releases, ..)| releases.contains(&release))
+        .map(|(_, fault, help)| (fault, help))
+}
+
+/// Whether encrypted networks of this release carry no traffic to and from other releases.
+fn is_deaf(release: Release) -> bool {
+    matches!(release, (25, 0, 13 | 14) | (28, 2, 2) | (29, 0 | 1, _) | (29, 2, 0))
+}
+
+fn text((major, minor, patch): Release) -> String {
+    format!("{major}.{minor}.{patch}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn releases_are_read_from_packages() {
+        for (version, expected) in [
+            ("5:28.5.2-1~debian.12~bookworm", Some((28, 5, 2))),
+            ("20.10.24+dfsg1-1+deb12u1", Some((20, 10, 24))),
+            ("5:29.0.0~rc.1-1~debian.13~trixie", Some((29, 0, 0))),
+            ("28.2", Some((28, 2, 0))),
+            ("", None),
+            ("x.1", None),
+        ] {
+            assert_eq!(release(version), expected, "{version}");
+        }
+    }
+
+    #[test]
+    fn what_breaks_is_named() {
+        let encrypted = ["secure".to_owned()];
+        let uses = Uses { encrypted: &encrypted, drivers: &["overlay2"] };
+        let judged = |from, to, uses: &Uses<'_>| {
+            let found = judge(from, to, uses);
+            let errors =
+                found.iter().filter(|finding| finding.severity == crate::cluster::Severity::Error).count();
+            (errors, found.len() - errors)
+        };
+        assert_eq!(judged((28, 5, 2), (29, 1, 0), &uses), (1, 2));
+        assert_eq!(judged((28, 5, 2), (29, 2, 1), &uses), (0, 2));
+        assert_eq!(judged((28, 5, 2), (29, 3, 0), &uses), (0, 1), "old clients work again");
+        assert_eq!(judged((29, 3, 0), (29, 4, 2), &uses), (0, 1), "only what is new");
+        assert_eq!(judged((29, 1, 0), (29, 2, 1), &uses), (0, 1));
+        assert_eq!(judged((29, 1, 0), (29, 2, 1), &Uses::default()), (0, 0));
+        assert_eq!(judged((28, 4, 0), (28, 5, 2), &uses), (0, 0));
+        assert_eq!(judged((20, 10, 24), (28, 5, 2), &Uses { drivers: &["aufs"], ..Uses::default() }), (1, 0));
+        assert_eq!(judged((24, 0, 9), (28, 5, 2), &Uses { drivers: &["devicemapper"], ..uses }), (1, 0));
+    }
+}

@@ -1,0 +1,80 @@
+//! Kernels that lack what a swarm or its shares need.
+
+use super::grouped;
+use crate::cluster::{Finding, Host, View};
+use crate::facts::kernel_options::built_without;
+use crate::facts::{Facts, Support};
+use crate::inventory::model::{Inventory, Node, NodeName};
+use crate::inventory::sharing::{mounts, served};
+use crate::words::list;
+
+/// What a kernel without IPVS costs.
+pub const NO_IP_VS: &str = "virtual IPs of services and the routing mesh do not work";
+
+/// What a kernel without VXLAN costs.
+pub const NO_VXLAN: &str = "no overlay networks";
+
+/// How to make a swarm's services reachable on a kernel without IPVS.
+pub const WITHOUT_IP_VS: &str = "use `endpoint_mode: dnsrr` and ports in `mode: host`";
+
+/// Kernel options that a node needs to mount shares.
+pub const NFS_CLIENT: [&str; 2] = ["NFS_FS", "NFS_V4"];
+
+/// Kernel options that a node needs to serve shares.
+pub const NFS_SERVER: [&str; 2] = ["NFSD", "NFSD_V4"];
+
+/// The kernel options that the inventory's shares need on this node and its kernel lacks.
+pub(crate) fn missing_nfs(inventory: &Inventory, node: &Node, facts: &Facts) -> Vec<&'static str> {
+    let client = mounts(inventory, &node.name).any(|(share, _)| !share.is_smb());
+    let server = served(inventory, &node.name).next().is_some();
+    let needed = NFS_CLIENT.into_iter().filter(|_| client).chain(NFS_SERVER.into_iter().filter(|_| server));
+    needed.filter(|option| lacks(facts, option)).collect()
+}
+
+fn lacks(facts: &Facts, option: &str) -> bool {
+    matches!(facts.kernel.options.get(option), Some(Support::Missing | Support::ModuleMissing))
+}
+
+/// Reports nodes whose kernel lacks options for the NFS shares in the inventory.
+pub(crate) fn nfs_problems(view: &View<'_>) -> Vec<Finding> {
+    let help = "boot a kernel with NFS (Debian's and Armbian's have it), or remove the node from `shares`";
+    lacking(view, "skep does not set up NFS there", help, |node, host| {
+        missing_nfs(view.inventory, node, &host.facts)
+    })
+}
+
+/// Warns of features of a swarm that the nodes' kernels do not support.
+pub(crate) fn warnings(view: &View<'_>) -> Vec<Finding> {
+    let about = |option: &'static str, lost: &str, help: &str| {
+        lacking(view, lost, help, |_, host| Vec::from_iter(lacks(&host.facts, option).then_some(option)))
+    };
+    let vxlan = about("VXLAN", NO_VXLAN, "boot a kernel that has it");
+    let ip_vs = about("IP_VS", NO_IP_VS, &format!("boot a kernel that has it, or {WITHOUT_IP_VS}"));
+    let lost = "limits of containers do not work there, and no boot setting changes that";
+    let controllers =
+        lacking(view, lost, "boot another kernel; `skep audit` names its package", options_lacking);
+    [vxlan, ip_vs, controllers].concat()
+}
+
+/// One finding for all nodes whose kernels lack the same options.
+fn lacking(
+    view: &View<'_>,
+    lost: &str,
+    help: &str,
+    missing: impl Fn(&Node, &Host) -> Vec<&'static str>,
+) -> Vec<Finding> {
+    let mut groups = grouped(view.seen().map(|(node, host)| (missing(node, host), node.name.clone())));
+    groups.remove(&Vec::new());
+    let finding = |(options, nodes): (Vec<&str>, Vec<NodeName>)| {
+        let options: Vec<_> = options.iter().map(|option| format!("CONFIG_{option}")).collect();
+        Finding::new(&nodes, format!("the kernel of {} lacks {}: {lost}", list(&nodes), list(&options)), help)
+    };
+    groups.into_iter().map(finding).collect()
+}
+
+/// The options that a host's kernel was built without, for each controller that it lacks. No boot setting can enable
+/// these controllers.
+fn options_lacking(_: &Node, host: &Host) -> Vec<&'static str> {
+    let missing = host.boot().into_iter().flat_map(|boot| &boot.missing);
+    missing.filter_map(|name| built_without(&host.facts.kernel.options, name)).collect()
+}

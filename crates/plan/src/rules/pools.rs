@@ -1,0 +1,258 @@
+//! The address pools for container networks. Checks whether an engine finds free networks, and whether these would hide
+//! other networks.
+
+use std::net::Ipv4Addr;
+
+use ipnet::{IpNet, Ipv4Net};
+use serde_json::Value;
+
+use crate::cluster::advertise::is_containers;
+use crate::cluster::{Finding, Host, View};
+use crate::facts::Facts;
+use crate::facts::inspection::network::Route;
+use crate::inventory::model::{NodeName, Swarm};
+use crate::rules::engine_options::{self, Options};
+use crate::subnets::{Purpose, Taken, overlap, v4};
+use crate::words::list;
+
+/// The option of the engine that names its pools.
+const OPTION: &str = "default-address-pools";
+
+/// The bridge through which containers on overlay networks reach other networks. The engine makes it when a node joins.
+const GATEWAY: &str = "docker_gwbridge";
+
+/// The default pools of an engine, each with the prefix length of its networks (moby, libnetwork/ipamutils).
+const DOCKERS: [(&str, u8); 7] = [
+    ("172.17.0.0/16", 16),
+    ("172.18.0.0/16", 16),
+    ("172.19.0.0/16", 16),
+    ("172.20.0.0/14", 16),
+    ("172.24.0.0/14", 16),
+    ("172.28.0.0/14", 16),
+    ("192.168.0.0/16", 20),
+];
+
+/// What is wrong with the pools of a host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Trouble {
+    /// The engine finds no network for a bridge that it needs.
+    NoNetwork,
+    /// The engine has the bridges that it needs, but finds no network for another one.
+    NoFurther,
+    /// Container networks will hide a network or a name server.
+    Overlap,
+}
+
+/// Warns of problems with the pools, before anything is changed.
+pub(crate) fn warnings(view: &View<'_>) -> Vec<Finding> {
+    let mut warnings: Vec<Finding> = Vec::new();
+    for (node, host) in view.seen() {
+        let trouble = of_engine(view, &node.name, host).filter(|(what, _)| *what != Trouble::NoFurther);
+        let Some((_, found)) = trouble else { continue };
+        match warnings.iter_mut().find(|known| known.message == found.message) {
+            Some(known) => known.nodes.extend(found.nodes),
+            None => warnings.push(found),
+        }
+    }
+    warnings.extend(of_swarm(view));
+    warnings
+}
+
+/// What is wrong with the pools of a host's engine.
+pub fn of_engine(view: &View<'_>, name: &NodeName, host: &Host) -> Option<(Trouble, Finding)> {
+    let options = engine_options::all(view.inventory, host);
+    let (pools, written) = pools(&options);
+    let has = |bridge: &str| host.facts.network.iter().any(|interface| interface.name == bridge);
+    let chosen = ["bip", "bridge"].iter().any(|name| options.contains_key(*name));
+    let needed = usize::from(!has("docker0") && !chosen) + usize::from(!has(GATEWAY));
+    let avoided = avoided_by_engine(&host.facts);
+    let is_room = |wanted| avoided.leave_room(&pools, wanted);
+    let found = |trouble, message: String| Some((trouble, Finding::of(name, message, engine_remedy(view))));
+    let whose = if written { format!("`{OPTION}`") } else { "Docker's own address pools".to_owned() };
+    if !is_room(needed.max(1)) {
+        let routes = list(&on_links(&host.facts, &pools).collect::<Vec<_>>());
+        let why = match routes.is_empty() {
+            true => format!("too few networks fit into {whose}"),
+            false => format!("no network of {whose} is free, because of the routes to {routes}"),
+        };
+        return match needed {
+            0 => found(Trouble::NoFurther, format!("{why}: `docker network create` fails")),
+            _ => found(
+                Trouble::NoNetwork,
+                format!(
+                    "{why}: the engine cannot make its bridges, and containers on overlay networks do not start"
+                ),
+            ),
+        };
+    }
+    if !written {
+        return None;
+    }
+    let hidden = |pool: &Ipv4Net| neighbours(&host.facts).find(|(net, _)| overlap(net, pool));
+    let (pool, (_, who)) = pools.iter().find_map(|(pool, _)| Some((pool, hidden(pool)?)))?;
+    found(
+        Trouble::Overlap,
+        format!("{whose} has {pool}, and {who} lies in it: a container network will make it unreachable"),
+    )
+}
+
+/// What is wrong with the pool of a swarm that does not exist yet. Of Docker's large default pool, only the first 256
+/// networks are checked, because few swarms have more overlay networks.
+fn of_swarm(view: &View<'_>) -> Option<Finding> {
+    let wanted = &view.inventory.swarm;
+    if view.membership().ours.is_some() {
+        return None;
+    }
+    let pools: Vec<Ipv4Net> = match wanted.address_pool.is_empty() {
+        true => vec![Ipv4Net::new_assert(Ipv4Addr::new(10, 0, 0, 0), 16)],
+        false => wanted.address_pool.iter().filter_map(v4).collect(),
+    };
+    let hit = |(name, host): (&NodeName, &Host)| {
+        let (net, who) =
+            neighbours(&host.facts).find(|(net, _)| pools.iter().any(|pool| overlap(net, pool)))?;
+        let pool = pools.iter().find(|pool| overlap(&net, pool))?;
+        Some((name.clone(), *pool, who))
+    };
+    let (name, pool, who) = view.hosts.iter().find_map(hit)?;
+    let pool = if wanted.address_pool.is_empty() { Swarm::DEFAULT_POOL } else { IpNet::V4(pool) };
+    Some(Finding::new(
+        &[name],
+        format!(
+            "overlay networks will be taken from {pool}, and {who} lies in it: an overlay network will make \
+             it unreachable"
+        ),
+        swarm_remedy(view),
+    ))
+}
+
+/// The pools of an engine with these options, and whether somebody has configured them.
+fn pools(options: &Options) -> (Vec<(Ipv4Net, u8)>, bool) {
+    match options.get(OPTION).and_then(read) {
+        Some(pools) => (pools, true),
+        None => {
+            (DOCKERS.iter().filter_map(|(pool, size)| Some((pool.parse().ok()?, *size))).collect(), false)
+        }
+    }
+}
+
+/// Reads the pools of the option. None without an IPv4 pool: the engine then uses its default pools.
+fn read(pools: &Value) -> Option<Vec<(Ipv4Net, u8)>> {
+    let pool = |pool: &Value| {
+        let base: Ipv4Net = pool.get("base")?.as_str()?.parse().ok()?;
+        Some((base.trunc(), u8::try_from(pool.get("size")?.as_u64()?).ok().filter(|size| *size <= 32)?))
+    };
+    let pools: Vec<_> = pools.as_array()?.iter().filter_map(pool).collect();
+    (!pools.is_empty()).then_some(pools)
+}
+
+/// What an engine avoids when it looks for a free network: networks that the host is directly connected to, and name
+/// servers (moby, libnetwork/netutils). It ignores routes through a router.
+fn avoided_by_engine(facts: &Facts) -> Taken {
+    direct(facts).filter_map(net).chain(facts.name_servers().map(IpNet::from)).collect()
+}
+
+/// The networks that the host is directly connected to and that overlap these pools, except for container networks.
+fn on_links(facts: &Facts, pools: &[(Ipv4Net, u8)]) -> impl Iterator<Item = String> {
+    direct(facts).filter(|route| !is_containers(&route.link)).filter_map(|route| {
+        let net = v4(&net(route)?)?;
+        pools.iter().any(|(pool, _)| overlap(pool, &net)).then(|| format!("{net} at {}", route.link))
+    })
+}
+
+/// The networks and name servers that a host reaches, except for its own containers.
+fn neighbours(facts: &Facts) -> impl Iterator<Item = (Ipv4Net, String)> {
+    let routes = facts.routes().iter().filter(|route| !is_catch_all(route) && !is_containers(&route.link));
+    let routes = routes.filter_map(|route| {
+        let net = v4(&net(route)?)?;
+        Some((net, format!("{net} at {}", route.link)))
+    });
+    let servers = facts.name_servers().filter(|server| !server.is_loopback());
+    routes
+        .chain(servers.filter_map(|server| Some((v4(&server.into())?, format!("the name server {server}")))))
+}
+
+/// The routes to networks that the host is directly connected to.
+fn direct(facts: &Facts) -> impl Iterator<Item = &Route> {
+    facts.routes().iter().filter(|route| route.router.is_none() && !route.is_default())
+}
+
+/// Whether a route is a default route. Tunnels that take all traffic often have two routes instead, one for each half
+/// of all addresses.
+fn is_catch_all(route: &Route) -> bool {
+    const WIDEST: u8 = 8;
+    route.is_default() || (route.to.1 < WIDEST && route.router.is_some())
+}
+
+fn net(route: &Route) -> Option<IpNet> {
+    IpNet::new(route.to.0, route.to.1).ok()
+}
+
+/// All networks and addresses that are in use on any host, and the addresses of all nodes.
+fn taken(view: &View<'_>) -> Taken {
+    let mut taken = Taken::default();
+    for facts in view.hosts.values().map(|host| &host.facts) {
+        taken.extend(facts.routes().iter().filter(|route| !is_catch_all(route)).filter_map(net));
+        let routers = facts.routes().iter().filter_map(|route| route.router);
+        taken.extend(routers.chain(facts.name_servers()).map(IpNet::from));
+        let own = facts.network.iter().flat_map(|interface| &interface.addresses);
+        taken.extend(own.filter_map(|(ip, prefix)| IpNet::new(*ip, *prefix).ok()));
+    }
+    let nodes = view.inventory.nodes.iter();
+    taken.extend(
+        nodes.flat_map(|node| node.address.parse().ok().into_iter().chain(node.advertise)).map(IpNet::from),
+    );
+    taken
+}
+
+/// A pool for `purpose` that no host uses, and that does not overlap the pool for the other purpose.
+pub fn propose(view: &View<'_>, purpose: Purpose) -> Option<Ipv4Net> {
+    let mut taken = taken(view);
+    match purpose {
+        Purpose::Bridges => {
+            let ours = view.membership().ours.as_ref();
+            let made =
+                ours.iter().flat_map(|ours| &ours.cluster.address_pool).filter_map(|pool| pool.parse().ok());
+            taken.extend(made);
+            taken.extend(ours.is_none().then(|| view.inventory.swarm.pools()).into_iter().flatten());
+        }
+        Purpose::Overlays => {
+            let engines = view.hosts.values().map(|host| engine_options::all(view.inventory, host));
+            let engines = engines.flat_map(|options| pools(&options).0);
+            taken.extend(engines.map(|(pool, _)| IpNet::V4(pool)));
+            // Both may be proposed in one plan.
+            taken.extend(propose(view, Purpose::Bridges).map(IpNet::V4));
+        }
+    }
+    taken.propose(purpose)
+}
+
+/// The help that proposes a pool for the bridges of engines.
+pub fn engine_remedy(view: &View<'_>) -> String {
+    let Some(pool) = propose(view, Purpose::Bridges) else { return none_free("the engine's bridges") };
+    let first = Ipv4Addr::from(pool.network().to_bits() + 1);
+    format!(
+        "write `engine: {{options: {{bip: {first}/24, {OPTION}: [{{base: {pool}, size: 24}}]}}}}` to the \
+         inventory, then run `skep up`: no node has a route to this pool"
+    )
+}
+
+/// The help that proposes a pool for the overlay networks of a new swarm.
+pub fn swarm_remedy(view: &View<'_>) -> String {
+    match propose(view, Purpose::Overlays) {
+        Some(pool) => format!(
+            "write `swarm: {{address_pool: [{pool}]}}` to the inventory before `skep up` makes the swarm: no \
+             node has a route to this pool"
+        ),
+        None => none_free("overlay networks"),
+    }
+}
+
+fn none_free(what: &str) -> String {
+    format!(
+        "no private network is left for {what}: the routes of the nodes cover them all. Let the VPN route only the networks that \
+         it needs; `ip route` shows its routes"
+    )
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,72 @@
+//! What `skep serve` has deployed, and what the user has paused.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::inventory::model::NodeName;
+use crate::inventory::serve::names_service;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Ledger {
+    /// The last commit that was tried.
+    pub commit: Option<CommitRecord>,
+    /// For each stack, what its files said about each service when that was last deployed; see `serve/sources.rs`.
+    pub sources: BTreeMap<String, BTreeMap<String, String>>,
+    /// What `skep serve` itself has last given the hosts.
+    pub host_sums: BTreeMap<String, String>,
+    /// The newest image that was seen, by service.
+    pub images: BTreeMap<String, ImageRecord>,
+    /// Patterns of the services that must stay as they are.
+    pub paused: BTreeSet<String>,
+    /// The node that is deploying, and a number that it keeps increasing.
+    pub lease: Option<(NodeName, u64)>,
+    /// Why its looks fail, if they have done so several times and no commit or image is the cause.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failure: Option<String>,
+    /// Which problems the user has got messages about. A node that stands by goes on from there.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub told: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CommitRecord {
+    pub id: String,
+    pub at: Timestamp,
+    /// A sum of the settings, keys and pauses. If these change, the commit may lead to something else.
+    pub basis: String,
+    /// What has failed.
+    pub problems: Vec<String>,
+    /// How many more tries there will be.
+    pub tries_left: u8,
+    /// The parts of the inventory that wait for `skep up`, and the services that wait for those.
+    pub waiting: Vec<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ImageRecord {
+    pub image: String,
+    pub digest: String,
+    pub state: ImageState,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ImageState {
+    /// The rule is `tell`.
+    Available,
+    /// It waits for the window, or for the end of a pause.
+    Waiting,
+    /// The service has run it. If it runs another one now, the user wanted that.
+    Deployed,
+    /// It is not tried again.
+    Failed(String),
+}
+
+impl Ledger {
+    pub fn is_paused(&self, stack: &str, service: &str) -> bool {
+        self.paused.iter().any(|pattern| names_service(pattern, stack, service))
+    }
+}

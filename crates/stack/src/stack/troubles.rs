@@ -1,0 +1,76 @@
+//! What a watcher needs to know about a service beside its health: what has happened to it lately.
+
+use jiff::{SignedDuration, Timestamp};
+use serde_json::Value;
+
+use super::health::ServiceHealth;
+use super::plan::Observed;
+use super::replicas::Replicas;
+use super::tasks::cause;
+use crate::docker::{Service, Task, UpdateState};
+
+/// Failures of a replica count for this long.
+const LATELY: SignedDuration = SignedDuration::from_mins(10);
+
+/// How long a busy swarm may take to begin a rollback.
+const ROLLBACK_DELAY: SignedDuration = SignedDuration::from_mins(1);
+
+/// A service at one moment, with its recent past.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Troubles {
+    /// How it is.
+    pub health: ServiceHealth,
+    /// How many tasks of an earlier specification run.
+    pub old: usize,
+    /// The nodes that went down with some of its tasks.
+    pub lost_nodes: Vec<String>,
+    /// How often its worst replica has failed in the last ten minutes, and why it did last.
+    pub failures: Option<(usize, String)>,
+    /// When the swarm took its last update back by itself, and why.
+    pub rolled_back: Option<(Timestamp, String)>,
+    /// Whether the swarm is updating it, or taking an update back.
+    pub is_updating: bool,
+    /// When it was last changed, or got a new task.
+    pub changed: Timestamp,
+}
+
+impl Troubles {
+    /// Those of one service.
+    pub fn of(service: &Value, observed: &Observed) -> Self {
+        let (replicas, service) = (Replicas::of(service, observed), Service(service));
+        let newest = replicas.tasks.last().map(|task| task.created()).unwrap_or_default();
+        // After a rollback by hand, the update begins again, and the tasks that failed before it do not count.
+        let mut failed = replicas.failed_in_update();
+        // A busy swarm may end a rollback with another state. Only a rollback leaves no previous specification.
+        let is_back = match service.update() {
+            UpdateState::Completed | UpdateState::None => {
+                // It has begun that as a new update, just after the failure.
+                let began = service.update_began().unwrap_or_default();
+                let is_cause = |task: &Task<'_>| {
+                    replicas.has_failed(*task) && began.duration_since(task.since()) < ROLLBACK_DELAY
+                };
+                failed = replicas.tasks.iter().copied().rfind(is_cause);
+                service.previous().is_none()
+            }
+            state => state == UpdateState::RollbackCompleted,
+        };
+        Self {
+            health: replicas.health(),
+            old: replicas.old(),
+            lost_nodes: replicas.lost_nodes(|_| true).into_iter().map(str::to_owned).collect(),
+            failures: replicas.slots.values().filter_map(|tasks| failures(&replicas, tasks)).max(),
+            rolled_back: failed
+                .filter(|task| is_back && !replicas.is_current(*task))
+                .map(|task| (service.updated(), cause(task.0))),
+            is_updating: replicas.is_updating(),
+            changed: newest.max(service.updated()),
+        }
+    }
+}
+
+fn failures(replicas: &Replicas<'_>, tasks: &[Task<'_>]) -> Option<(usize, String)> {
+    let is_recent = |task: Task<'_>| replicas.observed.at.duration_since(task.since()) < LATELY;
+    let counts = |task: Task<'_>| replicas.has_failed(task) && replicas.is_current(task) && is_recent(task);
+    let failed: Vec<_> = tasks.iter().filter(|task| counts(**task)).collect();
+    Some((failed.len(), cause(failed.last()?.0)))
+}

@@ -1,0 +1,156 @@
+//! What is known about the volumes of all nodes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+
+use crate::backup::volume::Volume;
+use crate::backup::{Entry, State};
+use crate::cluster::Finding;
+use crate::cluster::volume_labels::Place;
+use crate::docker::{Node, Service, Task};
+use crate::inventory::model::NodeName;
+use crate::inventory::suggestion;
+use crate::stack::local_files::local_volumes;
+use crate::stack::pins;
+use crate::stack::plan::Observed;
+use crate::stack::tasks::{inventory_name, is_down, name, node_name};
+use crate::words::list;
+
+/// Why a command does not work that needs the backups, and what helps.
+#[doc(hidden)]
+pub const NO_BACKUP: &str = "the inventory has no `backup`, through which skep copies volumes";
+#[doc(hidden)]
+pub const ADD_BACKUP: &str =
+    "add `backup: {to: /mnt/nas/backup, password: {file: backup.password}}`, and run `skep up`";
+
+/// The volumes of all nodes, their backups, and the services that use them.
+#[derive(Debug, Clone, Default)]
+pub struct Catalog {
+    /// The volumes and shares of each node whose engine has answered.
+    pub volumes: BTreeMap<NodeName, Vec<Volume>>,
+    /// The sizes of their volumes in bytes, if these were measured.
+    pub sizes: BTreeMap<NodeName, BTreeMap<String, u64>>,
+    /// The state of each node's backups. For a node that does not answer, it comes from its repository.
+    pub states: BTreeMap<NodeName, State>,
+    /// The nodes that answer, and on which the backups are set up.
+    pub ready: BTreeSet<NodeName>,
+    /// Whether the inventory has no `backup`.
+    pub is_unwanted: bool,
+    /// The swarm. Empty if no manager has answered.
+    pub swarm: Observed,
+    /// The time, in seconds since 1970.
+    pub now: u64,
+}
+
+impl Catalog {
+    pub(super) fn volume(&self, node: &NodeName, name: &str) -> Option<&Volume> {
+        self.volumes.get(node)?.iter().find(|volume| volume.name == name)
+    }
+
+    pub(super) fn entry(&self, node: &NodeName, name: &str) -> Option<&Entry> {
+        self.states.get(node)?.volumes.get(name)
+    }
+
+    pub(super) fn size(&self, node: &NodeName, name: &str) -> Option<u64> {
+        self.sizes.get(node)?.get(name).copied()
+    }
+
+    /// The nodes that answer and have a volume with this name.
+    pub(super) fn holders(&self, name: &str) -> Vec<&NodeName> {
+        self.volumes.keys().filter(|node| self.volume(node, name).is_some()).collect()
+    }
+
+    /// The record of a node. A machine that was replaced may have left one with the same name.
+    pub(super) fn member(&self, node: &NodeName) -> Option<&Value> {
+        let named = self.swarm.nodes.iter().filter(|member| inventory_name(member) == Some(&node.0));
+        named.min_by_key(|member| is_down(member))
+    }
+
+    /// The members that have a label for this volume.
+    pub(super) fn labelled(&self, volume: &str) -> Vec<(&Value, Place)> {
+        self.swarm.nodes.iter().filter_map(|member| Some((member, pins::place(member, volume)?))).collect()
+    }
+
+    /// The nodes whose label says that they have the valid data.
+    pub(super) fn valid_on(&self, volume: &str) -> Vec<NodeName> {
+        let mut labelled = self.labelled(volume);
+        if labelled.iter().any(|(_, place)| *place == Place::Here) {
+            labelled.retain(|(_, place)| !matches!(place, Place::MovingTo(_)));
+        }
+        Vec::from_iter(
+            labelled.into_iter().map(|(member, _)| node_name(member).into()).collect::<BTreeSet<_>>(),
+        )
+    }
+
+    /// The nodes whose copy of a volume counts: by the labels, else by what is in use, else all that have it.
+    pub(super) fn current(&self, volume: &str) -> Vec<NodeName> {
+        let holders = || self.holders(volume).into_iter().cloned();
+        let is_used =
+            |node: &NodeName| self.volume(node, volume).is_some_and(|it| it.alive().next().is_some());
+        let choices = [self.valid_on(volume), holders().filter(is_used).collect(), holders().collect()];
+        choices.into_iter().find(|nodes| !nodes.is_empty()).unwrap_or_default()
+    }
+
+    /// The services that use a volume on any node.
+    pub(super) fn services(&self, volume: &str) -> Vec<&Value> {
+        self.swarm.services.iter().filter(|service| self.uses(service, volume)).collect()
+    }
+
+    /// Whether a service uses a volume. The name in a service may be a template, so containers count too.
+    pub(super) fn uses(&self, service: &Value, volume: &str) -> bool {
+        let copies = self.volumes.values().flatten().filter(|copy| copy.name == volume);
+        local_volumes(Service(service).spec().0).any(|own| own == volume)
+            || pins::of(Service(service).spec().0).contains(volume)
+            || copies.flat_map(Volume::alive).any(|user| user.service.as_deref() == Some(name(service)))
+    }
+
+    /// The members on which a service has tasks.
+    pub(super) fn runs_on(&self, service: &Value) -> Vec<&Value> {
+        let has_task = |member: &&Value| {
+            self.swarm
+                .tasks_of(service)
+                .any(|task| Task(task).is_on(Node(member)) && self.swarm.is_alive(task))
+        };
+        self.swarm.nodes.iter().filter(has_task).collect()
+    }
+
+    /// Fails unless a node can do jobs.
+    pub(super) fn check_ready(&self, node: &NodeName) -> Result<(), Finding> {
+        match self.volumes.contains_key(node) {
+            true if self.ready.contains(node) => Ok(()),
+            true if self.is_unwanted => Err(Finding::new(&[], NO_BACKUP, ADD_BACKUP)),
+            true => Err(Finding::of(node, format!("the backups are not set up on {node}"), "run `skep up`")),
+            false => Err(Finding::of(
+                node,
+                format!("skep cannot read {node} or its engine"),
+                "look at `skep status`",
+            )),
+        }
+    }
+
+    /// The refusal for a name that is not what a command needs.
+    pub(super) fn unknown(&self, volume: &str, message: String) -> Finding {
+        let own = self.volumes.values().flatten().map(|volume| &volume.name);
+        let known: Vec<_> = own.chain(self.states.values().flat_map(|state| state.volumes.keys())).collect();
+        let known: Vec<_> = known.into_iter().map(String::as_str).filter(|name| *name != volume).collect();
+        let in_stack = known.iter().copied().find(|name| name.ends_with(&format!("_{volume}")));
+        let help = match in_stack.or(suggestion(volume, &known)) {
+            Some(name) => format!("did you mean `{name}`?"),
+            None => "`skep volume ls` lists the volumes and their backups".to_owned(),
+        };
+        Finding::new(&[], message, help)
+    }
+}
+
+/// The only node of a list. `option` is how the user names one of several.
+pub(super) fn only(nodes: Vec<NodeName>, what: &str, option: &str) -> Result<Option<NodeName>, Finding> {
+    match &nodes[..] {
+        [first, _, ..] => Err(Finding::new(
+            &[],
+            format!("{} have {what}", list(&nodes)),
+            format!("choose one: `{option} {first}`"),
+        )),
+        _ => Ok(nodes.into_iter().next()),
+    }
+}

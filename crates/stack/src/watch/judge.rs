@@ -1,0 +1,127 @@
+//! Finds the problems in what one look has read.
+
+mod nodes;
+mod services;
+
+use std::collections::BTreeMap;
+
+use jiff::{SignedDuration, Timestamp};
+
+#[doc(hidden)]
+pub use nodes::certificate;
+
+use super::{Busy, Look, Meter, Problem, ProblemKind, Subject};
+use crate::cluster::health::{FindingKind, Health};
+use crate::cluster::{BACKUP_LABEL, Finding, Severity, View, open_hosts, volume_labels};
+use crate::host::Fault;
+use crate::inventory::model::NodeName;
+use crate::stack::health::Condition;
+use crate::stack::ledger::Ledger;
+use crate::stack::plan::Observed;
+use crate::stack::troubles::Troubles;
+
+/// A weekly backup may be a day late.
+const OLD_BACKUP: SignedDuration = SignedDuration::from_hours(8 * 24);
+
+/// What one look has read.
+#[doc(hidden)]
+pub struct LookInput<'a> {
+    #[doc(hidden)]
+    pub at: Timestamp,
+    #[doc(hidden)]
+    pub view: &'a View<'a>,
+    #[doc(hidden)]
+    pub health: &'a Health,
+    /// The nodes that should answer, and do not.
+    #[doc(hidden)]
+    pub silent: &'a BTreeMap<NodeName, Fault>,
+    #[doc(hidden)]
+    pub meter: &'a Meter,
+    /// The services, or why a manager did not list them. None if there is no manager to ask.
+    #[doc(hidden)]
+    pub running: Option<&'a Result<Observed, Finding>>,
+    #[doc(hidden)]
+    pub ledger: &'a Ledger,
+}
+
+#[doc(hidden)]
+pub fn judge(input: &LookInput<'_>) -> Look {
+    let LookInput { view, meter, .. } = input;
+    let observed = input.running.and_then(|running| running.as_ref().ok());
+    let troubles = observed.iter().flat_map(|all| all.services.iter().map(|one| Troubles::of(one, all)));
+    let troubles: Vec<_> = troubles.collect();
+    let mut problems: Vec<_> =
+        input.health.differences(view).into_iter().map(|one| of_swarm(input, one)).collect();
+    let unlisted = input.running.and_then(|running| running.clone().err());
+    problems.extend(unlisted.map(|finding| Problem::new(ProblemKind::NoQuorum, Subject::Swarm, finding)));
+    problems.extend(view.inventory.nodes.iter().flat_map(|node| nodes::problems(input, &node.name)));
+    problems.extend(troubles.iter().flat_map(|troubles| services::problems(troubles, input.at)));
+    problems
+        .extend(observed.iter().flat_map(|all| &all.services).filter_map(|one| services::writers(one, view)));
+    problems.extend(services::of_serve(view, input.ledger));
+    problems.extend(old_backup(view, input.at));
+    problems.extend(open_hosts::now(view).iter().map(|open| {
+        let finding = open.finding(view).counted_as(Severity::Warning);
+        Problem::new(ProblemKind::Differs, Subject::Node(open.node.name.clone()), finding)
+    }));
+    let busy = busy(view, &troubles);
+    let unfinished = volume_labels::unfinished(view).into_iter().filter(|_| busy.nodes.is_empty());
+    problems.extend(unfinished.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
+    // The first one stays, and that is the one with the exact cause.
+    problems.sort_by(|one, other| (one.kind, &one.subject).cmp(&(other.kind, &other.subject)));
+    problems.dedup_by(|one, other| one.is_same(other));
+    let names = view.inventory.nodes.iter().map(|node| node.name.clone());
+    Look {
+        at: input.at,
+        problems,
+        is_complete: observed.is_some(),
+        unread: names.filter(|name| meter.usage(name).is_none()).collect(),
+        busy,
+    }
+}
+
+/// A difference between the swarm and the inventory.
+fn of_swarm(
+    LookInput { view, health, .. }: &LookInput<'_>,
+    (kind, finding): (FindingKind, Finding),
+) -> Problem {
+    let kind = match kind {
+        FindingKind::NoLeader if view.hosts.is_empty() => ProblemKind::NothingAnswers,
+        FindingKind::NoLeader => ProblemKind::NoQuorum,
+        FindingKind::NoSpareManager => ProblemKind::NoSpareManager,
+        FindingKind::MemberDown => ProblemKind::NodeDown,
+        FindingKind::ManagerDiskFull => ProblemKind::DiskFull,
+        FindingKind::Other => ProblemKind::Differs,
+    };
+    let node = finding.nodes.first().filter(|_| health.cluster.is_some());
+    Problem::new(kind, node.map_or(Subject::Swarm, |name| Subject::Node(name.clone())), finding)
+}
+
+/// A run locks all nodes, because it may drain or restart any of them, and so move any service.
+fn busy(view: &View<'_>, troubles: &[Troubles]) -> Busy {
+    let runs =
+        view.hosts.values().any(|host| host.facts.usage.as_ref().is_some_and(|usage| usage.run.is_some()));
+    // An update whose tasks fail, or that waits for a node, may never end.
+    let changing =
+        troubles.iter().filter(|one| runs || (one.is_updating && one.health.condition < Condition::Stopped));
+    Busy {
+        nodes: view.inventory.nodes.iter().filter(|_| runs).map(|node| node.name.clone()).collect(),
+        services: changing.map(|one| one.health.service.clone()).collect(),
+    }
+}
+
+/// When the newest backup of the swarm was made.
+#[doc(hidden)]
+pub fn backup(view: &View<'_>) -> Option<Timestamp> {
+    view.membership().ours.as_ref()?.cluster.labels.get(BACKUP_LABEL)?.parse().ok()
+}
+
+fn old_backup(view: &View<'_>, now: Timestamp) -> Option<Problem> {
+    let age = Some(now.duration_since(backup(view)?)).filter(|age| *age > OLD_BACKUP)?;
+    let message = format!("the newest backup of the swarm is {} days old", age.as_hours() / 24);
+    let finding = Finding::warning(message).remedy("run `skep swarm backup`");
+    Some(Problem::new(ProblemKind::OldBackup, Subject::Swarm, finding))
+}
+
+#[cfg(test)]
+mod tests;

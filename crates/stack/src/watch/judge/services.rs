@@ -1,0 +1,86 @@
+//! The problems of services, and of their deployment by `skep serve`.
+
+use jiff::{SignedDuration, Timestamp};
+use serde_json::Value;
+
+use crate::cluster::{Finding, View};
+use crate::docker::Service;
+use crate::inventory::model::NodeName;
+use crate::plan::serve::UNIT;
+use crate::stack::health::{Condition, ServiceHealth};
+use crate::stack::ledger::{ImageState, Ledger};
+use crate::stack::tasks::name;
+use crate::stack::troubles::Troubles;
+use crate::stack::writers::Writers;
+use crate::watch::{Problem, ProblemKind, Subject};
+
+/// How long tasks may start before they are missed.
+const START: SignedDuration = SignedDuration::from_mins(1);
+/// How long a rollback is a problem. The swarm keeps that state until the next update.
+const ROLLBACK: SignedDuration = SignedDuration::from_hours(1);
+/// How often a replica must fail in ten minutes to be a problem.
+const FAILURES: usize = 3;
+
+pub(super) fn problems(troubles: &Troubles, now: Timestamp) -> Vec<Problem> {
+    let health = &troubles.health;
+    let warning =
+        |state: String| Finding::warning(format!("{}: {state}", health.service)).remedy(health.help());
+    let is_late = health.running < health.wanted && now.duration_since(troubles.changed) > START;
+    let state = health.finding().or_else(|| is_late.then(|| warning(health.summary())));
+    let rolled_back = troubles.rolled_back.as_ref().filter(|(at, _)| now.duration_since(*at) < ROLLBACK);
+    let failures = troubles.failures.as_ref().filter(|(number, _)| *number >= FAILURES);
+    let lost = troubles.lost_nodes.iter().map(|name| NodeName::from(name.as_str()));
+    let found = [
+        state.map(|finding| (kind(health), finding.about(lost))),
+        rolled_back
+            .map(|(_, why)| (ProblemKind::RolledBack, warning(format!("its update was rolled back: {why}")))),
+        failures.map(|(number, why)| {
+            (ProblemKind::Crashes, warning(format!("a task has failed {number} times in ten minutes: {why}")))
+        }),
+    ];
+    let problem =
+        |(kind, finding): (_, Finding)| Problem::new(kind, Subject::Service(health.service.clone()), finding);
+    found.into_iter().flatten().map(problem).collect()
+}
+
+pub(super) fn writers(service: &Value, view: &View<'_>) -> Option<Problem> {
+    let finding = Writers::of(Service(service).spec().0, &view.inventory.shares)?.running();
+    Some(Problem::new(ProblemKind::Differs, Subject::Service(name(service).to_owned()), finding))
+}
+
+fn kind(health: &ServiceHealth) -> ProblemKind {
+    match health.running {
+        _ if health.condition == Condition::Stopped => ProblemKind::UpdateFailed,
+        0 => ProblemKind::NoTask,
+        _ => ProblemKind::FewTasks,
+    }
+}
+
+pub(super) fn of_serve(view: &View<'_>, ledger: &Ledger) -> Vec<Problem> {
+    const AGAIN: &str = "`skep serve log` shows more; `skep serve now` tries again";
+    let first_line = |text: &str| text.lines().next().unwrap_or_default().to_owned();
+    let on = view.inventory.serve.iter().flat_map(|serve| &serve.policy.on);
+    let is_stopped = |node: &&NodeName| {
+        view.hosts.get(*node).and_then(|host| host.unit(UNIT)).is_some_and(|unit| unit.active != "active")
+    };
+    let stopped = on.filter(is_stopped).map(|node| {
+        let finding =
+            Finding::of(node, format!("`skep serve` does not run on {node}"), "`skep up` starts it");
+        (Subject::Node(node.clone()), finding)
+    });
+    let commit = ledger.commit.as_ref().filter(|commit| commit.tries_left == 0).and_then(|commit| {
+        Some(format!("commit {:.7} has failed: {}", commit.id, first_line(commit.problems.first()?)))
+    });
+    let look = ledger
+        .failure
+        .as_ref()
+        .map(|why| format!("`skep serve` cannot look for updates: {}", first_line(why)));
+    let whole = commit.or(look).map(|message| (Subject::Swarm, Finding::new(&[], message, AGAIN)));
+    let images = ledger.images.iter().filter_map(|(service, record)| {
+        let ImageState::Failed(why) = &record.state else { return None };
+        let message = format!("{service}: {} has a newer image, but {}", record.image, first_line(why));
+        Some((Subject::Service(service.clone()), Finding::new(&[], message, AGAIN)))
+    });
+    let all = stopped.chain(whole).chain(images);
+    all.map(|(subject, finding)| Problem::new(ProblemKind::DeployFailed, subject, finding)).collect()
+}

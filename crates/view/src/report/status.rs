@@ -1,0 +1,284 @@
+//! `skep status`: shows the cluster, its leader, and how many managers it can lose.
+
+mod boxes;
+
+use std::collections::BTreeMap;
+
+use boxes::Item;
+use serde::{Deserialize, Serialize};
+
+use super::errors::{Level, findings};
+use super::surface::{Surface, Tone};
+use super::table::{Cell, Table};
+use super::text::clean;
+use crate::cluster::Obstacle;
+use crate::cluster::health::{Health, Missing, NodeHealth, NodeRef};
+use crate::cluster::{Finding, NODE_LABEL};
+use crate::host::Fault;
+use crate::inventory::model::{NodeName, Role};
+use crate::stack::health::{Condition, ServiceHealth};
+use crate::watch::usage::{NodeUsage, Portion};
+use crate::words::{count, size};
+
+/// Version of [`Status`]'s JSON form. Raise it when an old reader would misread a new status.
+pub const STATUS_VERSION: u32 = 1;
+
+/// The state of the cluster. Its JSON form is public: one line with `"event":"status"` among the events.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "event", rename = "status")]
+pub struct Status {
+    /// Version of the JSON form.
+    pub version: u32,
+    /// Members, leader and quorum.
+    pub health: Health,
+    /// Hosts of the inventory that could not be reached, and why.
+    pub unreachable: BTreeMap<NodeName, Fault>,
+    /// The obstacles of those of them that have one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub obstacles: BTreeMap<NodeName, Obstacle>,
+    /// Differences from the inventory. Empty if there are none.
+    pub findings: Vec<Finding>,
+    /// The services of the swarm.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub services: Vec<ServiceHealth>,
+    /// Where people reach each service: URLs, or `IP:PORT/PROTOCOL`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub addresses: BTreeMap<String, Vec<String>>,
+    /// What each node uses, if it answered.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub usage: BTreeMap<NodeName, NodeUsage>,
+    /// What works, but badly or not for long. These do not change the exit code.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<Finding>,
+}
+
+impl Status {
+    /// A status in the current version of the JSON form.
+    pub fn new(health: Health, unreachable: BTreeMap<NodeName, Fault>, findings: Vec<Finding>) -> Self {
+        let (obstacles, services, addresses, usage, warnings) = Default::default();
+        Self {
+            version: STATUS_VERSION,
+            health,
+            unreachable,
+            obstacles,
+            findings,
+            services,
+            addresses,
+            usage,
+            warnings,
+        }
+    }
+
+    /// The status without the findings that only repeat the fault of a host with an obstacle.
+    #[doc(hidden)]
+    pub fn without_repetitions(&self) -> Self {
+        let is_blocked = |node: &NodeName| self.obstacles.contains_key(node);
+        let is_nothing_known =
+            self.health.cluster.is_none() && self.health.missing.iter().all(|node| is_blocked(&node.name));
+        let repeats = |finding: &Finding| match finding.nodes.as_slice() {
+            [] => is_nothing_known && !self.obstacles.is_empty(),
+            nodes => nodes.iter().all(|node| is_blocked(node) && self.health.member(node).is_none()),
+        };
+        Self {
+            findings: self.findings.iter().filter(|finding| !repeats(finding)).cloned().collect(),
+            ..self.clone()
+        }
+    }
+}
+
+/// The drawing, the table of all members, and the findings. The reason why a host was not reached is in the run's
+/// summary, as for every command.
+pub fn status(status: &Status, surface: &Surface) -> String {
+    let mut blocks = vec![headline(status, surface)];
+    blocks.extend(boxes::draw(&groups(&status.health, surface), surface));
+    blocks.push(table(status).render(surface));
+    blocks.extend((!status.services.is_empty()).then(|| services(status).render(surface)));
+    blocks.extend(findings(Level::Error, &status.findings, surface));
+    blocks.extend(findings(Level::Warning, &status.warnings, surface));
+    blocks.retain(|block| !block.is_empty());
+    blocks.join("\n\n")
+}
+
+fn headline(status: &Status, surface: &Surface) -> String {
+    let health = &status.health;
+    let title = surface.paint(Tone::Strong, &format!("swarm {}", clean(&health.name)));
+    let mut parts = vec![title];
+    if health.cluster.is_some() {
+        parts.push(managers(health, surface));
+    }
+    let (tone, prospect) = prospect(status);
+    parts.push(surface.paint(tone, &prospect));
+    parts.join(&format!("  {}  ", surface.paint(Tone::Dim, surface.symbols().dot)))
+}
+
+fn managers(health: &Health, surface: &Surface) -> String {
+    let number = count(health.managers.total, "manager");
+    match &health.leader {
+        Some(leader) => format!("{number}, leader {}", surface.paint(Tone::Strong, &name(leader))),
+        None => format!("{number}, {}", surface.paint(Tone::Bad, "no leader")),
+    }
+}
+
+/// How many managers the swarm can lose, in words.
+pub(super) fn prospect(Status { health, obstacles, .. }: &Status) -> (Tone, String) {
+    let (total, reachable) = (health.managers.total, health.managers.reachable);
+    if health.cluster.is_none() {
+        let why = if obstacles.is_empty() { "no manager answers" } else { "no manager could be read" };
+        return (Tone::Bad, why.to_owned());
+    }
+    if health.leader.is_none() || reachable < health.quorum {
+        let needed = health.quorum;
+        return (Tone::Bad, format!("no quorum: {reachable} of {total} answer, {needed} are needed"));
+    }
+    let more = if reachable < total { "more " } else { "" };
+    match health.tolerance {
+        0 if total == 1 => (Tone::Warn, "losing this manager means losing the swarm".to_owned()),
+        0 if more.is_empty() => (Tone::Warn, "does not survive the loss of a manager".to_owned()),
+        0 => (Tone::Warn, "does not survive the loss of another manager".to_owned()),
+        losses => (Tone::Good, format!("survives the loss of {}", count(losses, &format!("{more}manager")))),
+    }
+}
+
+fn groups(health: &Health, surface: &Surface) -> Vec<(String, Vec<Item>)> {
+    let of =
+        |role| health.nodes.iter().filter(move |node| node.role == role).map(|node| member(node, surface));
+    let missing = health.missing.iter().map(|Missing { name, .. }| Item {
+        sign: surface.symbols().down,
+        tone: Tone::Bad,
+        name: clean(&name.0),
+        note: String::new(),
+    });
+    let quorum = match health.quorum {
+        0 => "managers".to_owned(),
+        quorum => format!(
+            "managers: {} of {} up, {quorum} needed",
+            health.managers.reachable, health.managers.total
+        ),
+    };
+    vec![
+        (quorum, of(Role::Manager).collect()),
+        ("workers".to_owned(), of(Role::Worker).collect()),
+        (title_of_missing(health).to_owned(), missing.collect()),
+    ]
+}
+
+/// The title above the nodes that are not known as members. Only a manager knows who is one.
+pub(super) fn title_of_missing(health: &Health) -> &'static str {
+    if health.cluster.is_some() { "not in the swarm" } else { "nodes" }
+}
+
+fn member(node: &NodeHealth, surface: &Surface) -> Item {
+    let symbols = surface.symbols();
+    let (sign, tone, note) = match () {
+        () if !node.is_up() => (symbols.down, Tone::Bad, state(node)),
+        () if node.availability != "active" => (symbols.up, Tone::Warn, clean(&node.availability)),
+        () if node.leader => (symbols.leader, Tone::Good, "leader".to_owned()),
+        () => (symbols.up, Tone::Good, String::new()),
+    };
+    Item { sign, tone, name: display_name(node), note }
+}
+
+/// The state of a node. If a manager is ready but takes no part in the raft store, this is its reachability.
+pub(super) fn state(node: &NodeHealth) -> String {
+    match node.reachability.as_deref() {
+        Some(reachability) if node.state == "ready" && reachability != "reachable" => clean(reachability),
+        _ => clean(&node.state),
+    }
+}
+
+fn table(Status { health, usage, .. }: &Status) -> Table<'static> {
+    let mut table = Table::new(&[
+        "node",
+        "role",
+        "state",
+        "availability",
+        "address",
+        "memory",
+        "disk",
+        "engine",
+        "arch",
+        "labels",
+        "remark",
+    ]);
+    for node in &health.nodes {
+        let role = if node.leader { "leader".to_owned() } else { node.role.to_string() };
+        let availability = match node.availability.as_str() {
+            "active" => Cell::from("active"),
+            other => Cell::new(other, Tone::Warn),
+        };
+        let usage = node.name.as_ref().and_then(|name| usage.get(name));
+        table.row(vec![
+            Cell::new(display_name(node), Tone::Strong),
+            Cell::from(role),
+            Cell::new(state(node), if node.is_up() { Tone::Good } else { Tone::Bad }),
+            availability,
+            Cell::from(&node.addr),
+            portion(usage.map(|usage| usage.memory)),
+            portion(usage.and_then(|usage| Some(usage.disks.first()?.bytes))),
+            Cell::from(&node.engine_version),
+            Cell::from(&node.architecture),
+            Cell::new(labels(node), Tone::Dim),
+            Cell::new(if node.name.is_none() { "not in the inventory" } else { "" }, Tone::Warn),
+        ]);
+    }
+    for Missing { name, why } in &health.missing {
+        table.row(vec![Cell::new(&name.0, Tone::Strong), Cell::from(""), Cell::new(why, Tone::Bad)]);
+    }
+    table
+}
+
+fn portion(portion: Option<Portion>) -> Cell {
+    let known = portion.filter(|portion| portion.total > 0);
+    known
+        .map(|portion| format!("{} % of {}", portion.percent(), size(portion.total)))
+        .unwrap_or_default()
+        .into()
+}
+
+fn services(status: &Status) -> Table<'static> {
+    let mut table = Table::new(&["service", "state", "address"]);
+    for health in &status.services {
+        let addresses = status.addresses.get(&health.service).map(|all| all.join(" ")).unwrap_or_default();
+        // The reason of a failure stands below the table.
+        let state = health
+            .finding()
+            .map_or_else(|| health.summary(), |_| format!("{}/{} running", health.running, health.wanted));
+        table.row(vec![
+            Cell::new(&health.service, Tone::Strong),
+            Cell::new(state, health.condition.into()),
+            addresses.into(),
+        ]);
+    }
+    table
+}
+
+impl From<Condition> for Tone {
+    fn from(condition: Condition) -> Self {
+        match condition {
+            Condition::Finished | Condition::Running => Self::Good,
+            Condition::Starting => Self::Warn,
+            Condition::Stopped | Condition::Failed => Self::Bad,
+        }
+    }
+}
+
+/// The labels of a node, without the one that repeats its name.
+fn labels(node: &NodeHealth) -> String {
+    let own = node.labels.iter().filter(|(key, _)| *key != NODE_LABEL);
+    own.map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" ")
+}
+
+/// The name of a node in the inventory. If it is not in the inventory, its hostname in brackets.
+pub(super) fn display_name(node: &NodeHealth) -> String {
+    match &node.name {
+        Some(name) => clean(&name.0),
+        None => format!("({})", clean(&node.hostname)),
+    }
+}
+
+fn name(node: &NodeRef) -> String {
+    clean(node.name.as_ref().map_or(&node.hostname, |name| &name.0))
+}
+
+#[cfg(test)]
+mod tests;

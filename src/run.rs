@@ -1,0 +1,388 @@
+//! The workflows behind the commands, each as a list of steps.
+//!
+//! This file holds what they share: one run of a command on the hosts of an inventory, with its events, its journal,
+//! its agents and the state of the hosts.
+
+pub(crate) mod ask;
+pub(crate) mod backup;
+mod booting;
+pub(crate) mod bundle;
+pub(crate) mod candidates;
+mod concurrent_runs;
+mod connections;
+pub(crate) mod end;
+pub(crate) mod exit;
+pub(crate) mod failure;
+mod first_login;
+pub(crate) mod fresh_boards;
+mod hidden_input;
+mod history;
+pub(crate) mod image;
+pub(crate) mod inputs;
+pub(crate) mod inventory_change;
+mod joined;
+pub(crate) mod log;
+pub(crate) mod managers;
+pub(crate) mod members;
+mod observation;
+pub(crate) mod options;
+mod outdated;
+pub(crate) mod plugins;
+pub(crate) mod power;
+pub(crate) mod probes;
+mod read_hosts;
+pub(crate) mod serve_setup;
+mod settle;
+pub(crate) mod shared_reporter;
+pub(crate) mod ssh_key;
+pub(crate) mod stack;
+pub(crate) mod swarm_keys;
+pub(crate) mod terminal;
+pub(crate) mod undo;
+pub(crate) mod up;
+pub(crate) mod upgrade;
+pub(crate) mod volume;
+pub(crate) mod watch;
+pub(crate) mod workflow;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Instant;
+
+use futures_util::future::join_all;
+
+pub(crate) use observation::{Observation, Unobserved};
+
+use crate::apply::{Journal, LOG, Sessions, Stop, state_dir};
+use crate::cluster::revisions::FileState;
+use crate::cluster::{Choices, Host, View};
+use crate::download::{Downloads, Mode};
+use crate::event::{Command, Event, Sink};
+use crate::fleet::{self, HostSession, Missed};
+use crate::inventory::Surroundings;
+use crate::inventory::model::{Inventory, Node, NodeName};
+use crate::plan::undo::PastRun;
+use crate::report;
+use crate::resource::Key;
+use crate::run::failure::Failure;
+use crate::run::inventory_change::InventoryChange;
+use crate::run::options::Common;
+use crate::run::shared_reporter::SharedReporter;
+use crate::ssh::Identities;
+use crate::wire::LockOwner;
+use crate::words::typed_word;
+
+/// One run of a command on the hosts of an inventory.
+pub(crate) struct Run<'a> {
+    pub(crate) common: &'a Common,
+    pub(crate) inventory: &'a Inventory,
+    pub(crate) choices: Choices,
+    pub(crate) reporter: SharedReporter,
+    pub(crate) sink: Sink,
+    pub(crate) stop: Stop,
+    pub(crate) command: Command,
+    pub(crate) begun: Instant,
+    pub(crate) downloads: Downloads,
+    /// Kept for the whole run, so that the user is asked once for each passphrase and password.
+    identities: Arc<Identities>,
+    /// The state of the inventory file that this run follows.
+    file: Option<FileState>,
+    /// The change of that file which this run has yet to write.
+    edit: Option<&'a InventoryChange<'a>>,
+    /// The run that this one undoes.
+    undoes: Option<String>,
+    /// What the user typed after the command.
+    words: Vec<String>,
+    /// The resources that this run reads on each node. None if they follow from the inventory.
+    keys: Option<BTreeMap<NodeName, Vec<Key>>>,
+
+    id: String,
+    /// The owner that its run locks name.
+    owner: LockOwner,
+}
+
+impl<'a> Run<'a> {
+    /// Begins a run. `journal` is for runs that change hosts.
+    pub(crate) fn begin(
+        common: &'a Common,
+        inventory: &'a Inventory,
+        choices: Choices,
+        command: Command,
+        journal: bool,
+    ) -> Result<Self, Failure> {
+        Ok(Self::new(common, inventory, choices, command, journal)?.start(&inventory.nodes))
+    }
+
+    /// Begins a run that undoes another one. Without `journal`, it only shows the plan.
+    pub(crate) fn undoing(
+        common: &'a Common,
+        inventory: &'a Inventory,
+        past_run: &PastRun,
+        journal: bool,
+    ) -> Result<Self, Failure> {
+        let command = if journal { Command::Undo } else { Command::UndoPlan };
+        let run =
+            Self::new(common, inventory, inputs::choices(common, &Default::default()), command, journal)?;
+        Ok(Self { keys: Some(past_run.keys()), undoes: Some(past_run.run.clone()), ..run }
+            .start(&inventory.nodes))
+    }
+
+    /// Begins an audit, which reads more from the hosts than a plan needs.
+    pub(crate) fn auditing(
+        common: &'a Common,
+        inventory: &'a Inventory,
+        choices: Choices,
+    ) -> Result<Self, Failure> {
+        Self::begin(common, inventory, choices, Command::Audit, false)
+    }
+
+    /// Begins a run that is about services, so its output shows no nodes.
+    pub(crate) fn about_services(
+        common: &'a Common,
+        inventory: &'a Inventory,
+        command: Command,
+        journal: bool,
+    ) -> Result<Self, Failure> {
+        let choices = inputs::choices(common, &Default::default());
+        Ok(Self::new(common, inventory, choices, command, journal)?.start(&[]))
+    }
+
+    /// Begins a run that only reads. It sends no events, so the user sees only its result.
+    pub(crate) fn quietly(
+        common: &'a Common,
+        inventory: &'a Inventory,
+        choices: Choices,
+        command: Command,
+    ) -> Result<Self, Failure> {
+        Ok(Self { sink: Arc::new(|_| ()), ..Self::new(common, inventory, choices, command, false)? })
+    }
+
+    /// Sends the first event, with the nodes that the output shows.
+    fn start(self, nodes: &[Node]) -> Self {
+        let path = &self.common.inventory;
+        (self.sink)(Event::Started {
+            run: self.id.clone(),
+            command: self.command.clone(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            nodes: nodes.iter().map(|node| node.name.clone()).collect(),
+            inventory: std::path::absolute(path).unwrap_or_else(|_| path.clone()),
+            cluster: self.inventory.name.clone(),
+            undoes: self.undoes.clone(),
+        });
+        self
+    }
+
+    fn new(
+        common: &'a Common,
+        inventory: &'a Inventory,
+        choices: Choices,
+        command: Command,
+        journal: bool,
+    ) -> Result<Self, Failure> {
+        let printer = common.printer();
+        let downloads = Downloads::new(common.download, common.bundle.as_deref()).map_err(Failure::usage)?;
+        let id = run_id();
+        let journal =
+            journal.then(|| Journal::begin(&state_dir(), &id)).transpose().map_err(Failure::failed)?;
+        if let Some(journal) = &journal {
+            // Only helps to find the cause of a later problem, so a run does not depend on it.
+            let _ = log::write_to(&journal.path().with_extension(LOG));
+        }
+        let reporter = SharedReporter::new(report::reporter(&printer));
+        let shown = reporter.clone();
+        let sink: Sink = Arc::new(move |event| {
+            if let Some(journal) = &journal {
+                journal.record(&event);
+            }
+            shown.event(event);
+        });
+        let stop = Stop::default();
+        stop.on_signals(Arc::clone(&sink), i32::from(exit::INTERRUPTED));
+        Ok(Self {
+            common,
+            inventory,
+            choices,
+            reporter,
+            sink,
+            stop,
+            begun: Instant::now(),
+            downloads,
+            identities: Arc::new(Identities::from_env().with_penalties_in(
+                fleet::this_computer::folder("XDG_CACHE_HOME", ".cache").join("penalties"),
+            )),
+            undoes: None,
+            file: history::file_state(&common.inventory),
+            edit: None,
+            words: Vec::new(),
+            keys: None,
+
+            owner: owner(common, &command, &id),
+            command,
+            id,
+        })
+    }
+
+    /// Connects to all hosts at once, and reads their state. With `lock`, takes the run lock of every host, because the
+    /// plan for one host depends on the state of all.
+    ///
+    /// # Errors
+    /// Fails if skep cannot try any host, or if the user asks to stop.
+    pub(crate) async fn observe(&self, lock: bool) -> Result<Observation, Failure> {
+        tokio::select! {
+            observation = self.look(lock) => observation,
+            () = self.stop.asked() => Err(Failure::failed("stopped before anything was changed")),
+        }
+    }
+
+    /// How hosts are connected to.
+    pub(crate) fn fleet_options(&self) -> fleet::Options {
+        fleet::Options {
+            forks: usize::from(self.common.forks),
+            connect_timeout: self.common.connect_timeout,
+            retry_for: self.common.wait.unwrap_or_default(),
+            accept_new_host_keys: self.common.accept_new_host_keys,
+            ask: ask::host_key(self.common, &self.reporter),
+            ask_secret: ask::secret(self.common, &self.reporter),
+            identities: Arc::clone(&self.identities),
+            agent_dir: self.common.agent_dir.clone(),
+            first_logins: BTreeMap::new(),
+        }
+    }
+
+    /// Reads the state of a host after connecting to it. Also returns the time.
+    pub(crate) async fn see(
+        &self,
+        node: &Node,
+        session: Result<HostSession, Missed>,
+        lock: bool,
+    ) -> (NodeName, Result<(HostSession, Host), Unobserved>, Instant) {
+        let name = node.name.clone();
+        let seen = match session {
+            Ok(session) => self.first_survey(&name, &session, lock).await.map(|host| (session, host)),
+            Err(missed) => Err(missed.into()),
+        };
+        (name, seen, Instant::now())
+    }
+
+    /// The command that continues this run.
+    fn again(&self) -> Command {
+        match &self.command {
+            Command::UndoPlan => Command::Undo,
+            // The change is in the inventory by now.
+            command if command.follows_inventory() && !command.only_plans() => Command::Up,
+            command => command.clone(),
+        }
+    }
+
+    /// What the user has to type after that command. It has the options without which it would do something else.
+    fn repeated_arguments(&self) -> String {
+        let (common, choices) = (self.common, &self.choices);
+        let path = |option, path: &Option<PathBuf>| {
+            Some(format!("{option} {}", typed_word(path.as_ref()?.to_str()?)))
+        };
+        let switches = [
+            (common.download == Mode::Direct, "--download direct"),
+            (common.download == Mode::Shared, "--download shared"),
+            (choices.no_restore && self.again() == Command::Up, "--no-restore"),
+            (choices.replace_engine && self.command == Command::Up, "--replace-engine"),
+            (choices.repair_clones && self.command == Command::Up, "--repair-clones"),
+        ];
+        let switches =
+            switches.into_iter().filter(|(is_set, _)| *is_set).map(|(_, switch)| switch.to_owned());
+        let values = [
+            path("--bundle", &common.bundle),
+            path("--templates", &common.templates),
+            path("--agent-dir", &common.agent_dir),
+        ];
+        let words = self
+            .undoes
+            .iter()
+            .chain(&self.words)
+            .cloned()
+            .chain(values.into_iter().flatten())
+            .chain(switches);
+        words.map(|word| format!(" {word}")).collect()
+    }
+
+    /// The nodes of the inventory with such names.
+    fn nodes(&self, which: impl Fn(&NodeName) -> bool) -> Vec<Node> {
+        self.inventory.nodes.iter().filter(|node| which(&node.name)).cloned().collect()
+    }
+
+    /// Prints a note between the events.
+    fn note(&self, text: &str) {
+        self.reporter.pause(|| self.common.printer().note(text));
+    }
+
+    /// The run's ID.
+    pub(crate) fn id(&self) -> &str {
+        &self.id
+    }
+
+    /// Ends the sessions with all hosts.
+    pub(crate) async fn leave(&self, sessions: &Sessions) {
+        join_all(sessions.values().map(HostSession::finish)).await;
+    }
+
+    /// Everything the plan is made from.
+    pub(crate) fn view<'v>(&'v self, observation: &'v Observation) -> View<'v> {
+        View {
+            membership: Default::default(),
+            inventory: self.inventory,
+            hosts: &observation.hosts,
+            fresh: &observation.fresh,
+            owed: &observation.owed,
+            missed_members: &observation.missed_members,
+            obstacles: &observation.obstacles,
+            password_logins: &observation.password_logins,
+            choices: self.choices.clone(),
+            history: &observation.history,
+            run: &self.id,
+        }
+    }
+}
+
+/// The owner that the run locks of a run name.
+fn owner(common: &Common, command: &Command, run: &str) -> LockOwner {
+    LockOwner {
+        who: Surroundings::of(&common.inventory).user,
+        host: computer(),
+        reason: format!("skep {command}"),
+        since: jiff::Timestamp::now().to_string(),
+        run: run.to_owned(),
+        finishing: false,
+        holder: None,
+    }
+}
+
+/// The name of this computer.
+fn computer() -> String {
+    nix::unistd::gethostname().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default()
+}
+
+/// An ID for a run that sorts by time and is unique on this computer.
+pub(crate) fn run_id() -> String {
+    // This uses UTC, because jiff searches many folders for the local time zone.
+    let now = jiff::Timestamp::now().to_zoned(jiff::tz::TimeZone::UTC);
+    let id = format!("{}-{}", now.strftime("%Y%m%dT%H%M%S"), std::process::id());
+    // Some commands make several runs, even within one second.
+    static EARLIER: AtomicUsize = AtomicUsize::new(0);
+    match EARLIER.fetch_add(1, Ordering::Relaxed) {
+        0 => id,
+        earlier => format!("{id}-{earlier}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn runs_of_one_command_have_different_ids() {
+        assert_eq!(BTreeSet::from([run_id(), run_id(), run_id()]).len(), 3);
+    }
+}

@@ -1,0 +1,30 @@
+//! Asks a manager for the services of the swarm.
+
+use std::collections::BTreeMap;
+
+use crate::audit::Services;
+use crate::cluster::View;
+use crate::engine::{Api, Error, SOCKET, query};
+use crate::fleet::HostSession;
+use crate::inventory::model::NodeName;
+
+/// Asks one manager. Returns `None` if the nodes have no swarm, or if no manager answered before. An error says why the
+/// services could not be read.
+pub(crate) async fn read(
+    view: &View<'_>,
+    sessions: &BTreeMap<NodeName, HostSession>,
+) -> Option<Result<Services, String>> {
+    let session = sessions.get(&view.manager()?)?;
+    let api = Api::new(session.dialer(SOCKET));
+    Some(services(&api).await.map_err(|error| error.to_string()))
+}
+
+async fn services(api: &Api) -> Result<Services, Error> {
+    let tasks = format!("/tasks?filters={}", query(r#"{"desired-state":["running"]}"#));
+    Ok(Services {
+        services: api.list("list the services", "/services").await?,
+        tasks: api.list("list the tasks", &tasks).await?,
+        nodes: api.list("list the nodes", "/nodes").await?,
+        networks: api.list("list the networks", "/networks").await?,
+    })
+}

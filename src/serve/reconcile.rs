@@ -1,0 +1,81 @@
+//! One look: compares the head of the branch and the tags of images with the ledger, and deploys what is new.
+
+use clap::Args;
+
+use super::{Installation, commit, images, lease};
+use crate::apply::ledger;
+use crate::apply::stack::Manager;
+use crate::download::Mode;
+use crate::run::exit;
+use crate::run::failure::Failure;
+use crate::run::options::{Caller, Common};
+use crate::stack::ledger::Ledger;
+
+/// What a look is about.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Args)]
+pub(crate) struct Scope {
+    /// Look at the branch
+    #[arg(long)]
+    pub(super) commit: bool,
+    /// Look at the tags of images
+    #[arg(long)]
+    pub(super) images: bool,
+    /// Try again what has failed
+    #[arg(long)]
+    pub(super) again: bool,
+}
+
+impl Scope {
+    pub(super) const ALL: Self = Self { commit: true, images: true, again: false };
+
+    pub(super) fn and(self, other: Self) -> Self {
+        Self {
+            commit: self.commit || other.commit,
+            images: self.images || other.images,
+            again: self.again || other.again,
+        }
+    }
+
+    pub(super) fn arguments(self) -> impl Iterator<Item = &'static str> {
+        let all = [(self.commit, "--commit"), (self.images, "--images"), (self.again, "--again")];
+        all.into_iter().filter_map(|(is_set, argument)| is_set.then_some(argument))
+    }
+}
+
+/// What both parts of a look need.
+pub(super) struct Reconciler {
+    pub(super) common: Common,
+    pub(super) installation: Installation,
+    pub(super) manager: Manager,
+    pub(super) scope: Scope,
+}
+
+impl Reconciler {
+    pub(super) async fn ledger(&self) -> Result<Ledger, Failure> {
+        Ok(ledger::read(self.manager.api()).await?)
+    }
+
+    pub(super) async fn note(&self, change: impl Fn(&mut Ledger)) -> Result<(), Failure> {
+        Ok(ledger::change(self.manager.api(), change).await?)
+    }
+
+    pub(super) fn say(&self, text: &str) {
+        self.common.printer().result(text);
+    }
+}
+
+/// Returns [`exit::UNREACHABLE`] if another try may succeed. That holds for every failure that the ledger does not have.
+pub(crate) async fn run(common: &Common, scope: Scope) -> Result<u8, Failure> {
+    let installation = Installation::read()?;
+    let caller = if installation.settings.policy.hosts { Caller::ServeWithHosts } else { Caller::ServeAlone };
+    // A cache of all images could fill the card of this manager.
+    let common = Common { yes: true, caller, download: Mode::Direct, ..common.clone() };
+    let reconciler = Reconciler { common, installation, manager: Manager::local(), scope };
+    lease::release(&reconciler.installation.node).await;
+    let report = |ended: Result<u8, Failure>| {
+        ended.inspect_err(|failure| failure.print(&reconciler.common.printer())).unwrap_or(exit::UNREACHABLE)
+    };
+    let commit = if scope.commit { report(commit::follow(&reconciler).await) } else { exit::OK };
+    let images = if scope.images { report(images::follow(&reconciler).await) } else { exit::OK };
+    Ok(commit.max(images))
+}

@@ -1,0 +1,164 @@
+//! What Cargo cannot hold of the architecture in docs/contributing.md.
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use proc_macro2::{Delimiter, TokenStream, TokenTree};
+
+use crate::files::{code, crates, root};
+
+const PAGE: &str = include_str!("../../../docs/contributing.md");
+
+/// The most lines of code that a crate may have, without comments and tests.
+const LARGEST: usize = 20_000;
+
+/// The modules of the page's table, from the top down.
+fn modules() -> Vec<&'static str> {
+    let table = PAGE.split("| crate | module | job |").nth(1).expect("the table of modules");
+    let rows = table.lines().skip(2).take_while(|line| line.starts_with('|'));
+    rows.filter_map(|row| row.split('|').nth(2)?.split('`').nth(1)).collect()
+}
+
+/// The folder `src` that a file is in, and its module there.
+fn place(file: &str) -> (&str, &str) {
+    let (src, rest) = file.split_at(file.find("src/").unwrap() + "src".len());
+    (src, rest[1..].split(['/', '.']).next().unwrap())
+}
+
+/// The modules that a source names: `crate::plan::…` and `crate::{plan, wire}`.
+fn used(code: &str) -> Vec<&str> {
+    let is_name = |character: char| character.is_ascii_lowercase() || character == '_';
+    let mut used = Vec::new();
+    for rest in code.split("crate::").skip(1) {
+        let Some(list) = rest.strip_prefix('{') else {
+            used.push(rest.split(|character| !is_name(character)).next().unwrap());
+            continue;
+        };
+        let mut depth = 1;
+        let mut start = 0;
+        for (place, character) in list.char_indices() {
+            match character {
+                '{' => depth += 1,
+                '}' => depth -= 1,
+                ',' if depth == 1 => {}
+                _ => continue,
+            }
+            if depth == 0 || (character == ',' && depth == 1) {
+                let item = list[start..place].trim();
+                used.push(item.split(|character| !is_name(character)).next().unwrap());
+                start = place + 1;
+            }
+            if depth == 0 {
+                break;
+            }
+        }
+    }
+    used.retain(|name| !name.is_empty());
+    used
+}
+
+#[test]
+fn inside_a_crate_each_module_uses_only_those_below_it() {
+    const WITH_FLOORS: [&str; 6] =
+        ["src", "agent/src", "crates/exec/src", "crates/plan/src", "crates/stack/src", "crates/view/src"];
+    let (modules, mut upwards) = (modules(), Vec::new());
+    let floor = |name: &str| modules.iter().position(|module| *module == name);
+    for (file, code) in code() {
+        let (src, module) = place(&file);
+        if WITH_FLOORS.contains(&src) && !["lib", "main", "fuzzing"].contains(&module) {
+            let own =
+                floor(module).unwrap_or_else(|| panic!("{file}: docs/contributing.md lacks this module"));
+            let higher =
+                used(&code).into_iter().filter(|other| floor(other).is_some_and(|other| other < own));
+            upwards.extend(higher.map(|other| format!("{file} uses {other}")));
+        }
+    }
+    assert_eq!(upwards, [""; 0]);
+}
+
+#[test]
+fn some_libraries_are_named_by_one_crate_only_and_pure_crates_have_no_runtime() {
+    let users = |library: &str| {
+        let names = |src: &String| {
+            let manifest = fs::read_to_string(root().join(src).with_file_name("Cargo.toml")).unwrap();
+            let own = manifest.split("\n[dependencies]\n").nth(1).unwrap().split("\n[").next().unwrap();
+            own.lines().any(|line| line.split(['.', ' ']).next() == Some(library))
+        };
+        crates().into_iter().filter(names).collect::<Vec<_>>()
+    };
+    for (library, owner) in
+        [("russh", "ssh"), ("bollard", "engine"), ("indicatif", "view"), ("tokio-rustls", "registry")]
+    {
+        assert_eq!(users(library), [format!("crates/{owner}/src")], "{library}");
+    }
+    for pure in ["audit", "base", "docker", "plan", "stack"] {
+        assert!(!users("tokio").contains(&format!("crates/{pure}/src")), "{pure} names tokio");
+    }
+}
+
+#[test]
+fn crates_are_small_and_have_one_style_of_module_files() {
+    let (code, mut lines) = (code(), BTreeMap::<_, usize>::new());
+    for (file, code) in &code {
+        assert!(!file.ends_with("/mod.rs"), "{file}: name it after its folder, and put it beside that");
+        let counts = |line: &&str| !line.is_empty() && !line.starts_with("//");
+        *lines.entry(place(file).0).or_default() += code.lines().map(str::trim).filter(counts).count();
+    }
+    println!("{lines:#?}");
+    assert!(lines.len() > 10 && lines.values().all(|lines| *lines <= LARGEST), "{lines:#?}");
+}
+
+/// The texts that look like fields of Docker's API, and are used as keys: `x["Name"]`, `x.get("Name")`,
+/// `x.pointer("/Spec/Name")`, and `"Name": …` in `json!`.
+fn fields(tokens: TokenStream, found: &mut Vec<String>) {
+    let is_field = |token: &TokenTree| {
+        let text = token.to_string();
+        let name = text.strip_prefix('"').and_then(|text| text.strip_suffix('"')).unwrap_or_default();
+        let name = name.trim_start_matches('/');
+        name.starts_with(|first: char| first.is_ascii_uppercase())
+            && name.chars().all(|sign| sign.is_ascii_alphanumeric() || sign == '/')
+            && (name.contains(|sign: char| sign.is_ascii_lowercase()) || name == "ID")
+    };
+    let tokens: Vec<_> = tokens.into_iter().collect();
+    for (at, token) in tokens.iter().enumerate() {
+        let (before, after) = (at.checked_sub(1).map(|at| &tokens[at]), tokens.get(at + 1));
+        let TokenTree::Group(group) = token else {
+            let is_key = matches!(after, Some(TokenTree::Punct(sign)) if sign.as_char() == ':');
+            found.extend((is_key && is_field(token)).then(|| token.to_string()));
+            continue;
+        };
+        let is_lookup = match (group.delimiter(), before) {
+            (Delimiter::Bracket, Some(TokenTree::Ident(_) | TokenTree::Group(_))) => true,
+            (Delimiter::Bracket, Some(TokenTree::Punct(sign))) => sign.as_char() == '?',
+            (Delimiter::Parenthesis, Some(TokenTree::Ident(name))) => {
+                ["get", "get_mut", "pointer", "pointer_mut"].contains(&&*name.to_string())
+            }
+            _ => false,
+        };
+        if let ([key], true) = (&Vec::from_iter(group.stream())[..], is_lookup) {
+            found.extend(is_field(key).then(|| key.to_string()));
+        }
+        fields(group.stream(), found);
+    }
+}
+
+#[test]
+fn only_the_views_and_the_conversion_name_the_fields_of_dockers_api() {
+    const OWNERS: [&str; 2] = ["crates/docker/src/", "crates/stack/src/stack/convert"];
+    // Properties of systemd's units, and a section of the inventory's schema.
+    const OTHERS: [&str; 3] = [
+        r#"agent/src/resource/dropin.rs: "NeedDaemonReload""#,
+        r#"agent/src/resource/wizard.rs: "UnitFileState""#,
+        r#"crates/inventory/src/check/nodes.rs: "Node""#,
+    ];
+    let (mut inside, mut outside) = (Vec::new(), Vec::new());
+    for (file, code) in code() {
+        let mut found = Vec::new();
+        fields(code.parse().unwrap(), &mut found);
+        let list =
+            if OWNERS.iter().any(|owner| file.starts_with(owner)) { &mut inside } else { &mut outside };
+        list.extend(found.iter().map(|field| format!("{file}: {field}")));
+    }
+    assert!(inside.len() > 300, "only {} fields were recognised", inside.len());
+    assert_eq!(outside, OTHERS);
+}

@@ -1,0 +1,7 @@
+//! Tests that read the sources and the manual. They need no build of skep.
+
+mod architecture;
+mod files;
+mod manual;
+mod remedies;
+mod traps;
