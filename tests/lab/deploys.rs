@@ -257,4 +257,5 @@ fn logs(bench: &Bench) {
     follower.kill().unwrap();
     follower.wait().unwrap();
     assert!(has_new_task);
+    bench.skep(&["stack", "rollback", "web_z", "-y"]).exits(0).never("tasks keep running");
 }

@@ -23,7 +23,13 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
         Workflow::begin_on_swarm(common, &inventory, Command::StackRollback).await?;
     let names = network_names(&observed);
     let back = |service: &Value| {
-        let back = |previous: Spec<'_>| compare_services(Service(service).spec().0, previous.0, &names);
+        let spec = Service(service).spec();
+        let back = |previous: Spec<'_>| {
+            let difference = compare_services(spec.0, previous.0, &names);
+            // A restart changes no setting, but taking it back replaces the tasks again.
+            let was_restarted = spec.template().restarts() != previous.template().restarts();
+            Difference { restarts: difference.restarts || was_restarted, ..difference }
+        };
         Service(service).previous().map(back).unwrap_or_default()
     };
     let mut services = select::services(&observed, &arguments.stack, &arguments.services)?;

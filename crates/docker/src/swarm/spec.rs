@@ -266,6 +266,11 @@ impl<'a> Template<'a> {
         parts.iter().all(|key| self.0[key] == other.0[key])
     }
 
+    /// A number that grows with each restart of the service.
+    pub fn restarts(self) -> u64 {
+        self.0["ForceUpdate"].as_u64().unwrap_or_default()
+    }
+
     fn container(self) -> &'a Value {
         &self.0["ContainerSpec"]
     }

@@ -178,12 +178,15 @@ impl Replicas<'_> {
     fn about_idle_nodes(&self) -> String {
         let nodes: Vec<_> =
             eligible(self.service.spec().0, &self.observed.nodes).into_iter().map(Node).collect();
-        let idle = nodes
-            .iter()
-            .find(|node| !node.is_down())
-            .filter(|_| nodes.iter().all(|node| !node.takes_tasks()));
-        let advice = |name| format!("; {name} takes no tasks until `skep node activate {name}`");
-        idle.map(|node| advice(node.name())).unwrap_or_default()
+        if nodes.iter().any(|node| node.takes_tasks()) {
+            return String::new();
+        }
+        match (nodes.iter().find(|node| !node.is_down()), nodes.first()) {
+            (Some(idle), _) => format!("; {0} takes no tasks until `skep node activate {0}`", idle.name()),
+            // A node that went down with a task is named anyway.
+            (None, Some(down)) if self.about_lost_nodes().is_empty() => format!("; {} is down", down.name()),
+            _ => String::new(),
+        }
     }
 
     /// `; n3 went down`, or nothing.

@@ -70,9 +70,11 @@ fn help(constraint: &Constraint, nodes: &[Value]) -> String {
         known.extend(node.engine_labels().pairs().map(|(key, _)| format!("engine.labels.{key}")));
     }
     if !known.contains(attribute) {
-        let known: Vec<&str> = known.iter().map(String::as_str).collect();
-        return match suggestion(attribute, &known) {
-            Some(known) => format!("did you mean `{known}`?"),
+        // All labels begin alike, so only their own names are compared.
+        let start = if attribute.starts_with("node.labels.") { "node.labels." } else { "" };
+        let known: Vec<&str> = known.iter().filter_map(|name| name.strip_prefix(start)).collect();
+        return match suggestion(&attribute[start.len()..], &known) {
+            Some(known) => format!("did you mean `{start}{known}`?"),
             None if attribute.starts_with("node.labels.") => {
                 "no node has this label: add it under `labels` in the inventory and run `skep up`".to_owned()
             }
@@ -144,6 +146,7 @@ mod tests {
         for (constraint, arch, message, help) in [
             ("node.platform.arch == amd64", "", "no node meets", "`x86_64`"),
             ("node.labels.disc == ssd", "", "no node meets", "`node.labels.disk`"),
+            ("node.labels.x == y", "", "no node meets", "no node has this label"),
             ("node.rol == manager", "", "no node meets", "`node.role`"),
             ("node.hostname == n9", "", "no node meets", "n1, n2"),
             ("node.role == manager", "arm64", "runs the image", "aarch64 and x86_64"),

@@ -39,33 +39,31 @@ impl Troubles {
     pub fn of(service: &Value, observed: &Observed) -> Self {
         let (replicas, service) = (Replicas::of(service, observed), Service(service));
         let newest = replicas.tasks.last().map(|task| task.created()).unwrap_or_default();
-        // After a rollback by hand, the update begins again, and the tasks that failed before it do not count.
-        let mut failed = replicas.failed_in_update();
-        // A busy swarm may end a rollback with another state. Only a rollback leaves no previous specification.
-        let is_back = match service.update() {
-            UpdateState::Completed | UpdateState::None => {
-                // It has begun that as a new update, just after the failure.
-                let began = service.update_began().unwrap_or_default();
-                let is_cause = |task: &Task<'_>| {
-                    replicas.has_failed(*task) && began.duration_since(task.since()) < ROLLBACK_DELAY
-                };
-                failed = replicas.tasks.iter().copied().rfind(is_cause);
-                service.previous().is_none()
-            }
-            state => state == UpdateState::RollbackCompleted,
-        };
         Self {
             health: replicas.health(),
             old: replicas.old(),
             lost_nodes: replicas.lost_nodes(|_| true).into_iter().map(str::to_owned).collect(),
             failures: replicas.slots.values().filter_map(|tasks| failures(&replicas, tasks)).max(),
-            rolled_back: failed
-                .filter(|task| is_back && !replicas.is_current(*task))
-                .map(|task| (service.updated(), cause(task.0))),
+            rolled_back: cause_of_rollback(&replicas).map(|task| (service.updated(), cause(task.0))),
             is_updating: replicas.is_updating(),
             changed: newest.max(service.updated()),
         }
     }
+}
+
+/// The task whose failure has made the swarm take the last update back.
+fn cause_of_rollback<'a>(replicas: &Replicas<'a>) -> Option<Task<'a>> {
+    let service = replicas.service;
+    let delay = match service.update() {
+        // A rollback by hand begins as a new update, so the tasks that failed before it do not count.
+        UpdateState::RollbackCompleted => SignedDuration::ZERO,
+        // A busy swarm may begin a rollback as a new update too. Only a rollback leaves no previous specification.
+        UpdateState::Completed | UpdateState::None if service.previous().is_none() => ROLLBACK_DELAY,
+        _ => return None,
+    };
+    let began = service.update_began().unwrap_or_default();
+    let failed = replicas.tasks.iter().copied().filter(|task| replicas.has_failed(*task));
+    failed.rev().find(|task| !replicas.is_current(*task) && began.duration_since(task.since()) <= delay)
 }
 
 fn failures(replicas: &Replicas<'_>, tasks: &[Task<'_>]) -> Option<(usize, String)> {

@@ -200,7 +200,7 @@ fn old_tasks_count_as_running_but_not_as_progress() {
 }
 
 #[test]
-fn a_drain_is_named_if_it_keeps_a_task_from_its_only_node() {
+fn the_only_node_of_a_task_is_named_if_it_is_drained_or_down() {
     let mut seen = swarm(1, "", &[task(1, 1, "pending")]);
     assert_eq!(health(&seen).1, "0/1 running: no suitable node");
     seen.nodes[0]["Spec"]["Availability"] = "drain".into();
@@ -208,6 +208,9 @@ fn a_drain_is_named_if_it_keeps_a_task_from_its_only_node() {
         health(&seen).1,
         "0/1 running: no suitable node; n1 takes no tasks until `skep node activate n1`"
     );
+    seen.nodes[0]["Status"]["State"] = "down".into();
+    seen.tasks[0]["NodeID"] = Value::Null;
+    assert_eq!(health(&seen).1, "0/1 running: no suitable node; n1 is down");
 }
 
 #[test]
@@ -219,4 +222,12 @@ fn a_rollback_is_seen_also_if_a_busy_swarm_ends_it_as_an_update() {
         let troubles = crate::stack::troubles::Troubles::of(&seen.services[0], &seen);
         assert_eq!(troubles.rolled_back.is_some(), is_seen);
     }
+}
+
+#[test]
+fn a_rollback_keeps_its_cause_if_the_old_version_fails_to_start_once() {
+    let new = with(task(900, 1, "failed"), "Spec", json!({"ForceUpdate": 9}));
+    let seen = swarm(1, "rollback_completed", &[new, task(905, 1, "rejected"), task(910, 1, "running")]);
+    let troubles = crate::stack::troubles::Troubles::of(&seen.services[0], &seen);
+    assert_eq!(troubles.rolled_back.map(|(_, why)| why).as_deref(), Some("non-zero exit (3)"));
 }
