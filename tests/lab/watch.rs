@@ -140,7 +140,7 @@ fn messages(bench: &Bench, browser: &mut Browser, phone: &Phone) {
     bench.skep(&["serve", "--test-notify"]).exits(0).says("from n1").never("secret-topic");
     phone.gets("test message");
     browser.wait_until(&format!(
-        "/web_app: its update was rolled back.*{}/.test(text('#problems'))",
+        "/web_app: its update was rolled back.*({}|ended early)/.test(text('#problems'))",
         &MARKUP[..10]
     ));
     phone.gets("the update of web_app was rolled back");

@@ -44,15 +44,15 @@ impl Troubles {
             old: replicas.old(),
             lost_nodes: replicas.lost_nodes(|_| true).into_iter().map(str::to_owned).collect(),
             failures: replicas.slots.values().filter_map(|tasks| failures(&replicas, tasks)).max(),
-            rolled_back: cause_of_rollback(&replicas).map(|task| (service.updated(), cause(task.0))),
+            rolled_back: cause_of_rollback(&replicas).map(|why| (service.updated(), why)),
             is_updating: replicas.is_updating(),
             changed: newest.max(service.updated()),
         }
     }
 }
 
-/// The task whose failure has made the swarm take the last update back.
-fn cause_of_rollback<'a>(replicas: &Replicas<'a>) -> Option<Task<'a>> {
+/// Why the swarm has taken the last update back. None if it has not, or if somebody asked for it.
+fn cause_of_rollback(replicas: &Replicas<'_>) -> Option<String> {
     let service = replicas.service;
     let delay = match service.update() {
         // A rollback by hand begins as a new update, so the tasks that failed before it do not count.
@@ -62,8 +62,15 @@ fn cause_of_rollback<'a>(replicas: &Replicas<'a>) -> Option<Task<'a>> {
         _ => return None,
     };
     let began = service.update_began().unwrap_or_default();
-    let failed = replicas.tasks.iter().copied().filter(|task| replicas.has_failed(*task));
-    failed.rev().find(|task| !replicas.is_current(*task) && began.duration_since(task.since()) <= delay)
+    let mut given_up = replicas.tasks.iter().copied().rev().filter(|task| !replicas.is_current(*task));
+    let is_cause =
+        |task: &Task<'_>| replicas.has_failed(*task) && began.duration_since(task.since()) <= delay;
+    // The swarm also goes back if a new task is stopped, as when its node is silent for a moment.
+    let was_stopped = |task: Task<'_>| service.update_began().is_some_and(|began| task.created() >= began);
+    match given_up.clone().find(is_cause) {
+        Some(task) => Some(cause(task.0)),
+        None => given_up.any(was_stopped).then(|| "a new task ended early".to_owned()),
+    }
 }
 
 fn failures(replicas: &Replicas<'_>, tasks: &[Task<'_>]) -> Option<(usize, String)> {

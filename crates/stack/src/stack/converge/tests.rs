@@ -231,3 +231,14 @@ fn a_rollback_keeps_its_cause_if_the_old_version_fails_to_start_once() {
     let troubles = crate::stack::troubles::Troubles::of(&seen.services[0], &seen);
     assert_eq!(troubles.rolled_back.map(|(_, why)| why).as_deref(), Some("non-zero exit (3)"));
 }
+
+#[test]
+fn a_rollback_without_a_failure_is_seen_unless_somebody_asked_for_it() {
+    let new = with(task(900, 1, "shutdown"), "Spec", json!({"ForceUpdate": 9}));
+    for (began, why) in [(899, Some("a new task ended early")), (909, None)] {
+        let mut seen = swarm(1, "rollback_completed", &[new.clone(), task(910, 1, "running")]);
+        seen.services[0]["UpdateStatus"]["StartedAt"] = json!(jiff::Timestamp::from_second(began).unwrap());
+        let troubles = crate::stack::troubles::Troubles::of(&seen.services[0], &seen);
+        assert_eq!(troubles.rolled_back.map(|(_, why)| why).as_deref(), why);
+    }
+}
