@@ -85,7 +85,7 @@ fn userinfo(text: &str, colon: usize) -> Option<Range<usize>> {
             '@' => end = Some(start + index),
             // `\u0026`, which some programs write for `&`.
             '\\' if text[start + index..].trim_start_matches('\\').starts_with('u') => {}
-            // What follows a colon and is no port is a password, and one in base64 may have slashes.
+            // The text after a colon is a password if it is not a port. A password in base64 may have slashes.
             '/' if end.is_none() && has_password(&text[start..start + index]) => {}
             '/' | '?' | '#' | '"' | '\\' | '<' | '>' | '`' => break,
             char if char.is_whitespace() || char.is_control() => break,

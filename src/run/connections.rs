@@ -11,7 +11,7 @@ use crate::inventory::model::{Node, NodeName};
 use crate::run::options::Caller;
 use crate::run::workflow::Workflow;
 
-/// Sessions without a run lock, or why a node has none. Nobody waits for a silent node twice.
+/// Sessions without a run lock, or why a node has none. A silent node is tried only once.
 pub(super) type LaterSessions = Mutex<BTreeMap<NodeName, Result<Arc<HostSession>, Fault>>>;
 
 impl Workflow<'_> {

@@ -42,7 +42,7 @@ impl Failure {
         Self { code, report: Report::Formatted(text) }
     }
 
-    /// The same failure with what to do about it. An empty text is no help.
+    /// The same failure with what to do about it. An empty text is ignored.
     pub(crate) fn help(mut self, text: impl ToString) -> Self {
         if let Report::Error { help, .. } = &mut self.report {
             *help = Some(text.to_string()).filter(|text| !text.is_empty());

@@ -1,4 +1,4 @@
-//! `skep audit --deep`: as whom agents write to the shares, and what they report.
+//! `skep audit --deep`: which user the agents write to the shares as, and what they report.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -7,7 +7,7 @@ use hyper::StatusCode;
 pub enum Cause {
     /// The server does not answer.
     NoAnswer,
-    /// Nobody known has signed its certificate.
+    /// Its certificate is not signed by a known authority.
     UnknownAuthority,
     /// The certificate has expired or is not valid yet.
     CertificateDate,
@@ -23,7 +23,7 @@ pub enum Cause {
     RateLimit,
     /// It, or its server for tokens, has an error of its own.
     ServerFault,
-    /// There is no room for the download.
+    /// The disk is too full for the download.
     DiskFull,
     /// The engine cannot unpack a layer.
     Compression,

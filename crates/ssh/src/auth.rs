@@ -194,7 +194,7 @@ impl<'a> Authentication<'a> {
     }
 
     /// Asks for the password again if the server has refused a typed one. Returns the index of the credential that sends
-    /// it. None if there is no password to try.
+    /// it. None if it has no password to try.
     async fn retype(&mut self, credentials: &[Credential]) -> Result<Option<usize>, LoginEnd> {
         let is_typed = self.target.password.is_none() && !self.handle.is_closed();
         let method = credentials.iter().position(|it| !it.is_key() && self.is_allowed(it.method()));

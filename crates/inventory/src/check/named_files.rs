@@ -1,4 +1,4 @@
-//! Reads the files with keys, logins and addresses that an inventory names. A file that this computer lacks is no mistake:
+//! Reads the files with keys, logins and addresses that an inventory names. A missing file is not a mistake:
 //! the nodes keep what they have. No message here quotes a file.
 
 use std::io::ErrorKind;
