@@ -7,28 +7,34 @@ mod cause;
 mod copy;
 mod engine;
 mod files;
+pub mod folders;
 mod freeze;
+mod in_place;
 mod installed;
 mod job;
 mod open;
 pub mod places;
+mod real_copy;
+mod repair;
 mod restic;
+mod restic_output;
 mod restore;
 mod settings;
 mod shares;
 mod state;
+mod swap;
 mod upkeep;
 pub mod volume;
 
 use std::process::ExitCode;
 
 pub use installed::Installed;
-pub use job::{Job, Purpose, Source};
-pub use settings::{Mode, Settings};
-pub use state::{Entry, Presence, Snapshot, State};
+pub use job::{Job, Purpose, Source, Unrepairable};
+pub use settings::{Mode, Settings, Target};
+pub use state::{Entry, Night, Presence, RealCopy, Snapshot, State};
 
 #[doc(hidden)]
-pub use self::cause::restic_fault;
+pub use self::{cause::restic_fault, restic_output::restic_cause};
 use crate::host::{Fault, Host};
 
 /// Runs `skep-agent backup` with these arguments.
@@ -41,8 +47,9 @@ pub(crate) fn main(words: &[&str]) -> ExitCode {
         ["open"] => {
             job::noted(host, "open", restic(places::NEW_SETTINGS).and_then(|restic| open::open(&restic)))
         }
-        ["restic", node, arguments @ ..] => {
-            restic(places::SETTINGS).and_then(|restic| restic.hand_over(node, arguments))
+        ["aside", volume] => job::noted(host, "aside", swap::set_aside(host, volume)),
+        ["restic", repository, arguments @ ..] => {
+            restic(places::SETTINGS).and_then(|restic| restic.hand_over(repository, arguments))
         }
         _ => Err(Fault::new("usage", "backup restic NODE ARGUMENTS")),
     };

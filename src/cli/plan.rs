@@ -11,7 +11,7 @@ use crate::run::inputs::{WholeInventory, choices};
 use crate::run::options::{Changing, Common};
 use crate::run::serve_setup;
 use crate::run::workflow::Workflow;
-use crate::run::{Run, exit, fresh_boards, managers, plugins, ssh_key, stack};
+use crate::run::{Run, exit, fresh_boards, managers, plugins, ssh_key, stack, volume};
 
 #[derive(Debug, Default, Args)]
 pub(super) struct Plan {
@@ -38,6 +38,8 @@ pub(super) async fn run(common: &Common, arguments: Plan) -> Result<u8, Failure>
     flow.show(&plan);
     let plugins = plugins::plan(&flow).await.inspect(|plugins| flow.show(plugins));
     let pending = stacks.plan(&flow).await? || !plan.is_empty() || plugins.is_some();
+    let ties = volume::plan_for_others(&flow).await.inspect(|ties| flow.show(ties));
+    let pending = pending || ties.is_some_and(|ties| !ties.is_empty());
     let pending = serve_setup::plan(&flow).await.inspect(|serve| flow.show(serve)).is_some() || pending;
     flow.code = Some(match () {
         () if !plan.refusals.is_empty() => exit::REFUSED,

@@ -1,15 +1,20 @@
 //! `skep volume`: lists, copies, restores and moves the data of services.
 
+mod files;
 mod ls;
+
+use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use clap_complete::ArgValueCandidates;
 
-use crate::backup::Purpose;
+use crate::backup::{Purpose, Unrepairable};
 use crate::inventory::model::NodeName;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
+use crate::run::volume::restore::Selection;
 use crate::run::{candidates, volume};
+use crate::volumes::choice::Choice;
 use crate::volumes::moves::Move;
 use crate::volumes::restore::Restore;
 use crate::volumes::snapshots::Moment;
@@ -17,14 +22,34 @@ use crate::words::typed_word;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum VolumeCommand {
-    /// List the volumes of all nodes with their services, sizes and backups; or the backups of one volume
-    #[command(after_help = "Examples:\n  skep volume ls\n  skep volume ls web_db   its backups")]
+    /// List the volumes of all nodes with their services, sizes and backups; or the backups of one volume; or its files
+    #[command(
+        after_help = "Examples:\n  skep volume ls\n  skep volume ls web_db                    its backups\n  skep volume ls web_db /conf --from 3d    the files in a folder of a backup"
+    )]
     Ls {
         /// The volume whose backups are listed
         volume: Option<String>,
-        /// Also list the backups of this node, which you have removed from the inventory
-        #[arg(long, value_name = "NODE")]
-        of: Option<NodeName>,
+        /// A folder in that volume, or `/`
+        #[arg(value_parser = inner_path)]
+        path: Option<String>,
+        #[command(flatten)]
+        backup: WhichBackup,
+    },
+    /// Fetch one file or folder from a backup to this computer
+    #[command(
+        after_help = "Examples:\n  skep volume get web_db conf/app.ini\n  skep volume get /srv/photos 2026/june --from yesterday -o june"
+    )]
+    Get {
+        /// The volume
+        volume: String,
+        /// The file or folder in it, or `/`
+        #[arg(value_parser = inner_path)]
+        path: String,
+        /// The file or folder to make [default: its own name, in this folder]
+        #[arg(short, long, value_name = "PATH")]
+        output: Option<PathBuf>,
+        #[command(flatten)]
+        backup: WhichBackup,
     },
     /// Copy volumes into the backups now, as each node's timer does
     #[command(
@@ -42,9 +67,35 @@ pub(super) enum VolumeCommand {
     },
     /// Replace volumes by their backups, and restart their services; the replaced files are kept
     #[command(
-        after_help = "Examples:\n  skep volume restore web_db --as web_db_check   a second volume, to look first\n  skep volume restore web_db --from 2026-12-24\n  skep volume restore web_db --on n3             if its node is lost\n  skep volume restore --all                      all that nodes have lost"
+        after_help = "Examples:\n  skep volume restore web_db --as web_db_check   a second volume, to look first\n  skep volume restore web_db --from 2026-12-24\n  skep volume restore web_db --on n3             if its node is lost\n  skep volume restore --all                      all that nodes have lost\n  skep volume restore web_db --path conf/app.ini one file"
     )]
     Restore(RestoreArgs),
+    /// Replace damaged data in the backups by the files of the volumes
+    #[command(
+        after_help = "Older backups that lack files afterwards are removed, and named.\n\nExample:\n  skep volume repair --limit n2"
+    )]
+    Repair {
+        /// Also remove incomplete backups of volumes that the node no longer has
+        #[arg(long)]
+        force: bool,
+    },
+    /// Say which copy of a volume is the real one; its services run there, and the files of other copies are kept
+    #[command(
+        after_help = "Examples:\n  skep volume use web_db n2\n  skep volume use web_db n3 --empty   start without its data"
+    )]
+    Use {
+        /// The volume
+        volume: String,
+        /// The node whose copy counts
+        #[arg(add = ArgValueCandidates::new(candidates::nodes))]
+        node: NodeName,
+        /// Start it there without any files
+        #[arg(long)]
+        empty: bool,
+        /// Stop services even if they lose files in anonymous volumes
+        #[arg(long)]
+        force: bool,
+    },
     /// Move a volume to another node, together with its services and their other volumes
     #[command(after_help = "Example:\n  skep volume move web_db n3")]
     Move {
@@ -63,22 +114,34 @@ pub(super) enum VolumeCommand {
 }
 
 #[derive(Debug, Args)]
+pub(super) struct WhichBackup {
+    /// The last backup up to this day or time, or of this age (3d), or the ID of a snapshot [default: the newest]
+    #[arg(long, value_name = "TIME", value_parser = moment)]
+    from: Option<(String, Moment)>,
+    /// The node whose backups are taken; it need not be in the inventory
+    #[arg(long, value_name = "NODE", value_parser = name, add = ArgValueCandidates::new(candidates::nodes))]
+    of: Option<String>,
+    /// Which target in the list `backup.to` is read [default: 1]
+    #[arg(long, value_name = "NUMBER")]
+    target: Option<usize>,
+}
+
+#[derive(Debug, Args)]
 pub(super) struct RestoreArgs {
-    /// The volumes, or `shares/NAME`
+    /// The volumes, bound folders, or `shares/NAME`
     #[arg(required_unless_present = "all", conflicts_with = "all")]
     volumes: Vec<String>,
     /// Restore all volumes that have a backup and that their node has lost
     #[arg(long)]
     all: bool,
-    /// The last backup up to this day or time, or of this age (3d), or the ID of a snapshot [default: the newest]
-    #[arg(long, value_name = "TIME", value_parser = moment)]
-    from: Option<(String, Moment)>,
+    #[command(flatten)]
+    backup: WhichBackup,
+    /// Only this file or folder; the services keep running, and what is there stays beside it
+    #[arg(long, value_parser = inner_path, conflicts_with_all = ["all", "into"])]
+    path: Option<String>,
     /// The node that gets the volumes [default: the one that has them]
     #[arg(long, value_name = "NODE", add = ArgValueCandidates::new(candidates::nodes))]
     on: Option<NodeName>,
-    /// The node whose backups are taken; it need not be in the inventory
-    #[arg(long, value_name = "NODE", value_parser = name, add = ArgValueCandidates::new(candidates::nodes))]
-    of: Option<String>,
     /// Make a second volume with this name, or a folder in a share, and change nothing else
     #[arg(long = "as", value_name = "NAME", value_parser = name, conflicts_with = "all")]
     into: Option<String>,
@@ -91,6 +154,16 @@ fn moment(text: &str) -> Result<(String, Moment), String> {
     Ok((text.to_owned(), text.parse()?))
 }
 
+/// A path in a volume, with a slash before each part. Empty for the volume itself.
+fn inner_path(text: &str) -> Result<String, &'static str> {
+    let parts: Vec<_> = text.split('/').filter(|part| !["", "."].contains(part)).collect();
+    if parts.contains(&"..") {
+        Err("a path in a volume cannot have `..`")
+    } else {
+        Ok(parts.iter().flat_map(|part| ["/", part]).collect())
+    }
+}
+
 fn name(text: &str) -> Result<String, &'static str> {
     let is_plain = text.chars().all(|sign| sign.is_ascii_alphanumeric() || "_.-".contains(sign));
     match is_plain && text.starts_with(|first: char| first.is_ascii_alphanumeric()) {
@@ -101,7 +174,26 @@ fn name(text: &str) -> Result<String, &'static str> {
 
 pub(super) async fn run(common: &Common, command: VolumeCommand) -> Result<u8, Failure> {
     match command {
-        VolumeCommand::Ls { volume, of } => ls::run(common, volume.as_deref(), of).await,
+        VolumeCommand::Ls { volume: Some(volume), path, backup }
+            if path.is_some() || backup.from.is_some() =>
+        {
+            files::run(common, &volume, &path.unwrap_or_default(), &backup, files::Use::List).await
+        }
+        VolumeCommand::Ls { volume, backup, .. } => ls::run(common, volume.as_deref(), &backup).await,
+        VolumeCommand::Get { volume, path, output, backup } => {
+            files::run(common, &volume, &path, &backup, files::Use::Write(output)).await
+        }
+        VolumeCommand::Repair { force } => {
+            volume::repair(common, if force { Unrepairable::Remove } else { Unrepairable::Keep }).await
+        }
+        VolumeCommand::Use { volume, node, empty, force } => {
+            let words: Vec<_> = [volume.clone(), node.0.clone()]
+                .into_iter()
+                .chain(empty.then(|| "--empty".to_owned()))
+                .collect();
+            volume::choose(common, Choice { volume, node, is_empty: empty, force }, typed(&words, &[], force))
+                .await
+        }
         VolumeCommand::Backup { volumes, check, force } => {
             volume::back_up(common, &volumes, if force { Purpose::Forced } else { Purpose::Usual }, check)
                 .await
@@ -116,26 +208,32 @@ pub(super) async fn run(common: &Common, command: VolumeCommand) -> Result<u8, F
 }
 
 async fn restore(common: &Common, arguments: RestoreArgs) -> Result<u8, Failure> {
-    let RestoreArgs { mut volumes, all, from, on, of, into, force } = arguments;
+    let RestoreArgs { mut volumes, all, backup: WhichBackup { from, of, target }, path, on, into, force } =
+        arguments;
     volumes.sort();
     volumes.dedup();
-    if into.is_some() && volumes.len() > 1 {
-        return Err(
-            Failure::usage("`--as` names one volume, but several are restored").help("restore one at a time")
-        );
+    let path = path.filter(|path| !path.is_empty());
+    if let Some(option) =
+        into.as_ref().map(|_| "--as").or(path.as_ref().map(|_| "--path")).filter(|_| volumes.len() > 1)
+    {
+        return Err(Failure::usage(format!("`{option}` names one volume, but several are restored"))
+            .help("restore one at a time"));
     }
+    let number = target.map(|number| number.to_string());
     let (time, moment) = from.unzip();
     let options = [
         ("--from", time.as_ref()),
         ("--on", on.as_ref().map(|on| &on.0)),
         ("--of", of.as_ref()),
         ("--as", into.as_ref()),
+        ("--path", path.as_ref()),
+        ("--target", number.as_ref()),
     ];
     let words = typed(&if all { vec!["--all".to_owned()] } else { volumes.clone() }, &options, force);
-    volume::restore(
+    volume::restore::restore(
         common,
         &Restore { volumes, of: of.map(NodeName), on, into, force },
-        moment.as_ref(),
+        &Selection { moment, target, path },
         words,
     )
     .await

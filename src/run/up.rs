@@ -126,7 +126,11 @@ async fn complete(flow: &mut Workflow<'_>, stacks: &Stacks) {
     if let Some(swarm) = membership::ours(&flow.view()) {
         backup::notes::end_restore(&swarm);
     }
-    if !volume::follow_restored(flow).await || !plugins::set_up(flow).await || !stacks.deploy(flow).await {
+    if !volume::follow_restored(flow).await
+        || !plugins::set_up(flow).await
+        || !stacks.deploy(flow).await
+        || !volume::tie_others(flow).await
+    {
         flow.code = Some(exit::FAILED);
     }
     // A stack that fails must not keep its fix from arriving.

@@ -1,18 +1,24 @@
 //! `skep volume backup`, `restore` and `move`, and what other commands have to do with the data in volumes.
 
+pub(crate) mod backups;
 pub(crate) mod catalog;
+pub(crate) mod measure;
+pub(crate) mod restore;
 pub(crate) mod swarm_file;
+mod ties;
 
-use std::collections::BTreeMap;
+use self::catalog::{Sizes, Wanted};
+pub(crate) use self::ties::plan_for_others;
+pub(super) use self::ties::{follow_restored, tie_others};
 
-use jiff::Zoned;
-
-use self::catalog::Sizes;
-use crate::apply::backup::listed_snapshots;
-use crate::backup::{Presence, Purpose};
+use crate::backup::{Purpose, Unrepairable};
 use crate::cluster::Finding;
+use crate::cluster::volume_backups::shrunk;
+use crate::docker::Service;
 use crate::event::Command;
-use crate::host::Fault;
+use crate::report::{Level, finding};
+use crate::volumes::choice::{self, Choice};
+
 use crate::inventory::did_you_mean;
 use crate::inventory::model::{Inventory, NodeName};
 use crate::plan::Plan;
@@ -23,9 +29,8 @@ use crate::run::options::Common;
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::volumes::left_behind::{self, Departure};
 use crate::volumes::moves::{self, Move};
-use crate::volumes::restore::{self, Restore, Route};
-use crate::volumes::snapshots::{Listed, Moment, pick};
-use crate::volumes::{ADD_BACKUP, Catalog, NO_BACKUP, copy, restored};
+
+use crate::volumes::{ADD_BACKUP, NO_BACKUP, copy, folders};
 
 /// Copies these volumes, or all. With `check`, the weekly test follows.
 pub(crate) async fn back_up(
@@ -37,19 +42,27 @@ pub(crate) async fn back_up(
     let inventory = with_backups(common)?;
     let mut flow = Workflow::begin(common, &inventory, Command::VolumeBackup, &[]).await?;
     flow.run.words = names.to_vec();
-    let catalog = catalog::read(&flow, &[], Sizes::No).await;
+    let catalog = catalog::read_for(&flow, &Wanted { names, ..Wanted::default() }).await;
+    let names = &Vec::from_iter(names.iter().map(|name| catalog.data_name(name)));
     let view = flow.view();
     let reached = view.chosen().map(|node| node.name.clone()).filter(|node| view.hosts.contains_key(node));
     let mut plan = copy::plan(&catalog, &Vec::from_iter(reached), names, purpose, check);
     if catalog.volumes.len() == inventory.nodes.len() {
         let known: Vec<_> = catalog.volumes.values().flatten().map(|volume| volume.name.as_str()).collect();
         let rules = inventory.backup.iter().flat_map(|backup| backup.volumes.keys());
-        plan.warn(rules.filter(|name| !known.contains(&name.as_str())).map(|name| {
-            let message =
-                format!("`{name}` under `backup.volumes` has no effect, because no node has such a volume");
-            Finding::new(&[], message, did_you_mean(name, &known).unwrap_or_default())
-        }));
+        plan.warn(
+            rules.filter(|name| !known.iter().any(|own| std::path::Path::new(own).starts_with(name))).map(
+                |name| {
+                    let message = format!(
+                        "`{name}` under `backup.volumes` has no effect, because no node has such a volume"
+                    );
+                    Finding::new(&[], message, did_you_mean(name, &known).unwrap_or_default())
+                },
+            ),
+        );
     }
+    let specs = catalog.swarm.services.iter().map(|service| Service(service).spec().0);
+    plan.warn(folders::warning(specs, &inventory).filter(|_| names.is_empty()));
     // A backup takes nothing away, so only the loss of a safeguard needs a question.
     if purpose == Purpose::Forced {
         make(&mut flow, plan).await;
@@ -58,86 +71,52 @@ pub(crate) async fn back_up(
         if flow.is_well() {
             flow.execute(&plan).await;
             flow.findings = plan.problems;
+            warn_of_shrunk(&mut flow).await;
         }
     }
     Ok(flow.end_for_all().await)
 }
 
-/// Restores volumes. `words` is what the user typed after the command.
-pub(crate) async fn restore(
-    common: &Common,
-    wanted: &Restore,
-    moment: Option<&Moment>,
-    words: Vec<String>,
-) -> Result<u8, Failure> {
-    let inventory = with_backups(common)?;
-    let mut flow = Workflow::begin(common, &inventory, Command::VolumeRestore, wanted.on.as_slice()).await?;
-    flow.run.words = words;
-    let others = [catalog::silent(&flow), Vec::from_iter(wanted.of.clone())].concat();
-    let catalog = catalog::read(&flow, &others, Sizes::Yes).await;
-    let (mut chosen, mut listings) = (Vec::new(), BTreeMap::new());
-    for route in restore::routes(&catalog, wanted) {
-        if let Some(Route { of, on, .. }) =
-            route.as_ref().ok().filter(|route| !listings.contains_key(&route.of))
-        {
-            let reader = flow.observation.sessions.get(on).filter(|_| catalog.ready.contains(on));
-            let listed = match reader {
-                Some(reader) => listed_snapshots(reader, of).await,
-                None => Err(Fault::new(on, "the backups are not set up there").help("run `skep up`")),
-            };
-            listings.insert(of.clone(), listed);
+async fn warn_of_shrunk(flow: &mut Workflow<'_>) {
+    flow.look_again().await;
+    let printer = flow.run.common.printer();
+    for (node, host) in &flow.observation.hosts {
+        let entries = host.facts.backup.iter().flat_map(|has| &has.state.volumes);
+        for warning in entries.filter_map(|(name, entry)| shrunk(node, name, entry)) {
+            flow.run.reporter.pause(|| printer.note(&finding(Level::Warning, &warning, printer.stderr())));
         }
-        chosen.push(
-            route.and_then(|route| {
-                Ok((route.clone(), choose(&catalog, &route, &listings[&route.of], moment)?))
-            }),
-        );
     }
-    let mut plan = restore::plan(&catalog, wanted, chosen);
-    if wanted.volumes.is_empty() {
-        plan.problems.extend(unread(&flow, &catalog, wanted));
-    }
-    let is_idle = plan == Plan::default();
-    if make(&mut flow, plan).await && is_idle {
-        flow.run.note("no volume is lost; name one to replace it by its backup");
-    }
-    Ok(flow.end().await)
 }
 
-/// The nodes of which it is not known whether they lack volumes.
-fn unread(flow: &Workflow<'_>, catalog: &Catalog, wanted: &Restore) -> Vec<Finding> {
-    let all = || flow.run.inventory.nodes.iter().map(|node| node.name.clone()).collect();
-    let nodes = wanted.of.clone().map_or_else(all, |of| vec![of]);
-    let problem = |node: &NodeName| {
-        let help = match catalog.ready.is_empty() {
-            true => "run `skep up`, which sets them up",
-            false => "check the node's name, and that the target is on",
-        };
-        Finding::of(node, format!("the backups of {node} cannot be read"), help)
+/// Repairs the repositories that are known to be damaged. If none is, or with `--limit`, it reads those of all chosen nodes.
+pub(crate) async fn repair(common: &Common, unrepairable: Unrepairable) -> Result<u8, Failure> {
+    let inventory = with_backups(common)?;
+    let mut flow = Workflow::begin(common, &inventory, Command::VolumeRepair, &[]).await?;
+    let (catalog, hosts) = (catalog::read(&flow, &[], Sizes::No).await, &flow.observation.hosts);
+    let mut nodes: Vec<_> =
+        flow.view().chosen().map(|node| node.name.clone()).filter(|node| hosts.contains_key(node)).collect();
+    let is_damaged = |node: &NodeName| {
+        hosts[node].facts.backup.iter().flat_map(|has| has.states()).any(|state| state.damage.is_some())
     };
-    nodes.iter().filter(|node| !catalog.states.contains_key(node)).map(problem).collect()
+    if common.limit.is_empty() && nodes.iter().any(is_damaged) {
+        nodes.retain(is_damaged);
+    }
+    make(&mut flow, copy::repair(&catalog, &nodes, unrepairable)).await;
+    Ok(flow.end_for_all().await)
 }
 
-fn choose(
-    catalog: &Catalog,
-    Route { volume, of, .. }: &Route,
-    listing: &Result<serde_json::Value, Fault>,
-    moment: Option<&Moment>,
-) -> Result<Listed, Finding> {
-    let refusal =
-        |fault: &Fault| Finding::new(&[], fault.to_string(), fault.help.clone().unwrap_or_default());
-    let now = Zoned::now();
-    let all = Listed::all(listing.as_ref().map_err(refusal)?, volume, now.time_zone());
-    let newest =
-        catalog.states.get(of).and_then(|state| Some(&*state.volumes.get(volume)?.backup.as_ref()?.id));
-    pick(&all, moment, newest, &now).cloned().ok_or_else(|| {
-        let which = if all.is_empty() { "no backup" } else { "no such backup" };
-        Finding::new(
-            &[],
-            format!("{of} has {which} of {volume}"),
-            format!("`skep volume ls {volume}` lists them"),
-        )
-    })
+/// Makes one copy of a volume the real one.
+pub(crate) async fn choose(common: &Common, choice: Choice, words: Vec<String>) -> Result<u8, Failure> {
+    let inventory = load_without_files(common)?;
+    let mut flow =
+        Workflow::begin(common, &inventory, Command::VolumeUse, std::slice::from_ref(&choice.node)).await?;
+    flow.run.words = words;
+    let (others, names) = (&catalog::silent(&flow), std::slice::from_ref(&choice.volume));
+    let catalog =
+        catalog::read_for(&flow, &Wanted { others, names, sizes: Sizes::Yes, ..Wanted::default() }).await;
+    let plan = choice::plan(&catalog, &Choice { volume: catalog.data_name(&choice.volume), ..choice });
+    make(&mut flow, plan).await;
+    Ok(flow.end().await)
 }
 
 /// Moves a volume. If that fails before the new node has the data, its services run on the old node again.
@@ -146,7 +125,10 @@ pub(crate) async fn move_volume(common: &Common, wanted: &Move, words: Vec<Strin
     let nodes = [vec![wanted.to.clone()], Vec::from_iter(wanted.of.clone())].concat();
     let mut flow = Workflow::begin(common, &inventory, Command::VolumeMove, &nodes).await?;
     flow.run.words = words;
-    let plan = moves::plan(&catalog::read(&flow, &[], Sizes::Yes).await, wanted);
+    let names = std::slice::from_ref(&wanted.volume);
+    let catalog = catalog::read_for(&flow, &Wanted { names, sizes: Sizes::Yes, ..Wanted::default() }).await;
+    let wanted = &Move { volume: catalog.data_name(&wanted.volume), ..wanted.clone() };
+    let plan = moves::plan(&catalog, wanted);
     if !make(&mut flow, plan).await && flow.code.is_none() && !flow.run.stop.is_asked() {
         flow.look_again().await;
         let plan = moves::give_up(&catalog::read(&flow, &[], Sizes::No).await, wanted);
@@ -168,7 +150,7 @@ async fn make(flow: &mut Workflow<'_>, plan: Plan) -> bool {
 }
 
 /// Reads an inventory that must have backups.
-fn with_backups(common: &Common) -> Result<Inventory, Failure> {
+pub(crate) fn with_backups(common: &Common) -> Result<Inventory, Failure> {
     let inventory = load_without_files(common)?;
     match inventory.backup {
         Some(_) => Ok(inventory),
@@ -187,18 +169,4 @@ pub(super) async fn left_behind(
         catalog.volumes.retain(|node, _| !nodes.contains(node));
     }
     left_behind::warnings(&catalog, nodes, departure)
-}
-
-/// Ties services to the machines that have got their volumes back. Returns whether that is done.
-pub(super) async fn follow_restored(flow: &mut Workflow<'_>) -> bool {
-    let states = flow.observation.hosts.values().filter_map(|host| Some(&host.facts.backup.as_ref()?.state));
-    let has_restored =
-        states.flat_map(|state| state.volumes.values()).any(|it| it.presence == Presence::Restored);
-    let Some(via) = flow.view().manager().filter(|_| has_restored) else { return true };
-    let plan = restored::plan(&catalog::read(flow, &catalog::silent(flow), Sizes::No).await, &via);
-    // The user has agreed to the restore. Without these steps, the services could start with empty volumes.
-    plan.is_empty() || {
-        flow.show(&plan);
-        flow.execute(&plan).await
-    }
 }

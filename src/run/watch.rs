@@ -47,6 +47,7 @@ impl<'a> Watched<'a> {
             silent: &observation.unreachable,
             manager: manager::of(run, observation),
             is_served: run.inventory.serve.is_some(),
+            sessions: Some(&observation.sessions),
         };
         self.monitor.judge(answers, limit).await
     }

@@ -113,8 +113,14 @@ impl<'a> Watcher<'a> {
             Health::of(&view).member(own).is_some_and(|node| node.is_up() && node.reachability.is_some());
         let manager =
             (manages && hosts.get(own).is_some_and(|host| host.engine().is_some())).then(Manager::local);
-        let answers =
-            HostAnswers { view, unreachable: &unreachable, silent: &silent, manager, is_served: true };
+        let answers = HostAnswers {
+            view,
+            unreachable: &unreachable,
+            silent: &silent,
+            manager,
+            is_served: true,
+            sessions: None,
+        };
         self.monitor.judge(answers, LIMIT).await
     }
 }

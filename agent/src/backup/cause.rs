@@ -10,6 +10,8 @@ enum Cause {
     Locked,
     Login,
     NoAnswer,
+    NoBucket,
+    Damage,
 }
 
 impl Cause {
@@ -17,6 +19,7 @@ impl Cause {
     fn of(words: &str) -> Option<Self> {
         const SIGNS: &[(Cause, &[&str])] = &[
             (Cause::Password, &["wrong password"]),
+            (Cause::NoBucket, &["bucket does not exist"]),
             (Cause::Full, &["no space left", "ssh_fx_failure", "quota exceeded"]),
             (Cause::Memory, &["lack memory"]),
             (Cause::Locked, &["already locked"]),
@@ -27,6 +30,17 @@ impl Cause {
             (
                 Cause::NoAnswer,
                 &["dial tcp", "ssh: ", "connection lost", "timeout", "timed out", "sftp session"],
+            ),
+            (
+                Cause::Damage,
+                &[
+                    "ciphertext verification",
+                    "contains errors",
+                    "invalid data",
+                    "not found in repository",
+                    "not found in index",
+                    "unknown blob",
+                ],
             ),
         ];
         let words = words.to_ascii_lowercase();
@@ -40,6 +54,8 @@ impl Cause {
             Self::Memory => "restic needs some 250 MB; stop a service for this, or add swap",
             Self::Locked => "a lock of a killed run ends after 30 minutes",
             Self::Login => "the target refuses the login: check `backup.credentials`",
+            Self::NoBucket => "make the bucket, or correct `backup.to`; then run `skep up`",
+            Self::Damage => "the repository is damaged: run `skep volume repair`",
             Self::NoAnswer => "check that the target is on, and that `backup.to` has its address",
         }
     }
@@ -48,6 +64,17 @@ impl Cause {
 /// A fault with the words of restic. It has no help if their cause is not known.
 pub fn restic_fault(what: impl ToString, words: &str) -> Fault {
     Fault { help: Cause::of(words).map(|cause| cause.help().to_owned()), ..Fault::new(what, words) }
+}
+
+/// Whether restic has reached the repository, and found wrong data in it.
+pub(super) fn is_damage(words: &str) -> bool {
+    Cause::of(words) == Some(Cause::Damage)
+}
+
+/// Whether these words of restic say that trying again cannot help. From 0.18 on, it would try for a quarter of an hour.
+pub(super) fn is_final(words: &str) -> bool {
+    matches!(Cause::of(words), Some(Cause::Login | Cause::NoBucket))
+        || words.matches("retrying after").count() >= 4
 }
 
 #[cfg(test)]
@@ -63,7 +90,8 @@ mod tests {
             ),
             ("subprocess ssh: ssh: connect to host nas port 22: Connection refused", Some(Cause::NoAnswer)),
             ("unable to open config file: Stat: Access Denied.", Some(Cause::Login)),
-            ("pack 1a2b contains 1 errors: ciphertext verification failed", None),
+            ("pack 1a2b contains 1 errors: ciphertext verification failed", Some(Cause::Damage)),
+            ("unknown flag: --sparse", None),
         ] {
             assert_eq!(Cause::of(words), cause, "{words}");
         }

@@ -2,15 +2,16 @@
 
 use std::time::{Duration, Instant};
 
-use super::files::count_files;
+use super::files::{count_files, disk_use};
+use super::folders::{is_folder, is_remote};
 use super::freeze::{self, Freeze};
 use super::job::{self, Worker};
 use super::places::{IMAGE_TAG, volume_tag};
-use super::restic::LONG;
+use super::restic::{LONG, Pass};
 use super::upkeep::UNFINISHED;
 use super::volume::{Volume, VolumeKind, groups};
 use super::{Mode, Presence, Purpose, Snapshot, now};
-use crate::host::Fault;
+use crate::host::{Fault, mounts, text};
 
 /// 2026-01-01. A clock before that was never set, and such a snapshot would be the first to be removed.
 const EARLIEST: u64 = 1_767_225_600;
@@ -31,11 +32,14 @@ impl Worker<'_> {
             self.state.write(self.host)?;
         }
         failures.into_iter().next().map_or(tidied, Err)?;
+        if names.is_empty() && self.state.night.take().is_some() {
+            self.state.write(self.host)?;
+        }
         if names.is_empty() && self.is_check_due() { self.check() } else { Ok(()) }
     }
 
     /// Returns the faults of single volumes.
-    fn copy_all(&mut self, names: &[String], purpose: Purpose) -> Result<Vec<Fault>, Fault> {
+    pub(super) fn copy_all(&mut self, names: &[String], purpose: Purpose) -> Result<Vec<Fault>, Fault> {
         if now() < EARLIEST {
             return Err(Fault::new("the clock", "it is not set").help("`skep audit` shows why"));
         }
@@ -49,27 +53,46 @@ impl Worker<'_> {
             self.state.lose(name);
         }
         self.note(&volumes);
+        self.note_labels();
+        if purpose == Purpose::Move {
+            self.note_real(names);
+        }
         let (settings, mut failures) = (self.settings, Vec::new());
         let is_named = |volume: &&Volume| names.contains(&volume.name);
         let (live, frozen): (Vec<_>, Vec<_>) = volumes
             .iter()
-            .filter(|volume| is_named(volume) || *settings.mode(&volume.name) != Mode::Skip)
+            .filter(|volume| is_named(volume) || !settings.mode(&volume.name).is_skipped())
             .partition(|volume| matches!(settings.mode(&volume.name), Mode::Live | Mode::Before(_)));
         for mut group in groups(frozen.into_iter()).into_iter().chain(live.into_iter().map(|one| vec![one])) {
-            if !names.is_empty() && !group.iter().any(is_named) {
+            let is_done = |volume: &&Volume| {
+                let last = self.state.volumes.get(&volume.name).and_then(|entry| entry.backup.as_ref());
+                self.done_since > 0 && last.is_some_and(|last| last.time >= self.done_since)
+            };
+            if (!names.is_empty() && !group.iter().any(is_named)) || group.iter().all(is_done) {
                 continue;
             }
-            group.retain(|volume| match self.refusal(volume).filter(|_| purpose == Purpose::Usual) {
-                Some(fault) => {
-                    failures.push(self.fail(volume, fault));
-                    false
+            // `--force` is only about the volumes that the user has named.
+            let purpose = |volume: &Volume| {
+                if purpose == Purpose::Forced && !is_named(&volume) { Purpose::Usual } else { purpose }
+            };
+            group.retain(|volume| {
+                match self
+                    .refusal(volume)
+                    .filter(|_| purpose(volume) == Purpose::Usual)
+                    .or_else(|| self.on_server(volume))
+                {
+                    Some(fault) => {
+                        failures.push(self.fail(volume, fault));
+                        false
+                    }
+                    None => true,
                 }
-                None => true,
             });
-            match self.copy(&group, purpose) {
-                Ok(snapshots) => {
-                    group.iter().zip(snapshots).for_each(|(volume, made)| self.succeed(volume, made))
-                }
+            match group.first().map_or(Ok(Vec::new()), |first| self.copy(&group, purpose(first))) {
+                Ok(snapshots) => group
+                    .iter()
+                    .zip(snapshots)
+                    .for_each(|(volume, made)| self.succeed(volume, made, purpose(volume))),
                 Err(fault) => failures.extend(group.iter().map(|volume| self.fail(volume, fault.clone()))),
             }
             self.state.write(self.host)?;
@@ -77,16 +100,49 @@ impl Worker<'_> {
         Ok(failures)
     }
 
-    /// The volumes and shares that can be copied.
+    /// The volumes, folders and shares that can be copied.
     pub(super) fn volumes(&self) -> Result<Vec<Volume>, Fault> {
         let mut volumes = self.engine.volumes()?;
-        volumes.retain(|volume| volume.kind == VolumeKind::Local);
+        // A folder stays when its containers are gone.
+        let is_unbound =
+            |name: &&String| is_folder(name) && volumes.iter().all(|volume| volume.name != **name);
+        let kept = self
+            .state
+            .volumes
+            .iter()
+            .filter(|(_, entry)| entry.presence != Presence::Gone)
+            .map(|(name, _)| name);
+        volumes.extend(kept.filter(is_unbound).map(|name| Volume::folder(name)).collect::<Vec<_>>());
+        // A look at a folder without a rule could hang on its file server.
+        let is_data = |folder: &Volume| {
+            !self.settings.mode(&folder.name).is_skipped() && (folder.path.is_dir() || folder.path.is_file())
+        };
+        volumes.retain(|volume| {
+            volume.kind == VolumeKind::Local || (volume.kind == VolumeKind::Folder && is_data(volume))
+        });
         for (name, path) in &self.settings.shares {
-            // restic would store a link, and not the folder that it leads to.
-            let path = path.canonicalize().unwrap_or_else(|_| path.clone());
-            volumes.push(Volume { name: name.clone(), kind: VolumeKind::Share, path, ..Volume::default() });
+            volumes.push(Volume {
+                name: name.clone(),
+                kind: VolumeKind::Share,
+                path: path.clone(),
+                ..Volume::default()
+            });
         }
         Ok(volumes)
+    }
+
+    /// Containers of other nodes may write to such a folder, so this node cannot freeze it, and must not replace it.
+    pub(super) fn on_server(&self, volume: &Volume) -> Option<Fault> {
+        let real = volume
+            .path
+            .ancestors()
+            .find_map(|path| path.canonicalize().ok())
+            .filter(|_| volume.kind == VolumeKind::Folder)?;
+        let table: Vec<_> = mounts::rows(&text(self.host, "/proc/self/mountinfo")).collect();
+        let source = &mounts::covering(&table, &real).filter(|row| is_remote(&row.info.fstype))?.info.source;
+        let help =
+            format!("back it up on that server, and write `{}: skip` under `backup.volumes`", volume.name);
+        Some(Fault::new(&volume.name, format!("it is on {source}, not on the node")).help(help))
     }
 
     /// Notes which volumes the node has now.
@@ -96,7 +152,7 @@ impl Worker<'_> {
                 self.state.lose(&name);
             }
         }
-        for volume in volumes.iter().filter(|volume| *self.settings.mode(&volume.name) == Mode::Skip) {
+        for volume in volumes.iter().filter(|volume| self.settings.mode(&volume.name).is_skipped()) {
             let entry = self.state.entry(&volume.name);
             (entry.presence, entry.failure) = (Presence::Skipped, None);
         }
@@ -105,8 +161,17 @@ impl Worker<'_> {
     /// Why a volume seems to have lost its data. Its backups would push the good ones out.
     fn refusal(&self, volume: &Volume) -> Option<Fault> {
         let (name, entry) = (&volume.name, self.state.volumes.get(&volume.name)?);
-        let had_files =
-            entry.presence.is_copied() && entry.backup.as_ref().is_some_and(|last| last.files > 0);
+        if entry.is_held {
+            let help = format!(
+                "if its database has started empty, load the dump; then run `skep volume backup {name} --force`"
+            );
+            return Some(
+                Fault::new(name, "its `before` command would overwrite the restored dump").help(help),
+            );
+        }
+        let had_files = entry.presence.is_copied()
+            && !entry.is_new
+            && entry.backup.as_ref().is_some_and(|last| last.files > 0);
         let cause = match entry.presence {
             Presence::Awaited => "it was not restored since the machine was replaced",
             _ if had_files && count_files(&volume.path, 1) == 0 => "it had files, and is empty now",
@@ -119,16 +184,18 @@ impl Worker<'_> {
     }
 
     /// Makes a snapshot of each volume of a group.
-    fn copy(&self, group: &[&Volume], purpose: Purpose) -> Result<Vec<Snapshot>, Fault> {
-        let Some(first) = group.first() else { return Ok(Vec::new()) };
+    fn copy(&mut self, group: &[&Volume], purpose: Purpose) -> Result<Vec<Snapshot>, Fault> {
+        let first = group[0];
         let mode = self.settings.mode(&first.name);
-        if let (Mode::Before(command), false) = (mode, purpose == Purpose::Move) {
-            let missing = || Fault::new("its `before` command", "no running container has the volume");
-            self.engine.exec(&first.writers().next().ok_or_else(missing)?.id, command)?;
+        if let (Mode::Before(command), false) =
+            (mode, purpose == Purpose::Move || self.dumped.contains(&first.name))
+        {
+            self.engine.exec(&self.dumping_container(first)?, command)?;
+            self.dumped.insert(first.name.clone());
         }
         if first.kind == VolumeKind::Share || matches!(mode, Mode::Live | Mode::Before(_)) {
             self.report(&format!("copying {}", first.name));
-            return Ok(vec![self.restic.backup(&first.path, &tags(first), true, LONG)?]);
+            return Ok(vec![self.restic.backup(&first.path, &tags(first), Pass::Live, LONG)?]);
         }
         // A task may restart at any moment. That spoils a pass, but is unlikely to happen again.
         for _ in 0..3 {
@@ -138,6 +205,31 @@ impl Worker<'_> {
         }
         Err(Fault::new("its containers", "they keep starting or stopping")
             .help("`skep status` shows services that crash"))
+    }
+
+    /// The container in which the `before` command of a volume runs.
+    fn dumping_container(&self, volume: &Volume) -> Result<String, Fault> {
+        let fault = |cause: String| Fault::new("its `before` command", cause);
+        if let Some(service) = self.settings.dumping.get(&volume.name) {
+            return self
+                .engine
+                .task_of(service)?
+                .ok_or_else(|| fault(format!("{service} does not run on this node")));
+        }
+        let first =
+            volume.writers().next().ok_or_else(|| fault("no running container has the volume".to_owned()))?;
+        match volume
+            .writers()
+            .filter_map(|other| other.service.as_ref())
+            .find(|other| first.service.as_ref() != Some(other))
+        {
+            None => Ok(first.id.clone()),
+            Some(other) => Err(fault(format!(
+                "{} and {other} both have the volume",
+                first.service.as_deref().unwrap_or("a container")
+            ))
+            .help("write `service: NAME` beside `before`, and run `skep up`")),
+        }
     }
 
     /// None if a container has run during the last pass.
@@ -151,7 +243,7 @@ impl Worker<'_> {
         for volume in group {
             self.report(&format!("copying {}", volume.name));
             if is_used {
-                self.restic.backup(&volume.path, &[UNFINISHED.to_owned()], true, LONG)?;
+                self.restic.backup(&volume.path, &[UNFINISHED.to_owned()], Pass::First, LONG)?;
             }
         }
         let (volumes, begun) = (look()?, Instant::now());
@@ -164,7 +256,9 @@ impl Worker<'_> {
         let mut snapshots = Vec::new();
         let copied = group.iter().try_for_each(|volume| {
             let left = limit.saturating_sub(begun.elapsed());
-            self.restic.backup(&volume.path, &tags(volume), false, left).map(|made| snapshots.push(made))
+            self.restic
+                .backup(&volume.path, &tags(volume), Pass::AtRest, left)
+                .map(|made| snapshots.push(made))
         });
         let (after, frozen) = (look(), begun.elapsed());
         freeze.end()?;
@@ -176,7 +270,9 @@ impl Worker<'_> {
             return Ok(Some(snapshots));
         }
         // A part of a group is not a backup either.
-        snapshots.iter().try_for_each(|made| self.restic.run(&["forget", &made.id]).map(drop))?;
+        if !snapshots.is_empty() {
+            self.restic.forget(&Vec::from_iter(snapshots.into_iter().map(|made| made.id)))?;
+        }
         if frozen >= limit {
             return Err(Fault::new("the freeze", format!("it was ended after {} s", limit.as_secs()))
                 .help("check the target; raise `backup.longest_freeze`, or copy a dump with `before`"));
@@ -184,12 +280,24 @@ impl Worker<'_> {
         if was_at_rest { copied.map(|()| None) } else { Ok(None) }
     }
 
-    fn succeed(&mut self, volume: &Volume, snapshot: Snapshot) {
+    fn succeed(&mut self, volume: &Volume, snapshot: Snapshot, purpose: Purpose) {
         self.report(&format!("{}: snapshot {}", volume.name, snapshot.id.get(..8).unwrap_or_default()));
-        let is_skipped = *self.settings.mode(&volume.name) == Mode::Skip;
+        let snapshot = Snapshot { disk: Some(disk_use(&volume.path)), ..snapshot };
+        let is_skipped = self.settings.mode(&volume.name).is_skipped();
         let entry = self.state.entry(&volume.name);
+        let earlier = entry
+            .larger
+            .take()
+            .or(entry.backup.take())
+            .filter(|_| !entry.is_new && purpose != Purpose::Forced);
+        entry.larger = earlier.filter(|earlier| snapshot.has_shrunk_from(earlier));
+        if purpose == Purpose::Forced {
+            (entry.is_held, entry.missing) = (false, None);
+        }
         entry.presence = if is_skipped { Presence::Skipped } else { Presence::Here };
-        (entry.backup, entry.failure, entry.labels) = (Some(snapshot), None, volume.labels.clone());
+        entry.history.push(snapshot.clone());
+        (entry.backup, entry.failure, entry.labels, entry.is_new) =
+            (Some(snapshot), None, volume.labels.clone(), false);
     }
 
     fn fail(&mut self, volume: &Volume, fault: Fault) -> Fault {

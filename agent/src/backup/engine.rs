@@ -25,6 +25,19 @@ impl LocalEngine<'_> {
         Ok(Volume::all(&self.get("/volumes")?, &self.get("/containers/json?all=true")?))
     }
 
+    /// The nodes of the swarm. Fails unless this is a manager with a leader.
+    pub(super) fn members(self) -> Result<Value, Fault> {
+        http::get(&self.0.path(SOCKET), "/nodes", Duration::from_secs(20)).map_err(fault)
+    }
+
+    /// A running container of a service.
+    pub(super) fn task_of(self, service: &str) -> Result<Option<String>, Fault> {
+        let containers = self.get("/containers/json")?;
+        Ok(Container::all(&containers)
+            .find(|one| one.service() == Some(service))
+            .map(|one| one.id().to_owned()))
+    }
+
     pub(super) fn volume(self, name: &str) -> Result<Option<Volume>, Fault> {
         Ok(self.volumes()?.into_iter().find(|volume| volume.name == name))
     }

@@ -1,9 +1,12 @@
 //! What backups and restores do with folders.
 
-use std::fs::{self, File};
+use std::collections::BTreeSet;
+use std::fs::{self, File, Metadata, Permissions};
 use std::io::{self, ErrorKind};
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
+use super::volume::{REPLACED, STAGED};
 use crate::host::Fault;
 use crate::host::platform::sync_file_system;
 use crate::host::space::Space;
@@ -16,19 +19,54 @@ pub(super) fn entries(folder: &Path) -> Vec<PathBuf> {
     fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
 }
 
-/// Counts the regular files below a folder, until it has found `enough`.
-pub(super) fn count_files(folder: &Path, enough: u64) -> u64 {
-    let (mut folders, mut count) = (vec![folder.to_owned()], 0);
-    while let Some(folder) = folders.pop().filter(|_| count < enough) {
-        for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
-            match entry.file_type() {
-                Ok(kind) if kind.is_dir() => folders.push(entry.path()),
-                Ok(kind) if kind.is_file() => count += 1,
+/// Whether a restore has made this path, for data that are not in use.
+pub(super) fn is_set_aside(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    name.ends_with(STAGED) || name.contains(REPLACED)
+}
+
+/// The regular files below a folder, or the file itself. Only the path itself may be a link.
+pub(super) fn files_below(path: &Path) -> impl Iterator<Item = (PathBuf, Metadata)> {
+    let mut open = Vec::from_iter(path.canonicalize());
+    std::iter::from_fn(move || {
+        loop {
+            let path = open.pop()?;
+            match path.symlink_metadata() {
+                Ok(file) if file.is_file() => return Some((path, file)),
+                Ok(file) if file.is_dir() => {
+                    open.extend(entries(&path).into_iter().filter(|one| !is_set_aside(one)))
+                }
                 _ => {}
             }
         }
-    }
-    count
+    })
+}
+
+/// Counts the regular files below a folder, until it has found `enough`.
+pub(super) fn count_files(folder: &Path, enough: u64) -> u64 {
+    files_below(folder).zip(0..enough).count() as u64
+}
+
+/// The room that the files below a folder need. Holes do not count, and hard links count once.
+pub(super) fn disk_use(folder: &Path) -> u64 {
+    let mut linked = BTreeSet::new();
+    let files = files_below(folder).filter(|(_, file)| file.nlink() == 1 || linked.insert(file.ino()));
+    files.map(|(_, file)| file.len().min(file.blocks() * 512)).sum()
+}
+
+/// Whether a path is gone, or was made or changed since this second.
+pub(super) fn has_changed_since(path: &Path, time: u64) -> bool {
+    path.symlink_metadata()
+        .map_or_else(|error| error.kind() == ErrorKind::NotFound, |file| file.ctime().unsigned_abs() >= time)
+}
+
+/// Makes a folder and those above it, so that containers can enter them. Jobs have the mask 077.
+pub(super) fn make_folders(folder: &Path) -> Result<(), Fault> {
+    let missing: Vec<_> = folder.ancestors().take_while(|one| !one.exists()).collect();
+    let make = |one: &&Path| {
+        fs::create_dir(one).and_then(|()| fs::set_permissions(one, Permissions::from_mode(0o755)))
+    };
+    missing.iter().rev().try_for_each(make).map_err(|error| Fault::new(folder.display(), error))
 }
 
 /// Fails unless the disk of a folder has room for so many bytes.
@@ -78,5 +116,14 @@ mod tests {
         assert_eq!(count_files(folder.path(), 1), 0);
         fs::write(folder.path().join("a/b/c"), "").unwrap();
         assert_eq!(count_files(folder.path(), u64::MAX), 1);
+    }
+
+    #[test]
+    fn holes_and_hard_links_need_no_room() {
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join("a"), [1; 8192]).unwrap();
+        fs::hard_link(folder.path().join("a"), folder.path().join("b")).unwrap();
+        File::create(folder.path().join("holes")).unwrap().set_len(1 << 30).unwrap();
+        assert_eq!(disk_use(folder.path()), 8192);
     }
 }

@@ -6,10 +6,13 @@ use serde::{Deserialize, Serialize};
 
 use super::places::{PROGRAM, SERVICE, SETTINGS, TIMER};
 use super::{Settings, State};
-use crate::host::{Fault, Host, text};
+use crate::host::{Host, text};
 use crate::resource::file::sha256;
 
-const ENABLED: &str = "/etc/systemd/system/timers.target.wants/skep-backup.timer";
+const ENABLED: [&str; 2] = [
+    "/etc/systemd/system/timers.target.wants/skep-backup.timer",
+    "/etc/systemd/system/timers.target.wants/skep-backup-again.timer",
+];
 
 /// The backups of a node. This contains no secret.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,6 +27,9 @@ pub struct Installed {
     pub is_scheduled: bool,
     /// The results so far.
     pub state: State,
+    /// Those for the targets after the first one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub further: Vec<State>,
 }
 
 impl Installed {
@@ -33,20 +39,28 @@ impl Installed {
         let settings = Settings::read(host, SETTINGS).unwrap_or_default();
         let [settings_text, service, timer] =
             [&format!("{SETTINGS}/settings.json"), SERVICE, TIMER].map(|path| text(host, path));
-        let state =
-            State::read(host).and_then(|state| state.ok_or_else(|| Fault::new("the state", "is missing")));
+        let state = |target| {
+            State::required(host, target).unwrap_or_else(|fault| State {
+                is_lost: true,
+                failure: Some(fault.help("run `skep up`")),
+                ..State::default()
+            })
+        };
         let has_password = host.path(SETTINGS).join("password").is_file();
         Some(Self {
             sum: Self::sum_of([&settings_text, &service, &timer]),
             secrets: if has_password { settings.secrets } else { String::new() },
-            is_current: host.path(ENABLED).exists() == settings.is_scheduled && is_this_program(host),
+            is_current: ENABLED.iter().all(|link| host.path(link).exists() == settings.is_scheduled)
+                && is_this_program(host),
             is_scheduled: settings.is_scheduled,
-            state: state.unwrap_or_else(|fault| State {
-                is_lost: true,
-                failure: Some(fault.help("run `skep up`")),
-                ..State::default()
-            }),
+            state: state(0),
+            further: (1..=settings.further.len()).map(state).collect(),
         })
+    }
+
+    /// The results for each target.
+    pub fn states(&self) -> impl Iterator<Item = &State> {
+        [&self.state].into_iter().chain(&self.further)
     }
 
     /// One sum for the texts of the settings, the service and the timer.

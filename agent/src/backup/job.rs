@@ -2,7 +2,7 @@
 //!
 //! In [`JOBS`], the controller writes the job to `ID.json` and follows `ID.log`. A job that fails writes `ID.fault`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -10,9 +10,9 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use super::engine::LocalEngine;
-use super::places::{JOBS, NIGHTLY, SETTINGS, SWARM_FILE, SWARM_TAG};
-use super::restic::{LONG, Restic};
-use super::{Settings, State, freeze};
+use super::places::{AGAIN, JOBS, NIGHTLY, SETTINGS, SWARM_FILE, SWARM_TAG};
+use super::restic::{LONG, Pass, Restic};
+use super::{Night, Settings, State, freeze, now, swap};
 use crate::host::{Fault, Host};
 
 /// What a node should do.
@@ -37,6 +37,24 @@ pub enum Job {
     Remove(String),
     /// Stores the backup of the swarm that the controller has sent.
     KeepSwarm,
+    /// Notes that this node has the real copy of these volumes.
+    Record(Vec<String>),
+    /// Makes an empty volume that counts as the real one, and protects these dumps from their `before` commands.
+    StartEmpty(String, Vec<String>),
+    /// Restores a file or folder of a backup into a volume. The path is the one in the snapshot.
+    FetchPart(String, Source, String),
+    /// Replaces what is damaged in the repositories by the files of the volumes.
+    Repair(Unrepairable),
+}
+
+/// What a repair does with incomplete backups of a volume that it cannot copy again.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Unrepairable {
+    /// They stay, and the repair fails.
+    Keep,
+    /// They are removed.
+    Remove,
 }
 
 /// Why volumes are copied.
@@ -47,18 +65,19 @@ pub enum Purpose {
     Usual,
     /// The same, but each volume counts as it is.
     Forced,
-    /// They move to another node. No `before` command runs, because their containers may be stopped.
+    /// They move to another node, or have come from one. This node has their real copy.
+    /// No `before` command runs, because their containers may be stopped.
     Move,
 }
 
 /// A backup to restore.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Source {
-    /// The node whose repository has it.
+    /// The [name](super::places::repository_name) of the repository that has it.
     pub node: String,
     /// The ID of its snapshot.
     pub id: String,
-    /// The size of its files, if that is known.
+    /// The room that its files need, if that is known.
     pub bytes: Option<u64>,
 }
 
@@ -70,6 +89,10 @@ pub(super) struct Worker<'h> {
     pub(super) settings: &'h Settings,
     pub(super) id: &'h str,
     pub(super) state: State,
+    /// The volumes whose `before` command has run in this job.
+    pub(super) dumped: BTreeSet<String>,
+    /// Volumes with a backup from this time on are not copied again.
+    pub(super) done_since: u64,
 }
 
 /// Does the job with this ID.
@@ -94,7 +117,7 @@ pub(super) fn end(host: &Host, id: &str) -> Result<(), Fault> {
     let lock = lock_file(host)?;
     if fs::remove_file(file(host, id, "copies")).is_ok()
         && lock.try_lock().is_ok()
-        && let Some(state) = State::read(host)?
+        && let Some(state) = State::read(host, 0)?
     {
         let failure =
             Fault::new("the run", "it was killed").help("`journalctl -u 'skep-backup@*'` shows more");
@@ -106,18 +129,56 @@ pub(super) fn end(host: &Host, id: &str) -> Result<(), Fault> {
 fn work(host: &Host, id: &str) -> Result<(), Fault> {
     let _lock = lock(host, &|text| report(host, id, text))?;
     let job = match fs::read(file(host, id, "json")) {
-        _ if id == NIGHTLY => Job::Backup(Vec::new(), Purpose::Usual),
+        _ if [NIGHTLY, AGAIN].contains(&id) => Job::Backup(Vec::new(), Purpose::Usual),
         read => serde_json::from_slice(&read.unwrap_or_default()).map_err(|error| Fault::new(id, error))?,
     };
     let engine = LocalEngine(host);
     freeze::thaw_leftovers(engine)?;
-    let restic = &Restic::of(host, SETTINGS)?;
-    let state =
-        State::read(host)?.ok_or_else(|| Fault::new("the state", "is missing").help("run `skep up`"))?;
-    Worker { host, engine, restic, settings: &restic.settings, id, state }.work(&job)
+    let first = Restic::of(host, SETTINGS)?;
+    let (mut done, mut dumped, mut decided) = (Ok(()), BTreeSet::new(), None);
+    for target in 0..=if job.is_for_all_targets() { first.settings.further.len() } else { 0 } {
+        let (restic, mut state) = (&first.at(target), State::required(host, target)?);
+        if state.repository != first.settings.repository(&restic.own()) {
+            return Err(Fault::new("the settings", "their change was interrupted").help("run `skep up`"));
+        }
+        decided.iter().for_each(|first| state.follow(first));
+        decided.get_or_insert_with(|| state.clone());
+        let mut worker =
+            Worker { host, engine, restic, settings: &restic.settings, id, state, dumped, done_since: 0 };
+        if worker.begin_night()? {
+            done = done.and(worker.work(&job));
+        }
+        dumped = worker.dumped;
+    }
+    done
+}
+
+impl Job {
+    /// Whether it is done for each target. A move and a restore must not wait for a slow one.
+    fn is_for_all_targets(&self) -> bool {
+        matches!(
+            self,
+            Self::Backup(_, Purpose::Usual | Purpose::Forced)
+                | Self::Check
+                | Self::Repair(_)
+                | Self::KeepSwarm
+        )
+    }
 }
 
 impl Worker<'_> {
+    /// Counts the tries of a night. Returns false if this job would repeat a night that needs no further try.
+    fn begin_night(&mut self) -> Result<bool, Fault> {
+        match (self.id, self.state.night) {
+            (NIGHTLY, _) => self.state.night = Some(Night { began: now(), tries_left: 3 }),
+            (AGAIN, Some(Night { began, tries_left: tries @ 1.. })) => {
+                (self.state.night, self.done_since) = (Some(Night { began, tries_left: tries - 1 }), began);
+            }
+            (id, _) => return Ok(id != AGAIN),
+        }
+        self.state.write(self.host).map(|()| true)
+    }
+
     fn work(&mut self, job: &Job) -> Result<(), Fault> {
         match job {
             Job::Backup(volumes, purpose) => {
@@ -126,21 +187,28 @@ impl Worker<'_> {
                 self.back_up(volumes, *purpose)
             }
             Job::Check => self.open().and_then(|()| self.check()),
+            Job::Repair(unrepairable) => self.repair(*unrepairable),
             Job::Prepare(node, bytes) => self.prepare(node, *bytes),
             Job::Fetch(volume, source) => self.fetch(volume, source),
-            Job::AwaitStop(volumes) => self.await_stop(volumes),
+            Job::FetchPart(volume, source, path) => self.fetch_part(volume, source, path),
+            Job::AwaitStop(volumes) => swap::await_stop(self.engine, volumes),
             Job::Swap(volume, labels) => self.swap(volume, labels),
             Job::RestoreAwaited(moved) => self.restore_awaited(moved),
+            Job::Record(volumes) => self.record(volumes),
+            Job::StartEmpty(volume, dumps) => self.start_empty(volume, dumps),
             Job::Remove(volume) => {
-                self.engine.remove(volume)?;
+                self.remove(volume)?;
                 self.state.lose(volume);
                 self.restic.store_state(&self.state)
             }
             Job::KeepSwarm => {
                 self.open()?;
                 let path = PathBuf::from(JOBS).join(SWARM_FILE);
-                self.state.swarm = Some(self.restic.backup(&path, &[SWARM_TAG.to_owned()], false, LONG)?);
-                self.host.remove_file(path)?;
+                self.state.swarm =
+                    Some(self.restic.backup(&path, &[SWARM_TAG.to_owned()], Pass::AtRest, LONG)?);
+                if self.restic.target == self.settings.further.len() {
+                    self.host.remove_file(path)?;
+                }
                 self.restic.store_state(&self.state)
             }
         }
@@ -148,7 +216,9 @@ impl Worker<'_> {
 
     /// Checks that the node's repository is there, and removes the locks of killed runs.
     pub(super) fn open(&mut self) -> Result<(), Fault> {
-        self.state.is_lost = !self.restic.exists(&self.settings.node)?;
+        let own = &self.restic.own();
+        (self.state.is_lost, self.state.is_on_node) =
+            (!self.restic.exists(own)?, self.restic.is_on_node(own)?);
         if self.state.is_lost {
             return Err(Fault::new(&self.state.repository, "the repository is gone")
                 .help("bring it back, or let `skep up` make a new one"));

@@ -1,53 +1,77 @@
-//! Opens the repository of a node with new settings. Only this makes a repository, and only `skep up` asks for it.
+//! Opens the repositories of a node with new settings. Only this makes a repository, and only `skep up` asks for it.
 
-use super::places::SETTINGS;
+use std::path::Path;
+
+use super::places::{JOBS, SETTINGS, STATE_FILE};
 use super::restic::Restic;
 use super::{Settings, State, job, now};
 use crate::host::Fault;
 
-/// Makes the repository if there is none. A new machine takes over the state of the one before it.
+/// Makes the repositories that are missing. A new machine takes over the state of the one before it.
 pub(super) fn open(restic: &Restic<'_>) -> Result<(), Fault> {
     let Restic { host, settings, .. } = restic;
-    check_version(&host.run("restic", &["version"])?.stdout)?;
-    let repository = settings.repository(&settings.node);
-    let knows_it =
-        || State::read(host).ok().flatten().is_some_and(|own| own.repository == repository && !own.is_lost);
+    if let Some(version @ ..14) = restic.version()? {
+        return Err(Fault::new(format!("restic 0.{version}"), "it is older than 0.14")
+            .help("upgrade the system, or install a newer restic as /usr/bin/restic"));
+    }
+    let old = Settings::read(host, SETTINGS).unwrap_or_default();
+    let read =
+        || Vec::from_iter((0..=old.further.len()).filter_map(|target| State::read(host, target).ok()?));
+    let targets: Vec<_> = (0..=settings.further.len()).map(|target| restic.at(target)).collect();
+    let is_known = |restic: &Restic<'_>| {
+        let own = read().into_iter().find(|own| own.target == restic.target);
+        own.is_some_and(|own| own.repository == settings.repository(&restic.own()) && !own.is_lost)
+    };
     // A new time or a new skep must not depend on a NAS that sleeps.
-    let has_login = Settings::read(host, SETTINGS).is_ok_and(|old| old.secrets == settings.secrets);
-    if has_login && knows_it() {
+    if old.secrets == settings.secrets && targets.iter().all(is_known) {
         return Ok(());
     }
     let _lock = job::lock(host, &|text| println!("{text}"))?;
-    let existed = restic.exists(&settings.node)?;
-    if existed && knows_it() {
-        return Ok(());
+    let known = read();
+    let states: Vec<_> = targets.iter().map(|restic| opened(restic, &known)).collect::<Result<_, _>>()?;
+    for (restic, state) in targets.iter().zip(&states) {
+        match known.iter().any(|own| own.repository == state.repository) || state.earlier.is_empty() {
+            true => state.write(host)?,
+            // The machine may be lost before the first night under its new name.
+            false => restic.store_state(state)?,
+        }
     }
-    let own = State::read(host).ok().flatten();
+    Ok(())
+}
+
+/// The state for a target. `known` are the states that the node had for its earlier settings.
+fn opened(restic: &Restic<'_>, known: &[State]) -> Result<State, Fault> {
+    let (name, node) = (&restic.own(), &restic.settings.node);
+    let (repository, existed) = (restic.settings.repository(name), restic.exists(name)?);
     if !existed {
         restic.run(&["init"])?;
     }
-    let stored = if existed { restic.stored_state()? } else { None };
-    let state = stored.unwrap_or_default().taken_over(own.as_ref());
-    State { version: State::VERSION, repository, is_lost: false, ran: now(), ..state }.write(host)
+    let folder = restic.target_of(name).0.folder;
+    let at_target = known.iter().find_map(|own| {
+        let (_, then) = own.repository.rsplit_once('/').filter(|(own, _)| *own == folder)?;
+        (!own.is_lost).then_some((own, then))
+    });
+    let state = match at_target {
+        Some((own, then)) if then != node => {
+            leave(restic, own, then)?;
+            own.clone().renamed(then, node)
+        }
+        Some((own, _)) if existed => own.clone(),
+        _ => {
+            let stored = if existed { restic.stored_state()? } else { None };
+            State { ran: now(), ..stored.unwrap_or_default().taken_over(known.first()) }
+        }
+    };
+    let (target, is_on_node) = (restic.target, restic.is_on_node(name)?);
+    Ok(State { version: State::VERSION, repository, is_lost: false, target, is_on_node, ..state })
 }
 
-fn check_version(printed: &str) -> Result<(), Fault> {
-    let version = printed.split(' ').nth(1).unwrap_or_default();
-    match version.strip_prefix("0.").and_then(|rest| rest.split('.').next()?.parse::<u32>().ok()) {
-        Some(..14) => Err(Fault::new(format!("restic {version}"), "it is older than 0.14")
-            .help("upgrade the system, or install a newer restic as /usr/bin/restic")),
-        _ => Ok(()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn old_versions_are_refused() {
-        let fits = |version| super::check_version(&format!("restic {version} compiled with go")).is_ok();
-        assert_eq!(
-            ["0.9.6", "0.12.1", "0.14.0", "0.19.1", "1.0.0"].map(fits),
-            [false, false, true, true, true]
-        );
-    }
+/// Notes in the repository of an earlier name that its volumes are gone. A machine that gets this name must not await them.
+fn leave(restic: &Restic<'_>, own: &State, name: &str) -> Result<(), Fault> {
+    let (mut earlier, mut left) = (restic.clone(), State { real: Default::default(), ..own.clone() });
+    earlier.settings.node = name.to_owned();
+    own.volumes.keys().for_each(|volume| left.lose(volume));
+    let path = Path::new(JOBS).join(STATE_FILE);
+    restic.host.write_private(&path, &serde_json::to_vec(&left).unwrap_or_default())?;
+    if earlier.exists(&earlier.own())? { earlier.store_file(&path) } else { Ok(()) }
 }

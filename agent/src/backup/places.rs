@@ -10,6 +10,8 @@ pub const NEW_SETTINGS: &str = "/run/skep-backup-new";
 pub const SERVICE: &str = "/etc/systemd/system/skep-backup@.service";
 /// The timer of the nightly job.
 pub const TIMER: &str = "/etc/systemd/system/skep-backup.timer";
+/// The timer that tries a failed night again.
+pub const AGAIN_TIMER: &str = "/etc/systemd/system/skep-backup-again.timer";
 /// The folder with the [`STATE_FILE`] and the host key of an SFTP server.
 pub const STATE: &str = "/var/lib/skep/backup";
 /// The name of the file with the [`State`](super::State), on the node and in its repository.
@@ -20,6 +22,8 @@ pub const CACHE: &str = "/var/cache/skep-backup";
 pub const JOBS: &str = "/run/skep-backup";
 /// The job that the timer starts. It needs no file.
 pub const NIGHTLY: &str = "nightly";
+/// The job that repeats what has failed in the last night. It needs no file either.
+pub(super) const AGAIN: &str = "again";
 /// The name of the encrypted backup of the swarm, in [`JOBS`] and in a repository.
 pub const SWARM_FILE: &str = "swarm.age";
 
@@ -30,7 +34,30 @@ pub const SWARM_TAG: &str = "swarm";
 /// This and an image are a tag: the image of a container that used the volume.
 pub const IMAGE_TAG: &str = "image=";
 
-/// The tag of the good snapshots of a volume.
+/// The tag of the good snapshots of a volume. restic would divide the path of a folder at a comma.
 pub fn volume_tag(volume: &str) -> String {
-    format!("volume={volume}")
+    format!("volume={}", volume.replace('%', "%25").replace(',', "%2C"))
+}
+
+/// How jobs name the repository of a node: `n2` at the first target, `n2@2` at the second. `target` counts from 0.
+pub fn repository_name(node: &str, target: usize) -> String {
+    if target == 0 { node.to_owned() } else { format!("{node}@{}", target + 1) }
+}
+
+/// The node and the target of a [`repository_name`].
+pub fn repository_parts(name: &str) -> (&str, usize) {
+    let parts = name
+        .split_once('@')
+        .and_then(|(node, number)| Some((node, number.parse::<usize>().ok()?.checked_sub(1)?)));
+    parts.unwrap_or((name, 0))
+}
+
+/// The name of the file with the login to a target.
+pub fn credentials_file(target: usize) -> String {
+    repository_name("credentials", target)
+}
+
+/// The path of the file with the state for a target.
+pub fn state_file(target: usize) -> String {
+    if target == 0 { format!("{STATE}/{STATE_FILE}") } else { format!("{STATE}/{}/{STATE_FILE}", target + 1) }
 }

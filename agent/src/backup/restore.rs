@@ -1,25 +1,26 @@
-//! Restores volumes: first into a volume beside them, then by two renames. Replaced data stay in a third volume.
-//!
-//! Each job may be killed, and repeated. A volume has all its old data, all its new data, or no folder at all, and an
-//! engine starts no container with such a volume.
+//! Restores backups: first beside their volumes, so that the services can keep running meanwhile.
 
-use std::collections::BTreeMap;
-use std::path::Path;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
 
-use super::files::{check_room, count_files, entries, remove_all, rename, sync_disk};
+use super::cause::is_damage;
+use super::files::{check_room, count_files, entries, files_below, remove_all, rename, sync_disk};
+use super::folders::is_folder;
 use super::job::Worker;
-use super::volume::{REPLACED, SHARE, STAGED};
-use super::{Presence, Source, now};
-use crate::host::Fault;
+use super::places::repository_name;
+use super::restic_output::unrestored;
+use super::swap::{Site, in_use, take_out_of_use};
+use super::volume::{SHARE, STAGED, Volume};
+use super::{Mode, Presence, Snapshot, Source};
+use crate::host::{Fault, http};
 
-/// How long containers may take to stop.
-const STOP_LIMIT: Duration = Duration::from_secs(600);
 /// The folder that restic writes to.
 const PART: &str = "part";
 /// Its name once it is complete and on the disk.
 const WHOLE: &str = "whole";
+/// How many of the files that a restore lacks are named.
+const MOST_NAMED: usize = 10;
 
 impl Worker<'_> {
     pub(super) fn prepare(&self, node: &str, bytes: u64) -> Result<(), Fault> {
@@ -32,93 +33,177 @@ impl Worker<'_> {
         self.engine.remove(&probe).and(room)
     }
 
-    /// Restores a backup beside a volume or share.
-    pub(super) fn fetch(&self, name: &str, source: &Source) -> Result<(), Fault> {
-        self.report(&format!("restoring {name} from snapshot {}", source.id.get(..8).unwrap_or_default()));
-        if name.starts_with(SHARE) {
-            return self.stage(source, &self.share_staging(name)?);
-        }
-        let staged = format!("{name}{STAGED}");
-        let fetched = self.stage(source, &self.engine.create(&staged, &BTreeMap::new())?);
-        if fetched.is_err() {
-            let _ = self.engine.remove(&staged);
-        }
-        fetched
+    /// Where one of this node's snapshots is.
+    pub(super) fn source(&self, snapshot: &Snapshot) -> Source {
+        let node = repository_name(snapshot.node.as_ref().unwrap_or(&self.settings.node), self.restic.target);
+        Source { node, id: snapshot.id.clone(), bytes: snapshot.disk }
     }
 
-    fn stage(&self, source: &Source, staging: &Path) -> Result<(), Fault> {
+    /// Restores a backup beside a volume, folder or share. Files that are damaged in the backup are left out, and noted.
+    pub(super) fn fetch(&mut self, name: &str, source: &Source) -> Result<(), Fault> {
+        self.report(&format!("restoring {name} from snapshot {}", source.id.get(..8).unwrap_or_default()));
+        if let Some(fault) = self.on_server(&Volume::folder(name)).filter(|_| is_folder(name)) {
+            return Err(fault);
+        }
+        let fetched = if name.starts_with(SHARE) {
+            self.stage(source, &self.share_staging(name)?)
+        } else {
+            let site = Site::of(self.engine, name)?;
+            self.stage(source, &site.staging()?).inspect_err(|_| drop(site.remove_staging()))
+        };
+        let damage = match &fetched {
+            Ok(missing) => missing.as_ref().map(|missing| format!("invalid data in {name}: {missing}")),
+            Err(fault) => is_damage(&fault.cause).then(|| fault.cause.clone()),
+        };
+        if let Some(cause) = damage.filter(|_| source.node == self.restic.own()) {
+            self.state.damage = Some(super::restic_fault(&self.state.repository, &cause));
+        }
+        if let Ok(missing) = &fetched
+            && (missing.is_some() || self.state.volumes.contains_key(name))
+        {
+            self.state.entry(name).missing.clone_from(missing);
+        }
+        self.state.write(self.host).and(fetched.map(drop))
+    }
+
+    fn stage(&self, source: &Source, staging: &Path) -> Result<Option<String>, Fault> {
         let (part, whole) = (staging.join(PART), staging.join(WHOLE));
         // What an earlier job has left may be from another backup. It must never be half removed under its name.
         remove_all(&part)?;
         if whole.exists() {
             rename(&whole, &part)?;
         }
-        self.restore(source, &part, &[])?;
+        let missing = self.restore(source, &part, &[])?;
         sync_disk(&part)?;
-        rename(&part, &whole)
+        rename(&part, &whole).map(|()| missing)
     }
 
-    /// Empties a folder, and lets restic write to it. Its older versions cannot restore over existing files.
-    pub(super) fn restore(&self, source: &Source, folder: &Path, options: &[&str]) -> Result<(), Fault> {
+    /// Empties a folder, and lets restic write to it. Its older versions cannot restore over existing files. Returns the
+    /// files that are damaged in the backup, as words. Fails if no file is whole.
+    pub(super) fn restore(
+        &self,
+        source: &Source,
+        folder: &Path,
+        options: &[&str],
+    ) -> Result<Option<String>, Fault> {
         let Source { node, id, bytes } = source;
         remove_all(folder)?;
-        std::fs::create_dir_all(folder).map_err(|error| Fault::new(folder.display(), error))?;
-        let bytes = match bytes {
-            Some(bytes) => *bytes,
-            None => self.restic.json(node, &["stats", "--json", id])?["total_size"].as_u64().unwrap_or(0),
+        fs::create_dir_all(folder).map_err(|error| Fault::new(folder.display(), error))?;
+        let keeps_holes = self.restic.version()?.is_none_or(|version| version >= 15);
+        let full = || {
+            Ok::<_, Fault>(
+                self.restic.json(node, &["stats", "--json", id])?["total_size"].as_u64().unwrap_or(0),
+            )
         };
-        check_room(folder, bytes)?;
-        self.restic
-            .read(node, &[&["restore", id, "--target", &folder.to_string_lossy()], options].concat())
-            .map(drop)
+        let is_part = options.contains(&"--include");
+        let needed = bytes.filter(|_| keeps_holes || is_part).map_or_else(full, Ok)?;
+        check_room(folder, needed)?;
+        let target = folder.to_string_lossy();
+        let arguments = [
+            &["restore", id, "--no-lock", "--target", &target],
+            options,
+            &["--sparse"][..usize::from(keeps_holes)],
+        ]
+        .concat();
+        let output = self.restic.output(node, &arguments)?;
+        let errors = output.stderr.clone();
+        let missing = match self.restic.succeeded(node, Ok(output)) {
+            Ok(_) => None,
+            Err(fault) => Some(self.remove_damaged(source, folder, &errors)?.ok_or(fault)?),
+        };
+        if !keeps_holes && !is_part && bytes.is_none_or(|bytes| bytes.saturating_add(1 << 20) < needed) {
+            self.dig_holes(folder);
+        }
+        Ok(missing)
     }
 
-    /// A task counts as ended while its container still stops, so only the engine can say this.
-    pub(super) fn await_stop(&self, names: &[String]) -> Result<(), Fault> {
-        let begun = Instant::now();
-        loop {
-            let volumes = self.engine.volumes()?;
-            let used = volumes.iter().find(|one| names.contains(&one.name) && one.alive().next().is_some());
-            match used {
-                None => return Ok(()),
-                Some(volume) if begun.elapsed() > STOP_LIMIT => return Err(in_use(&volume.name)),
-                Some(_) => sleep(Duration::from_millis(200)),
-            }
+    /// Removes the files that restic has only restored in part, and names them. None if the cause is not damage, or if
+    /// no file is whole.
+    fn remove_damaged(
+        &self,
+        Source { node, id, .. }: &Source,
+        folder: &Path,
+        errors: &str,
+    ) -> Result<Option<String>, Fault> {
+        let is_lost_pack = |line: &str| {
+            line.contains("StreamPack") && (line.contains("not exist") || line.contains("no such file"))
+        };
+        if !errors.contains("There were") || !(is_damage(errors) || errors.lines().any(is_lost_pack)) {
+            return Ok(None);
+        }
+        let listed = self.restic.output(node, &["ls", "--json", "--no-lock", id])?.stdout;
+        let path = |line: &str| http::json(line.as_bytes()).ok()?["path"].as_str().map(str::to_owned);
+        let known: BTreeSet<_> = listed.lines().filter_map(path).collect();
+        let damaged = unrestored(errors, |path| known.contains(path));
+        for path in &damaged {
+            // A folder has what restic could read of it.
+            let _ = fs::remove_file(folder.join(path.strip_prefix("/").unwrap_or(path)));
+        }
+        let inner = |path: &PathBuf| path.components().skip(2).collect::<PathBuf>().display().to_string();
+        let mut names: Vec<_> = damaged.iter().map(inner).collect();
+        names.iter().for_each(|name| self.report(&format!("damaged in the backup: {name}")));
+        if let Some(more @ 1..) = names.len().checked_sub(MOST_NAMED) {
+            names.splice(MOST_NAMED.., [format!("and {more} more")]);
+        }
+        Ok((!names.is_empty() && count_files(folder, 1) > 0).then(|| names.join(", ")))
+    }
+
+    /// restic 0.14 writes the holes of files as zeros.
+    fn dig_holes(&self, folder: &Path) {
+        for (path, file) in files_below(folder).filter(|(_, file)| file.len() >= 1 << 20) {
+            let _ = self
+                .host
+                .command("fallocate")
+                .args(["--dig-holes", &path.to_string_lossy()])
+                .limit(super::restic::LONG)
+                .run();
+            let _ = file.modified().and_then(|time| File::open(path)?.set_modified(time));
         }
     }
 
     /// Puts what [`Self::fetch`] has restored in its place.
     pub(super) fn swap(&mut self, name: &str, labels: &BTreeMap<String, String>) -> Result<(), Fault> {
         if name.starts_with(SHARE) { self.fill_share(name) } else { self.swap_volume(name, labels) }?;
-        if let Some(entry) = self.state.volumes.get_mut(name) {
-            let was_awaited = entry.presence == Presence::Awaited;
-            entry.presence = if was_awaited { Presence::Restored } else { Presence::Here };
-            entry.failure = None;
-        }
+        let entry = self.state.entry(name);
+        entry.presence =
+            if entry.presence == Presence::Awaited { Presence::Restored } else { Presence::Here };
+        (entry.failure, entry.larger) = (None, None);
         self.state.write(self.host)
     }
 
     fn swap_volume(&self, name: &str, labels: &BTreeMap<String, String>) -> Result<(), Fault> {
-        let staged = format!("{name}{STAGED}");
-        let restored = self.engine.volume(&staged)?.and_then(|staging| restored_in(&staging.path));
-        let restored = restored.ok_or_else(|| not_fetched(name))?;
-        let path = match self.engine.volume(name)? {
-            Some(volume) if volume.alive().next().is_some() => return Err(in_use(name)),
-            Some(volume) => volume.path,
-            None => self.engine.create(name, labels)?,
-        };
-        if !entries(&path).is_empty() {
-            let old = format!("{name}{REPLACED}{}", now());
-            rename(&path, &self.engine.create(&old, &BTreeMap::new())?)?;
-            self.report(&format!("the replaced data are in the volume {old}"));
+        let site = Site::of(self.engine, name)?;
+        let restored = restored_in(&site.staging()?).ok_or_else(|| not_fetched(name))?;
+        if self.engine.volume(name)?.is_some_and(|volume| volume.alive().next().is_some()) {
+            return Err(in_use(name));
         }
-        rename(&restored, &path)?;
-        self.engine.remove(&staged)
+        site.clear()?.iter().for_each(|place| self.report(&format!("the replaced data are in {place}")));
+        site.fill(&restored, labels)?;
+        site.remove_staging()
     }
 
-    /// Restores what an earlier machine had. Files that this machine has are never replaced.
+    /// Removes a volume that has moved. Files outside the engine's folder are the user's, and are only renamed.
+    pub(super) fn remove(&self, name: &str) -> Result<(), Fault> {
+        if let Site::Engine(..) = Site::of(self.engine, name)? {
+            return self.engine.remove(name);
+        }
+        let kept = take_out_of_use(self.engine, name)?;
+        kept.iter().for_each(|place| self.report(&format!("the old files are in {place}")));
+        Ok(())
+    }
+
+    /// Restores what an earlier machine had. Files that this machine has are never replaced. A volume whose backup is
+    /// damaged does not stop the others.
     pub(super) fn restore_awaited(&mut self, moved: &[String]) -> Result<(), Fault> {
         let volumes = self.volumes()?;
+        let is_lost = |name: &String| {
+            *self.settings.mode(name) == Mode::Skip && volumes.iter().all(|own| own.name != *name)
+        };
+        let lacks_skipped = self
+            .state
+            .volumes
+            .iter()
+            .any(|(name, entry)| entry.presence == Presence::Skipped && is_lost(name));
         for (name, entry) in self.state.volumes.clone() {
             let Some(last) = entry.backup.filter(|_| entry.presence == Presence::Awaited) else { continue };
             let own = volumes.iter().find(|volume| volume.name == name);
@@ -127,10 +212,14 @@ impl Worker<'_> {
             } else if own.is_some_and(|own| count_files(&own.path, 1) > 0) {
                 self.report(&format!("{name} has files, and stays as it is"));
             } else {
-                let source =
-                    Source { node: self.settings.node.clone(), id: last.id, bytes: Some(last.bytes) };
-                self.fetch(&name, &source)?;
-                self.swap(&name, &entry.labels)?;
+                self.state.entry(&name).is_held |=
+                    lacks_skipped && matches!(self.settings.mode(&name), Mode::Before(_));
+                match self.fetch(&name, &self.source(&last)) {
+                    Err(fault) if is_damage(&fault.cause) => {
+                        self.report(&format!("{name} is not restored: {fault}"))
+                    }
+                    fetched => fetched.and_then(|()| self.swap(&name, &entry.labels))?,
+                }
             }
         }
         self.state.write(self.host)
@@ -138,15 +227,10 @@ impl Worker<'_> {
 }
 
 /// The restored folder in a place for restores. None unless it is complete.
-pub(super) fn restored_in(staging: &Path) -> Option<std::path::PathBuf> {
+pub(super) fn restored_in(staging: &Path) -> Option<PathBuf> {
     entries(&staging.join(WHOLE)).pop()
 }
 
 pub(super) fn not_fetched(name: &str) -> Fault {
     Fault::new(name, "its restored copy is gone").help("run the same command again")
-}
-
-fn in_use(name: &str) -> Fault {
-    Fault::new(name, "a container still uses it")
-        .help(format!("`docker ps --filter volume={name}` on the node shows it"))
 }

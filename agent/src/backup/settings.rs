@@ -5,6 +5,8 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+use super::folders::{is_folder, rule_for};
+use super::places::repository_parts;
 use crate::host::{Fault, Host};
 
 /// The file `settings.json`. It is written together with the program that reads it, so it has no version.
@@ -28,6 +30,21 @@ pub struct Settings {
     pub shares: BTreeMap<String, PathBuf>,
     /// A slow hash of the password and the credentials.
     pub secrets: String,
+    /// The targets after the first one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub further: Vec<Target>,
+    /// The service in which the `before` command of a volume runs, if the inventory names one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub dumping: BTreeMap<String, String>,
+}
+
+/// A place with repositories.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Target {
+    /// Its folder, as restic writes it.
+    pub folder: String,
+    /// For SFTP: the arguments of `ssh` that name the server.
+    pub server: String,
 }
 
 /// How a volume is copied.
@@ -42,6 +59,14 @@ pub enum Mode {
     Skip,
     /// This command runs first, in a container that uses the volume. The containers keep running.
     Before(String),
+    /// It is not copied, and its loss does not matter.
+    Cache,
+}
+
+impl Mode {
+    pub(super) fn is_skipped(&self) -> bool {
+        matches!(self, Self::Skip | Self::Cache)
+    }
 }
 
 impl Settings {
@@ -51,13 +76,20 @@ impl Settings {
         serde_json::from_slice(&bytes).map_err(|error| Fault::new(path, error).help("run `skep up`"))
     }
 
-    /// How this volume is copied.
+    /// How this volume is copied. A folder may be huge, so it is only copied if it has a rule.
     pub fn mode(&self, volume: &str) -> &Mode {
-        self.volumes.get(volume).unwrap_or(&Mode::Freeze)
+        rule_for(&self.volumes, volume).unwrap_or(if is_folder(volume) { &Mode::Skip } else { &Mode::Freeze })
     }
 
-    /// The repository of a node.
-    pub fn repository(&self, node: &str) -> String {
-        format!("{}/{node}", self.target)
+    /// All targets, in the order of the inventory.
+    pub(super) fn targets(&self) -> Vec<Target> {
+        [vec![Target { folder: self.target.clone(), server: self.server.clone() }], self.further.clone()]
+            .concat()
+    }
+
+    /// The address of a repository, by its [name](super::places::repository_name).
+    pub fn repository(&self, name: &str) -> String {
+        let (node, target) = repository_parts(name);
+        format!("{}/{node}", self.targets().get(target).map_or("", |target| &target.folder))
     }
 }

@@ -1,10 +1,14 @@
 //! Keeps a repository small and whole: removes old backups, and tests it once a week.
 
+use std::collections::BTreeSet;
+
+use super::cause::is_damage;
 use super::files::count_files;
 use super::job::Worker;
+use super::now;
 use super::places::{STATE_TAG, SWARM_TAG, volume_tag};
+use super::restic_output::damaged_packs;
 use super::volume::STAGED;
-use super::{Source, now};
 use crate::host::Fault;
 
 /// The tag of first passes. Their files were read while they changed, so they are not backups.
@@ -13,23 +17,36 @@ pub(super) const UNFINISHED: &str = "unfinished";
 const WEEK: u64 = 156 * 3600;
 /// The name under which the weekly test restores a volume.
 const TRIAL: &str = "trial";
+/// So many weekly tests together read all data.
+const PARTS: u32 = 20;
 
 impl Worker<'_> {
     /// Removes first passes. With `prune`, also removes the backups that are too old, and frees their space.
-    pub(super) fn tidy(&self, prune: bool) -> Result<(), Fault> {
-        let Self { restic, settings, state, .. } = self;
-        let unfinished = restic.tagged(&settings.node, UNFINISHED)?;
-        if !unfinished.is_empty() {
-            restic
-                .run(&["forget"].into_iter().chain(unfinished.iter().map(|id| &**id)).collect::<Vec<_>>())?;
+    pub(super) fn tidy(&mut self, prune: bool) -> Result<(), Fault> {
+        let Self { restic, settings, .. } = *self;
+        let (unfinished, kept): (Vec<_>, Vec<_>) = restic
+            .snapshots(&restic.own())?
+            .into_iter()
+            .partition(|(_, tags)| tags.iter().any(|tag| tag == UNFINISHED));
+        for entry in self.state.volumes.values_mut() {
+            entry
+                .history
+                .retain(|one| one.node.is_some() || kept.iter().any(|(id, _)| id.starts_with(&one.id)));
         }
-        if !prune {
+        // Before 0.17, a restic that was ended at its limit leaves a lock.
+        if prune || !unfinished.is_empty() {
+            restic.forget(&Vec::from_iter(unfinished.into_iter().map(|(id, _)| id)))?;
+        }
+        // In a damaged repository, an old backup may be the only whole one.
+        if !prune || self.state.damage.is_some() {
             return Ok(());
         }
         self.report("removing old backups");
         // restic would keep a series for each path and each set of tags, but these change with the data directory and
         // with the image. So each volume gets a command of its own.
-        let copied = state.volumes.iter().filter(|(_, entry)| entry.presence.is_copied());
+        let state = &self.state;
+        let copied =
+            state.volumes.iter().filter(|(_, entry)| entry.presence.is_copied() && entry.larger.is_none());
         let keep: Vec<_> = settings.keep.iter().map(|word| &**word).collect();
         for tag in
             copied.map(|(name, _)| volume_tag(name)).chain(state.swarm.as_ref().map(|_| SWARM_TAG.into()))
@@ -40,22 +57,52 @@ impl Worker<'_> {
         restic.run(&["prune", "--quiet"]).map(drop)
     }
 
+    /// Known damage stays until the user acts, so the timer does not read all data each night.
     pub(super) fn is_check_due(&self) -> bool {
         now().abs_diff(self.state.checked) > WEEK
+            && self.state.damage.is_none()
             && self.state.volumes.values().any(|one| one.backup.is_some())
     }
 
-    /// Reads a part of the repository, and restores the smallest volume to a scratch volume.
+    /// Reads the next part of the repository, or all of a damaged one. Restores the smallest volume to a scratch volume.
     pub(super) fn check(&mut self) -> Result<(), Fault> {
         self.report("testing the repository");
-        let read = self.restic.run(&["check", "--with-cache", "--read-data-subset=5%"]);
+        let was_damaged = self.state.damage.is_some();
+        let part = format!("--read-data-subset={}/{PARTS}", self.state.checks % PARTS + 1);
+        let options = if was_damaged { vec!["--read-data"] } else { vec!["--with-cache", &part] };
+        let read = self.read_data(&options).1;
         let tested =
-            read.and_then(|_| self.try_restore()).and(self.engine.remove(&format!("{TRIAL}{STAGED}")));
-        self.state.check_failure = tested.clone().err();
-        if tested.is_ok() {
-            self.state.checked = now();
+            read.and_then(|()| self.try_restore()).and(self.engine.remove(&format!("{TRIAL}{STAGED}")));
+        self.state.check_failure = None;
+        match &tested {
+            Ok(()) => {
+                (self.state.checked, self.state.checks, self.state.damage) =
+                    (now(), self.state.checks + 1, None)
+            }
+            Err(fault) if is_damage(&fault.cause) => self.state.damage = Some(fault.clone()),
+            Err(fault) => self.state.check_failure = Some(fault.clone()),
         }
         self.state.write(self.host).and(tested)
+    }
+
+    /// Runs `restic check`. Also returns the packs that are damaged.
+    pub(super) fn read_data(&self, options: &[&str]) -> (BTreeSet<String>, Result<(), Fault>) {
+        let own = &self.restic.own();
+        let output = self.restic.output(own, &[&["check"], options].concat());
+        let errors = output.as_ref().map_or("", |output| &output.stderr);
+        let packs: BTreeSet<_> = damaged_packs(errors).into_iter().map(str::to_owned).collect();
+        let read = match packs.first() {
+            Some(first) => {
+                let more =
+                    if packs.len() > 1 { format!(" and {} more", packs.len() - 1) } else { String::new() };
+                Err(super::restic_fault(
+                    &self.state.repository,
+                    &format!("invalid data in pack {first:.8}{more}"),
+                ))
+            }
+            None => self.restic.succeeded(own, output).map(drop),
+        };
+        (packs, read)
     }
 
     fn try_restore(&self) -> Result<(), Fault> {
@@ -64,11 +111,14 @@ impl Worker<'_> {
         let Some((name, last)) = backups.min_by_key(|(_, last)| (last.files == 0, last.bytes)) else {
             return Ok(());
         };
-        let source =
-            Source { node: self.settings.node.clone(), id: last.id.clone(), bytes: Some(last.bytes) };
         let staging = self.engine.create(&format!("{TRIAL}{STAGED}"), &Default::default())?;
         // With `--verify`, restic reads each restored file again and compares it with the hashes of the backup.
-        self.restore(&source, &staging, &["--verify"])?;
+        if let Some(missing) = self.restore(&self.source(last), &staging, &["--verify"])? {
+            return Err(super::restic_fault(
+                &self.state.repository,
+                &format!("invalid data in {name}: {missing}"),
+            ));
+        }
         match count_files(&staging, u64::MAX) {
             files if files == last.files => {
                 self.report(&format!("restored {name} for a test: its {files} files are whole"));

@@ -1,10 +1,11 @@
 //! The volumes of one engine, with the containers that use them. The controller lists them in the same way.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use serde_json::Value;
 
+use super::folders::{folder_name, overlap};
 use crate::docker;
 
 /// The name of a share among the volumes begins with this. No volume can have such a name.
@@ -27,6 +28,8 @@ pub struct Volume {
     pub labels: BTreeMap<String, String>,
     /// The containers that have it, ended ones too.
     pub users: Vec<Container>,
+    /// The folder that it binds, if it has the option `bind`.
+    pub binds: Option<String>,
 }
 
 /// Where the files of a volume are.
@@ -43,6 +46,8 @@ pub enum VolumeKind {
     Elsewhere,
     /// A restore has made it, for data that are not in use.
     SetAside,
+    /// In a folder of the node that services bind. Its name is its path.
+    Folder,
 }
 
 /// A container that has a volume.
@@ -62,19 +67,49 @@ pub struct Container {
     pub writes: bool,
 }
 
+impl VolumeKind {
+    /// Whether services can be tied to it, and take it along to another node.
+    pub fn is_movable(self) -> bool {
+        matches!(self, Self::Local | Self::Folder)
+    }
+}
+
 impl Volume {
-    /// Joins an engine's answers to `/volumes` and `/containers/json?all=true`. The result is sorted by name.
+    /// Joins an engine's answers to `/volumes` and `/containers/json?all=true`. The result is sorted by name. The
+    /// folders that containers write to come last.
     pub fn all(volumes: &Value, containers: &Value) -> Vec<Self> {
         let mut all: BTreeMap<_, _> =
             docker::Volume::all(volumes).map(|one| (one.name(), Self::of(one))).collect();
+        let mut bound = Vec::new();
         for container in docker::Container::all(containers) {
             for mount in container.mounts() {
+                let user = Container::of(container, mount);
                 if let Some(volume) = mount.volume().and_then(|name| all.get_mut(name)) {
-                    volume.users.push(Container::of(container, mount));
+                    bound.extend(volume.binds.clone().map(|folder| (folder, user.clone())));
+                    volume.users.push(user);
+                } else if mount.is_bind() {
+                    bound.extend(mount.source().and_then(folder_name).map(|folder| (folder, user)));
                 }
             }
         }
-        all.into_values().collect()
+        let written: BTreeSet<_> =
+            bound.iter().filter(|(_, user)| user.writes).map(|(folder, _)| folder).collect();
+        // A container that only reads a folder above this one can keep running if this one is replaced.
+        let folders = written.into_iter().map(|name| {
+            let has_it = |(other, user): &&(String, Container)| {
+                overlap(name, other) && (user.writes || other.len() >= name.len())
+            };
+            Self {
+                users: bound.iter().filter(has_it).map(|(_, user)| user.clone()).collect(),
+                ..Self::folder(name)
+            }
+        });
+        all.into_values().chain(folders).collect()
+    }
+
+    /// A folder that no container has.
+    pub fn folder(name: &str) -> Self {
+        Self { name: name.to_owned(), kind: VolumeKind::Folder, path: name.into(), ..Self::default() }
     }
 
     fn of(volume: docker::Volume<'_>) -> Self {
@@ -88,7 +123,15 @@ impl Volume {
             () => VolumeKind::Local,
         };
 
-        Self { name, kind, path: volume.path().into(), labels: volume.labels().to_map(), users: Vec::new() }
+        let binds = volume.options().bound_path().and_then(folder_name);
+        Self {
+            name,
+            kind,
+            path: volume.path().into(),
+            labels: volume.labels().to_map(),
+            users: Vec::new(),
+            binds,
+        }
     }
 
     /// The containers that have processes.
@@ -156,6 +199,25 @@ mod tests {
             Volume::all(&json!({"Volumes": list}), &json!([])).iter().map(|one| one.kind).collect();
         assert_eq!(kinds, [Anonymous, Local, SetAside, Elsewhere, Elsewhere, Local]);
         assert_eq!(Volume::all(&json!({"Volumes": null}), &Value::Null), []);
+    }
+
+    #[test]
+    fn a_folder_has_the_containers_that_bind_it_in_any_way() {
+        let options = json!({"type": "none", "o": "bind", "device": "/srv/app/"});
+        let volumes = json!({"Volumes": [{"Name": "app", "Driver": "local", "Options": options}]});
+        let bind = |id: &str, path: &str, writes: bool| json!({"Id": id, "Mounts": [{"Type": "bind", "Source": path, "RW": writes}]});
+        let containers = json!([
+            {"Id": "by volume", "Mounts": [{"Name": "app"}]},
+            bind("below", "/srv/app/site", false),
+            bind("above", "/srv", false),
+            bind("socket", "/var/run/docker.sock", true),
+        ]);
+        let all = Volume::all(&volumes, &containers);
+        assert_eq!(
+            all.iter().map(|one| (&*one.name, one.kind)).collect::<Vec<_>>(),
+            [("app", Elsewhere), ("/srv/app", Folder)]
+        );
+        assert_eq!(all[1].users.iter().map(|user| &user.id).collect::<Vec<_>>(), ["by volume", "below"]);
     }
 
     #[test]

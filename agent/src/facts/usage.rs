@@ -31,6 +31,9 @@ pub struct Usage {
     pub containers: BTreeMap<String, [Option<u64>; 2]>,
     /// The command that holds the run lock, such as `skep up`.
     pub run: Option<String>,
+    /// The names of the engine's volumes, without the anonymous ones.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub volumes: Vec<String>,
 }
 
 impl Usage {
@@ -47,6 +50,7 @@ impl Usage {
             under_voltage: sensors(host, "/sys/class/hwmon", "in0_lcrit_alarm") == Some(1),
             containers: containers(host),
             run: None,
+            volumes: volumes(host, engine),
         }
     }
 }
@@ -86,6 +90,13 @@ fn disks(host: &Host, engine: &Path) -> Vec<(PathBuf, [u64; 4])> {
         }
     }
     disks
+}
+
+fn volumes(host: &Host, engine: &Path) -> Vec<String> {
+    let folder = engine.join("volumes");
+    let mut names = names_in(host, &folder.to_string_lossy());
+    names.retain(|name| name.len() != 64 && host.path(folder.join(name)).is_dir());
+    names
 }
 
 fn is_local(row: &mounts::Row) -> bool {

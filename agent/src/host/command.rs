@@ -81,12 +81,13 @@ pub struct Command<'h> {
     limit: Duration,
     keep: usize,
     folder: Option<PathBuf>,
+    is_hopeless: Option<fn(&str) -> bool>,
 }
 
 impl<'h> Command<'h> {
     pub(crate) fn new(host: &'h Host, program: &str) -> Self {
         let words = vec![program.to_owned()];
-        Self { host, words, env: Vec::new(), limit: LIMIT, keep: usize::MAX, folder: None }
+        Self { host, words, env: Vec::new(), limit: LIMIT, keep: usize::MAX, folder: None, is_hopeless: None }
     }
 
     /// Adds arguments. Never secrets: every user of a host can read them.
@@ -124,6 +125,13 @@ impl<'h> Command<'h> {
         self
     }
 
+    /// Ends the program as soon as `is_hopeless` holds for its standard error.
+    #[must_use]
+    pub(crate) fn until(mut self, is_hopeless: fn(&str) -> bool) -> Self {
+        self.is_hopeless = Some(is_hopeless);
+        self
+    }
+
     /// Runs the program and waits until it ends.
     ///
     /// # Errors
@@ -149,6 +157,12 @@ impl<'h> Command<'h> {
             let open = output.take(&receiver, TICK, on_line);
             match child.try_wait() {
                 Ok(Some(status)) => break status,
+                Ok(None)
+                    if self.is_hopeless.is_some_and(|test| test(&String::from_utf8_lossy(&output.err))) =>
+                {
+                    end(group, &mut child);
+                    return Ok(output.with(ExitStatus::from_raw(1 << 8)));
+                }
                 Ok(None) if Instant::now() < deadline => {}
                 Ok(None) => {
                     end(group, &mut child);

@@ -57,6 +57,11 @@ pub fn http_url(host: &str, port: u16) -> String {
     if host.contains(':') { format!("http://[{host}]:{port}/") } else { format!("http://{host}:{port}/") }
 }
 
+/// The same as [`size`], but in KiB, rounded up, below one MiB.
+pub fn small_size(bytes: u64) -> String {
+    if bytes < 1 << 20 { format!("{} KiB", bytes.div_ceil(1024)) } else { size(bytes) }
+}
+
 /// The size of memory or a disk, rounded down: `512 MiB`, `3.7 GiB`, `235 GiB`.
 pub fn size(bytes: u64) -> String {
     let (unit, name) = match bytes.checked_ilog2() {

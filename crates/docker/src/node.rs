@@ -26,6 +26,11 @@ impl<'a> Node<'a> {
         self.labels().get(NODE_LABEL)
     }
 
+    /// Its memory in bytes. None if it has not reported that yet.
+    pub fn memory(self) -> Option<u64> {
+        self.0["Description"]["Resources"]["MemoryBytes"].as_u64()
+    }
+
     /// Its name in the inventory, or else its hostname.
     pub fn name(self) -> &'a str {
         self.inventory_name().unwrap_or(self.hostname())

@@ -68,6 +68,12 @@ impl<'a> VolumeOptions<'a> {
     pub fn device(self) -> Option<&'a str> {
         self.0["device"].as_str()
     }
+
+    /// The path of the node that it binds.
+    pub fn bound_path(self) -> Option<&'a str> {
+        let binds = self.mount_options().split(',').any(|option| ["bind", "rbind"].contains(&option.trim()));
+        self.device().filter(|_| binds || self.file_system() == Some("none"))
+    }
 }
 
 view! {

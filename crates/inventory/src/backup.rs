@@ -1,5 +1,6 @@
 //! The key `backup`: where the volumes of the nodes are copied to, and when.
 
+mod forms;
 mod secrets;
 mod target;
 
@@ -9,6 +10,7 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub use forms::{TargetKeys, Targets};
 pub(super) use secrets::credentials;
 #[doc(hidden)]
 pub use secrets::s3_login;
@@ -24,9 +26,9 @@ use super::{Entries, SecretSource, Spot};
 #[schemars(rename = "Backup")]
 pub struct BackupKeys {
     /// The folder for the repositories: a mounted share such as `/mnt/nas/backup`, `sftp:me@nas.lan:/backup`, or
-    /// `s3:https://s3.lan/bucket`.
+    /// `s3:https://s3.lan/bucket`. With a list, each target gets all backups.
     #[schemars(required)]
-    pub to: Option<Spot<String>>,
+    pub to: Option<Targets>,
     /// Where the password of the repositories comes from. Without it, the backups cannot be read.
     #[schemars(required)]
     pub password: Option<Spot<Secret>>,
@@ -42,6 +44,7 @@ pub struct BackupKeys {
     #[schemars(schema_with = "super::forms::seconds_schema")]
     pub longest_freeze: Option<Spot<u64>>,
     /// Volumes that are not copied as usual, by their names in the engine, such as `web_cache`. A share is `shares/NAME`.
+    /// A folder that services bind is its path, and is only copied if it is here, or a folder above it.
     #[serde(default)]
     pub volumes: Entries<Spot<VolumeRule>>,
 }
@@ -75,7 +78,7 @@ impl Default for Keep {
 }
 
 /// How a volume is copied.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum VolumeRule {
     /// Its containers are frozen for the last pass. This is the default.
@@ -86,6 +89,41 @@ pub enum VolumeRule {
     Skip,
     /// This shell command runs first, in a container that has the volume, and writes a dump there. Nothing is frozen.
     Before(String),
+    /// It is not copied, and its services may start on any node without it.
+    Cache,
+    /// As `before`, but in a container of this service.
+    #[serde(untagged)]
+    BeforeIn {
+        /// The shell command.
+        before: String,
+        /// The service, such as `web_db`.
+        service: String,
+    },
+}
+
+impl VolumeRule {
+    /// Whether the volume gets backups.
+    pub fn is_copied(&self) -> bool {
+        !matches!(self, Self::Skip | Self::Cache)
+    }
+
+    /// The command that writes a dump into the volume.
+    pub fn dump(&self) -> Option<&str> {
+        match self {
+            Self::Before(command) | Self::BeforeIn { before: command, .. } => Some(command),
+            _ => None,
+        }
+    }
+}
+
+/// A target after the first one.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct FurtherTarget {
+    /// Where the backups go.
+    pub to: BackupTarget,
+    /// The file with the login to it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub credentials: Option<PathBuf>,
 }
 
 /// The backups, with all defaults.
@@ -108,4 +146,15 @@ pub struct Backup {
     /// The password and the login. Nodes keep theirs if this computer does not have them.
     #[serde(skip)]
     pub secrets: Result<Secrets, UnreadSecret>,
+    /// The targets after the first one.
+    #[serde(skip)]
+    pub further: Vec<FurtherTarget>,
+}
+
+impl Backup {
+    /// All targets, each with the file of its login.
+    pub fn targets(&self) -> impl Iterator<Item = (&BackupTarget, Option<&PathBuf>)> {
+        let further = self.further.iter().map(|one| (&one.to, one.credentials.as_ref()));
+        [(&self.to, self.credentials.as_ref())].into_iter().chain(further)
+    }
 }

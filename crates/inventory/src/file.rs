@@ -124,6 +124,8 @@ pub struct Stack {
     /// Stacks that must run first.
     #[serde(default)]
     pub needs: Vec<Spot<String>>,
+    /// The first name of a stack that you have renamed. Its volumes keep the names that they had then.
+    pub was: Option<Spot<String>>,
 }
 
 /// A volume plugin: an image that engines run, or a program that runs beside them.

@@ -71,6 +71,9 @@ pub struct Stack {
     pub env_files: Vec<PathBuf>,
     /// Stacks that must run first.
     pub needs: Vec<String>,
+    /// Its first name, with which the names of its volumes begin.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub was: Option<String>,
 }
 
 impl Inventory {

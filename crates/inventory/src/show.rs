@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
+use super::backup::{BackupTarget, FurtherTarget};
 use super::check::{KEEP, check};
 use super::file::{self, File};
 use super::load::Surroundings;
@@ -147,6 +148,14 @@ fn node(node: &Node, written: &file::NodeKeys, file: &File) -> Yaml {
 fn backup(backup: &super::backup::Backup) -> Yaml {
     let mut shown = Yaml::of(backup);
     shown.set("volumes", without_secrets(&backup.volumes));
+    if !backup.further.is_empty() {
+        let target = |(to, login): (&BackupTarget, Option<&_>)| FurtherTarget {
+            to: to.clone(),
+            credentials: login.cloned(),
+        };
+        shown.set("to", Yaml::of(&Vec::from_iter(backup.targets().map(target))));
+        shown.take("credentials");
+    }
     shown.set("at", Yaml::of(&backup.at.as_deref().unwrap_or("never")));
     shown.without_unset(&[])
 }

@@ -1,23 +1,36 @@
 //! Which node has which volume, and the plans that copy, restore and move volumes. Nothing here does any I/O.
 
 mod catalog;
+#[doc(hidden)]
+pub mod choice;
+#[doc(hidden)]
+pub mod copies;
 pub mod copy;
 pub mod first_label;
+#[doc(hidden)]
+pub mod folders;
 mod hold;
 pub mod left_behind;
 pub mod listing;
 pub mod moves;
+mod new_place;
+#[doc(hidden)]
+pub mod renames;
 pub mod restore;
 pub mod restored;
 pub mod snapshots;
 mod start;
 #[cfg(test)]
 mod tests;
+#[doc(hidden)]
+pub mod ties;
+mod waits;
 
 pub use catalog::Catalog;
 #[doc(hidden)]
 pub use catalog::{ADD_BACKUP, NO_BACKUP};
 pub use start::{Start, StartWatch};
+pub(crate) use waits::help_for_waiting;
 
 use crate::inventory::model::NodeName;
 use crate::plan::backup::BackupAction;

@@ -10,7 +10,7 @@ mod timeline;
 pub mod usage;
 
 #[doc(hidden)]
-pub use judge::{LookInput, backup, certificate, judge};
+pub use judge::{LookInput, backup, certificate, doubled, judge};
 #[doc(hidden)]
 pub use meter::Meter;
 pub use problem::{Busy, Look, Problem, ProblemKind, Subject};

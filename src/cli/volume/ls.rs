@@ -1,33 +1,41 @@
 //! `skep volume ls`: the volumes of all nodes, or the backups of one.
 
-use jiff::tz::TimeZone;
 use serde_json::json;
 
-use crate::apply::backup::listed_snapshots;
-use crate::cluster::volume_backups::age;
+use super::WhichBackup;
+use crate::apply::backup::counted;
+use crate::backup::Snapshot;
+use crate::backup::folders::is_folder;
+use crate::cluster::volume_backups::{age, shrunk};
 use crate::cluster::{Finding, Obstacle};
+use crate::docker::Service;
 use crate::event::Command;
 use crate::inventory::model::NodeName;
 use crate::report::{Cell, Level, Table, Tone, finding};
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::options::Common;
-use crate::run::volume::catalog::{self, Sizes};
+use crate::run::volume::backups::{Backups, target};
+use crate::run::volume::catalog::{self, Sizes, Wanted};
 use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
 use crate::volumes::Catalog;
-use crate::volumes::listing::{Row, RowState, rows};
+use crate::volumes::folders::{self, is_unchosen};
+use crate::volumes::listing::{Row, RowState, doubled, rows};
 use crate::volumes::snapshots::Listed;
-use crate::words::{list, shortened, size};
+use crate::words::{list, shortened, small_size};
 
-pub(super) async fn run(common: &Common, volume: Option<&str>, of: Option<NodeName>) -> Result<u8, Failure> {
+pub(super) async fn run(common: &Common, volume: Option<&str>, which: &WhichBackup) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
+    let target = target(&inventory, which.target)?;
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::VolumeLs)?;
     let flow = Workflow::open(run, false).await?;
-    let others = [catalog::silent(&flow), Vec::from_iter(of)].concat();
-    let catalog = catalog::read(&flow, &others, if volume.is_some() { Sizes::No } else { Sizes::Yes }).await;
+    let others = &[catalog::silent(&flow), Vec::from_iter(which.of.clone().map(NodeName))].concat();
+    let (names, sizes) =
+        (&Vec::from_iter(volume.map(str::to_owned)), if volume.is_some() { Sizes::No } else { Sizes::Yes });
+    let catalog = catalog::read_for(&flow, &Wanted { others, sizes, names, target, specs: &[] }).await;
     let listed = match volume {
-        Some(volume) => backups(&flow, &catalog, volume).await,
+        Some(volume) => backups(&flow, &catalog, &catalog.data_name(volume), target).await,
         None => {
             volumes(&flow, &catalog);
             Ok(())
@@ -54,6 +62,16 @@ pub(super) async fn run(common: &Common, volume: Option<&str>, of: Option<NodeNa
 fn volumes(flow: &Workflow<'_>, catalog: &Catalog) {
     let (printer, mut rows) = (flow.run.common.printer(), rows(catalog));
     rows.retain(|row| flow.run.choices.includes(&row.node));
+    let inventory = flow.run.inventory;
+    // Shares and placed files are not data of a service.
+    rows.retain(|row| {
+        !is_folder(&row.volume)
+            || inventory.backup.is_none()
+            || row.is_skipped
+            || row.backup.is_some()
+            || catalog.is_copied(&row.volume)
+            || is_unchosen(&row.volume, inventory)
+    });
     if printer.json() {
         return rows.iter().for_each(|row| printer.result(&json!(row).to_string()));
     }
@@ -64,17 +82,27 @@ fn volumes(flow: &Workflow<'_>, catalog: &Catalog) {
     for row in &rows {
         let name =
             if row.state == RowState::Anonymous { shortened(&row.volume, 12) } else { row.volume.clone() };
-        let bytes = row
-            .bytes
-            .map(|bytes| if bytes < 1 << 20 { format!("{} KiB", bytes.div_ceil(1024)) } else { size(bytes) });
+        let bytes = row.bytes.map(small_size);
         let cells =
             [&row.node.0, &name, &row.services.join(", "), &bytes.unwrap_or_default()].map(Cell::from);
         table.row(
-            [&cells[..], &[backup(row, catalog.now), note(row, flow.observation.obstacles.get(&row.node))]]
-                .concat(),
+            [
+                &cells[..],
+                &[backup(row, catalog.now), note(row, flow.observation.obstacles.get(&row.node), catalog)],
+            ]
+            .concat(),
         );
     }
     printer.result(&table.render(printer.stdout()));
+    let specs = catalog.swarm.services.iter().map(|service| Service(service).spec().0);
+    let entries = catalog
+        .states
+        .iter()
+        .flat_map(|(node, state)| state.volumes.iter().map(move |(name, entry)| (node, name, entry)));
+    let shrunk = entries.filter_map(|(node, name, entry)| shrunk(node, name, entry));
+    for warning in doubled(catalog).into_iter().chain(shrunk).chain(folders::warning(specs, inventory)) {
+        printer.note(&finding(Level::Warning, &warning, printer.stderr()));
+    }
     if flow.run.inventory.backup.is_none() {
         printer.note("the inventory has no `backup`, so nothing is copied");
     }
@@ -91,7 +119,7 @@ fn backup(row: &Row, now: u64) -> Cell {
     }
 }
 
-fn note(row: &Row, obstacle: Option<&Obstacle>) -> Cell {
+fn note(row: &Row, obstacle: Option<&Obstacle>, catalog: &Catalog) -> Cell {
     let warning = |text: String| Cell::new(text, Tone::Warn);
     match (&row.unfinished, &row.failure, row.state) {
         (Some(command), ..) => warning(format!("not finished: `{command}`")),
@@ -106,6 +134,14 @@ fn note(row: &Row, obstacle: Option<&Obstacle>) -> Cell {
         }),
         (.., RowState::SetAside) => "left by a restore; `docker volume rm` frees it".into(),
         (.., RowState::Anonymous) => "anonymous: not copied, and lost with its task".into(),
+        (.., RowState::Elsewhere) if row.binds.is_some() => {
+            format!("binds {}", row.binds.as_deref().unwrap_or_default()).into()
+        }
+        (.., RowState::Current)
+            if !catalog.is_copied(&row.volume) && !row.is_skipped && !catalog.is_unwanted =>
+        {
+            warning("a bound folder: choose or skip it".to_owned())
+        }
         (.., RowState::Elsewhere) => "on a server or in a plugin: not copied".into(),
         (.., RowState::Removed) => "removed; only its backups are left".into(),
         (.., RowState::Current) => "".into(),
@@ -113,24 +149,35 @@ fn note(row: &Row, obstacle: Option<&Obstacle>) -> Cell {
 }
 
 /// Lists the backups of a volume in all repositories that have some, the oldest first.
-async fn backups(flow: &Workflow<'_>, catalog: &Catalog, volume: &str) -> Result<(), Failure> {
-    let (printer, zone, mut all) = (flow.run.common.printer(), TimeZone::system(), Vec::new());
-    let has_some = catalog.states.iter().filter(|(_, state)| state.volumes.contains_key(volume));
-    for (node, reader) in has_some.filter_map(|(node, _)| Some((node, catalog::reader(flow)?))) {
-        let listed = Listed::all(&listed_snapshots(reader, node).await?, volume, &zone);
-        all.extend(listed.into_iter().map(|listed| (node, listed)));
+async fn backups(flow: &Workflow<'_>, catalog: &Catalog, volume: &str, target: usize) -> Result<(), Failure> {
+    let (printer, mut backups, mut all) =
+        (flow.run.common.printer(), Backups::new(flow, catalog, target), Vec::new());
+    for (node, _) in catalog.states.iter().filter(|(_, state)| state.volumes.contains_key(volume)) {
+        let mut earlier: Option<Snapshot> = None;
+        for mut listed in backups.of(node, volume).await? {
+            if let (None, Some((reader, repository))) =
+                (listed.contents, catalog::reader(flow).zip(listed.repository.as_ref()))
+            {
+                listed.contents = counted(reader, repository, &listed.id).await;
+            }
+            let own = listed.contents.map(|(bytes, files)| Snapshot { bytes, files, ..Snapshot::default() });
+            let has_shrunk =
+                own.as_ref().zip(earlier.as_ref()).is_some_and(|(own, earlier)| own.has_shrunk_from(earlier));
+            earlier = own;
+            all.push((node, listed, has_shrunk));
+        }
     }
     if all.is_empty() {
         return Err(Failure::failed(format!("no node has a backup of {volume}"))
             .help("`skep volume ls` lists the volumes"));
     }
-    all.sort_by_key(|(_, listed)| listed.time.timestamp());
-    let mut table = Table::new(&["time", "snapshot", "of", "image"]);
-    for (node, listed) in &all {
-        let Listed { id, time, image } = listed;
+    all.sort_by_key(|(_, listed, _)| listed.time.timestamp());
+    let mut table = Table::new(&["time", "snapshot", "of", "size>", "files>", "image", "note"]);
+    for (node, listed, has_shrunk) in &all {
+        let (Listed { id, time, image, .. }, (bytes, files)) = (listed, listed.contents.unzip());
         if printer.json() {
             printer.result(
-                &json!({"node": node, "id": id, "time": time.timestamp(), "image": image}).to_string(),
+                &json!({"node": node, "id": id, "time": time.timestamp(), "image": image, "bytes": bytes, "files": files, "has_shrunk": has_shrunk}).to_string(),
             );
         }
         let image = image.as_deref().and_then(|image| image.split('@').next()).unwrap_or_default();
@@ -138,7 +185,10 @@ async fn backups(flow: &Workflow<'_>, catalog: &Catalog, volume: &str) -> Result
             listed.shown_time().into(),
             format!("{id:.8}").into(),
             node.0.as_str().into(),
+            bytes.map(small_size).unwrap_or_default().into(),
+            files.map(|files| files.to_string()).unwrap_or_default().into(),
             image.into(),
+            Cell::new(if *has_shrunk { "much smaller than the one before" } else { "" }, Tone::Warn),
         ]);
     }
     if !printer.json() {

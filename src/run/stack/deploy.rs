@@ -1,24 +1,30 @@
 //! `skep stack deploy` and `skep stack diff`: load, compare, show; then ask, deploy, wait.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::apply::stack::{self, Contents, Manager, Resolve};
+use serde_json::Value;
+
+use crate::docker::{EditSpec, Labels};
+use crate::engine::Error;
 use crate::event::{Command, Event};
 use crate::run::failure::Failure;
 use crate::run::image::transfer::Transfer;
 use crate::run::inputs::load;
 use crate::run::options::Common;
 use crate::run::stack::options::{Deploy, Diff, Files};
-use crate::run::stack::{folders, hosts, labels, plugins, project, waiting};
+use crate::run::stack::{folders, hosts, labels, plugins, project, remove, waiting};
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{Run, exit, image};
 use crate::stack::convert::{Service, Stack};
 use crate::stack::load::Project;
 use crate::stack::login::Logins;
-use crate::stack::plan::{Observed, Options, Planned, Versions, of_stack, plan};
+use crate::stack::plan::{Images, Observed, Options, Planned, Versions, of_stack, plan};
 use crate::stack::writers::Writers;
 use crate::stack::{addresses, image_needs, share_users, tasks};
+use crate::volumes::ties::{self, Ties};
+use crate::volumes::{folders as unchosen, renames};
 
 /// What a deployment needs.
 pub(crate) struct Prepared<'a> {
@@ -28,6 +34,8 @@ pub(crate) struct Prepared<'a> {
     pub(crate) contents: Contents,
     pub(crate) logins: Logins,
     transfers: Vec<Transfer>,
+    /// The earlier names under which the stack still runs.
+    predecessors: BTreeSet<String>,
 }
 
 impl<'a> Prepared<'a> {
@@ -56,11 +64,25 @@ impl<'a> Prepared<'a> {
                 Default::default()
             }
         };
-        let (labels, problems) = labels::plan(flow, wanted, observed).await;
-        let observed = &labels::with(observed, &labels);
+        let (inventory, specs) = (flow.run.inventory, chosen_specs(wanted, &images, options));
+        let Ties { labels, problems, warnings } = labels::plan(flow, wanted, &specs, observed).await;
+        let predecessors = renames::predecessors(wanted, observed, inventory);
+        let mut observed = labels::with(observed, &labels);
+        let is_replaced = |service: &mut Value| {
+            Labels::of(service).stack().is_some_and(|stack| predecessors.contains(stack))
+        };
+        let replaced: Vec<_> = observed.services.extract_if(.., is_replaced).collect();
+        let (observed, options) =
+            (&observed, &Options { caches: ties::caches(specs.iter(), inventory), ..options.clone() });
         let mut planned = plan(wanted, observed, &images, &versions, options);
+        planned.shown.services.splice(..0, replaced.iter().map(remove::shown));
         planned.shown.labels = labels;
-        planned.shown.problems.extend(problems);
+        if !problems.is_empty() {
+            // Whatever else is wrong with the placement follows from these.
+            planned.shown.warnings.clear();
+            planned.shown.problems = problems;
+        }
+        planned.shown.warnings.extend(warnings.into_iter().chain(unchosen::warning(specs.iter(), inventory)));
         planned.shown.warnings.extend(share_users::warnings(
             &planned.work,
             &observed.nodes,
@@ -81,8 +103,24 @@ impl<'a> Prepared<'a> {
         planned.shown.warnings.extend(about_names.filter(|_| !transfers.is_empty()));
         planned.shown.warnings.extend(logins.warnings());
         planned.shown.join_findings();
-        Ok(Self { wanted, planned, versions, contents, logins, transfers })
+        Ok(Self { wanted, planned, versions, contents, logins, transfers, predecessors })
     }
+}
+
+/// The services that a deployment is about, with the platforms of their images.
+fn chosen_specs(stack: &Stack, images: &Images, options: &Options) -> Vec<Value> {
+    let is_chosen = |service: &&Service| {
+        (options.only.is_empty() || options.only.contains(&service.key))
+            && !options.kept.contains(&service.name)
+    };
+    let spec = |service: &Service| {
+        let mut spec = service.spec.clone();
+        if let Some(Ok(found)) = images.get(&service.image) {
+            EditSpec(&mut spec).set_image(&service.image, found.platforms.clone().into());
+        }
+        spec
+    };
+    stack.services.iter().filter(is_chosen).map(spec).collect()
 }
 
 pub(crate) async fn diff(common: &Common, Diff { files, exit_code }: &Diff) -> Result<u8, Failure> {
@@ -130,7 +168,12 @@ impl Files {
             let exact = stack.services.iter().filter(named).max_by_key(|service| service.key == *word);
             exact.map_or(word, |service| &service.key).clone()
         };
-        Options { prune: self.prune, only: self.service.iter().map(key).collect(), detach, kept: Vec::new() }
+        Options {
+            prune: self.prune,
+            only: self.service.iter().map(key).collect(),
+            detach,
+            ..Options::default()
+        }
     }
 }
 
@@ -149,7 +192,7 @@ pub(crate) async fn carry_out(
     prepared: &Prepared<'_>,
     how: DeployMode,
 ) -> Result<bool, Failure> {
-    let Prepared { wanted, planned, versions, contents, logins, transfers } = prepared;
+    let Prepared { wanted, planned, versions, contents, logins, transfers, predecessors } = prepared;
     let shown = &planned.shown;
     if !flow.agree_on_stack(DO_THIS, shown) {
         return Ok(false);
@@ -160,6 +203,14 @@ pub(crate) async fn carry_out(
     image::pull::carry_out(flow, transfers, how.sends_logins).await?;
     labels::set(manager, &shown.labels).await?;
     folders::make(flow, &shown.folders).await?;
+    for earlier in predecessors {
+        match stack::remove(manager, earlier, &manager.observe().await?, &flow.run.sink).await {
+            // Another stack may still use a network of the old one.
+            Err(Error::Refused { .. })
+                if of_stack(&manager.running().await?.services, earlier).next().is_none() => {}
+            removed => removed?,
+        }
+    }
     plugins::install(flow, manager, planned, logins).await?;
     let (logins, detach, waiting) =
         (how.sends_logins.then_some(logins), how.detach, waiting(&flow.run, how.limit));

@@ -3,38 +3,51 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::apply::stack::Manager;
-use crate::cluster::Finding;
-use crate::cluster::volume_labels::{Place, VOLUME_LABEL};
+use serde_json::Value;
+
+use crate::backup::folders::{is_folder, label_key};
+use crate::cluster::volume_labels::Place;
 use crate::docker::Node;
 use crate::engine::{Engine, Error};
-use crate::fleet::HostSession;
-use crate::host::Fault;
+use crate::run::options::Caller;
+use crate::run::volume::catalog;
+
 use crate::run::workflow::Workflow;
 use crate::stack::convert::Stack;
 use crate::stack::pins::{self, NewLabel};
 use crate::stack::plan::Observed;
-use crate::volumes::first_label::{self, Holders};
+use crate::volumes::renames;
+use crate::volumes::ties::{self, Ties};
 
-/// The labels that a deployment adds, and why it cannot add others.
-pub(super) async fn plan(
-    flow: &Workflow<'_>,
-    stack: &Stack,
-    observed: &Observed,
-) -> (Vec<NewLabel>, Vec<Finding>) {
-    let mut volumes: BTreeSet<_> =
-        stack.services.iter().flat_map(|service| pins::of(&service.spec)).collect();
-    volumes.retain(|volume| observed.nodes.iter().all(|node| pins::place(node, volume).is_none()));
-    if volumes.is_empty() {
-        return Default::default();
+/// The labels that a deployment of these services adds, and why it must not begin.
+pub(super) async fn plan(flow: &Workflow<'_>, stack: &Stack, specs: &[Value], observed: &Observed) -> Ties {
+    let inventory = flow.run.inventory;
+    if let Some(problem) = renames::problem(stack, observed, inventory) {
+        return Ties { problems: vec![problem], ..Ties::default() };
     }
-    let has = async |session: &HostSession| {
-        let volumes = Manager::new(session).api().volumes().await;
-        let volumes = volumes.map_err(|error| Fault::new(session.node(), error))?;
-        Ok(volumes.into_iter().map(|volume| volume.name).collect())
-    };
-    let seen = flow.on_nodes(|_| true, has).await.into_iter();
-    let holders: Holders = seen.map(|(node, volumes)| (node, volumes.ok())).collect();
-    first_label::choose(&volumes, stack, observed, &holders)
+    let mut volumes = ties::wanted(specs, observed, inventory);
+    let is_labelled = |volume: &str| observed.nodes.iter().any(|node| pins::place(node, volume).is_some());
+    volumes.retain(|volume| {
+        if inventory.backup.is_some() { !ties::is_settled(volume, observed) } else { !is_labelled(volume) }
+    });
+    if volumes.is_empty() {
+        return Ties::default();
+    }
+    let catalog = catalog::for_deployment(flow, observed, &Vec::from_iter(volumes.clone()), specs).await;
+    // A folder on a file server is the same everywhere. `skep serve` cannot look at folders, so they wait for `skep up`.
+    let is_remote =
+        |name: &String| catalog.measures.iter().any(|((_, own), measure)| own == name && measure.is_remote);
+    let is_unseen = |name: &String| is_folder(name) && flow.run.common.caller == Caller::ServeAlone;
+    volumes.retain(|name| !is_remote(name) && !is_unseen(name));
+    let names = inventory.nodes.iter().map(|node| node.name.clone());
+    let silent: Vec<_> = names
+        .filter(|node| !catalog.volumes.contains_key(node) && !catalog.states.contains_key(node))
+        .collect();
+    let mut ties = ties::plan(&volumes, specs, &catalog, &silent);
+    let is_new = |volume: &&str| catalog.volumes.values().flatten().all(|own| own.name != *volume);
+    let new: Vec<_> = ties.labels.iter().map(|label| &*label.volume).filter(is_new).collect();
+    ties.warnings.extend(renames::leftover(stack, &new, observed, inventory));
+    ties
 }
 
 /// The swarm as it will be with these labels.
@@ -42,7 +55,7 @@ pub(super) fn with(observed: &Observed, labels: &[NewLabel]) -> Observed {
     let mut observed = observed.clone();
     for NewLabel { volume, node_id, .. } in labels {
         for node in observed.nodes.iter_mut().filter(|node| Node(node).id() == node_id) {
-            Node::set_label(node, &format!("{VOLUME_LABEL}{volume}"), &Place::Here.to_string());
+            Node::set_label(node, &label_key(volume), &Place::Here.to_string());
         }
     }
     observed
@@ -50,7 +63,7 @@ pub(super) fn with(observed: &Observed, labels: &[NewLabel]) -> Observed {
 
 pub(super) async fn set(manager: &Manager, labels: &[NewLabel]) -> Result<(), Error> {
     for NewLabel { volume, node_id, .. } in labels {
-        let label = BTreeMap::from([(format!("{VOLUME_LABEL}{volume}"), Place::Here.to_string())]);
+        let label = BTreeMap::from([(label_key(volume), Place::Here.to_string())]);
         Engine::connect(manager.api().apart()).await?.set_labels(node_id, &label, &BTreeSet::new()).await?;
     }
     Ok(())

@@ -1,58 +1,217 @@
 //! Reads the volumes of all nodes, the state of their backups, and the services.
 
-use futures_util::future::{join, join_all};
+use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::future::{join, join_all};
+use serde_json::Value;
+
+use super::measure::{Depth, measure};
 use crate::apply::backup::stored_state;
 use crate::apply::stack::Manager;
+use crate::backup::State;
+use crate::backup::folders::{folder_name, is_folder};
+use crate::backup::places::{SETTINGS, repository_name, state_file};
 use crate::backup::volume::{SHARE, Volume, VolumeKind};
+use crate::docker::{Mount, Service, Spec};
 use crate::fleet::HostSession;
+use crate::host::Fault;
 use crate::inventory::model::{Inventory, NodeName};
 use crate::inventory::sharing::served;
 use crate::plan::backup::has_target;
 use crate::run::stack::manager;
 use crate::run::workflow::Workflow;
+use crate::stack::local_files::data_of;
+use crate::stack::plan::Observed;
+use crate::stack::tasks::{inventory_name, is_down};
 use crate::volumes::Catalog;
+use crate::volumes::copies::is_unique;
 
 /// Whether the engines measure their volumes. That reads all their folders.
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy, PartialEq, Default)]
 pub(crate) enum Sizes {
     Yes,
+    #[default]
     No,
 }
 
-/// Asks all nodes at once. The states of `others` come from their repositories, unless these nodes have one themselves.
+/// What a command needs to know.
+#[derive(Default)]
+pub(crate) struct Wanted<'a> {
+    /// The nodes whose states come from their repositories, unless they have one themselves.
+    pub(crate) others: &'a [NodeName],
+    pub(crate) sizes: Sizes,
+    /// The volumes and folders that the command is about.
+    pub(crate) names: &'a [String],
+    /// The number of the target whose states are read.
+    pub(crate) target: usize,
+    /// Services that the swarm may not have yet.
+    pub(crate) specs: &'a [Value],
+}
+
+/// Asks all nodes at once, for a run that has read its hosts.
 pub(crate) async fn read(flow: &Workflow<'_>, others: &[NodeName], sizes: Sizes) -> Catalog {
-    let Workflow { run, observation, .. } = flow;
-    let mut catalog =
-        Catalog { now: jiff::Timestamp::now().as_second().unsigned_abs(), ..Catalog::default() };
-    for (node, host) in &observation.hosts {
-        catalog.states.extend(host.facts.backup.as_ref().map(|has| (node.clone(), has.state.clone())));
+    read_for(flow, &Wanted { others, sizes, ..Wanted::default() }).await
+}
+
+/// The same, with more choices.
+pub(crate) async fn read_for(flow: &Workflow<'_>, wanted: &Wanted<'_>) -> Catalog {
+    let swarm = async { manager::of(&flow.run, &flow.observation)?.running().await.ok() };
+    let has_engine =
+        |node: &NodeName| flow.observation.hosts.get(node).is_some_and(|host| host.engine().is_some());
+    let (catalog, swarm) = join(of_nodes(flow, has_engine, wanted), swarm).await;
+    complete(flow, Catalog { swarm: swarm.unwrap_or_default(), ..catalog }, wanted).await
+}
+
+/// The same for a deployment, which may have read no host. It does not wait for nodes that the swarm has given up.
+pub(crate) async fn for_deployment(
+    flow: &Workflow<'_>,
+    swarm: &Observed,
+    names: &[String],
+    specs: &[Value],
+) -> Catalog {
+    let is_up = |node: &NodeName| {
+        swarm.nodes.iter().any(|member| inventory_name(member) == Some(&node.0) && !is_down(member))
+    };
+    let all: Vec<_> = flow.run.inventory.nodes.iter().map(|node| node.name.clone()).collect();
+    let wanted = Wanted { others: &all, names, specs, ..Wanted::default() };
+    let catalog = of_nodes(flow, is_up, &wanted).await;
+    complete(flow, Catalog { swarm: swarm.clone(), ..catalog }, &wanted).await
+}
+
+async fn of_nodes(flow: &Workflow<'_>, is_asked: impl Fn(&NodeName) -> bool, wanted: &Wanted<'_>) -> Catalog {
+    let (inventory, hosts) = (flow.run.inventory, &flow.observation.hosts);
+    let mut catalog = Catalog {
+        now: jiff::Timestamp::now().as_second().unsigned_abs(),
+        is_unwanted: inventory.backup.is_none(),
+        rules: inventory.backup.as_ref().map(|backup| backup.volumes.clone()).unwrap_or_default(),
+        ..Catalog::default()
+    };
+    for (node, host) in hosts {
+        let state = host.facts.backup.as_ref().and_then(|has| has.states().nth(wanted.target));
+        catalog.states.extend(state.map(|state| (node.clone(), state.clone())));
+        // `skep serve` may only read facts.
+        let volume = |name: &String| Volume { name: name.clone(), ..Volume::default() };
+        catalog.volumes.extend(
+            host.facts.usage.as_ref().map(|usage| (node.clone(), usage.volumes.iter().map(volume).collect())),
+        );
     }
-    catalog.ready = catalog.states.keys().cloned().collect();
-    let engines = observation
-        .sessions
-        .iter()
-        .filter(|(node, _)| observation.hosts.get(*node).is_some_and(|it| it.engine().is_some()));
-    let listed = join_all(engines.map(async |(node, session)| {
+    let ask = async |session: &HostSession| {
         let engine = Manager::new(session);
-        let volumes = engine.api().volumes().await;
-        let measured = if sizes == Sizes::Yes { engine.api().volume_sizes().await.ok() } else { None };
-        (node.clone(), volumes, measured)
-    }));
-    let unknown = others.iter().filter(|node| !catalog.ready.contains(node));
-    let stored = join_all(
-        unknown.map(async |node| Some((node.clone(), stored_state(reader(flow)?, node).await.ok()?))),
-    );
-    let swarm = async { manager::of(run, observation)?.running().await.ok() };
-    let ((listed, stored), swarm) = join(join(listed, stored), swarm).await;
-    for (node, volumes, measured) in listed {
-        let Ok(mut volumes) = volumes else { continue };
-        volumes.extend(shares(run.inventory, &node));
-        catalog.sizes.insert(node.clone(), measured.unwrap_or_default());
+        let volumes = engine.api().volumes().await.map_err(|error| Fault::new(session.node(), error))?;
+        let sizes = if wanted.sizes == Sizes::Yes { engine.api().volume_sizes().await.ok() } else { None };
+        let state = match inventory.backup.is_some() && !hosts.contains_key(session.node()) {
+            true => session
+                .output_of(&format!("test -d {SETTINGS} && cat {}", state_file(0)), 64 << 20)
+                .await
+                .ok(),
+            false => None,
+        };
+        Ok((volumes, sizes, state.and_then(|text| State::parse(&text).ok())))
+    };
+    for (node, answer) in flow.on_nodes(is_asked, ask).await {
+        let Ok((mut volumes, sizes, state)) = answer else { continue };
+        volumes.extend(shares(inventory, &node));
+        catalog.sizes.insert(node.clone(), sizes.unwrap_or_default());
+        catalog.states.extend(state.map(|state| (node.clone(), state)));
         catalog.volumes.insert(node, volumes);
     }
-    catalog.states.extend(stored.into_iter().flatten());
-    Catalog { swarm: swarm.unwrap_or_default(), is_unwanted: run.inventory.backup.is_none(), ..catalog }
+    Catalog { ready: catalog.states.keys().cloned().collect(), ..catalog }
+}
+
+/// Adds the states of other nodes, the folders that no container has now, and the sizes of copies.
+async fn complete(flow: &Workflow<'_>, mut catalog: Catalog, wanted: &Wanted<'_>) -> Catalog {
+    add_stored(flow, &mut catalog, wanted.others, wanted.target).await;
+    // The node with the real copy may have left the inventory.
+    let recorded: Vec<_> =
+        wanted.names.iter().filter_map(|name| catalog.recorded(&catalog.data_name(name))).collect();
+    add_stored(
+        flow,
+        &mut catalog,
+        &Vec::from_iter(recorded.into_iter().filter(|node| !wanted.others.contains(node))),
+        wanted.target,
+    )
+    .await;
+    let paths: BTreeMap<_, _> =
+        catalog.volumes.keys().map(|node| (node.clone(), to_measure(&catalog, node, wanted))).collect();
+    let look = async |session: &HostSession| Ok(measure(session, &paths[session.node()]).await);
+    for (node, measures) in
+        flow.on_nodes(|node| paths.get(node).is_some_and(|paths| !paths.is_empty()), look).await
+    {
+        let Ok(measures) = measures else { continue };
+        for (name, ..) in paths[&node].iter().filter(|(name, ..)| is_folder(name)) {
+            let (found, is_copied) = (measures.get(&(node.clone(), name.clone())), catalog.is_copied(name));
+            let is_new = catalog
+                .states
+                .get(&node)
+                .and_then(|state| state.volumes.get(name))
+                .is_some_and(|entry| entry.is_new);
+            let volumes = catalog.volumes.entry(node.clone()).or_default();
+            let own =
+                volumes.iter().position(|volume| volume.name == *name).map(|place| volumes.remove(place));
+            let is_used = own.as_ref().is_some_and(|own| own.alive().next().is_some());
+            let kind = if found.is_some_and(|found| found.is_remote) {
+                VolumeKind::Elsewhere
+            } else {
+                VolumeKind::Folder
+            };
+            // Users make an empty folder on each node, because the swarm binds only what exists.
+            if is_used
+                || (found.is_some_and(|found| found.files > 0 || is_new) && (is_copied || own.is_some()))
+            {
+                volumes.push(Volume { kind, ..own.unwrap_or_else(|| Volume::folder(name)) });
+            }
+        }
+        catalog.measures.extend(measures);
+    }
+    catalog
+}
+
+async fn add_stored(flow: &Workflow<'_>, catalog: &mut Catalog, nodes: &[NodeName], target: usize) {
+    let unknown: Vec<_> = nodes.iter().filter(|node| !catalog.states.contains_key(node)).collect();
+    let reader = catalog
+        .ready
+        .iter()
+        .min_by_key(|node| catalog.states[node].failure.is_some())
+        .filter(|_| !unknown.is_empty());
+    let read = async |session: &HostSession| {
+        let one = async |node: &&NodeName| {
+            Some((
+                (*node).clone(),
+                stored_state(session, &NodeName(repository_name(&node.0, target))).await.ok()?,
+            ))
+        };
+        Ok(join_all(unknown.iter().map(one)).await)
+    };
+    let stored = flow.on_nodes(|node| Some(node) == reader, read).await;
+    catalog.states.extend(stored.into_iter().flat_map(|(_, states)| states.unwrap_or_default()).flatten());
+}
+
+/// The paths to look at on a node, each with its name among the volumes.
+fn to_measure(catalog: &Catalog, node: &NodeName, wanted: &Wanted<'_>) -> Vec<(String, String, Depth)> {
+    let specs = || catalog.swarm.services.iter().map(|service| Service(service).spec().0).chain(wanted.specs);
+    let names: Vec<_> = wanted.names.iter().map(|name| catalog.data_name(name)).collect();
+    let noted = catalog.states.values().flat_map(|state| state.volumes.keys().cloned());
+    let folders: BTreeSet<_> = specs()
+        .flat_map(data_of)
+        .chain(noted)
+        .chain(names.clone())
+        .filter(|name| is_folder(name) && catalog.is_copied(name))
+        .collect();
+    let depth = if wanted.sizes == Sizes::Yes { Depth::All } else { Depth::FirstFile };
+    let mut paths: Vec<_> = folders.iter().map(|name| (name.clone(), name.clone(), depth)).collect();
+    let bound = wanted.specs.iter().flat_map(|spec| Spec(spec).mounts()).filter_map(Mount::path_of_node);
+    let bound: BTreeSet<_> = bound.map(|path| folder_name(path).unwrap_or_else(|| path.to_owned())).collect();
+    paths.extend(bound.difference(&folders).map(|path| (path.clone(), path.clone(), Depth::FirstFile)));
+    for volume in catalog.volumes[node].iter().filter(|volume| volume.kind == VolumeKind::Local) {
+        let copies = catalog.volumes.values().flatten().filter(|other| other.name == volume.name).count();
+        let is_named = names.contains(&volume.name);
+        let path = volume.path.display().to_string();
+        match copies > 1 && (is_named || (names.is_empty() && is_unique(&volume.name, specs()))) {
+            true => paths.push((volume.name.clone(), path, Depth::All)),
+            false => paths.extend(is_named.then(|| (volume.name.clone(), path, Depth::FirstFile))),
+        }
+    }
+    paths
 }
 
 /// The nodes of the inventory that do not answer.
@@ -69,8 +228,8 @@ pub(crate) fn reader<'f>(flow: &'f Workflow<'_>) -> Option<&'f HostSession> {
 }
 
 fn shares<'i>(inventory: &'i Inventory, node: &'i NodeName) -> impl Iterator<Item = Volume> {
-    let copied =
-        served(inventory, node).filter(|share| inventory.backup.iter().all(|it| !has_target(share, &it.to)));
+    let targets = || inventory.backup.iter().flat_map(|backup| backup.targets());
+    let copied = served(inventory, node).filter(move |share| targets().all(|(to, _)| !has_target(share, to)));
     copied.map(|share| Volume {
         name: format!("{SHARE}{}", share.name),
         kind: VolumeKind::Share,

@@ -2,19 +2,22 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use futures_util::future::join_all;
 use jiff::Timestamp;
 use tokio::time::timeout;
 
-use crate::apply::ledger;
 use crate::apply::stack::Manager;
+use crate::apply::{Sessions, ledger};
 use crate::cluster::health::Health;
 use crate::cluster::{Finding, Severity, View};
 use crate::engine::Error;
+use crate::fleet::HostSession;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::report::{Overview, Status};
+use crate::run::volume::measure::{Depth, measure};
 use crate::stack::addresses;
 use crate::stack::health::ServiceHealth;
 use crate::stack::ledger::Ledger;
@@ -34,6 +37,8 @@ pub(crate) struct HostAnswers<'a> {
     pub(crate) manager: Option<Manager>,
     /// Whether the swarm has `skep serve`.
     pub(crate) is_served: bool,
+    /// The sessions through which the copies of a volume can be measured.
+    pub(crate) sessions: Option<&'a Sessions>,
 }
 
 /// The result of one look.
@@ -57,6 +62,7 @@ struct LastKnown {
 #[derive(Default)]
 pub(crate) struct Monitor {
     meter: Meter,
+    measured: Option<Instant>,
     pub(super) timeline: Timeline,
     known: Option<LastKnown>,
     /// The newest digest of images, by their name with the tag.
@@ -66,13 +72,16 @@ pub(crate) struct Monitor {
 impl Monitor {
     /// The manager may take `limit`.
     pub(crate) async fn judge(&mut self, answers: HostAnswers<'_>, limit: Duration) -> Judgement {
-        let HostAnswers { view, unreachable, silent, manager, is_served } = answers;
+        let HostAnswers { view, unreachable, silent, manager, is_served, sessions } = answers;
         let (running, ledger) = match &manager {
             Some(manager) => ask(manager, is_served, limit).await,
             None => (None, None),
         };
         let (at, health, none) = (Timestamp::now(), Health::of(&view), Ledger::default());
         self.meter.read(view.hosts, at);
+        if let (Some(Ok(observed)), Some(sessions)) = (&running, sessions) {
+            self.measure_copies(&view, observed, sessions).await;
+        }
         let look = watch::judge(&LookInput {
             at,
             view: &view,
@@ -101,6 +110,34 @@ impl Monitor {
             certificates,
             backup: watch::backup(&view),
         }
+    }
+
+    /// Measures each copy of a volume that should exist once, at most every ten minutes.
+    async fn measure_copies(&mut self, view: &View<'_>, observed: &Observed, sessions: &Sessions) {
+        if self.measured.is_none_or(|then| then.elapsed() > Duration::from_secs(600)) {
+            (self.meter.measures, self.measured) = (Default::default(), Some(Instant::now()));
+        }
+        let (doubled, known) = (watch::doubled(view, observed), &self.meter.measures);
+        let one = async |(node, session): (&NodeName, &HostSession)| {
+            let own = doubled
+                .iter()
+                .filter(|(_, nodes)| nodes.contains(node))
+                .map(|(volume, _)| (*volume).to_owned());
+            let path = |volume: String| {
+                let folder = view
+                    .hosts
+                    .get(node)?
+                    .facts
+                    .swarm_files
+                    .data_directory()
+                    .join(format!("volumes/{volume}/_data"));
+                (!known.contains_key(&(node.clone(), volume.clone())))
+                    .then(|| (volume, folder.display().to_string(), Depth::All))
+            };
+            measure(session, &Vec::from_iter(own.filter_map(path))).await
+        };
+        let measures = join_all(sessions.iter().map(one)).await;
+        self.meter.measures.extend(measures.into_iter().flatten());
     }
 
     /// `earlier` knows when a problem began before this process did.

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use std::time::Duration;
+
 use ring::hmac::Key;
 
 use super::Findings;
@@ -15,6 +17,7 @@ use crate::run::stack::START_LIMIT;
 use crate::run::stack::deploy::{DeployMode, Prepared, carry_out};
 use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
+use crate::serve::nodes::Nodes;
 use crate::serve::reconcile::Reconciler;
 use crate::serve::sources;
 use crate::stack::compare::COMMIT;
@@ -92,7 +95,12 @@ impl Deployment<'_> {
         kept.retain(|name| !changed.iter().any(|key| *name == format!("{}_{key}", stack.name)));
         let options = Options { prune: true, kept, ..Options::default() };
         let run = Run::about_services(&self.files.common, &self.files.inventory, Command::StackDeploy, true)?;
-        let flow = Workflow::without_hosts(run);
+        let mut flow = Workflow::without_hosts(run);
+        // Their facts say which node has which volume.
+        if self.files.inventory.backup.is_some() {
+            flow.observation.hosts =
+                Nodes::open(&self.reconciler.installation)?.look(Duration::from_secs(20)).await.0;
+        }
         // Only `serve.images` decides when a tag gets another image.
         let mut prepared =
             Prepared::make(&flow, manager, &observed, read, Resolve::Changed, &options).await?;

@@ -1,6 +1,6 @@
 //! Whether the volumes of a node have recent backups.
 
-use crate::cluster::volume_backups::{failed, old};
+use crate::cluster::volume_backups::{all_failed, old, on_node};
 use crate::rules::{InspectedHost, SKEP_UP};
 use crate::words::{count, rough_time};
 use crate::{Check, Family, Finding};
@@ -12,6 +12,7 @@ pub(crate) const BACKUPS: Check = Check {
     explanation: "The check applies if the inventory has `backup`. It reads the results that the node has noted in \
         /var/lib/skep/backup/state.json. It is a warning if the backups are not set up, if the last run, the last \
         backup of a volume or the weekly test of a restore has failed, if a new machine has not got its volumes back, \
+        if a repository is damaged, if a volume has shrunk sharply, if all targets are disks of the node itself, \
         or if a timer should run and the newest backup is older than two days. `skep status` and the messages report \
         the same. `journalctl -u 'skep-backup@*'` on the node shows the runs.",
     examine: |case| case.each(judge),
@@ -25,7 +26,8 @@ fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
         return Vec::from_iter(subject.inventory.backup.as_ref().map(|_| missing.remedy(SKEP_UP)));
     };
     let now = (facts.clock.unix_ms - subject.host.clock_offset_ms).unsigned_abs() / 1000;
-    let mut findings: Vec<_> = failed(node, has).into_iter().chain(old(node, has, now)).collect();
+    let mut findings: Vec<_> =
+        all_failed(node, has).into_iter().chain(old(node, has, now)).chain(on_node(node, has)).collect();
     if findings.is_empty() {
         let copied =
             has.state.volumes.values().filter(|entry| entry.presence.is_copied() && entry.backup.is_some());

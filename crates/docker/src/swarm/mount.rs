@@ -59,13 +59,15 @@ impl<'a> Mount<'a> {
 
     /// The name of its volume, if that has its files on the node itself.
     pub fn local_volume(self) -> Option<&'a str> {
-        self.source().filter(|_| self.is_volume_of_engine() && self.options().file_system().is_none())
+        let options = self.options();
+        self.source().filter(|_| {
+            self.is_volume_of_engine() && options.file_system().or(options.bound_path()).is_none()
+        })
     }
 
     /// The path of the node that it binds, also through a volume.
     pub fn path_of_node(self) -> Option<&'a str> {
-        let binds = self.is_volume_of_engine() && self.options().file_system() == Some("none");
-        self.bound_path().or(self.options().device().filter(|_| binds))
+        self.bound_path().or(self.options().bound_path().filter(|_| self.is_volume_of_engine()))
     }
 
     fn is_volume_of_engine(self) -> bool {

@@ -117,6 +117,11 @@ impl<'a> Spec<'a> {
         &self.0["TaskTemplate"]["Placement"]
     }
 
+    /// The memory that each task reserves, in bytes.
+    pub fn reserved_memory(self) -> u64 {
+        self.0["TaskTemplate"]["Resources"]["Reservations"]["MemoryBytes"].as_u64().unwrap_or_default()
+    }
+
     /// Its mounts.
     pub fn mounts(self) -> impl Iterator<Item = Mount<'a>> {
         items(&self.template().container()["Mounts"]).map(Mount)

@@ -7,21 +7,26 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use secrecy::ExposeSecret;
 
+#[doc(hidden)]
+pub use repository::{counted, listed_files, write_part};
 pub use repository::{listed_snapshots, stored_state, stored_swarm};
 
 use super::Executor;
 use super::script::Script;
 use crate::backup::places::{
-    CACHE, JOBS, NEW_SETTINGS, PROGRAM, SERVICE, SETTINGS, STATE, STATE_FILE, TIMER,
+    AGAIN_TIMER, CACHE, JOBS, NEW_SETTINGS, PROGRAM, SERVICE, SETTINGS, TIMER, credentials_file,
+    repository_parts, state_file,
 };
-use crate::backup::{Job, Snapshot, Source, State};
+use crate::backup::{Job, Presence, Snapshot, Source, State};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::inventory::sharing::served;
 use crate::plan::backup::{BackupAction, has_target};
+use crate::volumes::Catalog;
 
 /// The words that stand for places in scripts.
-const PLACES: [(&str, &str); 7] = [
+const PLACES: [(&str, &str); 8] = [
+    ("@AGAIN@", AGAIN_TIMER),
     ("@NEW@", NEW_SETTINGS),
     ("@SETTINGS@", SETTINGS),
     ("@PROGRAM@", PROGRAM),
@@ -48,21 +53,50 @@ impl Executor<'_> {
             }
             Pin { service, volumes } => return self.pin(node, service, volumes).await,
             AwaitServices { services } => return self.await_services(node, services).await,
-            RestoreAwaited { moved, .. } => Job::RestoreAwaited(moved.clone()),
+            SetAside { volume } => {
+                let (name, values) = (format!("set aside {}", job_number()), [("@VOLUME@", &**volume)]);
+                let done =
+                    self.backup_script(node, &name, "/proc/$PPID/exe backup aside @VOLUME@", &values).await;
+                return self.explained(node, "aside", done).await;
+            }
+            RestoreAwaited { moved, .. } => {
+                Job::RestoreAwaited([moved.clone(), self.old_copies(node).await?].concat())
+            }
+            Record { volumes } => Job::Record(volumes.clone()),
+            StartEmpty { volume, dumps } => Job::StartEmpty(volume.clone(), dumps.clone()),
+            Repair { unrepairable } => Job::Repair(*unrepairable),
+            FetchPart { volume, of, snapshot, path } => Job::FetchPart(
+                volume.clone(),
+                Source { node: of.0.clone(), id: snapshot.id.clone(), bytes: Some(0) },
+                path.clone(),
+            ),
             Copy { volumes, purpose } => Job::Backup(volumes.clone(), *purpose),
             Check => Job::Check,
             KeepSwarm => Job::KeepSwarm,
             Prepare { of, volumes } => Job::Prepare(
                 of.0.clone(),
-                self.newest(of, volumes).await?.iter().map(|last| last.bytes).sum(),
+                self.newest(of, volumes).await?.iter().map(|last| last.disk.unwrap_or(last.bytes)).sum(),
             ),
-            Fetch { volume, of, snapshot: Some(chosen) } => {
-                Job::Fetch(volume.clone(), Source { node: of.0.clone(), id: chosen.id.clone(), bytes: None })
-            }
+            Fetch { volume, of, snapshot: Some(chosen) } => Job::Fetch(
+                volume.clone(),
+                Source {
+                    node: of.0.clone(),
+                    id: chosen.id.clone(),
+                    bytes: self.room_for(of, &chosen.id).await,
+                },
+            ),
             Fetch { volume, of, snapshot: None } => {
-                let Snapshot { id, bytes, .. } =
+                let Snapshot { id, disk, .. } =
                     self.newest(of, std::slice::from_ref(volume)).await?.remove(0);
-                Job::Fetch(volume.clone(), Source { node: of.0.clone(), id, bytes: Some(bytes) })
+                self.job(node, &Job::Fetch(volume.clone(), Source { node: of.0.clone(), id, bytes: disk }))
+                    .await?;
+                // The old node still has all files, so a move must not do without any.
+                let missing =
+                    self.state(node, 0).await?.volumes.remove(volume).and_then(|entry| entry.missing);
+                let fault = |missing| Fault::new(volume, format!("its backup has damaged files: {missing}"));
+                return missing.map_or(Ok(()), |missing| {
+                    Err(fault(missing).help(format!("run `skep volume repair --limit {of}`")))
+                });
             }
             AwaitStop { volumes } => Job::AwaitStop(volumes.clone()),
             Swap { volume, labels, .. } => Job::Swap(volume.clone(), labels.clone()),
@@ -75,11 +109,16 @@ impl Executor<'_> {
         let session = self.session(node)?;
         session.output_of(&format!("rm -rf {NEW_SETTINGS}"), MOST_PRINTED).await?;
         let secrets = self.inventory.backup.as_ref().and_then(|backup| backup.secrets.as_ref().ok());
-        let password = secrets.map(|secrets| ("password", secrets.password.expose_secret()));
-        let login =
-            secrets.and_then(|secrets| Some(("credentials", secrets.credentials.as_ref()?.expose_secret())));
-        let texts = ["settings.json", "service", "timer"].into_iter().zip(texts.iter().map(String::as_str));
-        for (name, text) in texts.chain(password).chain(login) {
+        let password = secrets.map(|secrets| ("password".to_owned(), secrets.password.expose_secret()));
+        let logins = secrets
+            .into_iter()
+            .flat_map(|secrets| [&secrets.credentials].into_iter().chain(&secrets.further));
+        let logins = logins
+            .enumerate()
+            .filter_map(|(target, login)| Some((credentials_file(target), login.as_ref()?.expose_secret())));
+        let texts = texts.iter().map(String::as_str).chain([include_str!("backup/skep-backup-again.timer")]);
+        let texts = ["settings.json", "service", "timer", "again"].map(str::to_owned).into_iter().zip(texts);
+        for (name, text) in Vec::from_iter(texts.chain(password).chain(logins)) {
             session.send_file(&format!("{NEW_SETTINGS}/{name}"), text.as_bytes()).await?;
         }
         let (share, repository) = self.served_repository(node).unwrap_or_default();
@@ -91,15 +130,15 @@ impl Executor<'_> {
 
     /// The mount point of the share with the backups, and the node's repository. None unless the node serves that share.
     fn served_repository(&self, node: &NodeName) -> Option<(String, String)> {
-        let target = &self.inventory.backup.as_ref()?.to;
-        let share = served(self.inventory, node).find(|share| has_target(share, target))?;
+        let mut targets = self.inventory.backup.as_ref()?.targets();
+        let (target, share) = targets.find_map(|(to, _)| {
+            Some((to, served(self.inventory, node).find(|share| has_target(share, to))?))
+        })?;
         Some((share.mount.as_ref()?.at.display().to_string(), format!("{target}/{node}")))
     }
 
     async fn job(&self, node: &NodeName, job: &Job) -> Result<(), Fault> {
-        // A host runs a script with the same name only once in a run.
-        static JOBS_BEGUN: AtomicUsize = AtomicUsize::new(1);
-        let number = JOBS_BEGUN.fetch_add(1, Ordering::Relaxed);
+        let number = job_number();
         let (id, job) = (format!("{}-{number}", self.run), serde_json::json!(job).to_string());
         let values = [("@ID@", &*id), ("@JOB@", &job)];
         let done =
@@ -130,14 +169,47 @@ impl Executor<'_> {
 
     /// The backups that a node has just made. It says so itself, because the order in a repository depends on clocks.
     async fn newest(&self, node: &NodeName, volumes: &[String]) -> Result<Vec<Snapshot>, Fault> {
-        let session = self.session(node)?;
-        self.back(session).await?;
-        let state =
-            State::parse(&session.output_of(&format!("cat {STATE}/{STATE_FILE}"), MOST_PRINTED).await?)?;
+        let state = self.state(node, 0).await?;
         let newest = |volume: &String| {
             let backup = state.volumes.get(volume).and_then(|entry| entry.backup.clone());
             backup.ok_or_else(|| Fault::new(node, format!("it has no backup of {volume}")))
         };
         volumes.iter().map(newest).collect()
     }
+
+    async fn state(&self, node: &NodeName, target: usize) -> Result<State, Fault> {
+        let session = self.session(node)?;
+        self.back(session).await?;
+        State::parse(&session.output_of(&format!("cat {}", state_file(target)), MOST_PRINTED).await?)
+    }
+
+    /// The room that a snapshot needs, if the node that has made it answers and has noted that.
+    async fn room_for(&self, of: &NodeName, id: &str) -> Option<u64> {
+        let (node, target) = repository_parts(&of.0);
+        let state = self.state(&node.into(), target).await.ok()?;
+        state.volumes.values().flat_map(|entry| &entry.history).find(|one| id.starts_with(&one.id))?.disk
+    }
+
+    /// The volumes that a new machine awaits, although the backups say that another node has the real copy.
+    async fn old_copies(&self, node: &NodeName) -> Result<Vec<String>, Fault> {
+        let (own, session) = (self.state(node, 0).await?, self.session(node)?);
+        let mut catalog = Catalog::default();
+        if own.volumes.values().any(|entry| entry.presence == Presence::Awaited) {
+            for other in self.inventory.nodes.iter().map(|other| &other.name).filter(|other| *other != node) {
+                catalog.states.extend(stored_state(session, other).await.map(|state| (other.clone(), state)));
+            }
+        }
+        catalog.states.insert(node.clone(), own.clone());
+        Ok(own
+            .volumes
+            .into_keys()
+            .filter(|volume| catalog.recorded(volume).is_some_and(|real| real != *node))
+            .collect())
+    }
+}
+
+/// A host runs a script with the same name only once in a run.
+fn job_number() -> usize {
+    static BEGUN: AtomicUsize = AtomicUsize::new(1);
+    BEGUN.fetch_add(1, Ordering::Relaxed)
 }

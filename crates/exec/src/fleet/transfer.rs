@@ -1,6 +1,6 @@
 //! Runs scripts on a host whose output is data, and sends files to it. Neither needs the agent.
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use super::failure::Bootstrap;
 use super::remote::{Channel, Exit, Output};
@@ -15,17 +15,26 @@ impl HostSession {
     /// Fails if the connection is lost, if the script ends with an exit code other than 0, or if it prints more than
     /// `most` bytes.
     pub async fn output_of(&self, script: &str, most: u64) -> Result<Vec<u8>, Fault> {
+        let mut printed = Vec::new();
+        self.copy_output(script, most, &mut printed).await.map(|()| printed)
+    }
+
+    /// The same for output that may not fit into memory.
+    pub(crate) async fn copy_output(
+        &self,
+        script: &str,
+        most: u64,
+        to: &mut (impl AsyncWrite + Unpin),
+    ) -> Result<(), Fault> {
         let script = perl_text(script.as_bytes());
         let program = format!("open STDIN, '<', '/dev/null'; exec 'sh', '-c', {script}; exit 127");
         let started = self.start_perl(&[program.as_bytes()]).await;
         let (output, exit) = started.map_err(|error| Fault::new(self.node(), error))?;
-        let mut printed = Vec::new();
-        let read = output.take(most + 1).read_to_end(&mut printed).await;
-        read.map_err(|error| Fault::new(self.node(), error))?;
-        if printed.len() as u64 > most {
+        let copied = tokio::io::copy(&mut output.take(most.saturating_add(1)), to).await;
+        if copied.map_err(|error| Fault::new(self.node(), error))? > most {
             return Err(Fault::new(self.node(), format!("a script there prints more than {most} bytes")));
         }
-        self.success(exit).await.map(|()| printed)
+        self.success(exit).await
     }
 
     /// Writes a file that only root can read.

@@ -17,7 +17,9 @@ pub struct Secrets {
     pub password: SecretString,
     /// The content of the file `credentials` on the nodes.
     pub credentials: Option<SecretString>,
-    /// A slow hash of both. It shows whether a node has them.
+    /// The same for each further target.
+    pub further: Vec<Option<SecretString>>,
+    /// A slow hash of these. It shows whether a node has them.
     pub hash: String,
 }
 
@@ -39,10 +41,13 @@ impl Backup {
     /// Fails if a source is missing or wrong.
     pub async fn read_secrets(&self) -> Result<Secrets, UnreadSecret> {
         let password = self.password().await?;
-        let credentials = self.credentials.as_ref().map(|path| credentials(path, &self.to)).transpose()?;
-        let hash =
-            slow_hash(&format!("{}\n{}", password.expose_secret(), credentials.as_deref().unwrap_or("")));
-        Ok(Secrets { password, credentials: credentials.map(SecretString::from), hash })
+        let logins =
+            self.targets().map(|(target, path)| path.map(|path| credentials(path, target)).transpose());
+        let logins: Vec<_> = logins.collect::<Result<_, _>>()?;
+        let texts: Vec<_> = logins.iter().map(|login| login.as_deref().unwrap_or("")).collect();
+        let hash = slow_hash(&format!("{}\n{}", password.expose_secret(), texts.join("\0")));
+        let mut logins = logins.into_iter().map(|login| login.map(SecretString::from));
+        Ok(Secrets { password, credentials: logins.next().flatten(), further: logins.collect(), hash })
     }
 
     /// Reads only the password.

@@ -1,7 +1,7 @@
 //! Where backups go.
 
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use skep_agent::mask::userinfos;
@@ -82,6 +82,21 @@ impl BackupTarget {
             }
             _ => None,
         }
+    }
+
+    /// Whether it is this folder, or is in it.
+    pub fn is_in(&self, folder: &Path) -> bool {
+        matches!(self, Self::Folder(own) if own.starts_with(folder))
+    }
+
+    /// The name or the address of its server. None for a folder.
+    pub(crate) fn host(&self) -> Option<&str> {
+        let server = match self {
+            Self::Folder(_) => return None,
+            Self::Sftp { login, .. } => login.rsplit('@').next()?,
+            Self::S3(address) => address.split('/').nth(2)?,
+        };
+        server.strip_prefix('[').map_or(server.split(':').next(), |address| address.split(']').next())
     }
 
     /// The arguments of `ssh` that name an SFTP server. Empty for other targets.

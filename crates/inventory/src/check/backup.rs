@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::{Checker, is_word};
-use crate::backup::{Backup, BackupKeys, BackupTarget, UnreadSecret, VolumeRule};
+use crate::backup::{Backup, BackupKeys, BackupTarget, FurtherTarget, TargetKeys, UnreadSecret, VolumeRule};
 use crate::located_value::value;
 use crate::model::Share;
 use crate::serve::time_of_day;
 use crate::{Diagnostic, Spot};
+use skep_agent::backup::folders::{folder_name, is_folder};
 use skep_agent::backup::volume::SHARE;
 use skep_agent::mask::userinfos;
 
@@ -24,52 +25,98 @@ impl Checker<'_> {
         {
             self.error(limit, "this is not a time from a second to a day", "write `90s`, `10m` or `1h`");
         }
-        let (to, password) = (self.backup_target(keys, shares), self.secret(keys.password.as_ref()));
-        let (at, volumes) = (self.backup_time(keys), self.volume_rules(keys, shares));
+        let (targets, password) = (self.backup_targets(keys, shares), self.secret(keys.password.as_ref()));
+        let (at, volumes) =
+            (self.backup_time(keys), self.volume_rules(keys, shares, targets.as_deref().unwrap_or_default()));
+        let mut further = targets?;
+        let FurtherTarget { to, credentials } = further.remove(0);
         Some(Backup {
-            credentials: keys.credentials.as_ref().map(|path| self.local_path(path)),
+            credentials,
             at,
             keep: keys.keep.as_ref().map(value).unwrap_or_default(),
             longest_freeze: keys.longest_freeze.as_ref().map_or(600, value),
             volumes,
             secrets: Err(UnreadSecret::NotAsked),
-            to: to?,
+            to,
+            further,
             password: password?,
         })
     }
 
-    fn backup_target(&mut self, keys: &Spot<BackupKeys>, shares: &[Share]) -> Option<BackupTarget> {
-        let Some(text) = &keys.to else {
+    fn backup_targets(&mut self, keys: &Spot<BackupKeys>, shares: &[Share]) -> Option<Vec<FurtherTarget>> {
+        let Some(written) = keys.to.as_ref().map(|targets| targets.all()) else {
             self.error(keys, "the backups have no target: `to` is missing", TARGETS);
             return None;
         };
-        let target = BackupTarget::read(text).inspect_err(|trouble| {
-            let secret = userinfos(text).any(|login| text[login].contains(':'));
-            self.problems
-                .push(Diagnostic { secret, ..Diagnostic::error(text, format!("this {trouble}"), TARGETS) });
-        });
-        if let Some((message, help)) = target.as_ref().ok()?.doubt(text) {
-            self.warn(text, message, help);
-        }
-        match (target.as_ref().ok()?, &keys.credentials) {
-            (BackupTarget::S3(_), None) => {
-                let help =
-                    "add `credentials: s3.env`, with `AWS_ACCESS_KEY_ID=` and `AWS_SECRET_ACCESS_KEY=`";
-                self.error(text, "the bucket has no login", help);
-            }
-            (BackupTarget::Folder(_), Some(path)) => {
+        let targets: Vec<_> = written.iter().map(|one| self.backup_target(one, keys, shares)).collect();
+        let targets: Vec<_> = targets.into_iter().collect::<Option<_>>()?;
+        for (place, (one, target)) in written.iter().zip(&targets).enumerate() {
+            let is_folder = |target: &FurtherTarget| matches!(target.to, BackupTarget::Folder(_));
+            let general = keys.credentials.as_ref().filter(|_| place == 0 && targets.iter().all(is_folder));
+            if let Some(path) = one.credentials.as_ref().or(general).filter(|_| is_folder(target)) {
                 self.error(path, "a folder needs no login", "put `credentials` to its share under `shares`");
             }
-            _ => {}
-        }
-        if let Ok(BackupTarget::Folder(folder)) = &target {
-            let has_it =
-                |share: &&Share| share.mount.as_ref().is_some_and(|mount| folder.starts_with(&mount.at));
-            if let Some(share) = shares.iter().find(has_it) {
-                self.backups_on_share(text, share);
+            if targets[..place].iter().any(|earlier| earlier.to == target.to) {
+                self.error(&one.to, "this target is in the list twice", "remove one");
             }
         }
-        target.ok()
+        let nodes: Option<Vec<_>> = targets.iter().map(|target| self.node_with(&target.to, shares)).collect();
+        if let Some([node, ..]) = nodes.as_deref().filter(|nodes| nodes.iter().all(|node| *node == nodes[0]))
+        {
+            let message = format!("the backups are on {node}, so they are lost together with that node");
+            self.warn(&written[0].to, message, "add a NAS or a bucket to `to`, which takes a list");
+        }
+        Some(targets)
+    }
+
+    fn backup_target(
+        &mut self,
+        one: &TargetKeys,
+        keys: &BackupKeys,
+        shares: &[Share],
+    ) -> Option<FurtherTarget> {
+        let text = &one.to;
+        let to = BackupTarget::read(text)
+            .inspect_err(|trouble| {
+                let secret = userinfos(text).any(|login| text[login].contains(':'));
+                self.problems.push(Diagnostic {
+                    secret,
+                    ..Diagnostic::error(text, format!("this {trouble}"), TARGETS)
+                });
+            })
+            .ok()?;
+        if let Some((message, help)) = to.doubt(text) {
+            self.warn(text, message, help);
+        }
+        let login = one
+            .credentials
+            .as_ref()
+            .or(keys.credentials.as_ref())
+            .filter(|_| !matches!(to, BackupTarget::Folder(_)));
+        if matches!(to, BackupTarget::S3(_)) && login.is_none() {
+            let help = "add `credentials: s3.env`, with `AWS_ACCESS_KEY_ID=` and `AWS_SECRET_ACCESS_KEY=`";
+            self.error(text, "the bucket has no login", help);
+        }
+        if let Some(share) = share_with(&to, shares) {
+            self.backups_on_share(text, share);
+        }
+        Some(FurtherTarget { to, credentials: login.map(|path| self.local_path(path)) })
+    }
+
+    /// The node that has the files of a target. None if it is not one of the inventory.
+    fn node_with(&self, target: &BackupTarget, shares: &[Share]) -> Option<String> {
+        let Some(host) = target.host() else {
+            return share_with(target, shares)
+                .filter(|share| share.elsewhere.is_none())
+                .map(|share| share.server.0.clone());
+        };
+        let is_host = |text: &str| text.rsplit('@').next().is_some_and(|own| own.eq_ignore_ascii_case(host));
+        let mut nodes = self.file.nodes();
+        let node = nodes.find(|(name, node)| {
+            is_host(name) || node.address.as_ref().is_some_and(|address| is_host(address))
+        });
+        let is_own = ["localhost", "127.0.0.1", "::1"].contains(&host);
+        node.map(|(name, _)| name.value.clone()).or(is_own.then(|| "each node itself".to_owned()))
     }
 
     fn backups_on_share(&mut self, text: &Spot<String>, share: &Share) {
@@ -80,11 +127,6 @@ impl Checker<'_> {
         if let Some((name, _)) = self.file.nodes().find(|(name, _)| !has_it(name)) {
             let message = format!("{} does not mount the share {}", name.value, share.name);
             self.error(text, message, format!("remove `on` from `shares.{}.mount`", share.name));
-        }
-        if share.elsewhere.is_none() {
-            let message =
-                format!("the backups are on {}, so they are lost together with that node", share.server);
-            self.warn(text, message, "copy them elsewhere too, or choose a NAS or a bucket");
         }
     }
 
@@ -97,7 +139,12 @@ impl Checker<'_> {
         time.map(|time| time.strftime("%H:%M").to_string())
     }
 
-    fn volume_rules(&mut self, keys: &BackupKeys, shares: &[Share]) -> BTreeMap<String, VolumeRule> {
+    fn volume_rules(
+        &mut self,
+        keys: &BackupKeys,
+        shares: &[Share],
+        targets: &[FurtherTarget],
+    ) -> BTreeMap<String, VolumeRule> {
         for (name, rule) in keys.volumes.iter() {
             match name.strip_prefix(SHARE) {
                 Some(share) if !shares.iter().any(|one| one.name == share && one.elsewhere.is_none()) => {
@@ -114,15 +161,41 @@ impl Checker<'_> {
                         "write `skip`, or remove this line",
                     );
                 }
-                None if !is_word(name, "._-") => {
-                    self.refuse(name, "is not the name of a volume", "`skep volume ls` lists them: `web_db`");
+                None if is_folder(name) && rule.is_copied() && folder_name(name).is_none() => {
+                    self.refuse(
+                        name,
+                        "belongs to the system, and has no data of a service",
+                        "name the folder that a service binds",
+                    );
                 }
-                None if matches!(&rule.value, VolumeRule::Before(command) if command.trim().is_empty()) => {
-                    self.error(rule, "the command is empty", "write one that dumps into this volume");
+                None if is_folder(name)
+                    && rule.is_copied()
+                    && targets.iter().any(|one| one.to.is_in(name.value.as_ref())) =>
+                {
+                    self.refuse(name, "has the backups themselves", "name the folders in it that have data");
+                }
+                None if !is_folder(name) && !is_word(name, "._-") => {
+                    self.refuse(
+                        name,
+                        "is not the name of a volume, or a full path",
+                        "`skep volume ls` lists them: `web_db`, `/srv/photos`",
+                    );
+                }
+                None if rule.dump().is_some_and(|command| command.trim().is_empty()) => {
+                    self.error(
+                        rule,
+                        "the command is empty",
+                        "write `{before: COMMAND}`, with a command that dumps into this volume",
+                    );
                 }
                 _ => {}
             }
         }
-        keys.volumes.iter().map(|(name, rule)| (value(name), value(rule))).collect()
+        let plain = |name: &Spot<String>| folder_name(name).unwrap_or_else(|| value(name));
+        keys.volumes.iter().map(|(name, rule)| (plain(name), value(rule))).collect()
     }
+}
+
+fn share_with<'s>(target: &BackupTarget, shares: &'s [Share]) -> Option<&'s Share> {
+    shares.iter().find(|share| share.mount.as_ref().is_some_and(|mount| target.is_in(&mount.at)))
 }

@@ -32,9 +32,15 @@ impl Loaded {
         };
         if let Some((keys, backup)) = file.backup.as_ref().zip(inventory.backup.as_ref()) {
             checker.password(keys.password.as_ref());
-            if let Some((at, path)) = keys.credentials.as_ref().zip(backup.credentials.as_ref()) {
+            let written = keys
+                .to
+                .iter()
+                .flat_map(|targets| targets.all())
+                .map(|one| one.credentials.as_ref().or(keys.credentials.as_ref()));
+            for (at, (target, path)) in written.zip(backup.targets()) {
+                let Some((at, path)) = at.zip(path) else { continue };
                 checker.bytes(at, at);
-                match backup::credentials(path, &backup.to) {
+                match backup::credentials(path, target) {
                     Err(UnreadSecret::Wrong(fault)) => checker.error(at, &fault.cause, ""),
                     Ok(login) if login.contains("aws_session_token") => {
                         checker.warn(

@@ -47,6 +47,20 @@ impl Checker<'_> {
                 format!("use 1 to {LONGEST} letters, digits, `-` and `_`"),
             );
         }
+        if let Some(was) = &stack.was {
+            let shares_it = |(other, own): (&Spot<String>, &file::Stack)| {
+                other.value != name.value && own.was.as_ref().unwrap_or(other).value == was.value
+            };
+            if !is_word(was, "-_.") {
+                self.refuse(was, "cannot be the name of a stack", "write the name that the stack had first");
+            } else if self.file.stacks.iter().any(|(other, own)| shares_it((other, own))) {
+                self.refuse(
+                    was,
+                    "gives its name to the volumes of another stack too",
+                    "remove or rename that stack",
+                );
+            }
+        }
         if stack.files.is_empty() {
             let message = format!("the stack `{}` has no compose file", name.value);
             self.error(name, message, "write `files: [FILE]`");
@@ -56,6 +70,7 @@ impl Checker<'_> {
             files: self.local_paths(&stack.files),
             env_files: self.local_paths(&stack.env_files),
             needs: texts(&stack.needs),
+            was: stack.was.as_ref().map(|was| was.value.clone()),
         }
     }
 }

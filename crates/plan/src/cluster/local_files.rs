@@ -1,42 +1,11 @@
 //! Finds the files that a service has on its node. They stay behind when a task moves to another node.
 
-use std::path::Path;
-
 use serde_json::Value;
 
 use super::placement::eligible;
+use crate::backup::folders::folder_name;
+pub use crate::backup::folders::is_of_the_host;
 use crate::docker::{Mount, Node, Spec};
-
-/// Paths that belong to each host itself. Services read them, or reach the host through them, and keep nothing there.
-const OF_THE_HOST: &[&str] = &[
-    "/boot",
-    "/dev",
-    "/etc/group",
-    "/etc/hostname",
-    "/etc/hosts",
-    "/etc/localtime",
-    "/etc/machine-id",
-    "/etc/os-release",
-    "/etc/passwd",
-    "/etc/resolv.conf",
-    "/etc/ssl",
-    "/etc/timezone",
-    "/lib",
-    "/proc",
-    "/run",
-    "/sys",
-    "/tmp",
-    "/usr/lib",
-    "/usr/share",
-    "/var/lib/docker",
-    "/var/log",
-    "/var/run",
-];
-
-/// Whether a path belongs to the host itself, and not to a service.
-pub fn is_of_the_host(path: &Path) -> bool {
-    path == Path::new("/") || OF_THE_HOST.iter().any(|of_the_host| path.starts_with(of_the_host))
-}
 
 /// The nodes between which the tasks of a service may move. Empty if they cannot move: there is one node at most, or
 /// each node has its own task. Drained nodes do not count.
@@ -66,6 +35,17 @@ pub fn written_volumes(spec: &Value) -> impl Iterator<Item = &str> {
 /// The paths of the node that a service may write to. Includes volumes that only bind such a path.
 pub fn written_paths(spec: &Value) -> impl Iterator<Item = &str> {
     Spec(spec).mounts().filter(|mount| mount.is_writable()).filter_map(Mount::path_of_node)
+}
+
+/// Those of them that may have data, by their names among the volumes.
+pub fn written_folders(spec: &Value) -> impl Iterator<Item = String> {
+    written_paths(spec).filter_map(folder_name)
+}
+
+/// The volumes and folders that a service can be tied to.
+pub fn data_of(spec: &Value) -> impl Iterator<Item = String> {
+    let folders = Spec(spec).mounts().filter_map(Mount::path_of_node).filter_map(folder_name);
+    local_volumes(spec).map(str::to_owned).chain(folders)
 }
 
 #[cfg(test)]

@@ -1,16 +1,87 @@
 //! Judges the backups of a node's volumes. The status, the page, messages and the audit all use this.
 
 use super::Finding;
-use crate::backup::{Installed, Presence, Snapshot};
+use crate::backup::{Entry, Installed, Presence, Snapshot, State};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
-use crate::words::{list, rough_time};
+use crate::words::{count, list, rough_time, small_size, typed_word};
 
 /// A nightly backup may fail once, or find the node off once.
 const OLD: u64 = 2 * 86_400;
 
-/// Reports a run, a volume or a weekly test that has failed, and volumes that wait for their restore.
-pub fn failed(node: &NodeName, Installed { state, .. }: &Installed) -> Option<Finding> {
+/// Reports the worst of what is wrong with the backups of a node, at any target.
+pub fn failed(node: &NodeName, has: &Installed) -> Option<Finding> {
+    all_failed(node, has).into_iter().next()
+}
+
+/// All that is wrong with them, the worst first.
+#[doc(hidden)]
+pub fn all_failed(node: &NodeName, has: &Installed) -> Vec<Finding> {
+    let mut all = Vec::from_iter(has.states().filter_map(|state| damage(node, state)));
+    all.extend(after_restore(node, has));
+    for (number, state) in has.states().enumerate() {
+        let to = if number == 0 { String::new() } else { format!(" to {}", state.repository) };
+        all.extend(failure(node, state, &to));
+    }
+    all.extend(has.state.volumes.iter().filter_map(|(name, entry)| shrunk(node, name, entry)));
+    all
+}
+
+fn damage(node: &NodeName, state: &State) -> Option<Finding> {
+    let message = format!("the backups of {node} are damaged: {}", state.damage.as_ref()?);
+    Some(Finding::warning_of(node, message, format!("run `skep volume repair --limit {node}`")))
+}
+
+/// What a restore has left for the user to do.
+#[doc(hidden)]
+pub fn after_restore(node: &NodeName, has: &Installed) -> Vec<Finding> {
+    let (mut all, volumes) = (Vec::new(), &has.state.volumes);
+    let accept = |name: &str| format!("`skep volume backup {} --force`", typed_word(name));
+    let awaits = |state: &State| {
+        let awaited = state.volumes.iter().filter(|(name, entry)| {
+            entry.presence == Presence::Awaited
+                && volumes.get(*name).is_none_or(|first| first.presence == Presence::Awaited)
+        });
+        Vec::from_iter(awaited.map(|(name, _)| name.clone()))
+    };
+    if let Some((number, awaited)) =
+        has.states().map(awaits).enumerate().find(|(_, awaited)| !awaited.is_empty())
+    {
+        let target = if number == 0 { String::new() } else { format!(" --target {}", number + 1) };
+        let help =
+            format!("run `skep volume restore --all{target}`; to do without one, {}", accept(&awaited[0]));
+        all.push(Finding::warning_of(
+            node,
+            format!("{node} is a new machine, and waits for {}", list(&awaited)),
+            help,
+        ));
+    }
+    for (name, entry) in volumes {
+        if let Some(missing) = &entry.missing {
+            let message = format!(
+                "{name} on {node} was restored without files that are damaged in its backup: {missing}"
+            );
+            let help = format!(
+                "an older backup or another target may have them; to do without them, run {}",
+                accept(name)
+            );
+            all.push(Finding::warning_of(node, message, help));
+        }
+        if entry.is_held {
+            let message =
+                format!("{name} on {node} has a restored dump, and gets no new one until you have loaded it");
+            let help = format!(
+                "load it into its database, for example through `skep stack exec SERVICE`; then run {}",
+                accept(name)
+            );
+            all.push(Finding::warning_of(node, message, help));
+        }
+    }
+    all
+}
+
+/// Reports a run, a volume or a weekly test that has failed. `to` names a target that is not the first one.
+fn failure(node: &NodeName, state: &State, to: &str) -> Option<Finding> {
     let again = format!("then run `skep volume backup --limit {node}`");
     let finding = |message: String, fault: &Fault, again: &str| {
         let help = fault
@@ -20,39 +91,63 @@ pub fn failed(node: &NodeName, Installed { state, .. }: &Installed) -> Option<Fi
         Finding::warning_of(node, message, help)
     };
     if let Some(fault) = &state.failure {
-        return Some(finding(format!("the backup of {node} has failed: {fault}"), fault, &again));
+        return Some(finding(format!("the backup of {node}{to} has failed: {fault}"), fault, &again));
     }
-    let awaited: Vec<_> =
-        state.volumes.iter().filter(|(_, entry)| entry.presence == Presence::Awaited).collect();
-    if let Some((first, _)) = awaited.first() {
-        let names = list(&awaited.iter().map(|(name, _)| name).collect::<Vec<_>>());
-        let help = format!(
-            "run `skep volume restore --all`; to do without one, `skep volume backup {first} --force`"
-        );
-        return Some(Finding::warning_of(
-            node,
-            format!("{node} is a new machine, and waits for {names}"),
-            help,
-        ));
-    }
-    let failures = state.volumes.iter().filter_map(|(name, entry)| Some((name, entry.failure.as_ref()?)));
-    let (names, faults): (Vec<_>, Vec<_>) = failures.unzip();
+    let volumes =
+        state.volumes.iter().filter(|(_, entry)| entry.presence != Presence::Awaited && !entry.is_held);
+    let (names, faults): (Vec<_>, Vec<_>) =
+        volumes.filter_map(|(name, entry)| Some((name, entry.failure.as_ref()?))).unzip();
     if let Some(fault) = faults.first() {
-        let message = format!("the backup of {} on {node} has failed: {}", list(&names), fault.cause);
-        return Some(finding(message, fault, &again));
+        return Some(finding(
+            format!("the backup of {} on {node}{to} has failed: {}", list(&names), fault.cause),
+            fault,
+            &again,
+        ));
     }
     let fault = state.check_failure.as_ref()?;
     let again = format!("then run `skep volume backup --check --limit {node}`");
-    Some(finding(format!("the weekly test of the backups of {node} has failed: {fault}"), fault, &again))
+    Some(finding(format!("the weekly test of the backups of {node}{to} has failed: {fault}"), fault, &again))
+}
+
+/// Reports a volume whose newest backup is much smaller than an earlier one.
+#[doc(hidden)]
+pub fn shrunk(node: &NodeName, name: &str, entry: &Entry) -> Option<Finding> {
+    let (earlier, last, word) = (entry.larger.as_ref()?, entry.backup.as_ref()?, typed_word(name));
+    let message = format!(
+        "{name} on {node} has shrunk from {} to {}",
+        contents(earlier.bytes, earlier.files),
+        contents(last.bytes, last.files)
+    );
+    let help = format!(
+        "if it has lost data, run `skep volume restore {word} --from {:.8}`; else `skep volume backup {word} --force`",
+        earlier.id
+    );
+    Some(Finding::warning_of(node, message, help))
+}
+
+/// `46 MiB in 1270 files`.
+#[doc(hidden)]
+pub fn contents(bytes: u64, files: u64) -> String {
+    format!("{} in {}", small_size(bytes), count(files, "file"))
+}
+
+/// Reports a node whose backups are all on its own disks.
+#[doc(hidden)]
+pub fn on_node(node: &NodeName, has: &Installed) -> Option<Finding> {
+    let message = format!("the backups of {node} are on a disk of {node}, so they are lost together with it");
+    has.states().all(|state| state.is_on_node).then(|| {
+        Finding::warning_of(node, message, "add a NAS or a bucket to `backup.to`, which takes a list")
+    })
 }
 
 /// Reports backups that are old although a timer should make them. `now` is in seconds since 1970.
-pub fn old(node: &NodeName, Installed { state, is_scheduled, .. }: &Installed, now: u64) -> Option<Finding> {
-    let copied = state.volumes.iter().filter(|(_, entry)| entry.presence == Presence::Here);
+pub fn old(node: &NodeName, has: &Installed, now: u64) -> Option<Finding> {
+    let copied =
+        has.states().flat_map(|state| &state.volumes).filter(|(_, entry)| entry.presence == Presence::Here);
     let oldest = copied.filter_map(|(name, entry)| Some((entry.backup.as_ref()?.time, name))).min();
-    let is_old = |time: u64| *is_scheduled && now.saturating_sub(time) > OLD;
-    let (message, help) = if is_old(state.ran) {
-        let message = format!("no backup has run on {node} for {}", rough_time(now - state.ran));
+    let is_old = |time: u64| has.is_scheduled && now.saturating_sub(time) > OLD;
+    let (message, help) = if is_old(has.state.ran) {
+        let message = format!("no backup has run on {node} for {}", rough_time(now - has.state.ran));
         (message, format!("look at `systemctl status skep-backup.timer` and at the clock of {node}"))
     } else {
         let (time, name) = oldest.filter(|(time, _)| is_old(*time))?;
@@ -70,7 +165,6 @@ pub fn age(snapshot: &Snapshot, now: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backup::State;
 
     fn installed(change: impl FnOnce(&mut State)) -> Installed {
         let mut state =
@@ -79,7 +173,7 @@ mod tests {
         Installed { state, is_scheduled: true, ..Installed::default() }
     }
 
-    fn web_db(state: &mut State) -> &mut crate::backup::Entry {
+    fn web_db(state: &mut State) -> &mut Entry {
         state.volumes.get_mut("web_db").unwrap()
     }
 
@@ -95,6 +189,14 @@ mod tests {
         assert_eq!(run.unwrap(), "the backup of n2 has failed: /mnt: nothing is mounted there");
         let test = message(|state| state.check_failure = web_db(state).failure.take());
         assert!(test.unwrap().starts_with("the weekly test of the backups of n2 has failed"));
+        let damage = message(|state| state.damage = Some(Fault::new("/mnt/n2", "invalid data")));
+        assert_eq!(damage.unwrap(), "the backups of n2 are damaged: /mnt/n2: invalid data");
+        let shrunk = message(|state| {
+            let entry = web_db(state);
+            (entry.failure, entry.larger) =
+                (None, entry.backup.replace(Snapshot { bytes: 2000, files: 1, ..Snapshot::default() }));
+        });
+        assert_eq!(shrunk.unwrap(), "web_db on n2 has shrunk from 46 MiB in 1270 files to 2 KiB in 1 file");
     }
 
     #[test]

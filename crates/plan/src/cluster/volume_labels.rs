@@ -7,8 +7,9 @@ use std::fmt;
 
 use super::{Finding, View, labelled_name};
 
-/// This and the name of a volume are the key of its label.
-pub const VOLUME_LABEL: &str = "skep.volume.";
+pub use crate::backup::folders::VOLUME_LABEL;
+use crate::backup::folders::labelled_volume;
+use crate::words::typed_word;
 
 /// What the label of a node says about its volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,6 +20,8 @@ pub enum Place {
     MovingTo(String),
     /// A backup is being restored.
     Restoring,
+    /// An earlier machine had the data, and this one has not got them back.
+    Lost,
 }
 
 impl Place {
@@ -27,14 +30,16 @@ impl Place {
         match value {
             "here" => Some(Self::Here),
             "restoring" => Some(Self::Restoring),
+            "lost" => Some(Self::Lost),
             other => Some(Self::MovingTo(other.strip_prefix("moving-to-")?.to_owned())),
         }
     }
 
     /// The command that finishes the work on a volume. Returns None if nothing is unfinished.
     pub fn unfinished(&self, volume: &str) -> Option<String> {
+        let volume = typed_word(volume);
         match self {
-            Self::Here => None,
+            Self::Here | Self::Lost => None,
             Self::MovingTo(node) => Some(format!("skep volume move {volume} {node}")),
             Self::Restoring => Some(format!("skep volume restore {volume}")),
         }
@@ -47,25 +52,33 @@ impl fmt::Display for Place {
             Self::Here => f.write_str("here"),
             Self::MovingTo(node) => write!(f, "moving-to-{node}"),
             Self::Restoring => f.write_str("restoring"),
+            Self::Lost => f.write_str("lost"),
         }
     }
 }
 
 /// The labels of all members: the node's name in the inventory, the volume, and what the label says.
 pub fn places<'v>(view: &'v View<'_>) -> impl Iterator<Item = (&'v str, &'v str, Place)> {
+    labels(view).filter_map(|(node, key, place)| Some((node, key.strip_prefix(VOLUME_LABEL)?, place)))
+}
+
+/// The same, also for folders.
+#[doc(hidden)]
+pub fn all_places<'v>(view: &'v View<'_>) -> impl Iterator<Item = (&'v str, String, Place)> {
+    labels(view).filter_map(|(node, key, place)| Some((node, labelled_volume(key)?, place)))
+}
+
+fn labels<'v>(view: &'v View<'_>) -> impl Iterator<Item = (&'v str, &'v str, Place)> {
     view.membership().records().flat_map(|record| {
         let node = labelled_name(record).unwrap_or(&record.hostname);
-        let labels = record.labels.iter();
-        labels.filter_map(move |(key, value)| {
-            Some((&**node, key.strip_prefix(VOLUME_LABEL)?, Place::read(value)?))
-        })
+        record.labels.iter().filter_map(move |(key, value)| Some((&**node, &**key, Place::read(value)?)))
     })
 }
 
 /// Moves and restores that were interrupted.
 pub fn unfinished(view: &View<'_>) -> Vec<Finding> {
-    let finding = |(node, volume, place): (&str, &str, Place)| {
-        let help = format!("run `{}` again", place.unfinished(volume)?);
+    let finding = |(node, volume, place): (&str, String, Place)| {
+        let help = format!("run `{}` again", place.unfinished(&volume)?);
         let work = if place == Place::Restoring { "restore" } else { "move" };
         Some(Finding::warning_of(
             &node.into(),
@@ -73,5 +86,5 @@ pub fn unfinished(view: &View<'_>) -> Vec<Finding> {
             help,
         ))
     };
-    places(view).filter_map(finding).collect()
+    all_places(view).filter_map(finding).collect()
 }

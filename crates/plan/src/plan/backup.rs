@@ -2,7 +2,7 @@
 
 mod action;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub use action::{BackupAction, Chosen};
 
@@ -10,9 +10,9 @@ use super::draft::Draft;
 use super::{Action, PhaseName, Plan, Step};
 use crate::backup::places::PROGRAM;
 use crate::backup::volume::SHARE;
-use crate::backup::{Installed, Mode, Presence, Settings};
-use crate::cluster::volume_labels::{Place, places};
-use crate::cluster::{Finding, View};
+use crate::backup::{Installed, Mode, Presence, Settings, Target};
+use crate::cluster::volume_labels::{Place, all_places};
+use crate::cluster::{Finding, View, volume_backups};
 use crate::inventory::backup::{Backup, BackupTarget, Keep, UnreadSecret, VolumeRule};
 use crate::inventory::model::{Inventory, NodeName, Share};
 use crate::inventory::sharing::served;
@@ -20,18 +20,21 @@ use crate::resource::mount::unit_name;
 use crate::words::list;
 
 /// The packages that nodes need.
-pub(super) fn packages(inventory: &Inventory) -> &'static [&'static str] {
-    match inventory.backup.as_ref().map(|backup| &backup.to) {
-        None => &[],
-        Some(BackupTarget::Sftp { .. }) => &["restic", "openssh-client"],
-        Some(_) => &["restic"],
-    }
+pub(super) fn packages(inventory: &Inventory) -> BTreeSet<&'static str> {
+    let needed = |(target, _): (&BackupTarget, _)| match target {
+        BackupTarget::Sftp { .. } => &["restic", "openssh-client"][..],
+        // A repair deletes damaged packs with curl.
+        BackupTarget::S3(_) => &["restic", "ca-certificates", "curl"],
+        BackupTarget::Folder(_) => &["restic"],
+    };
+    inventory.backup.iter().flat_map(Backup::targets).flat_map(needed).copied().collect()
 }
 
 /// Adds the steps of all hosts.
 pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
     for (node, host) in view.seen() {
         let (node, has) = (&node.name, host.facts.backup.as_deref());
+        draft.plan.warn(has.and_then(|has| volume_backups::on_node(node, has)));
         let actions = match &view.inventory.backup {
             None => Ok(Vec::from_iter(has.map(|_| BackupAction::Remove))),
             Some(backup) => install(view.inventory, backup, node, has)
@@ -77,10 +80,11 @@ fn install(
         }
     };
     let settings = format!("{:#}\n", serde_json::json!(settings(inventory, backup, node, secrets)));
-    let texts = [settings, service(&backup.to), timer(backup)];
+    let texts = [settings, service(backup), timer(backup)];
     let sum = Installed::sum_of(texts.each_ref().map(String::as_str));
-    let is_whole = has.is_some_and(|has| has.sum == sum && has.is_current && !has.state.is_lost);
-    let (target, at) = (backup.to.to_string(), backup.at.clone());
+    let is_whole =
+        has.is_some_and(|has| has.sum == sum && has.is_current && has.states().all(|state| !state.is_lost));
+    let (target, at) = (list(&Vec::from_iter(backup.targets().map(|(to, _)| to))), backup.at.clone());
     Ok((!is_whole).then_some(BackupAction::Install { target, at, texts }))
 }
 
@@ -98,7 +102,7 @@ fn restore(
     if !is_new || (has.is_some() && known.is_empty()) {
         return None;
     }
-    let labelled = || places(view).filter(|(_, _, place)| *place == Place::Here);
+    let labelled = || all_places(view).filter(|(_, _, place)| matches!(place, Place::Here | Place::Lost));
     if view.choices.no_restore {
         let own: Vec<_> =
             labelled().filter(|(name, ..)| *name == node.0).map(|(_, volume, _)| volume).collect();
@@ -109,7 +113,7 @@ fn restore(
     }
     let is_own = |volume: &str| labelled().any(|(name, own, _)| name == node.0 && own == volume);
     let moved = labelled().map(|(_, volume, _)| volume).filter(|volume| !is_own(volume));
-    Some(BackupAction::RestoreAwaited { known, moved: moved.map(str::to_owned).collect() })
+    Some(BackupAction::RestoreAwaited { known, moved: moved.collect() })
 }
 
 fn settings(inventory: &Inventory, backup: &Backup, node: &NodeName, secrets: &str) -> Settings {
@@ -120,9 +124,17 @@ fn settings(inventory: &Inventory, backup: &Backup, node: &NodeName, secrets: &s
         VolumeRule::Freeze => Mode::Freeze,
         VolumeRule::Live => Mode::Live,
         VolumeRule::Skip => Mode::Skip,
-        VolumeRule::Before(command) => Mode::Before(command.clone()),
+        VolumeRule::Cache => Mode::Cache,
+        VolumeRule::Before(command) | VolumeRule::BeforeIn { before: command, .. } => {
+            Mode::Before(command.clone())
+        }
     };
-    let shares = served(inventory, node).filter(|share| !has_target(share, &backup.to));
+    let dumping = backup.volumes.iter().filter_map(|(name, rule)| match rule {
+        VolumeRule::BeforeIn { service, .. } => Some((name.clone(), service.clone())),
+        _ => None,
+    });
+    let shares =
+        served(inventory, node).filter(|share| backup.targets().all(|(to, _)| !has_target(share, to)));
     Settings {
         node: node.0.clone(),
         target: backup.to.to_string(),
@@ -136,24 +148,28 @@ fn settings(inventory: &Inventory, backup: &Backup, node: &NodeName, secrets: &s
             shares.map(|share| (format!("{SHARE}{}", share.name), share.path.clone())),
         ),
         secrets: secrets.to_owned(),
+        further: backup
+            .further
+            .iter()
+            .map(|one| Target { folder: one.to.to_string(), server: one.to.server() })
+            .collect(),
+        dumping: dumping.collect(),
     }
 }
 
 /// Whether the backups are in this share. It is not copied then, because each backup would contain all earlier ones.
 pub fn has_target(share: &Share, target: &BackupTarget) -> bool {
     let mut folders = share.mount.iter().map(|mount| &mount.at).chain([&share.path]);
-    matches!(target, BackupTarget::Folder(target) if folders.any(|folder| target.starts_with(folder)))
+    folders.any(|folder| target.is_in(folder))
 }
 
 /// The unit only wants the mounts. If it required them, a missing share would prevent the job that reports it.
-fn service(target: &BackupTarget) -> String {
-    let folders = match target {
-        BackupTarget::Folder(folder) => {
-            folder.ancestors().filter(|folder| folder.parent().is_some()).collect()
-        }
-        _ => Vec::new(),
-    };
-    let mounts: Vec<_> = folders.into_iter().map(unit_name).collect();
+fn service(backup: &Backup) -> String {
+    let folders = backup
+        .targets()
+        .filter_map(|(to, _)| if let BackupTarget::Folder(folder) = to { Some(folder) } else { None });
+    let folders = folders.flat_map(|folder| folder.ancestors()).filter(|folder| folder.parent().is_some());
+    let mounts: Vec<_> = folders.map(unit_name).collect();
     include_str!("backup/skep-backup@.service")
         .replace("@PROGRAM@", PROGRAM)
         .replace("@MOUNTS@", &mounts.join(" "))

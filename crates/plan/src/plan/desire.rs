@@ -214,7 +214,7 @@ fn packages(inventory: &Inventory, node: &Node, traits: &Traits) -> packages::De
         .copied()
         .chain(needed.into_iter().flatten())
         .chain(super::serve::packages(inventory, &node.name))
-        .chain(super::backup::packages(inventory).iter().copied())
+        .chain(super::backup::packages(inventory))
         .map(str::to_owned)
         .collect();
     packages::Desired { install, asked: distribution::asked(), ..packages::Desired::default() }

@@ -82,6 +82,10 @@ pub enum Command {
     VolumeRestore,
     #[serde(rename = "volume move")]
     VolumeMove,
+    #[serde(rename = "volume use")]
+    VolumeUse,
+    #[serde(rename = "volume repair")]
+    VolumeRepair,
     #[serde(rename = "image push")]
     ImagePush,
     #[serde(rename = "image rm")]
@@ -128,6 +132,7 @@ impl Command {
                 | UpgradePlan
                 | StackRecreateVolumes
                 | VolumeBackup
+                | VolumeRepair
                 | ImageLs
                 | ImagePrune
                 | Bundle

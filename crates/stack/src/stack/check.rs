@@ -180,9 +180,17 @@ fn fills(old: Spec<'_>, new: Spec<'_>, nodes: usize) -> bool {
 }
 
 /// Warns about new services whose data stay behind when a task moves to another node.
-pub(super) fn data_on_one_node(created: &[&ServiceChange], nodes: &[Value], plan: &mut StackPlan) {
+pub(super) fn data_on_one_node(
+    created: &[&ServiceChange],
+    nodes: &[Value],
+    caches: &[String],
+    plan: &mut StackPlan,
+) {
     for work in created.iter().filter(|work| !moves_between(&work.spec, nodes).is_empty()) {
-        let Some(volume) = local_volumes(&work.spec).next() else { continue };
+        let matters = |volume: &&str| {
+            !super::pins::runs_anywhere(&work.spec) && caches.iter().all(|cache| cache != volume)
+        };
+        let Some(volume) = local_volumes(&work.spec).find(matters) else { continue };
         let service = work.name();
         let message = format!(
             "{service}: the files in `{volume}` stay on their node, so a task that moves starts without them"

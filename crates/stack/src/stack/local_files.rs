@@ -1,6 +1,8 @@
 //! Finds services whose files stay behind when a task moves to another node.
 
 pub(super) use crate::cluster::local_files::may_run_on;
+#[doc(hidden)]
+pub use crate::cluster::local_files::{data_of, written_folders};
 pub use crate::cluster::local_files::{local_volumes, moves_between, written_paths};
 
 /// How to keep a service together with its files. `node` is the node to name.

@@ -5,11 +5,16 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::local_files::local_volumes;
-use super::placement::{constraints, required_label};
+use super::local_files::data_of;
+use super::placement::{constraints, eligible, required_label};
+use crate::backup::folders::{label_key, labelled_volume};
 use crate::docker::{EditSpec, Node, Service, Spec};
+use crate::words::typed_word;
 
-use crate::cluster::volume_labels::{Place, VOLUME_LABEL};
+use crate::cluster::volume_labels::Place;
+
+/// The label of a service that may start on any node, without the files that it had on another one.
+const ANYWHERE: &str = "skep.anywhere";
 
 /// A label that a deployment gives to a node, because a service wants it and no node has it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,12 +29,12 @@ pub struct NewLabel {
 
 /// The constraint for a volume.
 pub fn constraint(volume: &str) -> String {
-    format!("node.labels.{VOLUME_LABEL}{volume} == {}", Place::Here)
+    format!("node.labels.{} == {}", label_key(volume), Place::Here)
 }
 
 fn volume_of(constraint: &str) -> Option<String> {
     let (label, value) = required_label(constraint)?;
-    label.strip_prefix(VOLUME_LABEL).filter(|_| Place::read(&value) == Some(Place::Here)).map(str::to_owned)
+    labelled_volume(&label).filter(|_| Place::read(&value) == Some(Place::Here))
 }
 
 /// The volumes that a service follows.
@@ -60,25 +65,51 @@ pub fn without(spec: &Value, volumes: &[String]) -> Value {
 
 /// What the label of a node says about a volume.
 pub fn place(node: &Value, volume: &str) -> Option<Place> {
-    Place::read(Node(node).labels().get(&format!("{VOLUME_LABEL}{volume}"))?)
+    Place::read(Node(node).labels().get(&label_key(volume))?)
+}
+
+/// Whether a service has one task at most, which keeps running.
+pub(crate) fn is_single(spec: &Value) -> bool {
+    !Spec(spec).is_global() && !Spec(spec).is_job() && Spec(spec).replicas() <= Some(1)
+}
+
+/// Whether the user lets a service start without its files.
+pub(crate) fn runs_anywhere(spec: &Value) -> bool {
+    Spec(spec).labels().get(ANYWHERE).is_some_and(|value| value.eq_ignore_ascii_case("true"))
 }
 
 /// Lets a service follow its labelled volumes, even if its file does not say so. Otherwise the next deployment after a
 /// move could start it on a node without its data. A service for several nodes is left alone, unless it follows already.
-pub(super) fn follow(spec: &mut Value, running: Option<&Value>, nodes: &[Value]) {
-    let is_single = !Spec(spec).is_global() && !Spec(spec).is_job() && Spec(spec).replicas() <= Some(1);
+/// It does not follow `caches`.
+pub(super) fn follow(spec: &mut Value, running: Option<&Value>, nodes: &[Value], caches: &[String]) {
     let followed = running.map(|running| of(Service(running).spec().0)).unwrap_or_default();
     let is_labelled = |volume: &str| nodes.iter().any(|node| place(node, volume).is_some());
     // The label is lost if its node is removed. The service must wait for a restore then.
-    let volumes =
-        local_volumes(spec).filter(|volume| followed.contains(*volume) || (is_single && is_labelled(volume)));
-    let volumes: BTreeSet<_> = volumes.map(str::to_owned).collect();
+    let mut volumes: BTreeSet<_> = data_of(spec)
+        .filter(|volume| followed.contains(volume) || (is_single(spec) && is_labelled(volume)))
+        .collect();
+    volumes.retain(|volume| !runs_anywhere(spec) && !caches.contains(volume));
     add(spec, &Vec::from_iter(volumes));
+}
+
+/// Why a service cannot run although each of its constraints can be met, if its volumes are the cause.
+pub(super) fn conflict(spec: &Value, nodes: &[Value]) -> Option<(String, String)> {
+    let volumes = Vec::from_iter(of(spec));
+    let wanted = Node(eligible(&without(spec, &volumes), nodes).first()?);
+    let volume = volumes.iter().find(|volume| place(wanted.0, volume).is_none())?;
+    let holder = Node(nodes.iter().find(|node| place(node, volume).is_some())?).name();
+    let help = format!(
+        "deploy it without constraints of your own, and run `skep volume move {} {}`; if its files do not matter, give it \
+         the label `{ANYWHERE}: \"true\"` under `deploy`",
+        typed_word(volume),
+        wanted.name()
+    );
+    Some((format!("{volume} is on {holder}, but its other constraints or its image need another node"), help))
 }
 
 /// How to get a node with this label. None if it is not the label of a volume.
 pub(super) fn help(label: &str, nodes: &[Value]) -> Option<String> {
-    let volume = label.strip_prefix(VOLUME_LABEL)?;
+    let volume = &labelled_volume(label)?;
     Some(match nodes.iter().find_map(|node| place(node, volume)?.unfinished(volume)) {
         Some(command) => format!("if `{command}` does not run now, run it again"),
         None => format!(
@@ -122,7 +153,7 @@ mod tests {
             (replicas(3), Some(&running), &[], true),
         ] {
             let mut wanted = spec(mode, &[]);
-            follow(&mut wanted, running, nodes);
+            follow(&mut wanted, running, nodes, &[]);
             assert_eq!(!of(&wanted).is_empty(), follows, "{wanted}");
         }
     }

@@ -21,6 +21,9 @@ pub(super) fn invalid_constraints(spec: &Value) -> impl Iterator<Item = String> 
 
 /// Whether the service only lacks a node that may still come.
 pub(super) fn waits_for_a_node(spec: &Value, nodes: &[Value]) -> bool {
+    if super::pins::conflict(spec, nodes).is_some() {
+        return false;
+    }
     let constraints: Vec<_> = constraints(spec).iter().filter_map(|text| Constraint::read(text)).collect();
     constraints.iter().all(Constraint::is_possible)
         && !nodes.iter().any(|node| constraints.iter().all(|one| one.is_met(node)))
@@ -49,6 +52,9 @@ pub fn why_none(spec: &Value, nodes: &[Value]) -> Option<(String, String)> {
             format!("no node meets the constraint `{text}`"),
             help(&Constraint::read(&text)?, nodes),
         ));
+    }
+    if let Some(conflict) = super::pins::conflict(spec, nodes) {
+        return Some(conflict);
     }
     let mut has: Vec<_> = nodes.iter().map(|node| Node(node).platform().architecture()).collect();
     has.sort_unstable();

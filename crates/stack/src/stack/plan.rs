@@ -70,6 +70,8 @@ pub struct Options {
     pub kept: Vec<String>,
     /// Services may start later, for example when a file server is on again.
     pub detach: bool,
+    /// The volumes and folders that services do not follow.
+    pub caches: Vec<String>,
 }
 
 /// Creates an error or warning for the plan, with a message and a way to fix it.
@@ -144,7 +146,7 @@ pub fn plan(
     for service in in_order(&stack.services).into_iter().filter(wanted) {
         let running = observed.service(&service.name);
         let mut spec = specification(service, running, images, versions, &mut planned.shown.warnings);
-        pins::follow(&mut spec, running, &observed.nodes);
+        pins::follow(&mut spec, running, &observed.nodes, &options.caches);
         planned.shown.warnings.extend(features::fit(
             &mut spec,
             running.map(|running| docker::Service(running).spec().0),
@@ -158,7 +160,7 @@ pub fn plan(
     }
     let created: Vec<&ServiceChange> = planned.work.iter().filter(|work| work.running.is_none()).collect();
     check::risky_settings(&created, &mut planned.shown);
-    check::data_on_one_node(&created, &observed.nodes, &mut planned.shown);
+    check::data_on_one_node(&created, &observed.nodes, &options.caches, &mut planned.shown);
     planned.remove = services_not_in_files(stack, observed, options, &mut planned.shown);
     check::ports(observed, &mut planned);
     planned

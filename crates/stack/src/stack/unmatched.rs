@@ -1,7 +1,9 @@
 //! Finds the rules of an inventory for services and volumes that its stacks do not have.
 
+use std::path::Path;
+
 use super::convert::Stack;
-use super::local_files::local_volumes;
+use super::local_files::{local_volumes, written_folders};
 use crate::backup::volume::SHARE;
 use crate::inventory::file::File;
 use crate::inventory::serve::names_service;
@@ -22,10 +24,15 @@ pub fn rules(file: &File, stacks: &[Stack]) -> Vec<Diagnostic> {
         let fits = |volume: &&str| {
             volume.split_once("{{").map_or(*volume == name, |(start, _)| name.starts_with(start))
         };
-        name.starts_with(SHARE) || volumes.iter().any(fits)
+        let mut folders = services().flat_map(|(_, service)| written_folders(&service.spec));
+        name.starts_with(SHARE)
+            || folders.any(|folder| Path::new(&folder).starts_with(name))
+            || volumes.iter().any(fits)
     };
     let keys = file.backup.iter().flat_map(|backup| backup.volumes.iter()).map(|(name, _)| name);
-    let keys = keys.filter(|name| !is_known(name)).map(|name| warning(name, "local volume", &volumes));
+    let keys = keys.filter(|name| !is_known(name)).map(|name| {
+        warning(name, if name.starts_with('/') { "bound folder" } else { "local volume" }, &volumes)
+    });
     patterns.chain(keys).filter(|_| !stacks.is_empty()).collect()
 }
 

@@ -16,6 +16,10 @@ use crate::resource::file::sha256;
 
 /// Replaces `share: NAME` by the options of a volume, and adds what is wrong with volumes to the project's problems.
 pub fn prepare(project: &mut Project, inventory: Option<&Inventory>) {
+    let own = inventory
+        .into_iter()
+        .flat_map(|inventory| &inventory.stacks)
+        .find(|stack| stack.name == project.name);
     for volume in project.root.get_mut("volumes").into_iter().flat_map(Yaml::entries_mut) {
         if let Some(share) = volume.value.get("share").cloned() {
             project.problems.extend(
@@ -23,7 +27,23 @@ pub fn prepare(project: &mut Project, inventory: Option<&Inventory>) {
             );
         } else {
             project.problems.extend(faults(&volume.value));
+            if let Some(was) = own.and_then(|stack| stack.was.as_ref()) {
+                keep_name(volume, was);
+            }
         }
+    }
+}
+
+/// Gives a volume of a renamed stack the name that it had.
+fn keep_name(volume: &mut Pair, was: &str) {
+    let is_external =
+        volume.value.get("external").is_some_and(|value| scalar::text(value).as_deref() != Some("false"));
+    let place = volume.value.place.clone();
+    let name = Yaml::text(format!("{was}_{}", volume.key), &place);
+    if volume.value.is_null() {
+        volume.value = Yaml::of_pairs([("name", name)], &place);
+    } else if !is_external && volume.value.get("name").is_none() {
+        volume.value.set("name", name);
     }
 }
 

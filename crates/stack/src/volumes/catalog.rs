@@ -4,14 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
+use super::copies::Measures;
+use crate::backup::folders::{folder_name, is_folder, rule_for};
 use crate::backup::volume::Volume;
-use crate::backup::{Entry, State};
+use crate::backup::{Entry, Presence, State};
 use crate::cluster::Finding;
 use crate::cluster::volume_labels::Place;
-use crate::docker::{Node, Service, Task};
+use crate::docker::{Node, Service, Spec, Task};
+use crate::inventory::backup::VolumeRule;
 use crate::inventory::model::NodeName;
 use crate::inventory::suggestion;
-use crate::stack::local_files::local_volumes;
+use crate::stack::local_files::data_of;
 use crate::stack::pins;
 use crate::stack::plan::Observed;
 use crate::stack::tasks::{inventory_name, is_down, name, node_name};
@@ -41,6 +44,12 @@ pub struct Catalog {
     pub swarm: Observed,
     /// The time, in seconds since 1970.
     pub now: u64,
+    /// The rules under `backup.volumes`.
+    #[doc(hidden)]
+    pub rules: BTreeMap<String, VolumeRule>,
+    /// What was found at paths of the nodes, by node and by the name of the volume or folder.
+    #[doc(hidden)]
+    pub measures: Measures,
 }
 
 impl Catalog {
@@ -53,7 +62,72 @@ impl Catalog {
     }
 
     pub(super) fn size(&self, node: &NodeName, name: &str) -> Option<u64> {
-        self.sizes.get(node)?.get(name).copied()
+        let measured = self.measures.get(&(node.clone(), name.to_owned())).and_then(|measure| measure.bytes);
+        measured.or_else(|| self.sizes.get(node)?.get(name).copied())
+    }
+
+    /// Whether a volume gets backups, if the inventory has any. A folder needs a rule for that.
+    #[doc(hidden)]
+    pub fn is_copied(&self, name: &str) -> bool {
+        rule_for(&self.rules, name).map_or(!is_folder(name), VolumeRule::is_copied)
+    }
+
+    /// The node that has the real copy of a volume, as the backups say.
+    #[doc(hidden)]
+    pub fn recorded(&self, volume: &str) -> Option<NodeName> {
+        let records = self.states.values().filter_map(|state| state.real.get(volume));
+        records.max_by_key(|real| real.time).map(|real| real.node.as_str().into())
+    }
+
+    /// The nodes that have a copy. For a node that does not answer, its last backup says so.
+    pub(super) fn copies(&self, volume: &str) -> Vec<NodeName> {
+        let presence = |node: &NodeName| self.entry(node, volume).map(|entry| entry.presence);
+        let silent = self.states.keys().filter(|node| !self.volumes.contains_key(node));
+        let silent = silent.filter(|node| presence(node).is_some_and(|presence| presence != Presence::Gone));
+        let all = self
+            .holders(volume)
+            .into_iter()
+            .chain(silent)
+            .filter(|node| presence(node) != Some(Presence::Awaited));
+        Vec::from_iter(all.cloned().collect::<BTreeSet<_>>())
+    }
+
+    /// The volumes with dumps of this one, if it is not copied itself. `specs` are services.
+    pub(super) fn dumps_of<'s>(
+        &self,
+        volume: &str,
+        specs: impl Iterator<Item = &'s Value> + Clone,
+    ) -> Vec<String> {
+        let is_its = |(dump, rule): &(&String, &VolumeRule)| {
+            specs.clone().filter(|spec| data_of(spec).any(|own| own == volume)).any(|spec| match rule {
+                VolumeRule::BeforeIn { service, .. } if service == Spec(spec).name() => true,
+                _ => rule.dump().is_some() && data_of(spec).any(|own| own == **dump),
+            })
+        };
+        let is_skipped = rule_for(&self.rules, volume) == Some(&VolumeRule::Skip);
+        self.rules.iter().filter(|_| is_skipped).filter(is_its).map(|(dump, _)| dump.clone()).collect()
+    }
+
+    /// The specifications of all services of the swarm.
+    pub(super) fn specs(&self) -> impl Iterator<Item = &Value> + Clone {
+        self.swarm.services.iter().map(|service| Service(service).spec().0)
+    }
+
+    /// Whether the inventory accepts that a volume starts empty after its node is lost.
+    pub(super) fn may_be_lost(&self, volume: &str) -> bool {
+        !self.is_copied(volume) && self.dumps_of(volume, self.specs()).is_empty()
+    }
+
+    /// The folder that a volume only binds, or else the name itself.
+    #[doc(hidden)]
+    pub fn data_name(&self, name: &str) -> String {
+        let bound = self
+            .volumes
+            .values()
+            .flatten()
+            .filter(|volume| volume.name == name)
+            .find_map(|volume| volume.binds.clone());
+        bound.or_else(|| folder_name(name)).unwrap_or_else(|| name.to_owned())
     }
 
     /// The nodes that answer and have a volume with this name.
@@ -83,12 +157,14 @@ impl Catalog {
         )
     }
 
-    /// The nodes whose copy of a volume counts: by the labels, else by what is in use, else all that have it.
+    /// The nodes whose copy of a volume counts: by the labels, else by the backups, else all that have it.
     pub(super) fn current(&self, volume: &str) -> Vec<NodeName> {
-        let holders = || self.holders(volume).into_iter().cloned();
-        let is_used =
-            |node: &NodeName| self.volume(node, volume).is_some_and(|it| it.alive().next().is_some());
-        let choices = [self.valid_on(volume), holders().filter(is_used).collect(), holders().collect()];
+        let recorded = self.recorded(volume).filter(|node| self.copies(volume).contains(node));
+        let choices = [
+            self.valid_on(volume),
+            Vec::from_iter(recorded),
+            self.holders(volume).into_iter().cloned().collect(),
+        ];
         choices.into_iter().find(|nodes| !nodes.is_empty()).unwrap_or_default()
     }
 
@@ -100,7 +176,7 @@ impl Catalog {
     /// Whether a service uses a volume. The name in a service may be a template, so containers count too.
     pub(super) fn uses(&self, service: &Value, volume: &str) -> bool {
         let copies = self.volumes.values().flatten().filter(|copy| copy.name == volume);
-        local_volumes(Service(service).spec().0).any(|own| own == volume)
+        data_of(Service(service).spec().0).any(|own| own == volume)
             || pins::of(Service(service).spec().0).contains(volume)
             || copies.flat_map(Volume::alive).any(|user| user.service.as_deref() == Some(name(service)))
     }

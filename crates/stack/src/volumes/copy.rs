@@ -2,7 +2,7 @@
 
 use super::{Catalog, step};
 use crate::backup::volume::VolumeKind;
-use crate::backup::{Presence, Purpose};
+use crate::backup::{Presence, Purpose, Unrepairable};
 use crate::cluster::Finding;
 use crate::inventory::model::NodeName;
 use crate::plan::backup::BackupAction;
@@ -11,7 +11,10 @@ use crate::plan::{PhaseName, Plan};
 /// Copies these volumes on each of the nodes that has them, or all volumes. With `check`, the weekly test follows.
 pub fn plan(catalog: &Catalog, nodes: &[NodeName], names: &[String], purpose: Purpose, check: bool) -> Plan {
     let has = |node: &NodeName, name: &str| {
-        let is_copied = |kind| matches!(kind, VolumeKind::Local | VolumeKind::Share);
+        let is_copied = |kind| {
+            matches!(kind, VolumeKind::Local | VolumeKind::Share)
+                || (kind == VolumeKind::Folder && catalog.is_copied(name))
+        };
         let is_awaited = catalog.entry(node, name).is_some_and(|entry| entry.presence == Presence::Awaited);
         catalog.volume(node, name).is_some_and(|volume| is_copied(volume.kind)) || is_awaited
     };
@@ -38,6 +41,11 @@ pub fn plan(catalog: &Catalog, nodes: &[NodeName], names: &[String], purpose: Pu
 fn refusal(catalog: &Catalog, name: &str) -> Finding {
     match catalog.holders(name).first().and_then(|node| catalog.volume(node, name)).map(|volume| volume.kind)
     {
+        Some(VolumeKind::Folder) => Finding::new(
+            &[],
+            format!("the inventory does not choose the folder {name} for backups"),
+            format!("write `{name}: freeze` under `backup.volumes`, and run `skep up`"),
+        ),
         Some(VolumeKind::Elsewhere) => Finding::new(
             &[],
             format!("the files of {name} are not in the engine's folder: it has a plugin or mount options"),
@@ -45,4 +53,17 @@ fn refusal(catalog: &Catalog, name: &str) -> Finding {
         ),
         _ => catalog.unknown(name, format!("no node that answers has a named local volume {name}")),
     }
+}
+
+/// Repairs the repositories of these nodes.
+#[doc(hidden)]
+pub fn repair(catalog: &Catalog, nodes: &[NodeName], unrepairable: Unrepairable) -> Plan {
+    let (mut steps, mut problems) = (Vec::new(), Vec::new());
+    for node in nodes {
+        match catalog.check_ready(node) {
+            Ok(()) => steps.push(step(node, BackupAction::Repair { unrepairable })),
+            Err(problem) => problems.push(problem),
+        }
+    }
+    Plan { problems, ..Plan::of(PhaseName::Backup, steps) }
 }

@@ -1,5 +1,8 @@
 //! Stops the services of volumes while their data change, and starts them on the node that has the data afterwards.
 
+use std::collections::BTreeSet;
+
+use crate::words::typed_word;
 use serde_json::Value;
 
 use super::{Catalog, step};
@@ -21,13 +24,60 @@ pub(super) struct Hold<'c> {
     /// The node that has the data afterwards. It does the steps that change the swarm.
     target: &'c NodeName,
     pub(super) services: Vec<&'c Value>,
+    /// Their other volumes whose labels come along.
+    siblings: Vec<String>,
 }
 
 impl<'c> Hold<'c> {
     /// All services of the volumes.
     pub(super) fn of(catalog: &'c Catalog, volumes: &'c [String], target: &'c NodeName) -> Self {
         let uses = |service: &&Value| volumes.iter().any(|volume| catalog.uses(service, volume));
-        Self { catalog, volumes, target, services: catalog.swarm.services.iter().filter(uses).collect() }
+        Self {
+            catalog,
+            volumes,
+            target,
+            services: catalog.swarm.services.iter().filter(uses).collect(),
+            siblings: Vec::new(),
+        }
+    }
+
+    /// The other volumes that the services follow, and that no node has which answers. Returns the steps that bring their
+    /// labels along, and whether the services can start then. They keep waiting for a volume whose data matter.
+    pub(super) fn take_siblings(&mut self) -> Result<(Vec<Step>, bool), Finding> {
+        let (catalog, mut steps, mut is_whole) = (self.catalog, Vec::new(), true);
+        let Some(target) = catalog.member(self.target) else { return Ok((steps, true)) };
+        let followed: BTreeSet<_> =
+            self.services.iter().flat_map(|service| pins::of(Service(service).spec().0)).collect();
+        for volume in followed
+            .into_iter()
+            .filter(|one| !self.volumes.contains(one) && pins::place(target, one) != Some(Place::Here))
+        {
+            if let Some(node) =
+                catalog.valid_on(&volume).iter().find(|node| catalog.volume(node, &volume).is_some())
+            {
+                let message = format!("{} belongs with {volume}, which is on {node}", self.volumes[0]);
+                let help = format!(
+                    "`skep volume move {} {}` takes all volumes of a service along",
+                    typed_word(&volume),
+                    self.target
+                );
+                return Err(Finding::new(&[], message, help));
+            }
+            let hold = Hold::of(catalog, std::slice::from_ref(&volume), self.target);
+            let place = if catalog.may_be_lost(&volume) { Place::Here } else { Place::Lost };
+            is_whole &= place == Place::Here;
+            let others = hold.labelled().into_iter().filter(|other| *other != target);
+            steps
+                .extend(others.map(|other| hold.relabel(other, None)).chain(hold.label(target, Some(place))));
+            self.siblings.push(volume);
+        }
+        Ok((steps, is_whole))
+    }
+
+    /// For a caller that labels each volume of the services itself.
+    pub(super) fn ignore_other_volumes(&mut self) {
+        self.siblings =
+            self.services.iter().flat_map(|service| pins::of(Service(service).spec().0)).collect();
     }
 
     /// The volumes that a service uses, but does not follow yet.
@@ -58,15 +108,17 @@ impl<'c> Hold<'c> {
                 let message = format!("{} is not a member of the swarm", self.target);
                 return Err(Finding::of(self.target, message, "run `skep up`"));
             };
-            let (free, member) = (pins::without(spec.0, self.volumes), std::slice::from_ref(member));
+            let (free, member) = (
+                pins::without(spec.0, &[self.volumes, &self.siblings].concat()),
+                std::slice::from_ref(member),
+            );
             if let Some(unfit) = unfit(&free, member) {
                 let cause = match unfit {
                     Unfit::Constraint(text) => format!("it does not meet the constraint `{text}`"),
                     Unfit::Combination => "the image is not made for its architecture".to_owned(),
                 };
                 let help = format!(
-                    "if a constraint only keeps it with its data, replace it by `{}` and deploy the stack; name all \
-                     volumes of a service together",
+                    "if a constraint only keeps it with its data, replace it by `{}` and deploy the stack",
                     pins::constraint(&self.volumes[0])
                 );
                 return Err(Finding::new(

@@ -2,6 +2,7 @@
 
 use super::Catalog;
 use super::listing::{Row, RowState, rows};
+use crate::backup::folders::is_folder;
 use crate::backup::volume::SHARE;
 use crate::cluster::Finding;
 use crate::cluster::volume_backups::age;
@@ -25,6 +26,7 @@ pub enum Departure {
 pub fn warnings(catalog: &Catalog, nodes: &[NodeName], departure: Departure) -> Vec<Finding> {
     let mut rows = rows(catalog);
     rows.retain(|row| matches!(row.state, RowState::Current | RowState::NodeOff | RowState::Awaited));
+    rows.retain(|row| !is_folder(&row.volume) || catalog.is_copied(&row.volume));
     // A drained node still serves its shares.
     rows.retain(|row| departure != Departure::Drain || !row.volume.starts_with(SHARE));
     let is_free =

@@ -1,10 +1,16 @@
 //! The lines of `skep volume ls`.
 
+use std::collections::BTreeSet;
+
+use crate::inventory::backup::VolumeRule;
 use serde::Serialize;
 
 use super::Catalog;
+use super::copies::{is_unique, warning};
+use crate::backup::folders::{is_folder, rule_for};
 use crate::backup::volume::{Volume, VolumeKind};
 use crate::backup::{Presence, Snapshot};
+use crate::cluster::Finding;
 use crate::cluster::volume_labels::Place;
 use crate::inventory::model::NodeName;
 use crate::stack::pins;
@@ -33,6 +39,9 @@ pub struct Row {
     pub unfinished: Option<String>,
     /// For an old copy: the nodes with the current one.
     pub current_on: Vec<NodeName>,
+    /// For a volume with the option `bind`: its folder, which has a row of its own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub binds: Option<String>,
 }
 
 /// What a copy of a volume is.
@@ -81,10 +90,27 @@ pub fn rows(catalog: &Catalog) -> Vec<Row> {
     rows
 }
 
+/// The warnings about volumes that have several copies.
+#[doc(hidden)]
+pub fn doubled(catalog: &Catalog) -> Vec<Finding> {
+    let names: BTreeSet<_> =
+        catalog.volumes.values().flatten().filter(|one| one.kind.is_movable()).map(|one| &one.name).collect();
+    let unique = names.into_iter().filter(|name| {
+        is_unique(name, catalog.specs()) && rule_for(&catalog.rules, name) != Some(&VolumeRule::Cache)
+    });
+    let unique = unique.filter(|name| !is_folder(name) || catalog.is_copied(name));
+    unique
+        .filter_map(|name| {
+            warning(name, &catalog.copies(name), &catalog.swarm, &catalog.measures, catalog.now)
+        })
+        .collect()
+}
+
 fn present_row(catalog: &Catalog, node: &NodeName, volume: &Volume) -> Row {
     let is_awaited =
         catalog.entry(node, &volume.name).is_some_and(|entry| entry.presence == Presence::Awaited);
-    let is_current = volume.alive().next().is_some() || catalog.current(&volume.name).contains(node);
+    let is_own = !is_unique(&volume.name, catalog.specs()) && volume.alive().next().is_some();
+    let is_current = is_own || catalog.current(&volume.name).contains(node);
     let state = match volume.kind {
         VolumeKind::Anonymous => RowState::Anonymous,
         VolumeKind::Elsewhere => RowState::Elsewhere,
@@ -109,7 +135,9 @@ fn row(catalog: &Catalog, node: &NodeName, volume: &str, state: RowState) -> Row
         services: catalog.services(volume).into_iter().map(|service| name(service).to_owned()).collect(),
         bytes: catalog.size(node, volume).or(entry.backup.as_ref().map(|last| last.bytes)),
         backup: entry.backup,
-        is_skipped: entry.presence == Presence::Skipped,
+        is_skipped: entry.presence == Presence::Skipped
+            || rule_for(&catalog.rules, volume).is_some_and(|rule| !rule.is_copied()),
+        binds: catalog.volume(node, volume).and_then(|own| own.binds.clone()),
         failure: failure.map(|fault| fault.cause),
         unfinished: place.and_then(|place: Place| place.unfinished(volume)),
         current_on: if state == RowState::OldCopy { catalog.current(volume) } else { Vec::new() },

@@ -9,14 +9,15 @@ use super::catalog::{ADD_BACKUP, NO_BACKUP, only};
 use super::hold::Hold;
 use super::{Catalog, step};
 use crate::backup::Purpose;
-use crate::backup::volume::VolumeKind;
+use crate::backup::folders::overlap;
+use crate::backup::volume::{Volume, VolumeKind};
 use crate::cluster::Finding;
 use crate::cluster::volume_labels::Place;
 use crate::docker::{Service, id};
 use crate::inventory::model::NodeName;
 use crate::plan::backup::BackupAction;
 use crate::plan::{PhaseName, Plan, Step};
-use crate::stack::local_files::written_paths;
+use crate::stack::local_files::written_folders;
 use crate::stack::pins;
 use crate::stack::tasks::{name, node_name, takes_tasks};
 use crate::words::list;
@@ -59,6 +60,20 @@ fn make(catalog: &Catalog, wanted: &Move) -> Result<Plan, Finding> {
     }
     let (from, to) = (&source(catalog, wanted)?, &wanted.to);
     let volumes = &tied(catalog, from, &wanted.volume);
+    let nested = volumes.iter().find_map(|inner| {
+        Some((
+            inner,
+            volumes
+                .iter()
+                .find(|outer| *outer != inner && overlap(outer, inner) && outer.len() < inner.len())?,
+        ))
+    });
+    if let Some((inner, outer)) = nested.filter(|_| from != to) {
+        let help = format!(
+            "write `{inner}: skip` under `backup.volumes`; it is copied and moved as a part of {outer}"
+        );
+        return Err(Finding::of(from, format!("{inner} is in {outer}, and both are copied"), help));
+    }
     let hold = Hold::of(catalog, volumes, to);
     let member = |node: &NodeName| {
         let message = format!("{node} is not a member of a swarm that has a leader");
@@ -106,7 +121,7 @@ fn make(catalog: &Catalog, wanted: &Move) -> Result<Plan, Finding> {
         .extend(volumes.iter().map(|volume| step(from, BackupAction::RemoveCopy { volume: volume.clone() })));
     steps.push(hold.relabel(old, None));
     let mut plan = Plan::of(PhaseName::Backup, steps);
-    plan.warn(hold.services.iter().filter_map(|service| paths_that_stay(service, from)));
+    plan.warn(hold.services.iter().filter_map(|service| paths_that_stay(service, volumes, from)));
     Ok(plan)
 }
 
@@ -131,10 +146,20 @@ fn source(catalog: &Catalog, Move { volume, of, to, .. }: &Move) -> Result<NodeN
     let from = only(nodes, &format!("a volume {volume}"), "--of")?.ok_or_else(unknown)?;
     let restore = format!("if it is lost, run `skep volume restore {volume} --on {to}`");
     match catalog.volume(&from, volume).map(|volume| volume.kind) {
-        Some(VolumeKind::Local) => Ok(from),
-        Some(_) => {
-            Err(Finding::of(&from, format!("{volume} is not a named local volume"), "only those can move"))
+        Some(VolumeKind::Folder) if !catalog.is_copied(volume) => {
+            let help = format!("write `{volume}: freeze` under `backup.volumes`, and run `skep up`");
+            Err(Finding::of(
+                &from,
+                format!("{volume} has no backups, through which skep moves folders"),
+                help,
+            ))
         }
+        Some(kind) if kind.is_movable() => Ok(from),
+        Some(_) => Err(Finding::of(
+            &from,
+            format!("{volume} is not a named local volume or a folder of the node"),
+            "only those can move",
+        )),
         None if catalog.volumes.contains_key(&from) => {
             Err(Finding::of(&from, format!("{from} has no {volume}"), restore))
         }
@@ -145,10 +170,12 @@ fn source(catalog: &Catalog, Move { volume, of, to, .. }: &Move) -> Result<NodeN
 }
 
 /// The volume, and all others of the node that its services need.
-fn tied(catalog: &Catalog, node: &NodeName, volume: &str) -> Vec<String> {
+pub(super) fn tied(catalog: &Catalog, node: &NodeName, volume: &str) -> Vec<String> {
     let mut tied = vec![volume.to_owned()];
-    let local =
-        || catalog.volumes[node].iter().filter(|own| own.kind == VolumeKind::Local).map(|own| &own.name);
+    let moves = |own: &&Volume| {
+        own.kind == VolumeKind::Local || (own.kind == VolumeKind::Folder && catalog.is_copied(&own.name))
+    };
+    let local = || catalog.volumes[node].iter().filter(moves).map(|own| &own.name);
     loop {
         let services: Vec<_> = tied.iter().flat_map(|volume| catalog.services(volume)).collect();
         let is_needed =
@@ -202,8 +229,9 @@ fn finish(
     steps
 }
 
-fn paths_that_stay(service: &Value, from: &NodeName) -> Option<Finding> {
-    let paths: Vec<_> = written_paths(Service(service).spec().0).collect();
+fn paths_that_stay(service: &Value, moved: &[String], from: &NodeName) -> Option<Finding> {
+    let paths: Vec<_> =
+        written_folders(Service(service).spec().0).filter(|path| !moved.contains(path)).collect();
     let message =
         format!("{} also binds {}, which skep does not take along from {from}", name(service), list(&paths));
     (!paths.is_empty()).then(|| Finding::new(&[], message, "the new node needs these paths too"))

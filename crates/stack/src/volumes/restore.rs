@@ -1,15 +1,20 @@
 //! Restores volumes: which backup goes to which node, and the steps.
 
+mod routes;
+
 use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::catalog::only;
+pub use self::routes::routes;
+#[doc(hidden)]
+pub use self::routes::source_of;
 use super::hold::Hold;
 use super::snapshots::Listed;
 use super::{Catalog, step};
+use crate::backup::Purpose;
+use crate::backup::folders::is_folder;
 use crate::backup::volume::{SHARE, VolumeKind, tied_groups};
-use crate::backup::{Presence, Purpose};
 use crate::cluster::Finding;
 use crate::cluster::volume_labels::Place;
 use crate::docker::Service;
@@ -46,110 +51,23 @@ pub struct Route {
     pub on: NodeName,
 }
 
-/// Where each volume comes from and goes to, or why that is not clear.
-pub fn routes(catalog: &Catalog, wanted: &Restore) -> Vec<Result<Route, Finding>> {
-    if !wanted.volumes.is_empty() {
-        return wanted.volumes.iter().map(|volume| route(catalog, wanted, volume)).collect();
-    }
-    let mut routes = Vec::new();
-    for (of, state) in
-        catalog.states.iter().filter(|(node, _)| wanted.of.as_ref().is_none_or(|of| of == *node))
-    {
-        let answers = catalog.volumes.contains_key(of);
-        let lost = state.volumes.iter().filter(|(volume, entry)| {
-            let valid = catalog.valid_on(volume);
-            let is_missing = entry.presence.is_copied() && catalog.volume(of, volume).is_none();
-            let is_open =
-                catalog.member(of).and_then(|own| pins::place(own, volume)) == Some(Place::Restoring);
-            let is_lost = entry.presence == Presence::Awaited || is_missing;
-            entry.backup.is_some()
-                && (is_lost || (is_open && answers))
-                && (valid.is_empty() || valid.contains(of))
-        });
-        for (volume, _) in lost {
-            let on = wanted.on.as_ref().filter(|_| !answers || wanted.of.is_some()).or(answers.then_some(of));
-            let help = format!(
-                "bring it back (`skep status` shows the cause), run `skep node replace {of} HOST`, or choose another node with `--on`"
-            );
-            let off =
-                || Finding::of(of, format!("skep cannot read {of}, so its volumes are not restored"), help);
-            routes.push(
-                on.map(|on| Route { volume: volume.clone(), of: of.clone(), on: on.clone() }).ok_or_else(off),
-            );
-        }
-    }
-    routes.dedup();
-    routes
-}
-
-fn route(catalog: &Catalog, wanted: &Restore, volume: &str) -> Result<Route, Finding> {
-    let what = &format!("a volume {volume}");
-    let on = match &wanted.on {
-        Some(on) => Some(on.clone()),
-        None => {
-            let mut nodes = catalog.current(volume);
-            // The user who names a node that has the volume means its own copy.
-            nodes =
-                wanted.of.iter().find(|of| nodes.contains(of)).map_or(nodes.clone(), |of| vec![of.clone()]);
-            only(nodes, what, "--on")?
-        }
-    };
-    let of = source(catalog, wanted, volume, on.as_ref())?;
-    let on = on.unwrap_or_else(|| of.clone());
-    if !catalog.volumes.contains_key(&on) {
-        let message = format!("skep cannot read {on}, so that node cannot get {volume}");
-        return Err(Finding::of(
-            &on,
-            message,
-            "bring it back (`skep status` shows the cause), or choose another node with `--on`",
-        ));
-    }
-    Ok(Route { volume: volume.to_owned(), of, on })
-}
-
-/// The node whose backups of a volume count.
-fn source(
-    catalog: &Catalog,
-    wanted: &Restore,
-    volume: &str,
-    on: Option<&NodeName>,
-) -> Result<NodeName, Finding> {
-    if let Some(of) = &wanted.of {
-        return Ok(of.clone());
-    }
-    let backups = catalog.states.iter().filter_map(|(node, state)| {
-        let entry = state.volumes.get(volume)?;
-        Some((node, entry.presence == Presence::Gone, entry.backup.as_ref()?.time))
-    });
-    let (gone, mut kept): (Vec<_>, Vec<_>) = backups.partition(|(_, is_gone, _)| *is_gone);
-    // If a node with backups is off, the other copies may have started empty since. Then only a label decides.
-    let trusted = match &catalog.valid_on(volume)[..] {
-        [labelled] => Some(labelled.clone()),
-        // Several labelled nodes each have data of their own.
-        _ => on.cloned().filter(|_| kept.iter().all(|(node, ..)| catalog.volumes.contains_key(node))),
-    };
-    if let Some(own) = kept.iter().find(|(node, ..)| Some(*node) == trusted.as_ref()).copied() {
-        kept = vec![own];
-    }
-    let kept = only(
-        kept.into_iter().map(|(node, ..)| node.clone()).collect(),
-        &format!("backups of {volume}"),
-        "--of",
-    )?;
-    let newest = gone.into_iter().max_by_key(|(.., time)| *time).map(|(node, ..)| node.clone());
-    kept.or(newest).ok_or_else(|| {
-        let unknown = catalog.unknown(volume, format!("no node of the inventory has a backup of {volume}"));
-        unknown.remedy("`--of NODE` takes the backups of a node that was removed")
-    })
-}
-
 /// Plans the restore of these backups. With `--all`, what cannot be restored does not stop the rest.
 pub fn plan(catalog: &Catalog, wanted: &Restore, chosen: Vec<Result<(Route, Listed), Finding>>) -> Plan {
+    plans(catalog, wanted, chosen).0
+}
+
+/// The same plan, and its parts. If one part fails, the others can still be done.
+#[doc(hidden)]
+pub fn plans(
+    catalog: &Catalog,
+    wanted: &Restore,
+    chosen: Vec<Result<(Route, Listed), Finding>>,
+) -> (Plan, Vec<Plan>) {
     let (mut steps, mut warnings) = (Vec::new(), Vec::new());
     let mut failures: Vec<_> = chosen.iter().filter_map(|one| one.clone().err()).collect();
     for group in groups(catalog, chosen.into_iter().flatten().collect()) {
         match steps_of(catalog, wanted, &group) {
-            Ok(own) => steps.extend(own),
+            Ok(own) => steps.push(own),
             Err(failure) => failures.push(failure),
         }
         if wanted.into.is_none() {
@@ -158,11 +76,25 @@ pub fn plan(catalog: &Catalog, wanted: &Restore, chosen: Vec<Result<(Route, List
     }
     failures.dedup();
     if !failures.is_empty() && !wanted.volumes.is_empty() {
-        return Plan::refused(failures);
+        return (Plan::refused(failures), Vec::new());
     }
-    let mut plan = Plan { problems: failures, ..Plan::of(PhaseName::Backup, steps) };
+    let mut plan = Plan { problems: failures, ..Plan::of(PhaseName::Backup, steps.concat()) };
     plan.warn(warnings);
-    plan
+    (plan, steps.into_iter().map(|steps| Plan::of(PhaseName::Backup, steps)).collect())
+}
+
+/// Plans the restore of one file or folder into a volume. `path` is below the volume, and begins with a slash.
+#[doc(hidden)]
+pub fn part(catalog: &Catalog, (Route { volume, of, on }, snapshot): &Backup, path: &str) -> Plan {
+    let lacks =
+        || Finding::of(on, format!("{on} does not have {volume}"), "restore all of it, without `--path`");
+    if let Err(refusal) = catalog.check_ready(on).and_then(|()| catalog.volume(on, volume).ok_or_else(lacks))
+    {
+        return Plan::refused(vec![refusal]);
+    }
+    let (of, path) = (snapshot.repository.as_ref().unwrap_or(of).clone(), format!("{}{path}", snapshot.top));
+    let action = BackupAction::FetchPart { volume: volume.clone(), of, snapshot: snapshot.chosen(), path };
+    Plan::of(PhaseName::Backup, vec![step(on, action)])
 }
 
 type Backup = (Route, Listed);
@@ -182,9 +114,10 @@ fn steps_of(catalog: &Catalog, wanted: &Restore, group: &[Backup]) -> Result<Vec
         let volume = destination(catalog, wanted, route)?;
         let own = catalog.entry(&route.of, &route.volume).filter(|_| wanted.into.is_none());
         let labels = own.map(|entry| entry.labels.clone()).unwrap_or_default();
-        let replaces = catalog.volume(on, &volume).is_some_and(|it| it.kind == VolumeKind::Local);
+        let replaces = catalog.volume(on, &volume).is_some_and(|it| it.kind.is_movable());
         swaps.push(step(on, BackupAction::Swap { volume: volume.clone(), replaces, labels }));
-        let (of, snapshot) = (route.of.clone(), Some(snapshot.chosen()));
+        let (of, snapshot) =
+            (snapshot.repository.as_ref().unwrap_or(&route.of).clone(), Some(snapshot.chosen()));
         fetches.push(step(on, BackupAction::Fetch { volume, of, snapshot }));
     }
     if wanted.into.is_some() || group[0].0.volume.starts_with(SHARE) {
@@ -205,6 +138,16 @@ fn destination(
     Route { volume, on, .. }: &Route,
 ) -> Result<String, Finding> {
     let is_share = volume.starts_with(SHARE);
+    if is_folder(volume) && wanted.into.is_none() && !catalog.is_copied(volume) {
+        let help = format!(
+            "write `{volume}: freeze` under `backup.volumes` and run `skep up`, or restore it with `--as NAME`"
+        );
+        return Err(Finding::of(
+            on,
+            format!("the inventory does not choose the folder {volume} for backups"),
+            help,
+        ));
+    }
     if is_share && catalog.volume(on, volume).is_none() {
         return Err(Finding::of(on, format!("{on} does not serve {volume}"), "name its server with `--on`"));
     }
@@ -243,6 +186,7 @@ fn around(
     };
     let held = hold.services.iter().copied().filter(|one| hold.unpinned(one).is_empty() || !stays_away(one));
     hold.services = held.collect();
+    let (siblings, is_whole) = hold.take_siblings()?;
     hold.check_pins(|service| {
         match Service(service).spec().is_global() || Service(service).spec().is_job() {
             true => format!("run `skep node drain {on}` first, and `skep node activate {on}` afterwards"),
@@ -274,10 +218,11 @@ fn around(
         }
         stop.push(step(&node, BackupAction::AwaitStop { volumes: volumes.to_vec() }));
     }
-    Ok((stop, [hold.relabel(target, Some(Place::Here))].into_iter().chain(hold.await_services()).collect()))
+    let start = siblings.into_iter().chain([hold.relabel(target, Some(Place::Here))]);
+    Ok((stop, start.chain(hold.await_services().filter(|_| is_whole)).collect()))
 }
 
-fn refuse_open_move(catalog: &Catalog, volumes: &[String]) -> Result<(), Finding> {
+pub(super) fn refuse_open_move(catalog: &Catalog, volumes: &[String]) -> Result<(), Finding> {
     for volume in volumes {
         for (member, place) in catalog.labelled(volume) {
             if let (Place::MovingTo(to), true) =
@@ -307,7 +252,12 @@ fn doubts(catalog: &Catalog, (route, snapshot): &Backup, group: &[Backup]) -> Ve
                 "a database may refuse files of another version; deploy that image then",
             ));
         }
-        let local = catalog.volumes.get(on).into_iter().flatten().filter(|own| own.kind == VolumeKind::Local);
+        let local = catalog
+            .volumes
+            .get(on)
+            .into_iter()
+            .flatten()
+            .filter(|own| own.kind.is_movable() && catalog.is_copied(&own.name));
         let others = local.map(|own| &own.name).filter(|own| catalog.uses(service, own));
         let others: Vec<_> =
             others.filter(|own| group.iter().all(|(route, _)| route.volume != **own)).collect();

@@ -3,11 +3,13 @@
 use super::Catalog;
 use super::hold::Hold;
 use crate::backup::Presence;
+use crate::backup::folders::labelled_volume;
 use crate::backup::volume::SHARE;
 use crate::cluster::volume_labels::Place;
-use crate::docker::Service;
+use crate::docker::{Node, Service};
 use crate::inventory::model::NodeName;
 use crate::plan::{PhaseName, Plan, Step};
+use crate::stack::pins;
 
 /// Labels each node that is the only one with a restored volume, and lets the services follow. `via` does the steps.
 pub fn plan(catalog: &Catalog, via: &NodeName) -> Plan {
@@ -17,21 +19,37 @@ pub fn plan(catalog: &Catalog, via: &NodeName) -> Plan {
         let mut volumes: Vec<_> = restored.map(|(volume, _)| volume.clone()).collect();
         volumes.retain(|volume| !volume.starts_with(SHARE) && follows(catalog, node, volume));
         steps.extend(tie(catalog, node, &volumes, via));
+        steps.extend(release(catalog, node, &volumes, via));
     }
     Plan::of(PhaseName::Labels, steps)
 }
 
-/// Whether this node alone has the volume, and all its services can follow it there.
+/// Lets the services of a new machine start, if it has their volumes after all, or if these do not matter.
+fn release(catalog: &Catalog, node: &NodeName, tied: &[String], via: &NodeName) -> Option<Step> {
+    let member = catalog.member(node).filter(|_| catalog.volumes.contains_key(node))?;
+    let labelled = Node(member).labels().pairs().filter_map(|(key, _)| labelled_volume(key));
+    let mut volumes: Vec<_> =
+        labelled.filter(|one| pins::place(member, one) == Some(Place::Lost) && !tied.contains(one)).collect();
+    volumes.retain(|one| catalog.copies(one).contains(node) || catalog.may_be_lost(one));
+    Hold::of(catalog, &volumes, via).label(member, Some(Place::Here))
+}
+
+/// Whether this node has the real copy or the only one, and all its services can follow it there.
 fn follows(catalog: &Catalog, node: &NodeName, volume: &String) -> bool {
     let has_it =
         |other: &NodeName| catalog.entry(other, volume).is_some_and(|it| it.presence != Presence::Gone);
-    let is_busy = catalog.labelled(volume).iter().any(|(_, place)| *place != Place::Here);
-    let hold = Hold::of(catalog, std::slice::from_ref(volume), node);
+    let is_busy =
+        catalog.labelled(volume).iter().any(|(_, place)| ![Place::Here, Place::Lost].contains(place));
+    let mut hold = Hold::of(catalog, std::slice::from_ref(volume), node);
+    hold.ignore_other_volumes();
     // A node that has the label may have newer data, unless its state says that it has none.
     let is_known = catalog.valid_on(volume).iter().all(|other| catalog.states.contains_key(other));
     !is_busy
         && is_known
-        && catalog.states.keys().all(|other| other == node || !has_it(other))
+        && catalog.recorded(volume).map_or_else(
+            || catalog.states.keys().all(|other| other == node || !has_it(other)),
+            |real| real == *node,
+        )
         && hold.check_pins(|_| String::new()).is_ok()
         && hold
             .services
@@ -41,7 +59,8 @@ fn follows(catalog: &Catalog, node: &NodeName, volume: &String) -> bool {
 
 fn tie(catalog: &Catalog, node: &NodeName, volumes: &[String], via: &NodeName) -> Vec<Step> {
     let Some(member) = catalog.member(node) else { return Vec::new() };
-    let hold = Hold::of(catalog, volumes, via);
+    let mut hold = Hold::of(catalog, volumes, via);
+    hold.services.retain(|service| !pins::runs_anywhere(Service(service).spec().0));
     // A restored swarm has the labels of its own backup, and a volume may have moved since.
     let others = hold.labelled().into_iter().filter(|other| *other != member);
     let labels = others.map(|other| hold.relabel(other, None)).chain(hold.label(member, Some(Place::Here)));

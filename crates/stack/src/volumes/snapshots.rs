@@ -8,6 +8,7 @@ use jiff::{Span, Timestamp, Zoned};
 use serde_json::Value;
 
 use crate::backup::places::{IMAGE_TAG, volume_tag};
+use crate::inventory::model::NodeName;
 use crate::plan::backup::Chosen;
 use crate::stack::image::Image;
 use crate::stack::tasks::text;
@@ -21,6 +22,15 @@ pub struct Listed {
     pub time: Zoned,
     /// The image of a container that used the volume.
     pub image: Option<String>,
+    /// The name of its repository, if that is not simply the node's.
+    #[doc(hidden)]
+    pub repository: Option<NodeName>,
+    /// The path in the snapshot that stands for the volume: `/_data`.
+    #[doc(hidden)]
+    pub top: String,
+    /// The bytes and the number of its files, if they are known.
+    #[doc(hidden)]
+    pub contents: Option<(u64, u64)>,
 }
 
 impl Listed {
@@ -34,6 +44,11 @@ impl Listed {
                 id: text(&snapshot["id"]).to_owned(),
                 time: text(&snapshot["time"]).parse::<Timestamp>().ok()?.to_zoned(zone.clone()),
                 image: tags().find_map(|tag| tag.strip_prefix(IMAGE_TAG)).map(str::to_owned),
+                repository: None,
+                top: format!("/{}", text(&snapshot["paths"][0]).rsplit('/').next().unwrap_or_default()),
+                contents: snapshot["summary"]["total_bytes_processed"]
+                    .as_u64()
+                    .zip(snapshot["summary"]["total_files_processed"].as_u64()),
             })
         };
         let mut all: Vec<_> = snapshots.as_array().into_iter().flatten().filter_map(read).collect();

@@ -1,5 +1,6 @@
 //! Finds the problems in what one look has read.
 
+mod data;
 mod nodes;
 mod services;
 
@@ -8,7 +9,7 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 
 #[doc(hidden)]
-pub use nodes::certificate;
+pub use {data::doubled, nodes::certificate};
 
 use super::{Busy, Look, Meter, Problem, ProblemKind, Subject};
 use crate::cluster::health::{FindingKind, Health};
@@ -56,6 +57,7 @@ pub fn judge(input: &LookInput<'_>) -> Look {
     problems.extend(unlisted.map(|finding| Problem::new(ProblemKind::NoQuorum, Subject::Swarm, finding)));
     problems.extend(view.inventory.nodes.iter().flat_map(|node| nodes::problems(input, &node.name)));
     problems.extend(troubles.iter().flat_map(|troubles| services::problems(troubles, input.at)));
+    observed.iter().for_each(|observed| data::add(&mut problems, input, observed));
     problems
         .extend(observed.iter().flat_map(|all| &all.services).filter_map(|one| services::writers(one, view)));
     problems.extend(services::of_serve(view, input.ledger));

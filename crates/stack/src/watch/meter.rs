@@ -18,7 +18,11 @@ const LATELY: SignedDuration = SignedDuration::from_mins(10);
 
 #[derive(Default)]
 #[doc(hidden)]
-pub struct Meter(BTreeMap<NodeName, NodeMeter>);
+pub struct Meter {
+    nodes: BTreeMap<NodeName, NodeMeter>,
+    /// The sizes of volumes that have several copies.
+    pub measures: crate::volumes::copies::Measures,
+}
 
 #[derive(Default)]
 struct NodeMeter {
@@ -45,39 +49,39 @@ struct Reading {
 impl Meter {
     #[doc(hidden)]
     pub fn read(&mut self, hosts: &BTreeMap<NodeName, Host>, at: Timestamp) {
-        self.0.values_mut().for_each(|node| node.usage = None);
+        self.nodes.values_mut().for_each(|node| node.usage = None);
         for (name, Host { facts, .. }) in hosts {
             let Some(counters) = facts.usage.as_deref().cloned() else { continue };
             let reading =
                 Reading { boot_ms: facts.clock.boot_ms, boot_id: facts.system.boot_id.clone(), counters };
-            self.0.entry(name.clone()).or_default().read(reading, at);
+            self.nodes.entry(name.clone()).or_default().read(reading, at);
         }
     }
 
     /// None if the last look has not read the node.
     #[doc(hidden)]
     pub fn usage(&self, node: &NodeName) -> Option<&NodeUsage> {
-        self.0.get(node)?.usage.as_ref()
+        self.nodes.get(node)?.usage.as_ref()
     }
 
     /// The memory of a container, and its percent of one processor. None if the last look has not read it.
     pub(super) fn container(&self, node: &NodeName, id: &str) -> Option<(Option<u64>, Option<u32>)> {
-        let node = self.0.get(node).filter(|node| node.usage.is_some())?;
+        let node = self.nodes.get(node).filter(|node| node.usage.is_some())?;
         let [_, memory] = node.last.as_ref()?.counters.containers.get(id)?;
         Some((*memory, node.containers.get(id).copied()))
     }
 
     #[doc(hidden)]
     pub fn history(&self, node: &NodeName) -> Vec<Point> {
-        self.0.get(node).into_iter().flat_map(|node| node.history.iter().copied()).collect()
+        self.nodes.get(node).into_iter().flat_map(|node| node.history.iter().copied()).collect()
     }
 
     pub(super) fn has_killed(&self, node: &NodeName, now: Timestamp) -> bool {
-        is_recent(self.0.get(node).and_then(|node| node.killed), now)
+        is_recent(self.nodes.get(node).and_then(|node| node.killed), now)
     }
 
     pub(super) fn had_under_voltage(&self, node: &NodeName, now: Timestamp) -> bool {
-        is_recent(self.0.get(node).and_then(|node| node.under_voltage), now)
+        is_recent(self.nodes.get(node).and_then(|node| node.under_voltage), now)
     }
 }
 
@@ -191,7 +195,7 @@ mod tests {
         let mut read = |second, killed| {
             let mut reading = reading(second, "a");
             reading.counters.killed = killed;
-            meter.0.entry(name.clone()).or_default().read(reading, at(second));
+            meter.nodes.entry(name.clone()).or_default().read(reading, at(second));
             meter.has_killed(&name, at(second))
         };
         assert_eq!([read(0, 5), read(60, 6), read(600, 6), read(700, 6)], [false, true, true, false]);

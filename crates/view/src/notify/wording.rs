@@ -76,6 +76,13 @@ fn details(news: &News<'_>, times: String) -> Vec<String> {
         lines.push(format!("With it: {}.", headlines(effects, MOST_LINES)));
     }
     lines.extend(remedy(&news.problems));
+    // The way to bring back a service that waits for its data is not that of its node.
+    let waiting = news.effects.iter().filter(|effect| effect.finding.help().contains("`skep volume "));
+    lines.extend(
+        waiting
+            .take(MOST_NAMES)
+            .map(|effect| format!("For {}: {}", name(&effect.subject), plain(&effect.finding.help()))),
+    );
     lines
 }
 

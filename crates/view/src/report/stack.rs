@@ -59,7 +59,10 @@ fn new_parts(plan: &StackPlan, surface: &Surface) -> Vec<String> {
         lines.push(item(
             Tone::Good,
             "label ",
-            &format!("{} as the node of the volume {}", label.node, label.volume),
+            &format!(
+                "{} as the node of the volume {}, so that its services run only there",
+                label.node, label.volume
+            ),
             surface,
         ));
     }

@@ -1,10 +1,10 @@
 # Opens the repository with the files that skep has sent, and only then puts them in their places.
 set -eu
-new=@NEW@ settings=@SETTINGS@ program=@PROGRAM@ service=@SERVICE@ timer=@TIMER@ share=@SHARE@ repository=@REPOSITORY@
+new=@NEW@ settings=@SETTINGS@ program=@PROGRAM@ service=@SERVICE@ timer=@TIMER@ again=@AGAIN@ share=@SHARE@ repository=@REPOSITORY@
 trap 'rm -rf "$new"' EXIT
 umask 077
 if [ ! -f "$new/password" ]; then
-    for file in password credentials; do [ ! -f "$settings/$file" ] || cp "$settings/$file" "$new"; done
+    for file in "$settings/password" "$settings"/credentials*; do [ ! -f "$file" ] || cp "$file" "$new"; done
 fi
 # If this node serves the share with the backups, it writes there as root, and the others as the share's owner.
 if [ "$share" ] && mountpoint -q "$share"; then
@@ -28,14 +28,16 @@ mkdir -p "$settings"
 put 700 "$agent" "$program"
 put 644 "$new/service" "$service"
 put 600 "$new/password" "$settings/password"
-if [ -f "$new/credentials" ]; then put 600 "$new/credentials" "$settings/credentials"; else rm -f "$settings/credentials"; fi
+for file in "$settings"/credentials*; do [ -f "$new/${file##*/}" ] || rm -f "$file"; done
+for file in "$new"/credentials*; do [ ! -f "$file" ] || put 600 "$file" "$settings/${file##*/}"; done
 if [ -s "$new/timer" ]; then
     put 644 "$new/timer" "$timer"
-    systemctl enable --quiet skep-backup.timer
-    systemctl restart skep-backup.timer
+    put 644 "$new/again" "$again"
+    systemctl enable --quiet skep-backup.timer skep-backup-again.timer
+    systemctl restart skep-backup.timer skep-backup-again.timer
 else
-    [ ! -f "$timer" ] || systemctl disable --quiet --no-reload --now skep-backup.timer
-    rm -f "$timer"
+    for file in "$timer" "$again"; do [ ! -f "$file" ] || systemctl disable --quiet --no-reload --now "${file##*/}"; done
+    rm -f "$timer" "$again"
     systemctl daemon-reload
 fi
 # This comes last, so the next run repeats an installation that was interrupted.

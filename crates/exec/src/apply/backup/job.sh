@@ -1,6 +1,12 @@
 # Lets systemd run a job, and prints its progress.
 set -eu
 umask 077
+# The program of an older skep may not know the job. The agent has started this script.
+if ! cmp -s /proc/$PPID/exe @PROGRAM@; then
+    install -m 700 /proc/$PPID/exe @PROGRAM@.new
+    sync @PROGRAM@.new
+    mv @PROGRAM@.new @PROGRAM@
+fi
 mkdir -p @JOBS@
 cd @JOBS@
 id=@ID@

@@ -1,7 +1,7 @@
 # Takes the backups from a node. Its state stays, so that they can go on later.
 set -eu
-[ ! -f @TIMER@ ] || systemctl disable --quiet --no-reload --now skep-backup.timer
+for file in @TIMER@ @AGAIN@; do [ ! -f "$file" ] || systemctl disable --quiet --no-reload --now "${file##*/}"; done
 systemctl stop 'skep-backup@*'
-rm -f @TIMER@ @SERVICE@ @PROGRAM@
+rm -f @TIMER@ @AGAIN@ @SERVICE@ @PROGRAM@
 systemctl daemon-reload
 rm -rf @CACHE@ @SETTINGS@

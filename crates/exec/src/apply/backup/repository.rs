@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use super::MOST_PRINTED;
-use crate::backup::State;
 use crate::backup::places::{PROGRAM, STATE_FILE, STATE_TAG, SWARM_FILE};
+use crate::backup::{State, restic_cause, restic_fault};
 use crate::fleet::HostSession;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
@@ -25,6 +25,8 @@ pub async fn stored_state(reader: &HostSession, of: &NodeName) -> Result<State, 
 /// # Errors
 /// Fails if the repository cannot be read.
 pub async fn listed_snapshots(reader: &HostSession, of: &NodeName) -> Result<Value, Fault> {
+    // From 0.18 on, restic tries a wrong bucket or key for a quarter of an hour.
+    read(reader, of, &["cat", "config"], 30, MOST_PRINTED).await?;
     let listed = read(reader, of, &["snapshots", "--json"], 300, MOST_PRINTED).await?;
     serde_json::from_slice(&listed).map_err(|error| Fault::new(format!("the backups of {of}"), error))
 }
@@ -42,6 +44,46 @@ pub async fn stored_swarm(
     read(reader, of, &["dump", id, SWARM_FILE], 3600, most).await
 }
 
+/// What `restic ls --json` prints for a path in a snapshot.
+///
+/// # Errors
+/// Fails if the repository cannot be read.
+pub async fn listed_files(
+    reader: &HostSession,
+    of: &NodeName,
+    id: &str,
+    path: &str,
+) -> Result<Vec<Value>, Fault> {
+    let listed = read(reader, of, &["ls", "--json", id, path], 600, MOST_PRINTED).await?;
+    Ok(listed.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok()).collect())
+}
+
+/// The bytes and the files of a snapshot. This reads all its folders.
+pub async fn counted(reader: &HostSession, of: &NodeName, id: &str) -> Option<(u64, u64)> {
+    const SUM: &str = r#"perl -ne '/"type":"file"/ and $n++, /"size":(\d+)/ and $b += $1; END { $. and print $b + 0, " ", $n + 0 }'"#;
+    let printed =
+        reader.output_of(&format!("{} | {SUM}", command(of, &["ls", "--json", id], 600)), 100).await.ok()?;
+    let (bytes, files) = str::from_utf8(&printed).ok()?.split_once(' ')?;
+    Some((bytes.parse().ok()?, files.parse().ok()?))
+}
+
+/// Writes a file of a snapshot, or a folder as a tar archive.
+///
+/// # Errors
+/// Fails if the repository cannot be read, or the file cannot be written.
+pub async fn write_part(
+    reader: &HostSession,
+    of: &NodeName,
+    id: &str,
+    path: &str,
+    to: &mut tokio::fs::File,
+) -> Result<(), Fault> {
+    reader
+        .copy_output(&command(of, &["dump", id, path], super::LIMIT), u64::MAX, to)
+        .await
+        .map_err(|fault| explained(of, &fault))
+}
+
 async fn read(
     reader: &HostSession,
     of: &NodeName,
@@ -49,11 +91,16 @@ async fn read(
     seconds: u64,
     most: u64,
 ) -> Result<Vec<u8>, Fault> {
+    reader.output_of(&command(of, arguments, seconds), most).await.map_err(|fault| explained(of, &fault))
+}
+
+fn command(of: &NodeName, arguments: &[&str], seconds: u64) -> String {
     let words: Vec<_> = [&[&*of.0, "--no-lock"], arguments].concat().into_iter().map(shell_word).collect();
-    let script = format!("timeout -v -s KILL {seconds} {PROGRAM} backup restic {}", words.join(" "));
-    reader.output_of(&script, most).await.map_err(|fault| {
-        let cause = fault.cause.split("\nIs there a repo").next().unwrap_or_default().replace('\n', " ");
-        let cause = cause.split_once("Fatal: ").map_or(&*cause, |(_, cause)| cause);
-        crate::backup::restic_fault(format!("the backups of {of}"), cause)
-    })
+    format!("timeout -v -s KILL {seconds} {PROGRAM} backup restic {}", words.join(" "))
+}
+
+fn explained(of: &NodeName, fault: &Fault) -> Fault {
+    let printed = fault.cause.strip_prefix("ended with exit code").and_then(|rest| rest.split_once(": "));
+    let cause = restic_cause(printed.map_or(&fault.cause, |(_, printed)| printed));
+    restic_fault(format!("the backups of {of}"), &cause)
 }

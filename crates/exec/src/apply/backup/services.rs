@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use crate::apply::Executor;
 use crate::apply::engine_steps::StepError;
 use crate::apply::stack::{Manager, START_LIMIT};
-use crate::cluster::volume_labels::VOLUME_LABEL;
+use crate::backup::folders::label_key;
 use crate::docker::Service;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
@@ -24,7 +24,7 @@ impl Executor<'_> {
         volumes: &[String],
         value: Option<&str>,
     ) -> Result<(), Fault> {
-        let keys = || volumes.iter().map(|volume| format!("{VOLUME_LABEL}{volume}"));
+        let keys = || volumes.iter().map(|volume| label_key(volume));
         let set: BTreeMap<_, _> = keys().filter_map(|key| Some((key, value?.to_owned()))).collect();
         let remove: BTreeSet<_> = keys().filter(|_| value.is_none()).collect();
         let label = async |again| {

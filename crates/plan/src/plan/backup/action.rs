@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::backup::Purpose;
-use crate::cluster::volume_labels::{Place, VOLUME_LABEL};
+use crate::backup::folders::label_key;
+use crate::backup::{Purpose, Unrepairable};
+use crate::cluster::volume_labels::Place;
 use crate::inventory::model::NodeName;
 use crate::plan::Exclusion;
 use crate::words::list;
@@ -103,6 +104,39 @@ pub enum BackupAction {
         /// Its name.
         volume: String,
     },
+    /// Notes in the backups that the node has the real copy of these volumes.
+    Record {
+        /// Their names.
+        volumes: Vec<String>,
+    },
+    /// Takes a copy that is not the real one out of use, and keeps its files.
+    SetAside {
+        /// The volume.
+        volume: String,
+    },
+    /// Makes an empty volume that counts as the real one.
+    StartEmpty {
+        /// The volume.
+        volume: String,
+        /// The volumes with dumps of its data.
+        dumps: Vec<String>,
+    },
+    /// Restores a file or folder into a volume.
+    FetchPart {
+        /// The volume.
+        volume: String,
+        /// The repository that has the backup.
+        of: NodeName,
+        /// The backup.
+        snapshot: Chosen,
+        /// The path in the snapshot. Its first part stands for the volume.
+        path: String,
+    },
+    /// Replaces what is damaged in the node's repositories.
+    Repair {
+        /// What happens to incomplete backups of volumes that the node no longer has.
+        unrepairable: Unrepairable,
+    },
 }
 
 /// The backup that a restore takes.
@@ -145,6 +179,31 @@ impl BackupAction {
                 format!("let {service} run only on the node with {}", list(volumes))
             }
             Self::AwaitServices { services } => format!("wait for {} to run", list(services)),
+            Self::Record { volumes } => {
+                format!("note in the backups that it has the real copy of {}", list(volumes))
+            }
+            Self::SetAside { volume } => {
+                format!("take its copy of {volume} out of use, and keep the files in an old copy")
+            }
+            Self::StartEmpty { volume, dumps } if dumps.is_empty() => {
+                format!("make {volume} without any files")
+            }
+            Self::StartEmpty { volume, dumps } => {
+                format!(
+                    "make {volume} without any files, and keep the dump in {} until you have loaded it",
+                    list(dumps)
+                )
+            }
+            Self::FetchPart { volume, of, snapshot: Chosen { id, time }, path } => {
+                let path = path.splitn(3, '/').last().unwrap_or_default();
+                format!(
+                    "put {path} into {volume} as it was on {of} at {time} (snapshot {id:.8}), and keep what is there beside it"
+                )
+            }
+            Self::Repair { unrepairable } => format!(
+                "read all backups, replace damaged data from the volumes, and remove {} that stay incomplete",
+                if *unrepairable == Unrepairable::Keep { "their older backups" } else { "all backups" }
+            ),
             Self::RemoveCopy { volume } => format!("remove its copy of {volume}; its backups stay"),
         }
     }
@@ -156,6 +215,7 @@ impl BackupAction {
             | Self::Remove
             | Self::RestoreAwaited { .. }
             | Self::Check
+            | Self::Repair { .. }
             | Self::KeepSwarm => Exclusion::None,
             Self::Copy { purpose, .. } if *purpose != Purpose::Move => Exclusion::None,
             _ => Exclusion::Data,
@@ -164,7 +224,7 @@ impl BackupAction {
 }
 
 fn label_title(node: &str, volumes: &[String], value: Option<&str>) -> String {
-    let keys = volumes.iter().map(|volume| format!("{VOLUME_LABEL}{volume}"));
+    let keys = volumes.iter().map(|volume| label_key(volume));
     let Some(value) = value else {
         return format!("remove the label {} from {node}", list(&Vec::from_iter(keys)));
     };

@@ -14,7 +14,13 @@ fn backup(to: &str) -> Backup {
         keep: Keep::default(),
         longest_freeze: 600,
         volumes: [("db".to_owned(), VolumeRule::Before("dump --password=barley".to_owned()))].into(),
-        secrets: Ok(Secrets { password: "barley".into(), credentials: None, hash: "1".to_owned() }),
+        secrets: Ok(Secrets {
+            password: "barley".into(),
+            credentials: None,
+            further: Vec::new(),
+            hash: "1".to_owned(),
+        }),
+        further: Vec::new(),
     }
 }
 
@@ -104,7 +110,7 @@ fn a_server_copies_its_shares_but_not_the_one_with_the_backups() {
 
 #[test]
 fn the_unit_waits_for_the_clock_and_the_mounts_and_thaws() {
-    let unit = service(&backup("/mnt/my-nas/backup").to);
+    let unit = service(&backup("/mnt/my-nas/backup"));
     assert!(unit.contains(
         r"time-sync.target docker.service mnt-my\x2dnas-backup.mount mnt-my\x2dnas.mount mnt.mount"
     ));

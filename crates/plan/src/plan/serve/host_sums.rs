@@ -24,10 +24,14 @@ pub fn host_sums(inventory: &Inventory) -> BTreeMap<String, String> {
     ];
     let files = files.iter().filter(|placed| !placed.credentials).map(|one| (files_key(one), placed(one)));
     // The paths of the secrets differ between computers.
-    let backup = inventory
-        .backup
-        .as_ref()
-        .map(|it| ("backup", json!([it.to, it.at, it.keep, it.longest_freeze, it.volumes])));
+    let backup = inventory.backup.as_ref().map(|it| {
+        let to = if it.further.is_empty() {
+            json!(it.to)
+        } else {
+            it.targets().map(|(to, _)| json!(to)).collect()
+        };
+        ("backup", json!([to, it.at, it.keep, it.longest_freeze, it.volumes]))
+    });
     let all = sections.into_iter().chain(backup).map(|(name, value)| (name.to_owned(), value)).chain(files);
     all.map(|(name, value)| (name, sha256(value.to_string().as_bytes())[..16].to_owned())).collect()
 }

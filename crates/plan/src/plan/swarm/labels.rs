@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::cluster::NODE_LABEL;
+use crate::backup::folders::labelled_volume;
 use crate::cluster::membership::{NodeStanding, kept};
+use crate::cluster::volume_labels::Place;
+use crate::cluster::{NODE_LABEL, View};
 use crate::facts::SwarmNode;
 use crate::inventory::model::Node;
 use crate::plan::Step;
@@ -27,10 +29,14 @@ impl Planner<'_> {
             return Some(label(node, None, labels));
         }
         let Some(record) = record else {
-            return actions.any(SwarmAction::joins).then(|| first(node, &ghosts));
+            return actions
+                .any(SwarmAction::joins)
+                .then(|| label(node, None, for_new_machine(self.view, inherited(node, &ghosts))));
         };
-        let mut labels = inherited(node, &ghosts);
-        labels.retain(|key, value| record.labels.get(key) != Some(value));
+        let mut labels = for_new_machine(self.view, inherited(node, &ghosts));
+        labels.retain(|key, value| {
+            record.labels.get(key).is_none_or(|own| own != value && labelled_volume(key).is_none())
+        });
         (!labels.is_empty()).then(|| label(node, Some(record.id.clone()), labels))
     }
 
@@ -42,8 +48,17 @@ impl Planner<'_> {
 }
 
 /// Sets the labels of a node that has not joined yet.
-pub(super) fn first(node: &Node, ghosts: &[&SwarmNode]) -> Step {
-    label(node, None, inherited(node, ghosts))
+pub(super) fn first(node: &Node) -> Step {
+    label(node, None, inherited(node, &[]))
+}
+
+/// With backups, a new machine only runs the services of a volume after skep has seen that it has the data.
+fn for_new_machine(view: &View<'_>, mut labels: BTreeMap<String, String>) -> BTreeMap<String, String> {
+    let waits = view.inventory.backup.is_some() && !view.choices.no_restore;
+    for (_, value) in labels.iter_mut().filter(|(key, _)| waits && labelled_volume(key).is_some()) {
+        *value = Place::Lost.to_string();
+    }
+    labels
 }
 
 /// The labels of the records that a node replaces, and those of the inventory, which take precedence.

@@ -28,7 +28,8 @@ fn a_first_deployment_finds_the_data_and_never_guesses() {
         "n2"
     );
     assert_eq!(first(&swarm().has("n3", "data")), "n3");
-    assert_eq!(first(&database().has("n1", "data").off("n3")), "n2");
+    assert_eq!(first(&database().off("n3")), "n2");
+    assert_eq!(first(&database().has("n1", "data")), "n1 and n2 have a volume data");
     assert_eq!(first(&swarm().has("n1", "data").has("n3", "data")), "n1 and n3 have a volume data");
     assert!(first(&swarm().off("n3")).ends_with("and n3 may have its data"));
     assert_eq!(
@@ -39,7 +40,7 @@ fn a_first_deployment_finds_the_data_and_never_guesses() {
 
 #[test]
 fn the_listing_knows_old_copies_and_lost_nodes() {
-    let catalog = database().has("n1", "data").backup("n1", "gone", Presence::Gone);
+    let catalog = database().label("n2", "here").has("n1", "data").backup("n1", "gone", Presence::Gone);
     let catalog =
         catalog.backup("n3", "photos", Presence::Here).backup("n3", "data", Presence::Gone).off("n3");
     let states: Vec<_> = rows(&catalog).iter().map(|row| row.state).collect();

@@ -5,7 +5,14 @@ use crate::volumes::snapshots::Listed;
 
 fn planned(catalog: &Catalog, wanted: &Restore) -> Plan {
     let image = Some("db:16".to_owned());
-    let snapshot = Listed { id: "a".repeat(64), time: jiff::Zoned::default(), image };
+    let snapshot = Listed {
+        id: "a".repeat(64),
+        time: jiff::Zoned::default(),
+        image,
+        repository: None,
+        top: "/_data".to_owned(),
+        contents: None,
+    };
     let chosen = routes(catalog, wanted).into_iter().map(|route| Ok((route?, snapshot.clone())));
     plan(catalog, wanted, chosen.collect())
 }

@@ -1,0 +1,62 @@
+//! Restores one file or folder into a volume, while its services keep running.
+
+use std::path::{Path, PathBuf};
+
+use super::files::{remove_all, rename, sync_disk};
+use super::freeze::{self, Freeze};
+use super::job::{self, Worker};
+use super::restic::escaped;
+use super::swap::Site;
+use super::volume::{REPLACED, SHARE, STAGED, Volume};
+use super::{Source, now};
+use crate::host::Fault;
+
+impl Worker<'_> {
+    /// `path` is the one in the snapshot, so its first part stands for the volume.
+    pub(super) fn fetch_part(&self, name: &str, source: &Source, path: &str) -> Result<(), Fault> {
+        let volume = self.volumes()?.into_iter().find(|volume| volume.name == name);
+        let volume = volume.ok_or_else(|| Fault::new(name, "the node has no such volume"))?;
+        let site = if name.starts_with(SHARE) {
+            Site::Mount(volume.path.clone())
+        } else {
+            Site::of(self.engine, name)?
+        };
+        let (staging, path) = (site.staging()?.join(STAGED), Path::new(path));
+        let done = self.restore(source, &staging, &["--include", &escaped(path)]).and_then(|missing| {
+            sync_disk(&staging)?;
+            // A container could turn a folder on the way into a link to a folder of the host.
+            let freeze = Freeze::begin(
+                self.engine,
+                job::file(self.host, self.id, freeze::LIST),
+                std::slice::from_ref(&volume),
+            )?;
+            let put = self.put(&volume, &staging, path);
+            freeze.end().and(put)?;
+            missing.map_or(Ok(()), |missing| {
+                Err(super::restic_fault(name, &format!("invalid data in {missing}; the rest is restored")))
+            })
+        });
+        remove_all(&staging).and(site.remove_staging()).and(done)
+    }
+
+    /// Moves the path into the volume, together with those folders above it that the volume lacks.
+    fn put(&self, volume: &Volume, staging: &Path, path: &Path) -> Result<(), Fault> {
+        let mut parts = path.components().skip(1).peekable();
+        let (mut from, mut to): (PathBuf, _) =
+            (staging.join(parts.next().unwrap_or(std::path::Component::CurDir)), volume.path.clone());
+        while let Some(part) = parts.next() {
+            (from, to) = (from.join(part), to.join(part));
+            match to.symlink_metadata() {
+                Ok(there) if there.is_dir() && parts.peek().is_some() => continue,
+                Ok(_) if from.symlink_metadata().is_ok() => {
+                    let old = PathBuf::from(format!("{}{REPLACED}{}", to.display(), now()));
+                    rename(&to, &old)?;
+                    self.report(&format!("what was there is in {}", old.display()));
+                }
+                _ => {}
+            }
+            return rename(&from, &to);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,59 @@
+//! Notes in the backups which copy of a volume is the real one. The swarm's labels say so too, but are lost with the swarm.
+
+use super::files::make_folders;
+use super::folders::{is_folder, labelled_volume};
+use super::job::Worker;
+use super::{Presence, RealCopy, now};
+use crate::docker::Node;
+use crate::host::Fault;
+
+impl Worker<'_> {
+    /// Copies what the labels of the swarm say. Only a manager can read them.
+    pub(super) fn note_labels(&mut self) {
+        let members = self.engine.members().unwrap_or_default();
+        let members = || members.as_array().into_iter().flatten().map(Node);
+        for member in members() {
+            for (key, _) in member.labels().pairs().filter(|(_, value)| *value == "here") {
+                // If several nodes have the label, each has data of its own.
+                let is_only = members().filter(|other| other.labels().get(key).is_some()).count() == 1;
+                if let (Some(volume), Some(node), true) =
+                    (labelled_volume(key), member.inventory_name(), is_only)
+                {
+                    self.state.real.insert(volume, RealCopy { node: node.to_owned(), time: now() });
+                }
+            }
+        }
+    }
+
+    /// Notes that this node has the real copy of these volumes.
+    pub(super) fn note_real(&mut self, volumes: &[String]) {
+        let real = RealCopy { node: self.settings.node.clone(), time: now() };
+        self.state.real.extend(volumes.iter().map(|volume| (volume.clone(), real.clone())));
+    }
+
+    /// The same, also in the repository.
+    pub(super) fn record(&mut self, volumes: &[String]) -> Result<(), Fault> {
+        self.note_real(volumes);
+        self.state.write(self.host)?;
+        // If the target is away, the next backup stores it.
+        if self.open().and_then(|()| self.restic.store_state(&self.state)).is_err() {
+            self.report("the target does not answer; the next backup stores which copy is the real one");
+        }
+        Ok(())
+    }
+
+    /// The user does without the old data of a volume. `dumps` may have them, until their commands run again.
+    pub(super) fn start_empty(&mut self, name: &str, dumps: &[String]) -> Result<(), Fault> {
+        dumps.iter().for_each(|dump| self.state.entry(dump).is_held = true);
+        let presence = if self.settings.mode(name).is_skipped() { Presence::Skipped } else { Presence::Here };
+        let entry = self.state.entry(name);
+        (entry.presence, entry.is_new, entry.failure) = (presence, true, None);
+        let labels = entry.labels.clone();
+        self.state.write(self.host)?;
+        if is_folder(name) {
+            make_folders(name.as_ref())
+        } else {
+            self.engine.create(name, &labels).map(drop)
+        }
+    }
+}

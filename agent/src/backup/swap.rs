@@ -1,0 +1,160 @@
+//! Puts restored files in the place of a volume or folder, and keeps the files that were there.
+//!
+//! Each step may be killed, and repeated. A volume has all its old data, all its new data, or no folder at all, and an
+//! engine starts no container with such a volume. Only a mount point is filled file by file.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::{MetadataExt, chown};
+use std::path::{Path, PathBuf};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use super::engine::LocalEngine;
+use super::files::{entries, is_set_aside, make_folders, remove_all, rename};
+use super::folders::is_folder;
+use super::volume::{REPLACED, STAGED};
+use super::{job, now};
+use crate::host::{Fault, Host, mounts, text};
+
+/// How long containers may take to stop.
+const STOP_LIMIT: Duration = Duration::from_secs(600);
+
+/// Where the files of a volume really are. A rename cannot leave a file system, so that decides where its copies go.
+pub(super) enum Site<'h> {
+    /// In the engine's folder for it. Its copies are volumes too.
+    Engine(LocalEngine<'h>, &'h str),
+    /// In this folder or file. Its copies are beside it.
+    Path(PathBuf),
+    /// In this mount point. Its copies are in it.
+    Mount(PathBuf),
+}
+
+impl<'h> Site<'h> {
+    pub(super) fn of(engine: LocalEngine<'h>, name: &'h str) -> Result<Self, Fault> {
+        let path =
+            if is_folder(name) { Some(name.into()) } else { engine.volume(name)?.map(|volume| volume.path) };
+        let Some(path) = path else { return Ok(Self::Engine(engine, name)) };
+        // A link may lead to a folder that an interrupted run has renamed.
+        let target = fs::read_link(&path).map(|target| path.with_file_name(target));
+        let is_link = target.is_ok();
+        let real = path.canonicalize().or(target).unwrap_or(path);
+        Ok(match mounts::at(&text(engine.0, "/proc/self/mountinfo"), &real) {
+            Some(_) => Self::Mount(real),
+            None if is_link || is_folder(name) => Self::Path(real),
+            None => Self::Engine(engine, name),
+        })
+    }
+
+    /// A path for a copy, whose name has this end.
+    fn copy(&self, end: &str) -> Result<PathBuf, Fault> {
+        match self {
+            Self::Engine(engine, name) => engine.create(&format!("{name}{end}"), &BTreeMap::new()),
+            Self::Path(path) => {
+                make_folders(path.parent().unwrap_or(path))?;
+                Ok(PathBuf::from(format!("{}{end}", path.display())))
+            }
+            Self::Mount(path) => Ok(path.join(end)),
+        }
+    }
+
+    /// The folder into which a backup is restored first.
+    pub(super) fn staging(&self) -> Result<PathBuf, Fault> {
+        self.copy(STAGED)
+    }
+
+    pub(super) fn remove_staging(&self) -> Result<(), Fault> {
+        match self {
+            Self::Engine(engine, name) => engine.remove(&format!("{name}{STAGED}")),
+            _ => remove_all(&self.staging()?),
+        }
+    }
+
+    /// Moves its files into a copy. Returns where they are then, or None if it had none.
+    pub(super) fn clear(&self) -> Result<Option<String>, Fault> {
+        let end = format!("{REPLACED}{}", now());
+        let path = match self {
+            Self::Engine(engine, name) => engine.volume(name)?.map(|volume| volume.path).unwrap_or_default(),
+            Self::Path(path) | Self::Mount(path) => path.clone(),
+        };
+        let is_data = |entry: &PathBuf| {
+            !matches!(self, Self::Mount(_)) || !(is_set_aside(entry) || entry.ends_with("lost+found"))
+        };
+        let data: Vec<_> = entries(&path).into_iter().filter(is_data).collect();
+        if data.is_empty() && !path.is_file() {
+            return Ok(None);
+        }
+        let old = self.copy(&end)?;
+        match self {
+            Self::Mount(_) => make_folders(&old).and_then(|()| move_into(&data, &old))?,
+            _ => rename(&path, &old)?,
+        }
+        Ok(Some(if let Self::Engine(_, name) = self {
+            format!("the volume {name}{end}")
+        } else {
+            old.display().to_string()
+        }))
+    }
+
+    /// Puts a restored folder in the place that [`Self::clear`] has left. A new volume gets these labels.
+    pub(super) fn fill(&self, restored: &Path, labels: &BTreeMap<String, String>) -> Result<(), Fault> {
+        match self {
+            Self::Engine(engine, name) => rename(restored, &engine.create(name, labels)?),
+            Self::Path(path) => rename(restored, path),
+            Self::Mount(path) => {
+                let adopt = |own: fs::Metadata| {
+                    chown(path, Some(own.uid()), Some(own.gid()))
+                        .and_then(|()| fs::set_permissions(path, own.permissions()))
+                };
+                restored.metadata().and_then(adopt).map_err(|error| Fault::new(path.display(), error))?;
+                let mut data = entries(restored);
+                data.retain(|entry| !entry.ends_with("lost+found"));
+                move_into(&data, path)
+            }
+        }
+    }
+}
+
+fn move_into(paths: &[PathBuf], folder: &Path) -> Result<(), Fault> {
+    paths.iter().try_for_each(|path| rename(path, &folder.join(path.file_name().unwrap_or_default())))
+}
+
+/// Takes a copy out of use, and keeps its files. This needs no settings, so it also works without backups.
+pub(super) fn set_aside(host: &Host, name: &str) -> Result<(), Fault> {
+    let _lock = job::lock(host, &|text| println!("{text}"))?;
+    let kept = take_out_of_use(LocalEngine(host), name)?;
+    kept.iter().for_each(|place| println!("its files are in {place}"));
+    Ok(())
+}
+
+/// Returns where the files are afterwards.
+pub(super) fn take_out_of_use(engine: LocalEngine<'_>, name: &str) -> Result<Option<String>, Fault> {
+    await_stop(engine, &[name.to_owned()])?;
+    let kept = Site::of(engine, name)?.clear()?;
+    if let Some(volume) = engine.volume(name)?.filter(|_| !is_folder(name)) {
+        // The engine refuses to remove a volume whose folder is somewhere else.
+        if volume.path.is_symlink() {
+            engine.0.remove_file(&volume.path)?;
+        }
+        make_folders(&volume.path)?;
+        engine.remove(name)?;
+    }
+    Ok(kept)
+}
+
+/// A task counts as ended while its container still stops, so only the engine can say this.
+pub(super) fn await_stop(engine: LocalEngine<'_>, names: &[String]) -> Result<(), Fault> {
+    let begun = Instant::now();
+    loop {
+        match engine.volumes()?.iter().find(|one| names.contains(&one.name) && one.alive().next().is_some()) {
+            None => return Ok(()),
+            Some(volume) if begun.elapsed() > STOP_LIMIT => return Err(in_use(&volume.name)),
+            Some(_) => sleep(Duration::from_millis(200)),
+        }
+    }
+}
+
+pub(super) fn in_use(name: &str) -> Fault {
+    Fault::new(name, "a container still uses it")
+        .help(format!("`docker ps --filter volume={name}` on the node shows it"))
+}

@@ -1,0 +1,131 @@
+//! `skep volume use`: the user says which copy of a volume is the real one, or starts it empty.
+
+use super::hold::Hold;
+use super::moves::tied;
+use super::restore::refuse_open_move;
+use super::{Catalog, step};
+use crate::backup::{Presence, Purpose};
+use crate::cluster::Finding;
+use crate::cluster::volume_labels::Place;
+use crate::inventory::model::NodeName;
+use crate::plan::backup::BackupAction;
+use crate::plan::{PhaseName, Plan, Step};
+use crate::stack::pins;
+use crate::words::typed_word;
+
+/// What the user has chosen.
+#[derive(Debug, Clone)]
+pub struct Choice {
+    /// The volume or folder.
+    pub volume: String,
+    /// The node whose copy counts.
+    pub node: NodeName,
+    /// Whether it starts there without files.
+    pub is_empty: bool,
+    /// Whether the files in anonymous volumes may be lost.
+    pub force: bool,
+}
+
+/// Plans the choice. No file is removed.
+pub fn plan(catalog: &Catalog, choice: &Choice) -> Plan {
+    steps(catalog, choice)
+        .map_or_else(|refusal| Plan::refused(vec![refusal]), |steps| Plan::of(PhaseName::Backup, steps))
+}
+
+fn steps(catalog: &Catalog, choice: &Choice) -> Result<Vec<Step>, Finding> {
+    let Choice { volume, node, is_empty, force } = choice;
+    check(catalog, choice)?;
+    let member = catalog.member(node);
+    let member = member.ok_or_else(|| {
+        Finding::of(
+            node,
+            format!("{node} is not a member of a swarm that has a leader"),
+            "look at `skep status`",
+        )
+    })?;
+    let mut volumes = if *is_empty { vec![volume.clone()] } else { tied(catalog, node, volume) };
+    volumes.retain(|one| {
+        one == volume || catalog.entry(node, one).is_none_or(|entry| entry.presence != Presence::Awaited)
+    });
+    refuse_open_move(catalog, &volumes)?;
+    let mut hold = Hold::of(catalog, &volumes, node);
+    let (siblings, is_whole) = hold.take_siblings()?;
+    hold.check_pins(|_| format!("give it the constraint `{}` first", pins::constraint(volume)))?;
+    let is_ready = catalog.ready.contains(node);
+    let mut steps = Vec::new();
+    if *is_empty && is_ready && catalog.volume(node, volume).is_none() {
+        steps.push(step(
+            node,
+            BackupAction::StartEmpty { volume: volume.clone(), dumps: dumps(catalog, volume, node) },
+        ));
+    }
+    let running: Vec<_> = hold.services.iter().flat_map(|service| catalog.runs_on(service)).collect();
+    let others = hold.labelled().into_iter().filter(|other| *other != member);
+    // A task that runs on the chosen node keeps running.
+    steps.extend(others.map(|other| hold.relabel(other, None)).chain(hold.label(member, Some(Place::Here))));
+    steps.extend(hold.pin(&[]).into_iter().chain(siblings));
+    let is_moved = running.iter().all(|own| *own != member);
+    if is_ready && volumes.iter().any(|one| catalog.recorded(one).as_ref() != Some(node)) {
+        steps.push(step(node, BackupAction::Record { volumes: volumes.clone() }));
+    }
+    for one in &volumes {
+        for other in catalog.holders(one).into_iter().filter(|other| *other != node) {
+            hold.check_stop(other, *force)?;
+            steps.push(step(other, BackupAction::SetAside { volume: one.clone() }));
+        }
+    }
+    steps.extend(hold.await_services().filter(|_| is_moved && is_whole));
+    let lacks_backup = |one: &&String| {
+        catalog.is_copied(one) && catalog.entry(node, one).is_none_or(|entry| entry.backup.is_none())
+    };
+    let volumes: Vec<_> = volumes.iter().filter(lacks_backup).cloned().collect();
+    steps.extend(
+        (is_ready && !is_empty && !volumes.is_empty())
+            .then(|| step(node, BackupAction::Copy { volumes, purpose: Purpose::Move })),
+    );
+    Ok(steps)
+}
+
+fn check(catalog: &Catalog, Choice { volume, node, is_empty, .. }: &Choice) -> Result<(), Finding> {
+    let (word, files) =
+        (typed_word(volume), catalog.measures.get(&(node.clone(), volume.clone())).map(|own| own.files));
+    let is_labelled =
+        catalog.member(node).and_then(|member| pins::place(member, volume)) == Some(Place::Here);
+    let (message, help) = match catalog.volume(node, volume) {
+        _ if !catalog.volumes.contains_key(node) => {
+            (format!("skep cannot read {node} or its engine"), "look at `skep status`".to_owned())
+        }
+        Some(own) if !own.kind.is_movable() => (
+            format!("{volume} is not on a disk of {node}"),
+            "only named local volumes and bound folders have copies".to_owned(),
+        ),
+        Some(_) if *is_empty && files != Some(0) && !is_labelled => {
+            (format!("{volume} on {node} has files"), "leave out `--empty` to use them".to_owned())
+        }
+        None if !is_empty && catalog.holders(volume).is_empty() && catalog.services(volume).is_empty() => {
+            return Err(catalog.unknown(volume, format!("no node that answers has the volume {volume}")));
+        }
+        None if !is_empty => (
+            format!("{node} does not have {volume}"),
+            format!(
+                "`skep volume move {word} {node}` or `skep volume restore {word} --on {node}` brings it there; `--empty` starts it without data"
+            ),
+        ),
+        _ => return Ok(()),
+    };
+    Err(Finding::of(node, message, help))
+}
+
+/// The dumps that an empty volume would overwrite. Without its service, these are all on the node that nothing uses.
+fn dumps(catalog: &Catalog, volume: &str, node: &NodeName) -> Vec<String> {
+    let mut dumps = catalog.dumps_of(volume, catalog.specs());
+    if catalog.services(volume).is_empty() && !catalog.is_copied(volume) {
+        let all = catalog
+            .rules
+            .iter()
+            .filter(|(name, rule)| rule.dump().is_some() && catalog.services(name).is_empty());
+        dumps.extend(all.map(|(name, _)| name.clone()));
+    }
+    dumps.retain(|dump| catalog.volume(node, dump).is_some());
+    dumps
+}

@@ -1,0 +1,148 @@
+//! `skep volume ls VOLUME PATH` and `skep volume get`: single files of a backup.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use serde_json::{Value, json};
+use tokio::io::AsyncWriteExt;
+
+use super::WhichBackup;
+use crate::apply::backup::write_part;
+use crate::cluster::Finding;
+use crate::event::Command;
+use crate::inventory::model::NodeName;
+use crate::report::{Printer, Table};
+use crate::run::failure::Failure;
+use crate::run::inputs::choices;
+use crate::run::options::Common;
+use crate::run::volume::backups::{self, Backups};
+use crate::run::volume::catalog::{self, Wanted};
+use crate::run::volume::{restore, with_backups};
+use crate::run::workflow::Workflow;
+use crate::run::{Run, exit};
+use crate::volumes::restore::{Restore, Route, source_of};
+use crate::volumes::snapshots::Listed;
+use crate::words::small_size;
+
+/// What happens with the files.
+pub(super) enum Use {
+    List,
+    /// They are written to this path, or under their own name.
+    Write(Option<PathBuf>),
+}
+
+pub(super) async fn run(
+    common: &Common,
+    volume: &str,
+    path: &str,
+    which: &WhichBackup,
+    purpose: Use,
+) -> Result<u8, Failure> {
+    let inventory = with_backups(common)?;
+    let target = backups::target(&inventory, which.target)?;
+    let flow = Workflow::open(
+        Run::quietly(common, &inventory, choices(common, &Default::default()), Command::VolumeLs)?,
+        false,
+    )
+    .await?;
+    let done = async {
+        let failure = |refusal: Finding| Failure::failed(&refusal.message).help(refusal.help());
+        let (of, names) = (which.of.clone().map(NodeName), &[volume.to_owned()]);
+        let others = &[catalog::silent(&flow), Vec::from_iter(of.clone())].concat();
+        let catalog = catalog::read_for(&flow, &Wanted { others, names, target, ..Wanted::default() }).await;
+        let volume = catalog.data_name(volume);
+        let of =
+            source_of(&catalog, &Restore { of, ..Restore::default() }, &volume, None).map_err(failure)?;
+        let (route, moment) =
+            (Route { volume, on: of.clone(), of }, which.from.as_ref().map(|(_, moment)| moment));
+        let backup = Backups::new(&flow, &catalog, target).choose(&route, moment).await.map_err(failure)?;
+        let files = restore::files(&flow, &backup, path).await.map_err(failure)?;
+        common.printer().note(&format!(
+            "{} as it was on {} at {}",
+            route.volume,
+            route.of,
+            backup.shown_time()
+        ));
+        match purpose {
+            Use::List => {
+                list(&files, &backup.top, &common.printer());
+                Ok(())
+            }
+            Use::Write(output) => {
+                let name = Path::new(if path.is_empty() { route.volume.as_str() } else { path })
+                    .file_name()
+                    .unwrap_or_default();
+                write(&flow, &backup, &files[0], &output.unwrap_or_else(|| name.into())).await
+            }
+        }
+    };
+    let done = done.await;
+    flow.run.leave(&flow.observation.sessions).await;
+    done.map(|()| exit::OK)
+}
+
+fn list(files: &[Value], top: &str, printer: &Printer) {
+    let mut table = Table::new(&["changed", "size>", "path"]);
+    for file in files.iter().skip(usize::from(files[0]["type"] == "dir")) {
+        let path = file["path"]
+            .as_str()
+            .and_then(|path| path.strip_prefix(top))
+            .unwrap_or_default()
+            .trim_start_matches('/');
+        if printer.json() {
+            printer.result(
+                &json!({"path": path, "type": file["type"], "bytes": file["size"], "changed": file["mtime"]})
+                    .to_string(),
+            );
+        }
+        let changed =
+            file["mtime"].as_str().and_then(|time| time.parse::<Timestamp>().ok()).unwrap_or_default();
+        table.row(vec![
+            changed.to_zoned(TimeZone::system()).strftime("%Y-%m-%d %H:%M").to_string().into(),
+            file["size"].as_u64().map(small_size).unwrap_or_default().into(),
+            format!("{path}{}", if file["type"] == "dir" { "/" } else { "" }).into(),
+        ]);
+    }
+    if !printer.json() {
+        printer.result(&table.render(printer.stdout()));
+    }
+}
+
+/// The output appears only when it is whole, and never replaces anything.
+async fn write(flow: &Workflow<'_>, backup: &Listed, file: &Value, output: &Path) -> Result<(), Failure> {
+    if output.symlink_metadata().is_ok() {
+        return Err(Failure::usage(format!("{} exists already", output.display()))
+            .help("name a new file or folder with `-o`"));
+    } else if file["type"] != "dir" && file["type"] != "file" {
+        return Err(Failure::failed("this is a link or a device, and has no content")
+            .help("fetch the folder that it is in"));
+    }
+    let unwritten = |error| Failure::failed(format!("cannot write {}: {error}", output.display()));
+    let beside = output.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let scratch = tempfile::Builder::new().prefix(".skep-").tempdir_in(beside).map_err(unwritten)?;
+    let (path, mut whole) = (file["path"].as_str().unwrap_or_default(), scratch.path().join("fetched"));
+    let mut fetched = tokio::fs::OpenOptions::new()
+        .create_new(true)
+        .write(true)
+        .mode(0o600)
+        .open(&whole)
+        .await
+        .map_err(unwritten)?;
+    if let Some((reader, repository)) = catalog::reader(flow).zip(backup.repository.as_ref()) {
+        write_part(reader, repository, &backup.id, path, &mut fetched).await?;
+    }
+    fetched.flush().await.map_err(unwritten)?;
+    if file["type"] == "dir" {
+        let unpacked = scratch.path().join("unpacked");
+        fs::File::open(&whole)
+            .and_then(|archive| tar::Archive::new(archive).unpack(&unpacked))
+            .map_err(unwritten)?;
+        whole = unpacked.join(path.trim_start_matches('/'));
+        fs::create_dir_all(&whole).map_err(unwritten)?;
+    }
+    fs::rename(&whole, output).map_err(unwritten)?;
+    flow.run.common.printer().result(&output.display().to_string());
+    Ok(())
+}

@@ -1,0 +1,108 @@
+//! Finds the backups of a volume, and the one that the user means.
+
+use std::collections::BTreeMap;
+
+use jiff::Zoned;
+use serde_json::Value;
+
+use super::catalog;
+use crate::apply::backup::listed_snapshots;
+use crate::backup::places::repository_name;
+use crate::cluster::Finding;
+use crate::host::Fault;
+use crate::inventory::model::{Inventory, NodeName};
+use crate::run::failure::Failure;
+use crate::run::workflow::Workflow;
+use crate::volumes::Catalog;
+use crate::volumes::restore::Route;
+use crate::volumes::snapshots::{Listed, Moment, pick};
+use crate::words::{count, typed_word};
+
+/// The number of a target from 0, for the value of `--target`.
+pub(crate) fn target(inventory: &Inventory, typed: Option<usize>) -> Result<usize, Failure> {
+    let targets = inventory.backup.as_ref().map_or(1, |backup| backup.targets().count());
+    let number = typed.unwrap_or(1).checked_sub(1).filter(|number| *number < targets);
+    number.ok_or_else(|| {
+        Failure::usage(format!("`backup.to` has {}", count(targets, "target")))
+            .help("`--target` counts them from 1")
+    })
+}
+
+/// Reads each repository once.
+pub(crate) struct Backups<'a> {
+    flow: &'a Workflow<'a>,
+    catalog: &'a Catalog,
+    target: usize,
+    read: BTreeMap<NodeName, Result<Value, Fault>>,
+}
+
+impl<'a> Backups<'a> {
+    pub(crate) fn new(flow: &'a Workflow<'a>, catalog: &'a Catalog, target: usize) -> Self {
+        Self { flow, catalog, target, read: BTreeMap::new() }
+    }
+
+    /// Those that a node has made, also under its earlier names. The oldest comes first.
+    pub(crate) async fn of(&mut self, node: &NodeName, volume: &str) -> Result<Vec<Listed>, Fault> {
+        let (state, mut all) = (self.catalog.states.get(node), Vec::new());
+        for name in [&node.0].into_iter().chain(state.into_iter().flat_map(|state| &state.earlier)) {
+            let repository = NodeName(repository_name(name, self.target));
+            if !self.read.contains_key(&repository) {
+                let listed = match catalog::reader(self.flow) {
+                    Some(reader) => listed_snapshots(reader, &repository).await,
+                    None => Err(Fault::new("the backups", "they are not set up on any node that answers")
+                        .help("run `skep up`")),
+                };
+                self.read.insert(repository.clone(), listed);
+            }
+            let listed = match &self.read[&repository] {
+                Ok(listed) => Listed::all(listed, volume, Zoned::now().time_zone()),
+                Err(fault) if *name == node.0 => return Err(fault.clone()),
+                // The user may have removed the repository of an earlier name.
+                Err(_) => Vec::new(),
+            };
+            all.extend(listed.into_iter().map(|one| Listed { repository: Some(repository.clone()), ..one }));
+        }
+        for noted in state
+            .and_then(|state| state.volumes.get(volume))
+            .into_iter()
+            .flat_map(|entry| entry.history.iter().chain(&entry.backup))
+        {
+            all.iter_mut()
+                .filter(|one| one.id.starts_with(&noted.id))
+                .for_each(|one| one.contents = Some((noted.bytes, noted.files)));
+        }
+        all.sort_by_key(|listed| listed.time.timestamp());
+        Ok(all)
+    }
+
+    pub(crate) async fn choose(
+        &mut self,
+        Route { volume, of, .. }: &Route,
+        moment: Option<&Moment>,
+    ) -> Result<Listed, Finding> {
+        let has_further = self.target == 0
+            && self.flow.run.inventory.backup.iter().any(|backup| !backup.further.is_empty());
+        let refusal = |fault: Fault| {
+            let help = fault
+                .help
+                .iter()
+                .map(String::as_str)
+                .chain(has_further.then_some("`--target 2` reads the second target"));
+            Finding::new(&[], fault.to_string(), Vec::from_iter(help).join("; "))
+        };
+        let all = self.of(of, volume).await.map_err(refusal)?;
+        let newest = self
+            .catalog
+            .states
+            .get(of)
+            .and_then(|state| Some(&*state.volumes.get(volume)?.backup.as_ref()?.id));
+        pick(&all, moment, newest, &Zoned::now()).cloned().ok_or_else(|| {
+            let which = if all.is_empty() { "no backup" } else { "no such backup" };
+            Finding::new(
+                &[],
+                format!("{of} has {which} of {volume}"),
+                format!("`skep volume ls {}` lists them", typed_word(volume)),
+            )
+        })
+    }
+}

@@ -1,0 +1,136 @@
+//! `skep volume restore`.
+
+use super::backups::{self, Backups};
+use super::catalog::{self, Sizes, Wanted};
+use super::{make, with_backups};
+use crate::apply::backup::listed_files;
+use crate::cluster::Finding;
+use crate::cluster::volume_backups::after_restore;
+use crate::event::Command;
+use crate::inventory::model::NodeName;
+use crate::plan::Plan;
+use crate::run::exit;
+use crate::run::failure::Failure;
+use crate::run::options::Common;
+use crate::run::workflow::{DO_THIS, Workflow};
+use crate::volumes::Catalog;
+use crate::volumes::restore::{self, Restore};
+use crate::volumes::snapshots::{Listed, Moment};
+
+/// Which backup is meant, and which part of it.
+#[derive(Default)]
+pub(crate) struct Selection {
+    pub(crate) moment: Option<Moment>,
+    /// The value of `--target`.
+    pub(crate) target: Option<usize>,
+    /// A file or folder in the volume. It begins with a slash.
+    pub(crate) path: Option<String>,
+}
+
+/// Restores volumes. `words` is what the user typed after the command.
+pub(crate) async fn restore(
+    common: &Common,
+    wanted: &Restore,
+    selection: &Selection,
+    words: Vec<String>,
+) -> Result<u8, Failure> {
+    let inventory = with_backups(common)?;
+    let target = backups::target(&inventory, selection.target)?;
+    let mut flow = Workflow::begin(common, &inventory, Command::VolumeRestore, wanted.on.as_slice()).await?;
+    flow.run.words = words;
+    let others = &[catalog::silent(&flow), Vec::from_iter(wanted.of.clone())].concat();
+    let catalog = catalog::read_for(
+        &flow,
+        &Wanted { others, sizes: Sizes::Yes, names: &wanted.volumes, target, specs: &[] },
+    )
+    .await;
+    let wanted = &Restore {
+        volumes: wanted.volumes.iter().map(|name| catalog.data_name(name)).collect(),
+        ..wanted.clone()
+    };
+    let (mut chosen, mut backups) = (Vec::new(), Backups::new(&flow, &catalog, target));
+    for route in restore::routes(&catalog, wanted) {
+        chosen.push(match route {
+            Ok(route) => {
+                backups.choose(&route, selection.moment.as_ref()).await.map(|listed| (route, listed))
+            }
+            Err(refusal) => Err(refusal),
+        });
+    }
+    if let (Some(path), Some(Ok(backup))) = (&selection.path, chosen.first()) {
+        let plan = match files(&flow, &backup.1, path).await {
+            Ok(_) => restore::part(&catalog, backup, path),
+            Err(refusal) => Plan::refused(vec![refusal]),
+        };
+        make(&mut flow, plan).await;
+        return Ok(flow.end().await);
+    }
+    let (mut plan, parts) = restore::plans(&catalog, wanted, chosen);
+    if wanted.volumes.is_empty() {
+        plan.problems.extend(unread(&flow, &catalog, wanted));
+    }
+    let (is_idle, has_problems) = (plan == Plan::default(), !plan.problems.is_empty());
+    if flow.propose(DO_THIS, |_| plan).await.is_some() {
+        for part in &parts {
+            if !flow.run.stop.is_asked() {
+                flow.execute(part).await;
+            }
+        }
+        if is_idle {
+            flow.run.note("no volume is lost; name one to replace it by its backup");
+        } else {
+            flow.look_again().await;
+            let restored: Vec<_> = parts.iter().flat_map(Plan::steps).map(|(_, step)| &step.node).collect();
+            let hosts = flow.observation.hosts.iter().filter(|(node, _)| restored.contains(node));
+            let left = hosts
+                .filter_map(|(node, host)| Some(after_restore(node, host.facts.backup.as_ref()?)))
+                .flatten();
+            let is_about = |left: &Finding| {
+                wanted.volumes.is_empty()
+                    || wanted.into.iter().chain(&wanted.volumes).any(|name| left.message.starts_with(name))
+            };
+            flow.findings = left.filter(is_about).collect();
+        }
+        flow.code =
+            (has_problems || !flow.findings.is_empty()).then_some(exit::FAILED).filter(|_| flow.is_well());
+    }
+    Ok(flow.end().await)
+}
+
+/// What a backup has at a path of its volume: the file, or the folder and what is in it. Each has that whole path.
+pub(crate) async fn files(
+    flow: &Workflow<'_>,
+    backup: &Listed,
+    path: &str,
+) -> Result<Vec<serde_json::Value>, Finding> {
+    let (whole, time) = (format!("{}{path}", backup.top), backup.shown_time());
+    let listed = match catalog::reader(flow).zip(backup.repository.as_ref()) {
+        Some((reader, repository)) => listed_files(reader, repository, &backup.id, &whole).await,
+        None => Ok(Vec::new()),
+    };
+    let mut listed =
+        listed.map_err(|fault| Finding::new(&[], fault.to_string(), fault.help.unwrap_or_default()))?;
+    listed.retain(|file| {
+        file["path"].as_str().is_some_and(|own| std::path::Path::new(own).starts_with(&whole))
+    });
+    let help = "a path begins at the top of the volume; `skep volume ls VOLUME /` lists what is there";
+    if listed.is_empty() {
+        Err(Finding::new(&[], format!("the backup of {time} has no {path}"), help))
+    } else {
+        Ok(listed)
+    }
+}
+
+/// The nodes of which it is not known whether they lack volumes.
+fn unread(flow: &Workflow<'_>, catalog: &Catalog, wanted: &Restore) -> Vec<Finding> {
+    let all = || flow.run.inventory.nodes.iter().map(|node| node.name.clone()).collect();
+    let nodes = wanted.of.clone().map_or_else(all, |of| vec![of]);
+    let problem = |node: &NodeName| {
+        let help = match catalog.ready.is_empty() {
+            true => "run `skep up`, which sets them up",
+            false => "check the node's name, and that the target is on",
+        };
+        Finding::of(node, format!("the backups of {node} cannot be read"), help)
+    };
+    nodes.iter().filter(|node| !catalog.states.contains_key(node)).map(problem).collect()
+}

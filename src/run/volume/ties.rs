@@ -1,0 +1,78 @@
+//! Ties services to their data outside of a deployment.
+
+use serde_json::Value;
+
+use super::catalog::{self, Sizes};
+use crate::backup::Presence;
+use crate::cluster::volume_backups::after_restore;
+use crate::cluster::volume_labels::{Place, all_places};
+use crate::docker::{Service, Spec};
+use crate::plan::Plan;
+use crate::run::options::Caller;
+use crate::run::stack::manager;
+use crate::run::workflow::{DO_THIS, Workflow};
+use crate::stack::local_files::data_of;
+use crate::stack::pins;
+use crate::volumes::{renames, restored, ties};
+use crate::words::list;
+
+/// Ties services to the machines that have got their volumes back. Returns whether that is done.
+pub(in crate::run) async fn follow_restored(flow: &mut Workflow<'_>) -> bool {
+    let backups =
+        flow.observation.hosts.iter().filter_map(|(node, host)| Some((node, host.facts.backup.as_deref()?)));
+    let entries = || backups.clone().flat_map(|(_, has)| has.state.volumes.values());
+    let is_open = entries().any(|it| it.presence == Presence::Restored)
+        || all_places(&flow.view()).any(|(.., place)| place == Place::Lost);
+    // A restore in this run has done what it could. What it has left makes the run fail.
+    if !flow.accounts.is_empty() && !flow.run.choices.no_restore {
+        let left: Vec<_> = backups.clone().flat_map(|(node, has)| after_restore(node, has)).collect();
+        left.into_iter().for_each(|finding| finding.merge_into(&mut flow.findings));
+    }
+    let Some(via) = flow.view().manager().filter(|_| is_open) else { return true };
+    let plan = restored::plan(&catalog::read(flow, &catalog::silent(flow), Sizes::No).await, &via);
+    // The user has agreed to the restore. Without these steps, the services could start with empty volumes.
+    plan.is_empty() || {
+        flow.show(&plan);
+        flow.execute(&plan).await
+    }
+}
+
+/// Names the stacks that run and are not in the inventory. With backups, returns the plan that ties their services, if
+/// there is something to do or to ask.
+pub(crate) async fn plan_for_others(flow: &Workflow<'_>) -> Option<Plan> {
+    let (inventory, common) = (flow.run.inventory, flow.run.common);
+    if common.caller != Caller::User
+        || !common.limit.is_empty()
+        || (inventory.stacks.is_empty() && inventory.backup.is_none())
+    {
+        return None;
+    }
+    let swarm = manager::of(&flow.run, &flow.observation)?.running().await.ok()?;
+    let mut others = renames::outside(&swarm, inventory);
+    others.retain(|name| inventory.stacks.iter().all(|stack| stack.was.as_deref() != Some(name)));
+    if let Some(first) = others.first().filter(|_| !inventory.stacks.is_empty()) {
+        let names = list(&Vec::from_iter(&others));
+        flow.run.note(&format!(
+            "not in the inventory, but still running: {names}; `skep stack rm {first}` removes a stack"
+        ));
+    }
+    let is_other = |spec: &&Value| Spec(spec).labels().stack().is_some_and(|stack| others.contains(stack));
+    let specs: Vec<_> =
+        swarm.services.iter().map(|service| Service(service).spec().0).filter(is_other).cloned().collect();
+    let mut volumes = ties::wanted(&specs, &swarm, inventory);
+    let is_tied = |volume: &String| {
+        specs.iter().any(|spec| data_of(spec).any(|own| own == *volume) && pins::of(spec).contains(volume))
+    };
+    volumes.retain(|volume| inventory.backup.is_some() && !is_tied(volume));
+    let via = flow.view().manager().filter(|_| !volumes.is_empty())?;
+    let catalog = catalog::for_deployment(flow, &swarm, &Vec::from_iter(volumes.clone()), &[]).await;
+    Some(ties::of_running(&volumes, &catalog, &via)).filter(|plan| *plan != Plan::default())
+}
+
+/// Shows that plan, asks and executes it. Returns whether that is done.
+pub(in crate::run) async fn tie_others(flow: &mut Workflow<'_>) -> bool {
+    match plan_for_others(flow).await {
+        Some(plan) => flow.agree(DO_THIS, &plan) && flow.execute(&plan).await,
+        None => true,
+    }
+}
