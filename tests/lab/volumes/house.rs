@@ -2,13 +2,12 @@
 
 use std::fs;
 
-use skep::lab::Spec;
-
+use super::store::{self, RESTIC, flash_again, in_task, shows};
 use super::{NAS, PASSWORD, listed, skep, to_nas};
 use crate::advice::follow;
 use crate::support::{Bench, NEWEST};
 
-/// `notes` follows its volume by its file. Nothing ties `wiki` to a node. A task that finds no page notes that.
+/// `notes` follows its volume by its file. skep ties `wiki` to a node. A task that finds no page notes that.
 const STACK: &str = r#"
 x-page: &page
   image: page
@@ -25,13 +24,10 @@ services:
     deploy: {restart_policy: {delay: 1s}}
 volumes: {notes: , dumps: , cache: , wiki: }
 "#;
-const RULES: &str = "  keep: {daily: 1, weekly: 0, monthly: 0}\n  volumes:\n    web_cache: skip\n    web_dumps: {before: cat /data/page >/dumps/all}\n";
-
-const RESTIC: &str = "/usr/local/lib/skep/skep-backup backup restic";
+const RULES: &str = "  keep: {daily: 1, weekly: 0, monthly: 0}\n  volumes:\n    web_cache: cache\n    web_dumps: {before: cat /data/page >/dumps/all}\n";
 
 pub(super) fn run() {
-    let (release, packages) = (Some(NEWEST.to_owned()), &["docker-registry", "python3"]);
-    let bench = Bench::up("house", Spec { nodes: 5, engine: true, release, packages, ..Spec::default() });
+    let bench = store::lab("house", 5, Some(NEWEST));
     set_up(&bench);
     nights(&bench);
     wrong_settings(&bench);
@@ -44,8 +40,7 @@ pub(super) fn run() {
 
 /// The inventory, with these lab nodes as the worker n1 and the manager n2.
 fn write_inventory(bench: &Bench, [worker, manager]: [&str; 2]) {
-    let mirror =
-        format!("engine: {{options: {{registry-mirrors: [\"http://{}:5000\"]}}}}\n", bench.address(NAS));
+    let mirror = store::mirror(bench);
     let rest = format!("{mirror}stacks: {{web: {{files: [web.yml]}}}}\n{}", to_nas(bench, RULES));
     bench.inventory(&[(worker, "worker"), (manager, "manager")], &rest);
     let text = fs::read_to_string(bench.inventory_path()).expect("the inventory");
@@ -53,34 +48,17 @@ fn write_inventory(bench: &Bench, [worker, manager]: [&str; 2]) {
     fs::write(bench.inventory_path(), text).expect("the inventory is written");
 }
 
-fn in_task(service: &str, script: &str) -> String {
-    format!("docker exec $(docker ps -q -f name=web_{service}) sh -c '{script}'")
-}
-
-#[track_caller]
-fn shows(bench: &Bench, node: &str, service: &str, page: &str) {
-    bench.settles_to(node, &format!("{} 2>&1; true", in_task(service, "cat /data/page")), page);
-}
-
 fn set_up(bench: &Bench) {
-    bench.on(
-        NAS,
-        "printf 'version: 0.1\\nstorage: {filesystem: {rootdirectory: /srv/registry}}\\nhttp: {addr: \":5000\"}\\n' >/etc/docker/registry/config.yml
-         install -d -o docker-registry /srv/registry && systemctl restart docker-registry
-         cd / && tar -ch bin/sh bin/sleep bin/cat $(ldd bin/sh bin/sleep bin/cat | grep -o '/lib[^ ]*' | sort -u) |
-             docker import - localhost:5000/library/page
-         for try in $(seq 30); do docker push -q localhost:5000/library/page && break; sleep 1; done
-         mkdir /srv/backup; mount -t tmpfs -o size=200M nas /srv/backup",
-    );
+    bench.on(NAS, "mkdir /srv/backup; mount -t tmpfs -o size=200M nas /srv/backup");
     // The manager has the data of an earlier life, so the first deployment must label it.
     bench
         .on("n2", "docker volume create web_notes; echo first >/var/lib/docker/volumes/web_notes/_data/page");
     fs::write(bench.file("web.yml"), STACK).expect("the stack is written");
     write_inventory(bench, ["n1", "n2"]);
     skep(bench, "up").exits(0).prints("daily at 03:00").prints("n2 as the node of the volume web_notes");
-    shows(bench, "n2", "notes", "first");
-    shows(bench, "n1", "wiki", "cat: /data/page: No such file or directory");
-    bench.on("n1", &format!("{}; rm /var/log/starts", in_task("wiki", "echo wiki >/data/page")));
+    shows(bench, "n2", "web_notes", "first");
+    shows(bench, "n1", "web_wiki", "cat: /data/page: No such file or directory");
+    bench.on("n1", &format!("{}; rm /var/log/starts", in_task("web_wiki", "echo wiki >/data/page")));
     skep(bench, "plan --exit-code").exits(0);
     assert_eq!(bench.on("n2", "systemctl is-active skep-backup.timer").trim(), "active");
 }
@@ -111,7 +89,7 @@ fn nights(bench: &Bench) {
     assert_eq!(bench.on("n1", &format!("{RESTIC} n2 snapshots --json --tag unfinished")).trim(), "[]");
     skep(bench, "node drain n2 --json").prints("web_notes (backup ").prints("skep volume move web_cache n1");
     skep(bench, "node activate n2").exits(0);
-    shows(bench, "n2", "notes", "first");
+    shows(bench, "n2", "web_notes", "first");
 }
 
 /// Settings that cannot open the repository are refused, and the old ones stay.
@@ -146,7 +124,7 @@ fn mistakes(bench: &Bench) {
     skep(bench, "volume restore wiki").exits(6).prints("did you mean `web_wiki`?");
     skep(bench, "volume restore web_wiki --from 2020-01-01").exits(6).prints("n1 has no such backup");
     follow(bench, &["volume", "backup", "web_wiki", "--wait=0"], "it had files, and is empty now").exits(0);
-    shows(bench, "n1", "wiki", "wiki");
+    shows(bench, "n1", "web_wiki", "wiki");
     // The constraint that the restore has added stays, although the file does not have it.
     skep(bench, "stack diff web --exit-code").exits(0);
     bench.on(
@@ -169,14 +147,14 @@ fn a_move_that_fails(bench: &Bench) {
         .exits(0);
     bench.on(NAS, "mount -o remount,size=2M /srv/backup");
     skep(bench, "volume move web_notes n1").exits(1).says("have room");
-    shows(bench, "n2", "notes", "first");
+    shows(bench, "n2", "web_notes", "first");
     bench.on(NAS, "mount -o remount,size=200M /srv/backup");
     skep(bench, "stack deploy web --service notes").exits(0);
     bench.on(
         "n2",
         &format!(
             "rm /var/lib/docker/volumes/web_cache/_data/last; {}",
-            in_task("notes", "echo second >/data/page")
+            in_task("web_notes", "echo second >/data/page")
         ),
     );
 }
@@ -202,14 +180,14 @@ fn all_machines_are_lost(bench: &Bench) {
     write_inventory(bench, ["n4", "n5"]);
     skep(bench, &format!("swarm restore --identity {key}")).exits(0);
     skep(bench, "volume restore --all").exits(0).says("no volume is lost");
-    shows(bench, "n4", "wiki", "wiki");
-    shows(bench, "n5", "notes", "second");
+    shows(bench, "n4", "web_wiki", "wiki");
+    shows(bench, "n5", "web_notes", "second");
     assert_none_started_empty(bench, &["n4", "n5"]);
     skep(bench, "status").exits(0).never("backup of");
 }
 
 fn a_machine_is_replaced(bench: &Bench) {
-    bench.on("n4", &in_task("wiki", "echo third >/data/page"));
+    bench.on("n4", &in_task("web_wiki", "echo third >/data/page"));
     skep(bench, "volume backup web_wiki").exits(0);
     bench.lab().stop_node("n4").expect("the node is lost");
     flash_again(bench, "n1");
@@ -217,7 +195,7 @@ fn a_machine_is_replaced(bench: &Bench) {
     skep(bench, "volume ls").exits(5).prints("its node does not answer");
     let replace = format!("node replace n1 root@{}", bench.address("n1"));
     skep(bench, &replace).exits(0).prints("these volumes stay on the old machine of n1: web_wiki (backup ");
-    shows(bench, "n1", "wiki", "third");
+    shows(bench, "n1", "web_wiki", "third");
     assert_none_started_empty(bench, &["n1", "n5"]);
 }
 
@@ -230,20 +208,9 @@ fn all_machines_are_lost_without_a_backup_of_the_swarm(bench: &Bench) {
     ["n1", "n2"].iter().for_each(|node| flash_again(bench, node));
     write_inventory(bench, ["n1", "n2"]);
     skep(bench, "up").exits(0);
-    shows(bench, "n1", "wiki", "third");
-    shows(bench, "n2", "notes", "second");
+    shows(bench, "n1", "web_wiki", "third");
+    shows(bench, "n2", "web_notes", "second");
     assert_none_started_empty(bench, &["n1", "n2"]);
-}
-
-/// Boots a lost node, and takes from it all but its packages.
-fn flash_again(bench: &Bench, node: &str) {
-    bench.lab().start_node(node).expect("the node boots");
-    bench.on(
-        node,
-        "systemctl stop docker docker.socket skep-backup.timer; ctr -n moby task ls -q | xargs -r ctr -n moby task rm -f
-         rm -rf /var/lib/docker /var/lib/skep/backup /etc/skep /var/cache/skep-backup /var/log/starts
-         systemctl reset-failed; systemctl start docker",
-    );
 }
 
 fn assert_none_started_empty(bench: &Bench, nodes: &[&str]) {
