@@ -1,9 +1,10 @@
 //! `skep serve`: lets the swarm follow a git repository and the tags of its images.
 //!
 //! A webhook is only a hint. At each hint, at each start and every few minutes, a [look](reconcile) compares the head of the
-//! branch and the digests of the tags with the ledger, which the swarm keeps. So a hint that is lost, doubled or
+//! branch and the digests of the tags with the swarm. So a hint that is lost, doubled or
 //! replayed costs one look.
 
+mod checkout;
 mod commit;
 pub(crate) mod control;
 pub(crate) mod daemon;

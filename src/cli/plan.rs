@@ -33,6 +33,7 @@ pub(super) async fn run(common: &Common, arguments: Plan) -> Result<u8, Failure>
     let changed = OnceLock::new();
     let run = Run::begin(common, &inventory, choices, Command::Plan, false)?;
     let mut flow = Workflow::open(run, false).await?;
+    stack::served::refuse_old_checkout(&mut flow).await;
     fresh_boards::offer(&mut flow, &changed).await;
     let plan = flow.name_interrupted(plan::make(&flow.view())).await;
     flow.show(&plan);
@@ -42,7 +43,7 @@ pub(super) async fn run(common: &Common, arguments: Plan) -> Result<u8, Failure>
     let pending = pending || ties.is_some_and(|ties| !ties.is_empty());
     let pending = serve_setup::plan(&flow).await.inspect(|serve| flow.show(serve)).is_some() || pending;
     flow.code = Some(match () {
-        () if !plan.refusals.is_empty() => exit::REFUSED,
+        () if !plan.refusals.is_empty() || flow.code == Some(exit::REFUSED) => exit::REFUSED,
         () if !flow.observation.unreachable.is_empty() => exit::UNREACHABLE,
         () if arguments.exit_code && pending => exit::PENDING,
         () => exit::OK,

@@ -18,13 +18,13 @@ use crate::inventory::serve::PORT;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::options::Common;
-use crate::run::serve_setup::{SecretIs, instructions};
+use crate::run::serve_setup::{Instructions, SecretIs};
 use crate::run::stack::manager;
 use crate::run::watch::messages;
 use crate::run::{Run, exit};
-use crate::serve::reconcile::{self, Scope};
+use crate::serve::reconcile::{self, Question, Scope};
 use crate::serve::{control, daemon, forward};
-use crate::stack::ledger::Ledger;
+use crate::stack::ledger::{Ledger, Standing};
 use crate::words::{list, typed_word};
 
 #[derive(Debug, Args)]
@@ -47,7 +47,7 @@ pub(super) struct Serve {
 
 #[derive(Debug, Subcommand)]
 enum ServeCommand {
-    /// Show which manager acts, the deployed commit, and what has failed or waits
+    /// Show which manager acts, the last commit, and what differs from it
     Status,
     /// List the webhooks that arrived, and what was deployed
     Log {
@@ -56,7 +56,18 @@ enum ServeCommand {
         last: usize,
     },
     /// Look now, try again what has failed, and wait for the result
-    Now,
+    Now {
+        /// Also take back what was changed by hand, so that all services are as the commit says
+        #[arg(long)]
+        all: bool,
+    },
+    /// Show how the services differ from the head of the branch
+    Diff {
+        /// Exit with 3 if they differ
+        #[arg(long)]
+        exit_code: bool,
+    },
+
     /// Leave services as they are, whatever is pushed
     Pause {
         /// STACK or STACK/SERVICE; `*` stands for any characters [default: all]
@@ -75,6 +86,8 @@ enum ServeCommand {
     },
     #[command(hide = true)]
     Look(Scope),
+    #[command(hide = true)]
+    Answer { question: Question },
 }
 
 fn inner_url(text: &str) -> Result<Uri, String> {
@@ -99,6 +112,7 @@ pub(super) async fn run(common: &Common, serve: Serve) -> Result<u8, Failure> {
             return daemon::run().await;
         }
         (Some(ServeCommand::Look(scope)), _) => return reconcile::run(common, scope).await,
+        (Some(ServeCommand::Answer { question }), _) => return reconcile::answer(common, question).await,
         (Some(command), _) => command,
     };
     let inventory = load_without_files(common)?;
@@ -109,9 +123,13 @@ pub(super) async fn run(common: &Common, serve: Serve) -> Result<u8, Failure> {
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::Serve)?;
     let sessions = control::connect(&run, policy).await;
     let ended = match command {
-        ServeCommand::Status | ServeCommand::Look(_) => status::show(&run, &sessions).await,
+        ServeCommand::Status | ServeCommand::Look(_) | ServeCommand::Answer { .. } => {
+            status::show(&run, &sessions).await
+        }
         ServeCommand::Log { last } => log(common, &sessions, last).await,
-        ServeCommand::Now => now(common, &sessions).await,
+        ServeCommand::Now { all: false } => now(common, &sessions).await,
+        ServeCommand::Now { all: true } => apply_again(&run, &sessions).await,
+        ServeCommand::Diff { exit_code } => diff(common, &sessions, exit_code).await,
         ServeCommand::Pause { services } => pause(&run, services).await,
         ServeCommand::Resume { services } => resume(&run, &sessions, &services).await,
         ServeCommand::Webhook { rotate } => webhook(&run, &sessions, rotate).await,
@@ -186,6 +204,44 @@ async fn now(common: &Common, sessions: &Sessions) -> Result<u8, Failure> {
     Err(trouble)
 }
 
+/// Makes each service of the commit's stacks due, also those that the files do not have.
+async fn apply_again(run: &Run<'_>, sessions: &Sessions) -> Result<u8, Failure> {
+    let (session, manager, observed) = manager::connect(run).await?;
+    let forget = |ledger: &mut Ledger| {
+        let differences =
+            ledger.differences(&observed).into_iter().filter(|(_, standing)| *standing != Standing::Left);
+        let names: Vec<_> = differences.map(|(name, _)| name.to_owned()).collect();
+        for (stack, sums) in &mut ledger.sources {
+            let keys = names.iter().filter_map(|name| name.strip_prefix(&format!("{stack}_")));
+            let is_own = |key: &&str| {
+                let service = observed.service(&format!("{stack}_{key}"));
+                service.is_none_or(|service| crate::serve::stack_and_key(service).0 == stack)
+            };
+            sums.extend(keys.filter(is_own).map(|key| (key.to_owned(), String::new())));
+        }
+        ledger.commit.iter_mut().for_each(|commit| commit.basis.clear());
+    };
+    // A look in progress would overwrite this, and may not have compared yet.
+    while !ledger::change(manager.api(), |ledger| ledger.lease.is_none().then(|| forget(ledger)).is_some())
+        .await?
+    {
+        control::look_now(reached(sessions)?[0]).await?;
+    }
+    session.finish().await;
+    now(run.common, sessions).await
+}
+
+async fn diff(common: &Common, sessions: &Sessions, exit_code: bool) -> Result<u8, Failure> {
+    let printer = common.printer();
+    let (code, text) =
+        control::ask(reached(sessions)?[0], if printer.json() { "diff --json" } else { "diff" }, 600).await?;
+    let is_result = |line: &&str| !printer.json() || line.starts_with('{');
+    for line in status::cleaned(&text).lines() {
+        if is_result(&line) { printer.result(line) } else { printer.note(line) }
+    }
+    Ok(if code == exit::PENDING && !exit_code { exit::OK } else { code })
+}
+
 async fn pause(run: &Run<'_>, services: Vec<String>) -> Result<u8, Failure> {
     let (session, manager, observed) = manager::connect(run).await?;
     let names_one = |pattern: &str| {
@@ -254,8 +310,13 @@ async fn webhook(run: &Run<'_>, sessions: &Sessions, rotate: bool) -> Result<u8,
         sessions.iter().try_for_each(|(_, session)| session.as_ref().map(drop).map_err(Clone::clone))?;
         control::rotate(&reached).await.map_err(missing)?;
     }
-    run.common
-        .printer()
-        .result(&instructions(run.inventory, reached[0], SecretIs::Shown).await.map_err(missing)?);
+    let (printer, settings) =
+        (run.common.printer(), Instructions::read(run.inventory, reached[0], SecretIs::Shown).await);
+    let settings = settings.map_err(missing)?;
+    printer.result(&if printer.json() {
+        serde_json::json!(settings).to_string()
+    } else {
+        settings.to_string()
+    });
     Ok(exit::OK)
 }

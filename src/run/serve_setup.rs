@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::{join, join_all};
 
-pub(crate) use instructions::{SecretIs, instructions, page_address};
+pub(crate) use instructions::{Instructions, SecretIs, page_address};
 
 use super::options::Caller;
 use super::workflow::{DO_THIS, Workflow};
@@ -164,8 +164,8 @@ impl Setup {
         let first = installs.first().and_then(|(node, _)| observation.sessions.get(*node));
         if let Some(session) = first.filter(|_| follows_now) {
             let secret = if run.common.printer().live() { SecretIs::Shown } else { SecretIs::Hidden };
-            if let Ok(text) = instructions(run.inventory, session, secret).await {
-                run.note(&text);
+            if let Ok(settings) = Instructions::read(run.inventory, session, secret).await {
+                run.note(&settings.to_string());
             }
         } else if let Some(has) = self.installed.values().find(|has| has.key_is_refused)
             && serve::git_server(policy).is_some()

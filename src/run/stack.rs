@@ -15,6 +15,7 @@ pub(crate) mod project;
 pub(crate) mod remove;
 pub(crate) mod rollback;
 mod select;
+pub(crate) mod served;
 pub(crate) mod spread;
 pub(crate) mod volumes;
 mod wanted;

@@ -38,6 +38,7 @@ pub(crate) async fn bring_up(
     let run = Run { edit, ..Run::begin(common, inventory, choices, command, true)? };
     let mut flow = Workflow::open(run, true).await?;
     refuse_early(&mut flow);
+    stack::served::refuse_old_checkout(&mut flow).await;
     let agreed = Box::pin(fresh_boards::offer(&mut flow, &changed)).await;
     if flow.code.is_none() && first_login::take_in(&mut flow, &agreed).await && repair_clones(&mut flow).await
     {

@@ -1,27 +1,31 @@
 //! Deploys the commit at the head of the branch.
 
+mod compare;
 mod hosts;
 mod read;
 mod stacks;
 
 use std::fs;
-use std::path::Path;
 
 use ring::hmac::{HMAC_SHA256, Key};
 
+use super::checkout::Checkout;
 use super::reconcile::Reconciler;
 use super::sources::keyed_sum;
-use super::{RUNTIME, git, installed, lease};
+use super::{git, installed, lease};
+use crate::event::Command;
 use crate::inventory::serve::GitRepository;
-use crate::run::exit;
+use crate::plan::serve::GIVEN_FILES;
 use crate::run::failure::Failure;
-use crate::stack::ledger::{CommitRecord, Ledger};
+use crate::run::workflow::Workflow;
+use crate::run::{Run, exit};
+use crate::stack::ledger::{CommitRecord, Ledger, Standing};
 use crate::words::shortened;
 
 /// How often a commit is tried if the cause of its failure may pass.
 const TRIES: u8 = 3;
 /// The installed files on which the result of a commit depends.
-const BASIS: [&str; 4] = ["settings.json", "age-key", "git-crypt-key", "config.json"];
+const BASIS: [&str; 5] = [GIVEN_FILES, "settings.json", "age-key", "git-crypt-key", "config.json"];
 
 /// What a commit has led to.
 #[derive(Default)]
@@ -47,25 +51,59 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
         return Ok(exit::OK);
     };
     let (ledger, head) = (reconciler.ledger().await?, git::head(repository).await?);
+    let key = key()?;
+    if tries_left(reconciler, &ledger, &head, &basis(&key, &ledger)) == 0
+        && ledger.changed_since(&reconciler.manager.running().await?).next().is_none()
+    {
+        return say_differences(reconciler).await.map(|()| exit::OK);
+    }
+    let code = lease::holding(&reconciler.installation.node, deploy(reconciler, repository, &key)).await?;
+    say_differences(reconciler).await.map(|()| code)
+}
+
+/// `skep serve diff`, on the manager.
+pub(super) async fn show_diff(reconciler: &Reconciler) -> Result<u8, Failure> {
+    let repository = reconciler.repository()?;
+    let mut checkout = Checkout::open(repository, &format!("diff-{}", std::process::id())).await?;
+    reconciler.common.printer().note(&format!("commit {:.7}: {}", checkout.id, checkout.subject));
+    let files = read::files(reconciler, repository, &mut checkout, &reconciler.ledger().await?).await?;
+    let mut code = exit::OK;
+    let run = Run::about_services(&files.common, &files.inventory, Command::StackDiff, false)?;
+    let flow = Workflow::without_hosts(run);
+    for read in &files.stacks {
+        let plan = compare::plan(reconciler, &files, read, &reconciler.manager.observe().await?).await?;
+        code = code.max(if plan.is_empty() { exit::OK } else { exit::PENDING });
+        flow.show_stack(&plan);
+    }
+    flow.end_on_swarm(exit::OK, None).await;
+    Ok(code)
+}
+
+/// A look that the user has asked for names what is not as the commit says.
+async fn say_differences(reconciler: &Reconciler) -> Result<(), Failure> {
+    if reconciler.scope.again {
+        let (ledger, swarm) = (reconciler.ledger().await?, reconciler.manager.running().await?);
+        let differences = ledger.differences(&swarm);
+        differences.iter().for_each(|(service, standing)| reconciler.say(&format!("{service} {standing}")));
+        if differences.values().any(|standing| *standing == Standing::ChangedByHand) {
+            reconciler.say(Standing::APPLY_AGAIN);
+        }
+    }
+    Ok(())
+}
+
+fn key() -> Result<Key, Failure> {
     let key = fs::read(installed("key"))
         .map_err(|error| Failure::failed(format!("cannot read its key: {error}")))?;
-    let key = Key::new(HMAC_SHA256, &key);
-    if tries_left(reconciler, &ledger, &head, &basis(&key, &ledger)) == 0 {
-        return Ok(exit::OK);
-    }
-    let tree = Path::new(RUNTIME).join("repository");
-    let _ = fs::remove_dir_all(&tree);
-    fs::create_dir(&tree)
-        .map_err(|error| Failure::failed(format!("cannot make {}: {error}", tree.display())))?;
-    let ended =
-        lease::holding(&reconciler.installation.node, deploy(reconciler, repository, &key, &tree)).await;
-    let _ = std::env::set_current_dir("/").and_then(|()| fs::remove_dir_all(&tree));
-    ended
+    Ok(Key::new(HMAC_SHA256, &key))
 }
 
 fn basis(key: &Key, ledger: &Ledger) -> String {
     let files = BASIS.map(|name| fs::read(installed(name)).unwrap_or_default());
-    keyed_sum(key, files.into_iter().chain(ledger.paused.iter().map(|pattern| pattern.clone().into())))
+    keyed_sum(
+        key,
+        files.into_iter().chain([serde_json::json!([ledger.paused, ledger.untracked]).to_string().into()]),
+    )
 }
 
 fn tries_left(reconciler: &Reconciler, ledger: &Ledger, id: &str, basis: &str) -> u8 {
@@ -75,36 +113,35 @@ fn tries_left(reconciler: &Reconciler, ledger: &Ledger, id: &str, basis: &str) -
     }
 }
 
-/// The branch is fetched with the lease, so an older commit never follows a newer one.
-async fn deploy(
-    reconciler: &Reconciler,
-    repository: &GitRepository,
-    key: &Key,
-    tree: &Path,
-) -> Result<u8, Failure> {
-    let (id, subject) = git::check_out(repository, tree).await?;
-    let ledger = reconciler.ledger().await?;
+/// Deploys the commit unless that was tried, and compares it with the swarm. The branch is fetched with the lease, so an
+/// older commit never follows a newer one.
+async fn deploy(reconciler: &Reconciler, repository: &GitRepository, key: &Key) -> Result<u8, Failure> {
+    let mut checkout = Checkout::open(repository, "repository").await?;
+    let (ledger, id) = (reconciler.ledger().await?, checkout.id.clone());
     let basis = basis(key, &ledger);
     let Some(tries_left) = tries_left(reconciler, &ledger, &id, &basis).checked_sub(1) else {
-        return Ok(exit::OK);
+        let files = &read::files(reconciler, repository, &mut checkout, &ledger).await?;
+        let waiting = ledger.commit.as_ref().map_or(&[][..], |commit| &commit.waiting);
+        let compared = Some(compare::records(reconciler, files, key, &id, waiting).await?);
+        let note =
+            |ledger: &mut Ledger| ledger.commit.iter_mut().for_each(|it| it.compared.clone_from(&compared));
+        return reconciler.note(note).await.map(|()| exit::OK);
     };
-    reconciler.say(&format!("commit {id:.7}: {subject}"));
-    let mut findings = Findings::default();
-    match read::files(reconciler, repository, tree).await {
+    reconciler.say(&format!("commit {id:.7}: {}", checkout.subject));
+    let (mut findings, mut compared) = (Findings::default(), None);
+    match &read::files(reconciler, repository, &mut checkout, &ledger).await {
         Ok(files) => {
-            let behind = hosts::bring_up(reconciler, &files, &ledger, &mut findings).await;
-            stacks::Deployment {
-                reconciler,
-                files: &files,
-                ledger: &ledger,
-                key,
-                commit: &id,
-                behind: &behind,
+            let behind = &hosts::bring_up(reconciler, files, &ledger, &mut findings).await;
+            stacks::Deployment { reconciler, files, ledger: &ledger, key, commit: &id, behind }
+                .run(&mut findings)
+                .await;
+            match compare::records(reconciler, files, key, &id, &findings.waiting).await {
+                Ok(records) => compared = Some(records),
+                Err(failure) if findings.problems.is_empty() => findings.fail(reconciler, &failure),
+                Err(_) => {}
             }
-            .run(&mut findings)
-            .await;
         }
-        Err(failure) => findings.fail(reconciler, &failure),
+        Err(failure) => findings.fail(reconciler, failure),
     }
     let Findings { problems, may_pass, waiting } = findings;
     if !waiting.is_empty() {
@@ -112,7 +149,8 @@ async fn deploy(
     }
     let tries_left = if may_pass { tries_left } else { 0 };
     let code = if tries_left > 0 { exit::UNREACHABLE } else { exit::of(problems.is_empty()) };
-    let record = CommitRecord { id, at: jiff::Timestamp::now(), basis, problems, tries_left, waiting };
+    let record =
+        CommitRecord { id, at: jiff::Timestamp::now(), basis, problems, tries_left, waiting, compared };
     reconciler.note(|ledger| ledger.commit = Some(record.clone())).await?;
     Ok(code)
 }

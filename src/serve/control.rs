@@ -16,9 +16,9 @@ use crate::inventory::model::NodeName;
 use crate::inventory::serve::ServePolicy;
 use crate::notify::Delivery;
 use crate::plan::serve::NOTIFY_FILE;
-use crate::plan::serve::SETTINGS_FOLDER;
-use crate::run::Run;
+use crate::plan::serve::{SETTINGS_FOLDER, with_places};
 use crate::run::stack::manager;
+use crate::run::{Run, exit};
 
 /// The most that a node may print, in bytes.
 const MOST_PRINTED: u64 = 4 << 20;
@@ -68,6 +68,26 @@ pub(crate) async fn look_now(session: &HostSession) -> Result<LastLooks, Fault> 
         if now.last.asked.is_some() && now.last.asked != before.last.asked {
             return Ok(now.last);
         }
+    }
+}
+
+/// Asks a [`Question`](super::reconcile::Question) as the user of the unit. Returns the exit code and the output.
+pub(crate) async fn ask(session: &HostSession, arguments: &str, seconds: u32) -> Result<(u8, String), Fault> {
+    let script = with_places(&format!(
+        "cd @RUNTIME@ || exit 1; timeout {seconds} env -i PATH=\"$PATH\" $(systemctl show -P Environment skep-serve) \
+         setpriv --reuid=skep-serve --regid=skep-serve --groups=docker --no-new-privs \
+         @PROGRAMS@/skep serve answer {arguments} </dev/null 2>&1; printf '\\n%s' $?"
+    ));
+    let printed = session.output_of(&script, MOST_PRINTED).await.map_err(|_| stopped(session))?;
+    let printed = String::from_utf8_lossy(&printed);
+    match printed.rsplit_once('\n').unwrap_or_default() {
+        (_, "124") => {
+            Err(Fault::new(session.node(), format!("`skep serve` has not answered within {seconds} s")))
+        }
+        (text, _) if text.contains("Usage:") => {
+            Err(Fault::new(session.node(), "its `skep serve` is older than this skep").help("run `skep up`"))
+        }
+        (text, code) => Ok((code.parse().unwrap_or(exit::FAILED), text.trim().to_owned())),
     }
 }
 

@@ -17,8 +17,6 @@ use crate::words::shortened;
 const TIME_LIMIT: Duration = Duration::from_secs(300);
 /// The name of the fetched commit in skep's copy.
 const FETCHED: &str = "refs/skep/fetched";
-/// The first bytes of a file that git-crypt encrypted.
-const GIT_CRYPT: &[u8] = b"\0GITCRYPT\0";
 
 const OPTIONS: [&str; 8] = [
     "protocol.allow=never",
@@ -58,56 +56,51 @@ pub(super) async fn head(repository: &GitRepository) -> Result<String, Failure> 
     })
 }
 
-/// Writes the files at the head of the branch into an empty folder. Returns the commit and its first line.
-pub(super) async fn check_out(repository: &GitRepository, tree: &Path) -> Result<(String, String), Failure> {
+/// Fetches the head of the branch into skep's copy. Returns the commit and its first line.
+pub(super) async fn fetch(repository: &GitRepository) -> Result<(String, String), Failure> {
     // A kill or a power cut may have damaged the copy, or left a lock in it.
-    if fetch(repository, tree).await.is_err() {
+    if fetch_into_copy(repository).await.is_err() {
         let _ = fs::remove_dir_all(copy());
-        fetch(repository, tree).await?;
+        fetch_into_copy(repository).await?;
     }
     let commit = run(in_copy().args(["log", "-1", "--format=%H %s", FETCHED])).await?;
     let (id, subject) = commit.split_once(' ').unwrap_or((&commit, ""));
     Ok((id.to_owned(), shortened(subject, 100).replace(char::is_control, "?")))
 }
 
-async fn fetch(repository: &GitRepository, tree: &Path) -> Result<(), Failure> {
+async fn fetch_into_copy(repository: &GitRepository) -> Result<(), Failure> {
     run(git().args(["-c", "init.defaultBranch=main", "init", "--quiet", "--bare"]).arg(copy())).await?;
     let wanted = format!("+refs/heads/{}:{FETCHED}", repository.branch);
     run(in_copy().args(["fetch", "--quiet", "--depth=1", "--no-tags", "--", &repository.url, &wanted]))
         .await?;
-    let index = tree.with_extension("index");
-    let _ = fs::remove_file(&index);
-    let mut read = in_copy();
-    read.env("GIT_INDEX_FILE", &index).env("GIT_WORK_TREE", tree);
-    run(read.args(["read-tree", "--reset", "-u", FETCHED])).await.map(drop)
+    run(in_copy().args(["ls-tree", "-r", "-l", FETCHED])).await.map(drop)
 }
 
-/// Decrypts the files below a folder that git-crypt encrypted. Follows no links.
-pub(super) async fn decrypt(tree: &Path) -> Result<(), Failure> {
-    let cannot = |path: &Path, error: std::io::Error| Failure::failed(format!("{}: {error}", path.display()));
-    let mut open = vec![tree.to_owned()];
-    while let Some(folder) = open.pop() {
-        for entry in fs::read_dir(&folder).map_err(|error| cannot(&folder, error))?.flatten() {
-            let (path, kind) = (entry.path(), entry.file_type().ok());
-            if kind.is_some_and(|kind| kind.is_dir()) {
-                open.push(path);
-            } else if kind.is_some_and(|kind| kind.is_file()) && is_encrypted(&path) {
-                let plain = smudge(&path, path.strip_prefix(tree).unwrap_or(&path)).await?;
-                fs::write(&path, plain).map_err(|error| cannot(&path, error))?;
-                let _ = fs::set_permissions(&path, std::os::unix::fs::PermissionsExt::from_mode(0o600));
-            }
-        }
+/// The lines of `git ls-tree` for all files of the fetched commit, each ended by a zero. Prepares [`write_files`].
+pub(super) async fn list_files(tree: &Path) -> Result<Vec<u8>, Failure> {
+    run(in_tree(tree).args(["read-tree", FETCHED])).await?;
+    let listed = output(in_copy().args(["ls-tree", "-r", "-l", "-z", FETCHED])).await?;
+    printed(&listed).map(|_| listed.stdout)
+}
+
+/// Writes these files of the commit into a folder.
+pub(super) async fn write_files(tree: &Path, paths: &[PathBuf]) -> Result<(), Failure> {
+    for part in paths.chunks(200) {
+        // The next try gets a new copy.
+        let written = run(in_tree(tree).args(["checkout-index", "--force", "--"]).args(part)).await;
+        written.inspect_err(|_| drop(fs::remove_dir_all(copy())))?;
     }
     Ok(())
 }
 
-fn is_encrypted(path: &Path) -> bool {
-    let mut start = [0; GIT_CRYPT.len()];
-    fs::File::open(path).and_then(|mut file| std::io::Read::read_exact(&mut file, &mut start)).is_ok()
-        && start == GIT_CRYPT
+fn in_tree(tree: &Path) -> Command {
+    let mut git = in_copy();
+    git.env("GIT_INDEX_FILE", tree.with_extension("index")).env("GIT_WORK_TREE", tree).current_dir(tree);
+    git
 }
 
-async fn smudge(path: &Path, name: &Path) -> Result<Vec<u8>, Failure> {
+/// Decrypts a file that git-crypt encrypted. `name` is its path in the repository.
+pub(super) async fn smudge(path: &Path, name: &Path) -> Result<Vec<u8>, Failure> {
     let mut command = Command::new("git-crypt");
     command.arg("smudge").arg(format!("--key-file={}", installed("git-crypt-key").display()));
     let output = match fs::File::open(path) {

@@ -20,16 +20,19 @@ use crate::run::stack::START_LIMIT;
 use crate::run::stack::outdated::{self, followed_tag};
 use crate::stack::ledger::{ImageRecord, ImageState, Ledger};
 
+use crate::download::versions;
+use crate::registry::Repository;
+use crate::run::image::resolve::complete_platforms;
 use crate::stack::image::Image;
 use crate::stack::login::Logins;
 use crate::stack::placement::eligible;
 use crate::stack::tasks::{is_down, name, node_name};
-use crate::words::list;
+use crate::words::{list, shortened};
 
 pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
     let policy = &reconciler.installation.settings.policy;
     let ledger = reconciler.ledger().await?;
-    if policy.images.is_empty() && ledger.images.is_empty() {
+    if policy.images.is_empty() && ledger.images.is_empty() && ledger.unchecked.is_none() {
         return Ok(exit::OK);
     }
     let mut observed = reconciler.manager.running().await?;
@@ -42,9 +45,10 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
         .iter()
         .for_each(|unknown| printer.note(&report::error(&unknown.message, None, printer.stderr())));
     let is_open = policy.is_open(jiff::Zoned::now().time());
+
     let (mut records, mut due) = (BTreeMap::new(), Vec::new());
     for service in &observed.services {
-        let Some((image, _)) = followed_tag(Service(service).spec()) else { continue };
+        let Some((image, runs)) = followed_tag(Service(service).spec()) else { continue };
         let known = ledger.images.get(name(service)).filter(|known| known.image == image);
         let Some(digest) = found.digests.get(&image) else {
             records.extend(known.map(|known| (name(service).to_owned(), known.clone())));
@@ -57,6 +61,13 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
             may_change: is_open && !is_paused(&ledger, service),
             again: reconciler.scope.again,
         };
+        // The list of a tag also changes if only the image for another architecture is new.
+        let is_new = tried.is_none() && *digest != runs;
+        if is_new && versions::are_alike(&found.repositories[&image], [&runs, digest], &observed.nodes).await
+        {
+            records.insert(name(service).to_owned(), record(ImageState::Deployed));
+            continue;
+        }
         match case.state(service, digest, tried) {
             Some(state) => drop(records.insert(name(service).to_owned(), record(state))),
             None => due.push((service, record(ImageState::Deployed))),
@@ -69,12 +80,21 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
             reconciler.say(&format!("{service}: {} has a newer image", record.image));
         }
     }
-    reconciler.note(|ledger| ledger.images = records.clone()).await?;
+    let (now, why) =
+        (jiff::Timestamp::now(), found.unknown.first().map(|unknown| shortened(&unknown.message, 300)));
+    let note = |ledger: &mut Ledger| {
+        ledger.images = records.clone();
+        ledger.unchecked = why.clone().map(|why| ledger.unchecked.take().unwrap_or((now, why)));
+    };
+    reconciler.note(note).await?;
     let mut code = exit::of(found.unknown.is_empty());
     if !due.is_empty() {
         code = code.max(
-            lease::holding(&reconciler.installation.node, update_all(reconciler, due, &observed.nodes))
-                .await?,
+            lease::holding(
+                &reconciler.installation.node,
+                update_all(reconciler, due, &observed.nodes, &found.repositories),
+            )
+            .await?,
         );
     }
     Ok(code)
@@ -138,13 +158,18 @@ async fn update_all(
     reconciler: &Reconciler,
     due: Vec<(&Value, ImageRecord)>,
     nodes: &[Value],
+    repositories: &BTreeMap<String, Repository>,
 ) -> Result<u8, Failure> {
     let (logins, mut code, mut resolved) = (Logins::of_environment(), exit::OK, BTreeMap::new());
     for (service, mut record) in due {
         let pinned = Image::read(&record.image).pinned(&record.digest);
         // The engine downloads the manifest, with the login that the nodes will get.
         if !resolved.contains_key(&pinned) {
-            resolved.insert(pinned.clone(), stack::image(reconciler.manager.api(), &pinned, &logins).await);
+            let mut found = stack::image(reconciler.manager.api(), &pinned, &logins).await;
+            if let Ok(found) = &mut found {
+                complete_platforms(found, &repositories[&record.image]).await;
+            }
+            resolved.insert(pinned.clone(), found);
         }
         let ready = match &resolved[&pinned] {
             Ok(found) => unchanged(reconciler, service).await.map(|()| found),

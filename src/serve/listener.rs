@@ -27,7 +27,9 @@ use crate::web::accept;
 
 /// The largest body, in bytes. The next regular look finds what a larger one reports.
 const LARGEST: usize = 1 << 20;
-/// The bytes of all bodies at one time.
+/// Up to this size, a body never waits for others. A client must really send more before it can hold room.
+const SMALL: usize = 64 << 10;
+/// The bytes of all larger bodies at one time.
 const ALL_BODIES: usize = 8 << 20;
 /// How long a connection may take. No sender waits longer for its answer.
 const TIME_LIMIT: Duration = Duration::from_secs(10);
@@ -105,9 +107,15 @@ impl Listener {
         if size > LARGEST {
             return too_large().await;
         }
-        let _room = self.bodies.acquire_many(u32::try_from(size).unwrap_or(u32::MAX)).await;
-        let Ok(body) = Limited::new(body, LARGEST).collect().await else { return too_large().await };
-        self.webhook(&head, &body.to_bytes(), &percent_decode_str(in_url).decode_utf8_lossy(), from).await
+        let (mut body, mut bytes, mut room) = (Limited::new(body, LARGEST), Vec::new(), None);
+        while let Some(frame) = body.frame().await {
+            let Ok(frame) = frame else { return too_large().await };
+            bytes.extend(frame.into_data().unwrap_or_default());
+            if bytes.len() > SMALL && room.is_none() {
+                room = Some(self.bodies.acquire_many(u32::try_from(size).unwrap_or(u32::MAX)).await);
+            }
+        }
+        self.webhook(&head, &bytes, &percent_decode_str(in_url).decode_utf8_lossy(), from).await
     }
 
     async fn webhook(&self, head: &Parts, body: &[u8], in_url: &str, from: IpAddr) -> Reply {

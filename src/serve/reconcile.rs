@@ -1,11 +1,12 @@
-//! One look: compares the head of the branch and the tags of images with the ledger, and deploys what is new.
+//! One look: compares the head of the branch and the tags of images with the swarm, and deploys what is new.
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 
-use super::{Installation, commit, images, lease};
+use super::{Installation, commit, git, images, lease};
 use crate::apply::ledger;
 use crate::apply::stack::Manager;
 use crate::download::Mode;
+use crate::inventory::serve::GitRepository;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::{Caller, Common};
@@ -50,13 +51,46 @@ pub(super) struct Reconciler {
     pub(super) scope: Scope,
 }
 
+/// What the user's computer asks a manager. Neither changes anything.
+#[derive(Debug, Clone, Copy, ValueEnum)]
+pub(crate) enum Question {
+    Head,
+    Diff,
+}
+
+pub(crate) async fn answer(common: &Common, question: Question) -> Result<u8, Failure> {
+    let reconciler = Reconciler::new(common, Scope::default())?;
+    match question {
+        Question::Head => reconciler.say(&git::head(reconciler.repository()?).await?),
+        Question::Diff => return commit::show_diff(&reconciler).await,
+    }
+    Ok(exit::OK)
+}
+
 impl Reconciler {
+    fn new(common: &Common, scope: Scope) -> Result<Self, Failure> {
+        let installation = Installation::read()?;
+        let caller =
+            if installation.settings.policy.hosts { Caller::ServeWithHosts } else { Caller::ServeAlone };
+        // A cache of all images could fill the card of this manager.
+        let common = Common { yes: true, caller, download: Mode::Direct, ..common.clone() };
+        Ok(Self { common, installation, manager: Manager::local(), scope })
+    }
+
     pub(super) async fn ledger(&self) -> Result<Ledger, Failure> {
         Ok(ledger::read(self.manager.api()).await?)
     }
 
     pub(super) async fn note(&self, change: impl Fn(&mut Ledger)) -> Result<(), Failure> {
         Ok(ledger::change(self.manager.api(), change).await?)
+    }
+
+    pub(super) fn repository(&self) -> Result<&GitRepository, Failure> {
+        let repository = self.installation.settings.policy.repository.as_ref();
+        repository.ok_or_else(|| {
+            Failure::usage("`skep serve` follows no repository")
+                .help("add `serve.repository`, and run `skep up`")
+        })
     }
 
     pub(super) fn say(&self, text: &str) {
@@ -66,11 +100,7 @@ impl Reconciler {
 
 /// Returns [`exit::UNREACHABLE`] if another try may succeed. That holds for every failure that the ledger does not have.
 pub(crate) async fn run(common: &Common, scope: Scope) -> Result<u8, Failure> {
-    let installation = Installation::read()?;
-    let caller = if installation.settings.policy.hosts { Caller::ServeWithHosts } else { Caller::ServeAlone };
-    // A cache of all images could fill the card of this manager.
-    let common = Common { yes: true, caller, download: Mode::Direct, ..common.clone() };
-    let reconciler = Reconciler { common, installation, manager: Manager::local(), scope };
+    let reconciler = Reconciler::new(common, scope)?;
     lease::release(&reconciler.installation.node).await;
     let report = |ended: Result<u8, Failure>| {
         ended.inspect_err(|failure| failure.print(&reconciler.common.printer())).unwrap_or(exit::UNREACHABLE)

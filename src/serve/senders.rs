@@ -115,6 +115,10 @@ fn of_git_server(source: &str, event: &str, body: &Value) -> Result<Vec<Webhook>
         "push" | "Push Hook" | "tag_push" | "Tag Push Hook" => {
             Vec::from_iter(is_commit(&body["after"]).then(|| text(&body["ref"]).to_owned()))
         }
+        "repository_update" => {
+            let changes = items(&body["changes"]).filter(|change| is_commit(&change["after"]));
+            changes.map(|change| text(&change["ref"]).to_owned()).collect()
+        }
         "repo:push" => {
             let name = |change: &Value| {
                 let kind = if change["new"]["type"].as_str()? == "branch" { "heads" } else { "tags" };
@@ -215,6 +219,9 @@ mod tests {
         let bitbucket = json!({"push": {"changes": changes}, "repository": {"full_name": "home/stacks"}});
         let mut system = gitlab.clone();
         system["event_name"] = "push".into();
+        let update = json!({
+            "event_name": "repository_update", "project": gitlab["project"], "changes": [{"ref": "refs/heads/main", "after": "1a"}],
+        });
         let change = |name, id| json!({"ref": {"id": name}, "toHash": id});
         let data_center = json!({
             "changes": [change("refs/heads/old", "000"), change("refs/heads/main", "1a")],
@@ -227,6 +234,7 @@ mod tests {
             ("Forgejo", &forgejo[..], &push),
             ("GitLab", &[("x-gitlab-event", "Push Hook")], &gitlab),
             ("GitLab", &[("x-gitlab-event", "System Hook")], &system),
+            ("GitLab", &[("x-gitlab-event", "System Hook")], &update),
             ("Gogs", &[("x-gogs-event", "push")], &push),
             ("Bitbucket", &[("x-event-key", "repo:push")], &bitbucket),
             ("Bitbucket", &[("x-event-key", "repo:refs_changed")], &data_center),

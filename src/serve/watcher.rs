@@ -1,26 +1,30 @@
 //! Looks at the cluster for as long as the daemon runs, for the live page and for messages.
 
+mod history;
 mod messages;
 mod page;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use tokio::signal::unix::Signal;
 
 use super::Installation;
 use super::daemon::LastLooks;
 use super::nodes::Nodes;
 use crate::apply::stack::Manager;
-use crate::cluster::View;
 use crate::cluster::health::Health;
+use crate::cluster::{Finding, View};
 use crate::inventory::model::NodeName;
 use crate::run::failure::Failure;
 use crate::run::watch::live_page::{LivePage, UNWATCHED};
 use crate::run::watch::monitor::{HostAnswers, Judgement, Monitor};
 use crate::watch::details::{self, WatcherNote};
-use messages::Messages;
+use crate::watch::{Problem, ProblemKind, Subject};
+use history::HistoryFile;
 pub(super) use messages::TESTED;
+use messages::{Messages, has_leader};
 
 /// How long the nodes may take to answer, and then the engine. A busy board needs seconds, and the page turns grey if
 /// two looks are more than 30 seconds apart.
@@ -31,6 +35,7 @@ pub(super) struct Watcher<'a> {
     nodes: Nodes,
     monitor: Monitor,
     page: Option<LivePage>,
+    history: Option<HistoryFile>,
     messages: Option<Messages<'a>>,
     /// A node that has never answered may be behind a firewall, so its silence says nothing.
     answered: BTreeSet<NodeName>,
@@ -42,20 +47,25 @@ impl<'a> Watcher<'a> {
         if !installation.settings.watches {
             return Ok(None);
         }
-        let (nodes, (monitor, answered)) = (Nodes::open(installation)?, Default::default());
+        let (nodes, (mut monitor, answered)) = (Nodes::open(installation)?, <(Monitor, _)>::default());
         let (policy, inventory) = (&installation.settings.policy, nodes.inventory());
         let page = match &policy.page {
             Some(page) => Some(page::open(page, inventory).await?),
             None => None,
         };
         let messages = Messages::open(installation, page::public_url(installation, inventory))?;
-        Ok(Some(Self { installation, nodes, monitor, page, messages, answered }))
+        let history = page.as_ref().map(|_| HistoryFile::open(&mut monitor.meter));
+        Ok(Some(Self { installation, nodes, monitor, page, history, messages, answered }))
     }
 
     /// Never returns. `test` asks for a test message; `last` says what the updates have done.
     pub(super) async fn run(mut self, mut test: Signal, last: impl Fn() -> LastLooks) {
         loop {
-            let judged = self.look().await;
+            let mut judged = self.look().await;
+            judged.look.problems.extend(self.stopped_instances(&judged).await);
+            if let Some(history) = &mut self.history {
+                history.write_if_due(&self.monitor.meter, self.nodes.inventory());
+            }
             let mut notes = about_updates(&last(), &judged);
             notes.extend(self.messages.as_ref().map_or_else(messages::none, Messages::notes));
             let watcher = details::Watcher { node: Some(self.installation.node.clone()), notes };
@@ -84,6 +94,22 @@ impl<'a> Watcher<'a> {
                 messages.test().await;
             }
         }
+    }
+
+    /// The other managers that answer, while their `skep serve` does not.
+    async fn stopped_instances(&self, judged: &Judgement) -> Vec<Problem> {
+        let Installation { node: own, settings } = self.installation;
+        let others =
+            settings.policy.on.iter().filter(|node| *node != own && !judged.look.unread.contains(*node));
+        let ask = async |node: &NodeName| {
+            let message =
+                format!("`skep serve` does not answer on {node}, at the port {}", settings.policy.port);
+            let finding = Finding::of(node, message, "`skep up` starts it; `skep serve status` shows more");
+            let problem =
+                Problem { kind: ProblemKind::DeployFailed, subject: Subject::Node(node.clone()), finding };
+            has_leader(node, self.nodes.inventory(), settings.policy.port).await.is_none().then_some(problem)
+        };
+        join_all(others.map(ask)).await.into_iter().flatten().collect()
     }
 
     async fn look(&mut self) -> Judgement {
@@ -135,10 +161,10 @@ fn about_updates(last: &LastLooks, judged: &Judgement) -> Vec<WatcherNote> {
             is_well: look.event.went_well(),
         }
     });
-    let commit = judged.ledger.as_ref().and_then(|ledger| ledger.commit.as_ref()).map(|commit| {
-        let is_well = commit.problems.is_empty();
-        let text = format!("{:.7} {}", commit.id, if is_well { "is deployed" } else { "has failed" });
-        WatcherNote { name: "last commit", at: Some(commit.at), text, is_well }
+    let commit = judged.ledger.as_ref().zip(judged.running.as_ref()).and_then(|(ledger, (_, swarm))| {
+        let (commit, (outcome, is_well)) = ledger.commit.as_ref().zip(ledger.outcome(swarm))?;
+        let text = format!("{:.7} {outcome}", commit.id);
+        Some(WatcherNote { name: "last commit", at: Some(commit.at), text, is_well })
     });
     look.into_iter().chain(commit).collect()
 }

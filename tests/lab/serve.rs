@@ -4,6 +4,7 @@ mod images;
 mod local;
 mod pushes;
 mod standby;
+mod truth;
 
 use std::fs;
 use std::io::{Read, Write};
@@ -24,6 +25,8 @@ pub(crate) fn trials() -> Vec<Test> {
         ("serve_deploys_pushes_and_survives_kills", pushes::pushes),
         ("serve_follows_images_through_an_outer_instance", images::images),
         ("serve_stands_by_and_takes_over", standby::standby),
+        ("serve_says_deployed_only_if_the_commit_runs", truth::truth),
+        ("serve_is_true_after_random_pushes", truth::random_pushes),
     ]
 }
 

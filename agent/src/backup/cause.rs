@@ -11,6 +11,7 @@ enum Cause {
     Login,
     NoAnswer,
     NoBucket,
+    Certificate,
     Damage,
 }
 
@@ -19,6 +20,7 @@ impl Cause {
     fn of(words: &str) -> Option<Self> {
         const SIGNS: &[(Cause, &[&str])] = &[
             (Cause::Password, &["wrong password"]),
+            (Cause::Certificate, &["signed by unknown authority"]),
             (Cause::NoBucket, &["bucket does not exist"]),
             (Cause::Full, &["no space left", "ssh_fx_failure", "quota exceeded"]),
             (Cause::Memory, &["lack memory"]),
@@ -54,6 +56,9 @@ impl Cause {
             Self::Memory => "restic needs some 250 MB; stop a service for this, or add swap",
             Self::Locked => "a lock of a killed run ends after 30 minutes",
             Self::Login => "the target refuses the login: check `backup.credentials`",
+            Self::Certificate => {
+                "put your CA on each node as /usr/local/share/ca-certificates/NAME.crt, and run `update-ca-certificates` there"
+            }
             Self::NoBucket => "make the bucket, or correct `backup.to`; then run `skep up`",
             Self::Damage => "the repository is damaged: run `skep volume repair`",
             Self::NoAnswer => "check that the target is on, and that `backup.to` has its address",

@@ -21,6 +21,12 @@ impl<'a> Node<'a> {
         text(&self.0["Description"]["Hostname"])
     }
 
+    /// When its record was last changed. For a node that is down, that is usually when the swarm gave it up.
+    #[cfg(feature = "controller")]
+    pub fn updated(self) -> jiff::Timestamp {
+        crate::swarm::time(&self.0["UpdatedAt"])
+    }
+
     /// Its name in the inventory.
     pub fn inventory_name(self) -> Option<&'a str> {
         self.labels().get(NODE_LABEL)

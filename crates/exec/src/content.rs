@@ -1,9 +1,9 @@
 //! Reads the content of configs and secrets from the sources that the compose file names.
 
-use std::ffi::OsStr;
+use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
-use std::process::{ExitStatus, Stdio};
+use std::process::{Command, ExitStatus, Output, Stdio};
 
 use secrecy::{ExposeSecret, SecretSlice};
 
@@ -48,14 +48,17 @@ pub async fn read(
                 return Err(odd(format!("the variable `{name}` is not set"), help));
             }
         },
-        Some(Content::Command(command)) => output("sh", &["-c".as_ref(), command.as_ref()])
+        Some(Content::Command(command)) => output_of_script(command)
             .await
             .map_err(|why| odd(format!("the command {why}"), "run the command yourself to see why"))?,
         Some(Content::File(path)) => {
             let read = user_file::read(path);
             let read = read
                 .map_err(|error| odd(format!("cannot read {}: {error}", path.display()), "check the path"))?;
-            let decrypted = decrypted(path, read, |name| project.variables.get(name).cloned()).await;
+            // The connections must stay alive while the user types a passphrase.
+            let (path, variables) = (path.clone(), project.variables.clone());
+            let decrypted = tokio::task::spawn_blocking(move || decrypted(&path, read, &variables)).await;
+            let decrypted = decrypted.unwrap_or_else(|error| Err(Fault::new("the decryption", error)));
             decrypted.map_err(|fault| {
                 odd(format!("{} {}", fault.what, fault.cause), &fault.help.unwrap_or_default())
             })?
@@ -73,34 +76,49 @@ pub async fn read(
     }
 }
 
-async fn decrypted(
+/// The variable with the path of `serve.age_key`.
+#[doc(hidden)]
+pub const INVENTORY_KEY: &str = "SKEP_AGE_KEY";
+
+const NAME_KEYS: &str = "name the file with your key in `serve.age_key` and run `skep up`; without `serve`, name it in the \
+                         variable `SOPS_AGE_KEY_FILE`";
+
+/// Runs age or SOPS, if one of them has encrypted these bytes of a file.
+#[doc(hidden)]
+pub fn decrypted(
     path: &Path,
     bytes: Vec<u8>,
-    variable: impl Fn(&str) -> Option<String>,
+    variables: &BTreeMap<String, String>,
 ) -> Result<Vec<u8>, Fault> {
+    let variable = |name: &str| variables.get(name).cloned();
+    let is_there = |keys: &String| Path::new(keys).exists();
     if AGE.iter().any(|start| bytes.starts_with(start)) {
         let home = || variable("HOME").map(|home| format!("{home}/.config/sops/age/keys.txt"));
-        let keys = variable("AGE_IDENTITY").or_else(|| variable("SOPS_AGE_KEY_FILE")).or_else(home);
-        let keys = keys.unwrap_or_default();
-        let arguments = ["--decrypt".as_ref(), "--identity".as_ref(), Path::new(&keys), path];
-        return output("age", &arguments.map(Path::as_os_str)).await.map_err(|why| match why {
-            Unsuccessful::Ended(_) if !Path::new(&keys).exists() => {
-                Fault::new("age", format!("has no keys in {keys}"))
-                    .help("put them there, or name their file in the variable `AGE_IDENTITY`")
-            }
-            why => why.fault("age"),
-        });
+        let own = variable("AGE_IDENTITY").or_else(|| variable("SOPS_AGE_KEY_FILE")).or_else(home);
+        let mut age = Command::new("age");
+        for keys in own.iter().cloned().chain(variable(INVENTORY_KEY)).filter(is_there) {
+            age.args(["--identity", &keys]);
+        }
+        if age.get_args().len() == 0 {
+            return Err(
+                Fault::new("age", format!("has no keys in {}", own.unwrap_or_default())).help(NAME_KEYS)
+            );
+        }
+        return output(age.arg("--decrypt").arg(path)).map_err(|why| why.fault("age"));
     }
     let Some(format) = sops_format(&bytes) else { return Ok(bytes) };
     // SOPS knows a format only by the end of the name, and would take `db.env.enc` for a binary file.
     let is_named = SOPS_ENDINGS.iter().any(|ending| path.to_string_lossy().ends_with(ending));
     let types = ["--input-type", format, "--output-type", format].into_iter().filter(|_| !is_named);
-    let arguments = types.chain(["--decrypt"]).map(OsStr::new).chain([path.as_os_str()]);
-    output("sops", &arguments.collect::<Vec<_>>()).await.map_err(|why| match why {
+    let keys = ["SOPS_AGE_KEY_FILE", INVENTORY_KEY].into_iter().filter_map(variable).find(is_there);
+    let mut sops = Command::new("sops");
+    sops.args(types).arg("--decrypt").arg(path).envs(keys.map(|keys| ("SOPS_AGE_KEY_FILE", keys)));
+    output(&mut sops).map_err(|why| match why {
         Unsuccessful::Ended(status) if status.code() == Some(SOPS_LACKS_KEY) => {
-            Fault::new("sops", "has no key for it")
-                .help("put the key where SOPS looks for it, for example into the file of `SOPS_AGE_KEY_FILE`")
+            Fault::new("sops", "has no key for it").help(NAME_KEYS)
         }
+        Unsuccessful::Missing => Fault::new("sops", why)
+            .help("install sops: this file is encrypted with it; `skep serve` needs it in /usr/local/bin of its manager"),
         why => why.fault("sops"),
     })
 }
@@ -140,19 +158,22 @@ impl Unsuccessful {
 }
 
 /// Runs a program and returns its output. The program may ask for a passphrase on the terminal.
-async fn output(program: &str, arguments: &[&OsStr]) -> Result<Vec<u8>, Unsuccessful> {
-    let child = tokio::process::Command::new(program)
-        .args(arguments)
-        .stdin(Stdio::inherit())
-        .stderr(Stdio::inherit())
-        .stdout(Stdio::piped())
-        .kill_on_drop(true)
-        .spawn();
-    let child = child.map_err(|error| match error.kind() {
+fn output(command: &mut Command) -> Result<Vec<u8>, Unsuccessful> {
+    printed(command.stdin(Stdio::inherit()).stderr(Stdio::inherit()).output())
+}
+
+/// The same for a command of the user, which may never end.
+async fn output_of_script(script: &str) -> Result<Vec<u8>, Unsuccessful> {
+    let mut shell = tokio::process::Command::new("sh");
+    let child = shell.args(["-c", script]).stdout(Stdio::piped()).kill_on_drop(true).spawn();
+    printed(async { child?.wait_with_output().await }.await)
+}
+
+fn printed(output: io::Result<Output>) -> Result<Vec<u8>, Unsuccessful> {
+    let output = output.map_err(|error| match error.kind() {
         io::ErrorKind::NotFound => Unsuccessful::Missing,
         _ => Unsuccessful::Unstarted(error),
     })?;
-    let output = child.wait_with_output().await.map_err(Unsuccessful::Unstarted)?;
     if output.status.success() { Ok(output.stdout) } else { Err(Unsuccessful::Ended(output.status)) }
 }
 
@@ -225,11 +246,11 @@ mod tests {
         }
     }
 
-    #[tokio::test]
-    async fn a_missing_program_is_not_a_missing_key() {
-        let fault = output("skep-no-such-program", &[]).await.unwrap_err().fault("age");
+    #[test]
+    fn a_missing_program_is_not_a_missing_key() {
+        let fault = output(&mut Command::new("skep-no-such-program")).unwrap_err().fault("age");
         assert_eq!(fault.to_string(), "age: is not installed");
         assert!(fault.help.is_some_and(|help| help.starts_with("install age")));
-        assert_eq!(output("false", &[]).await.unwrap_err().fault("age").help, None);
+        assert_eq!(output(&mut Command::new("false")).unwrap_err().fault("age").help, None);
     }
 }

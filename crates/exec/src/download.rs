@@ -21,6 +21,8 @@ mod places;
 mod server;
 #[cfg(test)]
 mod tests;
+#[doc(hidden)]
+pub mod versions;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

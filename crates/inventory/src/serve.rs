@@ -54,6 +54,9 @@ pub struct ServeKeys {
     pub git_crypt_key: Option<Spot<PathBuf>>,
     /// A `config.json` of Docker with the logins to private registries.
     pub registry_logins: Option<Spot<PathBuf>>,
+    /// Files that the stacks read and that git does not have, such as `.env`, by their paths from this file's folder.
+    #[serde(default)]
+    pub files: Vec<Spot<PathBuf>>,
     /// A live page of the cluster. With `true`, only the manager itself can open it. Default: none.
     pub page: Option<Spot<PageForm>>,
 }
@@ -100,6 +103,9 @@ pub struct Serve {
     pub git_crypt_key: Option<PathBuf>,
     /// The logins to registries, on this computer.
     pub registry_logins: Option<PathBuf>,
+    /// The files that the manager adds to each commit, by their paths from the inventory's folder.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub files: Vec<PathBuf>,
     /// Where the password of the page comes from.
     #[serde(skip)]
     pub page_password: Option<SecretSource>,

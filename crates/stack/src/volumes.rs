@@ -18,6 +18,8 @@ mod new_place;
 pub mod renames;
 pub mod restore;
 pub mod restored;
+#[doc(hidden)]
+pub mod rules;
 pub mod snapshots;
 mod start;
 #[cfg(test)]
@@ -30,7 +32,8 @@ pub use catalog::Catalog;
 #[doc(hidden)]
 pub use catalog::{ADD_BACKUP, NO_BACKUP};
 pub use start::{Start, StartWatch};
-pub(crate) use waits::help_for_waiting;
+#[doc(hidden)]
+pub use waits::{help_for_waiting, may_have_backup};
 
 use crate::inventory::model::NodeName;
 use crate::plan::backup::BackupAction;

@@ -7,7 +7,7 @@ mod cases;
 mod decide;
 mod message;
 mod request;
-mod rules;
+pub(crate) mod rules;
 mod send;
 #[doc(hidden)]
 pub mod signature;

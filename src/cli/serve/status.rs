@@ -13,7 +13,8 @@ use crate::report::{Cell, Surface, Table, Tone};
 use crate::run::failure::Failure;
 use crate::run::{Run, exit};
 use crate::serve::control::{self, Instance};
-use crate::stack::ledger::{ImageState, Ledger};
+use crate::stack::ledger::{ImageState, Ledger, Standing};
+use crate::stack::plan::Observed;
 use crate::words::rough_time;
 
 /// One line of the status. A bad one makes the command fail.
@@ -29,6 +30,8 @@ fn line(about: impl ToString, tone: Tone, text: impl Into<String>) -> StatusLine
 
 pub(super) async fn show(run: &Run<'_>, sessions: &Sessions) -> Result<u8, Failure> {
     let (mut lines, mut instances, mut ledger) = (Vec::new(), BTreeMap::new(), None);
+    let (mut swarm, mut head) = (Observed::default(), None);
+    let follows = run.inventory.serve.as_ref().is_some_and(|serve| serve.policy.repository.is_some());
     super::reached(sessions)?;
     for (node, session) in sessions {
         let instance = match session {
@@ -36,7 +39,15 @@ pub(super) async fn show(run: &Run<'_>, sessions: &Sessions) -> Result<u8, Failu
             Err(fault) => Err(fault.clone()),
         };
         if let Some(session) = session.as_ref().ok().filter(|_| ledger.is_none()) {
-            ledger = ledger::read(Manager::new(session).api()).await.ok();
+            let manager = Manager::new(session);
+            if let Ok(running) = manager.running().await {
+                (swarm, ledger) = (running, ledger::read(manager.api()).await.ok());
+            }
+        }
+        if let (Ok(session), Ok(Instance { runs: true, .. }), None, true) =
+            (session, &instance, &head, follows)
+        {
+            head = Some(control::ask(session, "head", 60).await);
         }
         lines.push(about_instance(&node.0, &instance, ledger.as_ref()));
         instances.insert(node, instance.ok());
@@ -47,16 +58,21 @@ pub(super) async fn show(run: &Run<'_>, sessions: &Sessions) -> Result<u8, Failu
             .take_if(|(node, _)| !matches!(instances.get(&*node), Some(Some(Instance { runs: true, .. }))));
     }
     match &ledger {
-        Some(ledger) => lines.extend(about_ledger(ledger)),
+        Some(ledger) => {
+            lines.extend(about_ledger(ledger, &swarm));
+            lines.extend(head.as_ref().and_then(|head| about_head(head, ledger)));
+        }
         None => {
             lines.push(line("swarm", Tone::Bad, "does not say what is deployed; `skep status` shows why"))
         }
     }
     let printer = run.common.printer();
     if printer.json() {
-        let Ledger { commit, images, paused, .. } = ledger.unwrap_or_default();
+        let ledger = ledger.unwrap_or_default();
+        let (differences, Ledger { commit, images, paused, .. }) = (ledger.differences(&swarm), &ledger);
+        let head = head.and_then(Result::ok).filter(|(code, _)| *code == exit::OK).map(|(_, id)| id);
         printer.result(
-            &json!({ "nodes": instances, "commit": commit, "images": images, "paused": paused }).to_string(),
+            &json!({ "nodes": instances, "commit": commit, "images": images, "paused": paused, "differences": differences, "head": head }).to_string(),
         );
     } else {
         printer.result(&text(&lines, printer.stdout()));
@@ -100,17 +116,42 @@ fn about_instance(node: &str, instance: &Result<Instance, Fault>, ledger: Option
     }
 }
 
-fn about_ledger(ledger: &Ledger) -> Vec<StatusLine> {
+/// None if the last commit is the head of the branch.
+fn about_head(head: &Result<(u8, String), Fault>, ledger: &Ledger) -> Option<StatusLine> {
+    let unknown = |why: &str| line("branch", Tone::Warn, format!("may have a newer commit\n{why}"));
+    match head {
+        Ok((exit::OK, id)) if ledger.commit.as_ref().is_some_and(|commit| commit.id == *id) => None,
+        Ok((exit::OK, id)) => Some(line(
+            format!("commit {id:.7}"),
+            Tone::Warn,
+            "is new; `skep serve now` does not wait for the next look",
+        )),
+        Ok((_, why)) => Some(unknown(why)),
+        Err(fault) => Some(unknown(&Failure::from(fault.clone()).text())),
+    }
+}
+
+fn about_ledger(ledger: &Ledger, swarm: &Observed) -> Vec<StatusLine> {
     let mut lines =
         Vec::from_iter(ledger.lease.iter().map(|(node, _)| line(node, Tone::Accent, "is deploying")));
-    if let Some(commit) = &ledger.commit {
+    if let Some((commit, (outcome, runs))) = ledger.commit.as_ref().zip(ledger.outcome(swarm)) {
+        let differences = ledger.differences(swarm);
         let (id, when) = (format!("commit {:.7}", commit.id), ago(commit.at));
         let again = "`skep serve log` shows more; push a fix, or try again with `skep serve now`";
         lines.push(match commit.problems.join("\n") {
-            problems if problems.is_empty() => line(id, Tone::Good, format!("deployed {when}")),
+            _ if runs => line(id, Tone::Good, format!("deployed {when}")),
+            problems
+                if problems.is_empty() && differences.values().any(|it| *it == Standing::ChangedByHand) =>
+            {
+                line(id, Tone::Warn, format!("{outcome}\n{}", Standing::APPLY_AGAIN))
+            }
+            problems if problems.is_empty() => line(id, Tone::Warn, outcome),
             problems => line(id, Tone::Bad, format!("failed {when}\n{problems}\n{again}")),
         });
-        lines.extend(commit.waiting.iter().map(|part| line(part, Tone::Warn, "waits for `skep up`")));
+        let waiting = commit.waiting.iter().filter(|part| !differences.contains_key(part.as_str()));
+        let all = waiting.map(|part| (part.as_str(), Standing::Waiting)).chain(differences.clone());
+        let tone = |standing| if standing == Standing::Failed { Tone::Bad } else { Tone::Warn };
+        lines.extend(all.map(|(part, standing)| line(part, tone(standing), standing.to_string())));
     }
     lines.extend(ledger.images.iter().filter_map(|(service, record)| {
         let newer = format!("{} has a newer image", record.image);

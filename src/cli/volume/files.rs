@@ -10,6 +10,7 @@ use tokio::io::AsyncWriteExt;
 
 use super::WhichBackup;
 use crate::apply::backup::write_part;
+use crate::backup::folders::is_folder;
 use crate::cluster::Finding;
 use crate::event::Command;
 use crate::inventory::model::NodeName;
@@ -53,6 +54,10 @@ pub(super) async fn run(
         let others = &[catalog::silent(&flow), Vec::from_iter(of.clone())].concat();
         let catalog = catalog::read_for(&flow, &Wanted { others, names, target, ..Wanted::default() }).await;
         let volume = catalog.data_name(volume);
+        let path = path
+            .strip_prefix(&volume)
+            .filter(|rest| is_folder(&volume) && rest.starts_with('/'))
+            .unwrap_or(path);
         let of =
             source_of(&catalog, &Restore { of, ..Restore::default() }, &volume, None).map_err(failure)?;
         let (route, moment) =

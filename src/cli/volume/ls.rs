@@ -1,5 +1,7 @@
 //! `skep volume ls`: the volumes of all nodes, or the backups of one.
 
+use std::collections::BTreeMap;
+
 use serde_json::json;
 
 use super::WhichBackup;
@@ -100,12 +102,38 @@ fn volumes(flow: &Workflow<'_>, catalog: &Catalog) {
         .iter()
         .flat_map(|(node, state)| state.volumes.iter().map(move |(name, entry)| (node, name, entry)));
     let shrunk = entries.filter_map(|(node, name, entry)| shrunk(node, name, entry));
-    for warning in doubled(catalog).into_iter().chain(shrunk).chain(folders::warning(specs, inventory)) {
+    for warning in doubled(catalog)
+        .into_iter()
+        .chain(shrunk)
+        .chain(lacking_targets(flow))
+        .chain(folders::warning(specs, inventory))
+    {
         printer.note(&finding(Level::Warning, &warning, printer.stderr()));
     }
     if flow.run.inventory.backup.is_none() {
         printer.note("the inventory has no `backup`, so nothing is copied");
     }
+}
+
+/// The table shows one target. Another one has nothing until the next backup.
+fn lacking_targets(flow: &Workflow<'_>) -> Vec<Finding> {
+    let mut lacking: BTreeMap<usize, Vec<&String>> = BTreeMap::new();
+    for has in flow.observation.hosts.values().filter_map(|host| host.facts.backup.as_ref()) {
+        let copied = has
+            .state
+            .volumes
+            .iter()
+            .filter(|(_, entry)| entry.presence.is_copied() && entry.backup.is_some());
+        for (target, state) in has.states().enumerate() {
+            let lacks = |name: &&String| state.volumes.get(*name).is_none_or(|entry| entry.backup.is_none());
+            lacking.entry(target + 1).or_default().extend(copied.clone().map(|(name, _)| name).filter(lacks));
+        }
+    }
+    let warning = |(target, names): (usize, Vec<_>)| {
+        Finding::warning(format!("the target {target} has no backup of {}", list(&names)))
+            .remedy("run `skep volume backup`")
+    };
+    lacking.into_iter().filter(|(_, names)| !names.is_empty()).map(warning).collect()
 }
 
 fn backup(row: &Row, now: u64) -> Cell {
@@ -132,7 +160,9 @@ fn note(row: &Row, obstacle: Option<&Obstacle>, catalog: &Catalog) -> Cell {
             Some(obstacle) => format!("its node is {}", obstacle.state()),
             None => "its node does not answer".to_owned(),
         }),
-        (.., RowState::SetAside) => "left by a restore; `docker volume rm` frees it".into(),
+        (.., RowState::SetAside) => {
+            "replaced files; if you do not need them, `docker volume rm` frees them".into()
+        }
         (.., RowState::Anonymous) => "anonymous: not copied, and lost with its task".into(),
         (.., RowState::Elsewhere) if row.binds.is_some() => {
             format!("binds {}", row.binds.as_deref().unwrap_or_default()).into()
@@ -168,10 +198,15 @@ async fn backups(flow: &Workflow<'_>, catalog: &Catalog, volume: &str, target: u
         }
     }
     if all.is_empty() {
-        return Err(Failure::failed(format!("no node has a backup of {volume}"))
+        let place = if target > 0 { format!(" at the target {}", target + 1) } else { String::new() };
+        return Err(Failure::failed(format!("no node has a backup of {volume}{place}"))
             .help("`skep volume ls` lists the volumes"));
     }
     all.sort_by_key(|(_, listed, _)| listed.time.timestamp());
+    let rows = rows(catalog);
+    let is_old = |node: &NodeName| {
+        rows.iter().any(|row| (&row.node, &*row.volume, row.state) == (node, volume, RowState::OldCopy))
+    };
     let mut table = Table::new(&["time", "snapshot", "of", "size>", "files>", "image", "note"]);
     for (node, listed, has_shrunk) in &all {
         let (Listed { id, time, image, .. }, (bytes, files)) = (listed, listed.contents.unzip());
@@ -188,7 +223,16 @@ async fn backups(flow: &Workflow<'_>, catalog: &Catalog, volume: &str, target: u
             bytes.map(small_size).unwrap_or_default().into(),
             files.map(|files| files.to_string()).unwrap_or_default().into(),
             image.into(),
-            Cell::new(if *has_shrunk { "much smaller than the one before" } else { "" }, Tone::Warn),
+            Cell::new(
+                if *has_shrunk {
+                    "much smaller than the one before"
+                } else if is_old(node) {
+                    "of a copy that is not in use"
+                } else {
+                    ""
+                },
+                Tone::Warn,
+            ),
         ]);
     }
     if !printer.json() {

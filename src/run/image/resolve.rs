@@ -5,7 +5,9 @@ use futures_util::future::join_all;
 use super::{ask_engines, info};
 use crate::apply::stack::{self, Manager, Resolve};
 use crate::cluster::Finding;
-use crate::download::{Mode, Origin, Registries};
+use crate::docker::Service;
+use crate::download::{Mode, Origin, Registries, versions};
+use crate::registry::Repository;
 use crate::run::workflow::Workflow;
 use crate::stack::convert::Stack;
 use crate::stack::image::Image;
@@ -36,9 +38,31 @@ pub(crate) async fn resolve(
         }
     }
     images.extend(stack::images(manager, &others, logins).await);
+    for (name, found) in images.iter_mut().filter_map(|(name, found)| Some((name, found.as_mut().ok()?))) {
+        let runs = observed.services.iter().any(|one| Service(one).spec().image().ends_with(&found.digest));
+        if lacks_platforms(found) && found.source == ImageSource::Registry && !runs {
+            let image = Image { digest: Some(found.digest.clone()), ..Image::read(name) };
+            if let Ok((repository, _)) = registries(manager).await.locate(&image, logins).await {
+                complete_platforms(found, &repository).await;
+            }
+        }
+    }
     ask_from_here(flow, manager, &mut images, logins).await;
     let warning = fit_to_stores(flow, &mut images).await;
     (images, warning)
+}
+
+fn lacks_platforms(found: &Resolved) -> bool {
+    found.platforms.iter().all(|platform| *platform == stack::platform(&serde_json::json!({"os": ""})))
+}
+
+/// Engines name no platform for a plain OCI manifest, as Podman and Buildah push it. Any node could get its tasks then.
+pub(crate) async fn complete_platforms(found: &mut Resolved, repository: &Repository) {
+    if lacks_platforms(found)
+        && let Some(platform) = versions::only_platform(repository, &found.digest).await
+    {
+        found.platforms = vec![stack::platform(&platform)];
+    }
 }
 
 async fn here(flow: &Workflow<'_>, origin: &Origin, digest: &str) -> Result<Resolved, String> {

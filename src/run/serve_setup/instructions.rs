@@ -1,6 +1,8 @@
 //! Prints how to connect `skep serve` to a repository, and where its page is.
 
-use std::fmt::Write as _;
+use std::fmt;
+
+use serde::Serialize;
 
 use crate::fleet::HostSession;
 use crate::host::Fault;
@@ -17,37 +19,74 @@ pub(crate) enum SecretIs {
     Hidden,
 }
 
-/// What to enter at the senders of webhooks.
-pub(crate) async fn instructions(
-    inventory: &Inventory,
-    session: &HostSession,
-    secret: SecretIs,
-) -> Result<String, Fault> {
-    let Some(policy) = inventory.serve.as_ref().map(|serve| &serve.policy) else { return Ok(String::new()) };
-    let script = format!(
-        "set -e; cd {SETTINGS_FOLDER}; head -qn1 key.pub secret; [ ! -f git_hosts ] || ssh-keygen -lf git_hosts | cut -d' ' -f2"
-    );
-    let printed = String::from_utf8_lossy(&session.output_of(&script, 1 << 16).await?).into_owned();
-    let mut lines = printed.lines();
-    let (key, own) = (lines.next().unwrap_or_default(), lines.next().unwrap_or_default());
-    let secret = if secret == SecretIs::Shown { own } else { "`skep serve webhook` prints it" };
-    let url = format!(
-        "{}hook",
-        http_url(inventory.node(session.node()).map_or("", |node| &node.address), policy.port)
-    );
-    let mut text = String::new();
-    if let Some((server, _)) = serve::git_server(policy) {
-        let fingerprints = lines.collect::<Vec<_>>().join("\n  ");
-        let _ = writeln!(text, "{ADD_KEY}\n  {key}\nskep trusts these keys of {server}:\n  {fingerprints}");
+/// What to enter at the git server and at other senders of webhooks.
+#[derive(Default, Serialize)]
+pub(crate) struct Instructions {
+    /// One for each manager.
+    urls: Vec<String>,
+    secret: String,
+    /// The public key for a repository over SSH.
+    deploy_key: Option<String>,
+    /// The fingerprints of its server.
+    host_keys: Vec<String>,
+    #[serde(skip)]
+    server: String,
+    every: String,
+}
+
+impl Instructions {
+    pub(crate) async fn read(
+        inventory: &Inventory,
+        session: &HostSession,
+        secret: SecretIs,
+    ) -> Result<Self, Fault> {
+        let Some(policy) = inventory.serve.as_ref().map(|serve| &serve.policy) else {
+            return Ok(Self::default());
+        };
+        let script = format!(
+            "set -e; cd {SETTINGS_FOLDER}; head -qn1 key.pub secret; [ ! -f git_hosts ] || ssh-keygen -lf git_hosts | cut -d' ' -f2"
+        );
+        let printed = String::from_utf8_lossy(&session.output_of(&script, 1 << 16).await?).into_owned();
+        let mut lines = printed.lines().map(str::to_owned);
+        let (key, own) = (lines.next(), lines.next().filter(|_| secret == SecretIs::Shown));
+        let server = serve::git_server(policy).map(|(server, _)| server.to_string());
+        let nodes = policy.on.iter().filter_map(|name| inventory.node(name));
+        Ok(Self {
+            urls: nodes.map(|node| format!("{}hook", http_url(&node.address, policy.port))).collect(),
+            secret: own.unwrap_or_else(|| "`skep serve webhook` prints it".to_owned()),
+            deploy_key: key.filter(|_| server.is_some()),
+            host_keys: lines.collect(),
+            server: server.unwrap_or_default(),
+            every: policy.every.clone(),
+        })
     }
-    let _ = write!(
-        text,
-        "skep looks every {}. To deploy at once, add a webhook for pushes (Settings → Webhooks):\n  \
-         URL     {url}\n  secret  {secret}\n\
-         Registries send the header `Authorization: Bearer SECRET`. Docker Hub needs {url}/SECRET.",
-        policy.every
-    );
-    Ok(text)
+}
+
+impl fmt::Display for Instructions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { urls, secret, deploy_key, host_keys, server, every } = self;
+        if let Some(key) = deploy_key {
+            writeln!(
+                f,
+                "{ADD_KEY}\n  {key}\nskep trusts these keys of {server}:\n  {}",
+                host_keys.join("\n  ")
+            )?;
+        }
+        let each = if urls.len() > 1 { " for each URL" } else { "" };
+        writeln!(
+            f,
+            "skep looks every {every}. To deploy at once, add a webhook for pushes{each} (Settings → Webhooks):"
+        )?;
+        urls.iter().try_for_each(|url| writeln!(f, "  URL     {url}"))?;
+        write!(
+            f,
+            "  secret  {secret}\n\
+             Gitea and Forgejo call an address of your network only with `ALLOWED_HOST_LIST = private` under `[webhook]` in \
+             app.ini.\nGitLab has that setting under Admin → Settings → Network → Outbound requests.\n\
+             Registries send the header `Authorization: Bearer SECRET`. Docker Hub needs {}/SECRET.",
+            urls.first().map_or("URL", |url| url)
+        )
+    }
 }
 
 pub(super) fn refused_key(key: &str) -> String {

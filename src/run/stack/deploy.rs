@@ -14,17 +14,17 @@ use crate::run::image::transfer::Transfer;
 use crate::run::inputs::load;
 use crate::run::options::Common;
 use crate::run::stack::options::{Deploy, Diff, Files};
-use crate::run::stack::{folders, hosts, labels, plugins, project, remove, waiting};
+use crate::run::stack::{folders, hosts, labels, plugins, project, remove, served, waiting};
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{Run, exit, image};
 use crate::stack::convert::{Service, Stack};
 use crate::stack::load::Project;
 use crate::stack::login::Logins;
-use crate::stack::plan::{Images, Observed, Options, Planned, Versions, of_stack, plan};
+use crate::stack::plan::{Images, Observed, Options, Planned, Versions, advice, of_stack, plan};
 use crate::stack::writers::Writers;
 use crate::stack::{addresses, image_needs, share_users, tasks};
 use crate::volumes::ties::{self, Ties};
-use crate::volumes::{folders as unchosen, renames};
+use crate::volumes::{folders as unchosen, help_for_waiting, may_have_backup, renames, rules};
 
 /// What a deployment needs.
 pub(crate) struct Prepared<'a> {
@@ -44,7 +44,7 @@ impl<'a> Prepared<'a> {
         flow: &Workflow<'_>,
         manager: &Manager,
         observed: &Observed,
-        (project, wanted): &'a (Project, Stack),
+        read @ (project, wanted): &'a (Project, Stack),
         resolve: Resolve,
         options: &Options,
     ) -> Result<Self, Failure> {
@@ -83,6 +83,17 @@ impl<'a> Prepared<'a> {
             planned.shown.problems = problems;
         }
         planned.shown.warnings.extend(warnings.into_iter().chain(unchosen::warning(specs.iter(), inventory)));
+        planned.shown.warnings.extend(rules::warnings(&specs, observed, inventory));
+        for health in &planned.shown.unsettled {
+            let service = observed.service(&health.service);
+            let waits = service.and_then(|service| {
+                help_for_waiting(service, observed, |_, volume| may_have_backup(inventory, volume))
+            });
+            planned
+                .shown
+                .warnings
+                .extend(waits.map(|(cause, help)| advice(format!("{}: {cause}", health.service), help)));
+        }
         planned.shown.warnings.extend(share_users::warnings(
             &planned.work,
             &observed.nodes,
@@ -102,6 +113,11 @@ impl<'a> Prepared<'a> {
         }
         planned.shown.warnings.extend(about_names.filter(|_| !transfers.is_empty()));
         planned.shown.warnings.extend(logins.warnings());
+        planned.shown.warnings.extend(served::about_untracked(&flow.run, read));
+        let runs = of_stack(&observed.services, &wanted.name).next().is_some();
+        if runs && !planned.shown.is_empty() && served::is_served(&flow.run, &wanted.name) {
+            planned.shown.warnings.push(served::about_change());
+        }
         planned.shown.join_findings();
         Ok(Self { wanted, planned, versions, contents, logins, transfers, predecessors })
     }
@@ -145,6 +161,13 @@ pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failu
     let read = project::read(common, Some(&inventory), Some(&files.stack), &files.sources)?;
     let (flow, manager, observed) =
         Workflow::begin_on_swarm(common, &inventory, Command::StackDeploy).await?;
+    if served::is_served(&flow.run, &read.1.name)
+        && !arguments.trust_inventory
+        && let Some(refusal) = served::behind(&flow.run, &manager).await
+    {
+        flow.leave().await;
+        return Err(Failure::new(exit::REFUSED, &refusal.message).help(refusal.help()));
+    }
     let options = files.options(&read.1, detach);
     let prepared = Prepared::make(&flow, &manager, &observed, &read, files.resolve_image, &options).await?;
     let how = DeployMode {

@@ -54,6 +54,9 @@ pub(crate) struct Deploy {
     /// Seconds that a service may take until it runs
     #[arg(long, value_name = "SECONDS", default_value = "600", value_parser = seconds)]
     pub(crate) timeout: Duration,
+    /// Deploy your files although `skep serve` has a commit that your checkout lacks
+    #[arg(long)]
+    pub(crate) trust_inventory: bool,
 }
 
 impl Deploy {
@@ -66,7 +69,13 @@ impl Deploy {
             prune: false,
             resolve_image: Resolve::Never,
         };
-        Self { files, with_registry_auth: None, detach: None, timeout: Duration::from_secs(120) }
+        Self {
+            files,
+            with_registry_auth: None,
+            detach: None,
+            timeout: Duration::from_secs(120),
+            trust_inventory: false,
+        }
     }
 }
 

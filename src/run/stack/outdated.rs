@@ -8,6 +8,7 @@ use crate::apply::stack::Manager;
 use crate::cluster::Finding;
 use crate::docker::{Service, Spec};
 use crate::download::Registries;
+use crate::registry::Repository;
 
 use crate::stack::image::Image;
 use crate::stack::login::Logins;
@@ -21,6 +22,8 @@ pub(crate) struct Outdated {
     pub(crate) images: BTreeMap<String, String>,
     /// The newest digest of each image that was looked up, by its name.
     pub(crate) digests: BTreeMap<String, String>,
+    /// Where each of these is.
+    pub(crate) repositories: BTreeMap<String, Repository>,
     /// Why some images could not be checked.
     pub(crate) unknown: Vec<Finding>,
 }
@@ -39,13 +42,13 @@ pub(crate) async fn find(manager: &Manager, observed: &Observed) -> Outdated {
     }
     let engine = manager.api().get("name its registries", "/info").await.unwrap_or_default();
     let registries = Registries::of_engine(&engine);
-    let newest =
-        async |tag: &String| registries.locate(&Image::read(tag), &logins).await.map(|(_, digest)| digest);
+    let newest = async |tag: &String| registries.locate(&Image::read(tag), &logins).await;
     let answers = join_all(tags.keys().map(newest)).await;
     let mut unknown: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for ((tag, services), answer) in tags.into_iter().zip(answers) {
         match answer {
-            Ok(newest) => {
+            Ok((repository, newest)) => {
+                outdated.repositories.insert(tag.clone(), repository);
                 let old = services.into_iter().filter(|(_, digest)| *digest != newest);
                 outdated.images.extend(old.map(|(service, _)| (service.to_owned(), tag.clone())));
                 outdated.digests.insert(tag, newest);

@@ -12,9 +12,10 @@ use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::stack::options::Sources;
 use crate::stack::convert::{Stack, convert};
-use crate::stack::load::{Project, Request, load};
+use crate::stack::load::{Project, Request, load_with};
 use crate::stack::placed::bind_placed;
 use crate::stack::volumes;
+use skep_exec::content;
 
 /// The files that skep looks for if the user names none. `docker compose` does the same.
 const DEFAULTS: [&str; 4] = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
@@ -31,6 +32,8 @@ pub(crate) fn request(
     let mut stacks = inventory.into_iter().flat_map(|inventory| &inventory.stacks);
     let named = stacks.find(|stack| Some(&*stack.name) == name && sources.compose_file.is_empty());
     let mut environment = environment();
+    let key = inventory.and_then(|inventory| inventory.serve.as_ref()?.age_key.as_ref()?.to_str());
+    environment.extend(key.map(|path| (content::INVENTORY_KEY.to_owned(), path.to_owned())));
     if !sources.profile.is_empty() {
         environment.insert("COMPOSE_PROFILES".to_owned(), sources.profile.join(","));
     }
@@ -66,7 +69,7 @@ pub(crate) fn read(
 
 /// The stack, and its project with all problems that need no host to be found.
 pub(crate) fn converted(request: &Request, inventory: Option<&Inventory>) -> (Project, Stack) {
-    let mut project = load(request);
+    let mut project = load_with(request, Some(content::decrypted));
     volumes::prepare(&mut project, inventory);
     if project.problems.iter().any(|problem| problem.severity == Severity::Error && !problem.of_swarm) {
         return (project, Stack::default());

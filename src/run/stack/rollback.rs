@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use crate::apply::stack;
+use crate::cluster::Finding;
 use crate::docker::{Labels, Service, Spec};
 use crate::event::Command;
 use crate::run::exit;
@@ -14,6 +15,8 @@ use crate::run::stack::{select, waiting};
 use crate::run::workflow::Workflow;
 use crate::stack::compare::{Difference, compare_services};
 
+use crate::stack::local_files::data_of;
+use crate::stack::pins;
 use crate::stack::plan::{ServiceAction, ServicePlan, StackPlan, network_names};
 use crate::stack::tasks::name;
 
@@ -40,9 +43,23 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
             failure.help("swarms keep one previous version per service; deploy the old files instead")
         );
     }
-    let went_well = flow.agree_on_stack("Roll back to this?", &plan(&services, back))
+    let warnings = services.iter().filter_map(|service| untied(Service(service))).collect();
+    let went_well = flow
+        .agree_on_stack("Roll back to this?", &StackPlan { warnings, ..plan(&services, back) })
         && stack::rollback(&manager, &services, waiting(&flow.run, arguments.timeout)).await;
     Ok(flow.end_on_swarm(exit::of(went_well), None).await)
+}
+
+/// Warns if the previous version of a service uses a volume, and does not follow it.
+fn untied(service: Service<'_>) -> Option<Finding> {
+    let (previous, followed) = (service.previous()?.0, pins::of(service.spec().0));
+    let volume =
+        data_of(previous).find(|volume| followed.contains(volume) && !pins::of(previous).contains(volume))?;
+    let message = format!(
+        "the service {} loses its tie to the data in {volume}, and may start without them",
+        service.name()
+    );
+    Some(Finding::warning(message).remedy("afterwards, `skep status` names the command that ties it again"))
 }
 
 pub(crate) async fn restart(common: &Common, arguments: &Services) -> Result<u8, Failure> {

@@ -1,6 +1,9 @@
 //! The stacks in the inventory. skep reads their files before it connects to a host, and deploys them when the swarm is
 //! complete.
 
+use std::collections::BTreeSet;
+
+use crate::apply::ledger;
 use crate::apply::stack::{Manager, Resolve};
 
 use crate::inventory::Inventory;
@@ -8,7 +11,7 @@ use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::stack::deploy::{DeployMode, Prepared, carry_out};
 use crate::run::stack::options::Sources;
-use crate::run::stack::{START_LIMIT, manager, project};
+use crate::run::stack::{START_LIMIT, manager, project, served};
 use crate::run::workflow::Workflow;
 use crate::stack::convert::Stack;
 use crate::stack::load::Project;
@@ -46,6 +49,12 @@ impl Stacks {
     /// whether all run.
     pub(crate) async fn deploy(&self, flow: &Workflow<'_>) -> bool {
         let Some(manager) = self.manager(flow) else { return true };
+        let untracked: Option<Vec<_>> =
+            self.0.iter().map(|read| served::untracked(&flow.run, read)).collect();
+        if let Some(untracked) = untracked.map(|all| BTreeSet::from_iter(all.into_iter().flatten())) {
+            // If the swarm does not take this, it takes no stack either.
+            let _ = ledger::change(manager.api(), |ledger| ledger.untracked.clone_from(&untracked)).await;
+        }
         let mut failed = Vec::new();
         for (read, named) in self.0.iter().zip(&flow.run.inventory.stacks) {
             let went_well = match named.needs.iter().find(|needed| failed.contains(needed)) {

@@ -12,6 +12,7 @@ use crate::apply::stack::Manager;
 use crate::apply::{Sessions, ledger};
 use crate::cluster::health::Health;
 use crate::cluster::{Finding, Severity, View};
+use crate::docker::{Node, Service};
 use crate::engine::Error;
 use crate::fleet::HostSession;
 use crate::host::Fault;
@@ -19,12 +20,12 @@ use crate::inventory::model::NodeName;
 use crate::report::{Overview, Status};
 use crate::run::volume::measure::{Depth, measure};
 use crate::stack::addresses;
-use crate::stack::health::ServiceHealth;
-use crate::stack::ledger::Ledger;
+use crate::stack::health::{Condition, ServiceHealth};
+use crate::stack::ledger::{ImageState, Ledger};
 use crate::stack::plan::Observed;
 use crate::stack::tasks::name;
 use crate::watch::details::{NodeDetails, Watcher};
-use crate::watch::{self, Look, LookInput, Meter, Problem, Subject, Timeline};
+use crate::watch::{self, Look, LookInput, Meter, Problem, ProblemKind, Subject, Timeline};
 
 /// What the hosts have answered.
 pub(crate) struct HostAnswers<'a> {
@@ -61,7 +62,7 @@ struct LastKnown {
 
 #[derive(Default)]
 pub(crate) struct Monitor {
-    meter: Meter,
+    pub(crate) meter: Meter,
     measured: Option<Instant>,
     pub(super) timeline: Timeline,
     known: Option<LastKnown>,
@@ -147,8 +148,12 @@ impl Monitor {
         watcher: Watcher,
         earlier: impl Fn(&Problem) -> Option<Timestamp>,
     ) -> Overview {
-        self.timeline.add(&judged.look, earlier);
+        let swarm = judged.running.as_ref().map(|(_, observed)| &**observed);
+        self.timeline.add(&judged.look, |problem| {
+            earlier(problem).into_iter().chain(swarm.and_then(|swarm| began(problem, swarm))).min()
+        });
         let images = judged.ledger.iter().flat_map(|ledger| ledger.images.values());
+        let images = images.filter(|record| record.state != ImageState::Deployed);
         let mut newest: BTreeMap<_, _> =
             images.map(|record| (record.image.clone(), record.digest.clone())).collect();
         newest.extend(self.newest.clone());
@@ -170,13 +175,20 @@ impl Monitor {
         }
         let (known, nothing) = (self.known.as_ref(), Observed::default());
         let observed = known.map_or(&nothing, |known| &known.observed);
+        let mut deployments = watch::deployments(observed);
+        for deployment in
+            deployments.iter_mut().filter(|one| one.commit.is_none() && one.condition == Condition::Failed)
+        {
+            let record = judged.ledger.as_ref().and_then(|ledger| ledger.record(&deployment.service));
+            deployment.commit = record.and_then(|record| record.failed_in.clone());
+        }
         Overview {
             at: judged.look.at,
             outdated: known.filter(|_| judged.running.is_none()).map(|known| known.observed.at),
             problems: self.timeline.problems().to_vec(),
             nodes: self.nodes(judged, &status.health, observed),
             services: watch::services(observed, &newest),
-            deployments: watch::deployments(observed),
+            deployments,
             backup: known.and_then(|known| known.backup),
             status,
             watcher,
@@ -198,6 +210,25 @@ impl Monitor {
             (name, NodeDetails { tasks, history, certificate })
         };
         members.chain(health.missing.iter().map(|node| node.name.clone())).map(details).collect()
+    }
+}
+
+/// When a problem began, if the swarm knows that.
+fn began(problem: &Problem, swarm: &Observed) -> Option<Timestamp> {
+    let lost = |node: &NodeName| {
+        swarm
+            .nodes
+            .iter()
+            .map(Node)
+            .find(|member| member.is_down() && member.name() == node.0)
+            .map(Node::updated)
+    };
+    match (problem.kind, &problem.subject) {
+        (ProblemKind::NodeDown, Subject::Node(node)) => lost(node),
+        (ProblemKind::RolledBack, Subject::Service(service)) => {
+            Some(Service(swarm.service(service)?).updated())
+        }
+        _ => None,
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Findings;
 use super::read::CommitFiles;
-use crate::plan::serve::host_sums;
+use crate::plan::serve::{ONLY_BY_UP, host_sums};
 use crate::run::failure::Failure;
 use crate::run::inputs::choices;
 use crate::run::{exit, up};
@@ -20,8 +20,12 @@ pub(super) async fn bring_up(
 ) -> BTreeSet<String> {
     let (settings, wanted) = (&reconciler.installation.settings, host_sums(&files.inventory));
     // If the settings have all sums, the hosts have only been changed by the user since.
-    let mut given =
-        if settings.host_sums.len() > 1 { settings.host_sums.clone() } else { ledger.host_sums.clone() };
+    let is_by_up = |part: &String| ONLY_BY_UP.contains(&part.as_str());
+    let mut given = if !settings.host_sums.keys().all(is_by_up) {
+        settings.host_sums.clone()
+    } else {
+        ledger.host_sums.clone()
+    };
     if settings.policy.changes_hosts(&files.inventory) {
         match change(reconciler, files).await {
             Ok(()) => given.clone_from(&wanted),
@@ -32,7 +36,8 @@ pub(super) async fn bring_up(
             "the hosts stay as they are, because the inventory has hooks and `serve.commands` is not set",
         );
     }
-    given.extend(settings.host_sums.clone().into_iter().filter(|(part, _)| part == "serve"));
+    given.retain(|part, _| !is_by_up(part));
+    given.extend(settings.host_sums.clone().into_iter().filter(|(part, _)| is_by_up(part)));
     let parts = wanted.keys().chain(given.keys());
     let behind: BTreeSet<_> = parts.filter(|part| wanted.get(*part) != given.get(*part)).cloned().collect();
     findings.waiting.extend(behind.iter().cloned());
@@ -46,7 +51,11 @@ async fn change(
     match up::bring_up(common, &inventory.without_stacks(), choices(common, &Default::default()), None)
         .await?
     {
-        exit::OK => reconciler.note(|ledger| ledger.host_sums = host_sums(inventory)).await,
+        exit::OK => {
+            let mut sums = host_sums(inventory);
+            sums.retain(|part, _| !ONLY_BY_UP.contains(&part.as_str()));
+            reconciler.note(|ledger| ledger.host_sums.clone_from(&sums)).await
+        }
         _ => Err(Failure::failed("not all hosts are as the commit wants them")),
     }
 }

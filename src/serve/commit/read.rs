@@ -1,20 +1,30 @@
 //! Reads and checks all files of a commit, before anything changes.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 
 use crate::docker::Spec;
 use crate::inventory::Inventory;
-use crate::inventory::model::{Jump, Login};
+use crate::inventory::model::{Jump, Login, RepositoryKey};
 use crate::inventory::serve::GitRepository;
+use crate::plan::serve::GIVEN_FILES;
 use crate::run::failure::Failure;
 use crate::run::inputs::{WholeInventory, read_and_warn};
 use crate::run::options::Common;
 use crate::run::stack::options::Sources;
 use crate::run::stack::project;
+use crate::serve::checkout::Checkout;
+use crate::serve::installed;
 use crate::serve::reconcile::Reconciler;
-use crate::serve::{git, installed};
 use crate::stack::convert::{Content, Service, Stack};
+use crate::stack::ledger::Ledger;
 use crate::stack::load::Project;
+
+const SET_VARIABLE: &str = "commit its value in `.env`; if git should not have that file, name it in `serve.files` and run \
+                            `skep up`; `${NAME:-}` accepts an empty value";
 
 pub(super) struct CommitFiles {
     /// The options of a run with this inventory.
@@ -27,14 +37,15 @@ pub(super) struct CommitFiles {
 pub(super) async fn files(
     reconciler: &Reconciler,
     repository: &GitRepository,
-    tree: &Path,
+    checkout: &mut Checkout,
+    ledger: &Ledger,
 ) -> Result<CommitFiles, Failure> {
     let settings = &reconciler.installation.settings;
-    git::decrypt(tree).await?;
+
     // Then messages name files as the repository does.
-    std::env::set_current_dir(tree).map_err(Failure::failed)?;
-    let common =
-        Common { inventory: inventory_path(repository, &settings.file_name)?, ..reconciler.common.clone() };
+    std::env::set_current_dir(&checkout.tree).map_err(Failure::failed)?;
+    let path = inventory_path(repository, &settings.file_name, checkout).await?;
+    let (folder, common) = (path.with_file_name(""), Common { inventory: path, ..reconciler.common.clone() });
     let mut inventory = read_and_warn(&common)?;
     if inventory.name != settings.cluster {
         let message = format!(
@@ -48,11 +59,25 @@ pub(super) async fn files(
         // Logins to shares need not be in the repository then.
         inventory.files.retain(|placed| !placed.credentials);
     }
+    add_given(checkout, &folder)?;
+    checkout.take(named_files(&inventory)).await?;
     let inventory = WholeInventory::of(&common, inventory).await?;
-    let read = |name: &str| project::read(&common, Some(&inventory), Some(name), &Sources::default());
-    let stacks = inventory.stacks.iter().map(|stack| read(&stack.name)).collect::<Result<Vec<_>, _>>()?;
+    let mut stacks = Vec::new();
+    for named in &inventory.stacks {
+        let (mut project, stack) = read_stack(&inventory, &named.name, checkout).await?;
+        refuse_untracked(project.files(&stack), &folder, checkout, ledger)?;
+        project.refuse_unset(SET_VARIABLE);
+        project::told(&project, &Vec::from_iter(&project.problems), &common.printer())?;
+        stacks.push((project, stack));
+    }
+    let has_commands =
+        !inventory.hooks.is_empty() || stacks.iter().any(|(_, stack)| refuse_commands(stack).is_err());
+    if settings.policy.commands && has_commands {
+        checkout.take_rest().await?;
+    }
+    checkout.complete();
     for (_, stack) in &stacks {
-        refuse_binds(stack, tree)?;
+        refuse_binds(stack, &checkout.tree)?;
         if !settings.policy.commands {
             refuse_commands(stack)?;
         }
@@ -60,11 +85,69 @@ pub(super) async fn files(
     Ok(CommitFiles { common, inventory, stacks })
 }
 
-fn inventory_path(repository: &GitRepository, file_name: &str) -> Result<PathBuf, Failure> {
+/// A file may name more files, so this reads the stack until it needs no others.
+async fn read_stack(
+    inventory: &Inventory,
+    name: &str,
+    checkout: &mut Checkout,
+) -> Result<(Project, Stack), Failure> {
+    let request = project::request(Some(inventory), Some(name), &Sources::default())?;
+    loop {
+        let (project, stack) = project::converted(&request, Some(inventory));
+        if !checkout.take(project.files(&stack)).await? {
+            return Ok((project, stack));
+        }
+    }
+}
+
+/// The files and folders that are read together with an inventory.
+fn named_files(inventory: &Inventory) -> impl Iterator<Item = &Path> {
+    let scripts = inventory.hooks.iter().filter_map(|hook| hook.script.as_ref());
+    let key = inventory.engine.repository.as_ref().and_then(|repository| match &repository.key {
+        RepositoryKey::File(path) => Some(path),
+        _ => None,
+    });
+    let placed = inventory.files.iter().map(|placed| &placed.from);
+    scripts.chain(placed).chain(&inventory.templates.folder).chain(key).map(PathBuf::as_path)
+}
+
+/// Adds the files of `serve.files`. `folder` has the inventory.
+fn add_given(checkout: &Checkout, folder: &Path) -> Result<(), Failure> {
+    let given = std::fs::read(installed(GIVEN_FILES)).unwrap_or_default();
+    for (name, content) in serde_json::from_slice::<BTreeMap<PathBuf, String>>(&given).unwrap_or_default() {
+        checkout.add(&folder.join(name), &STANDARD.decode(content).map_err(Failure::failed)?)?;
+    }
+    Ok(())
+}
+
+/// Without an optional file such as `.env`, the defaults of its variables would count, and no error would show that.
+fn refuse_untracked<'p>(
+    files: impl Iterator<Item = &'p Path>,
+    folder: &Path,
+    checkout: &Checkout,
+    ledger: &Ledger,
+) -> Result<(), Failure> {
+    let missing: Vec<_> =
+        files.filter(|path| !path.exists()).filter_map(|path| checkout.resolve(path)).collect();
+    let is_missing =
+        |name: &&PathBuf| checkout.resolve(&folder.join(name)).is_some_and(|path| missing.contains(&path));
+    let Some(name) = ledger.untracked.iter().find(is_missing).map(|name| name.display()) else {
+        return Ok(());
+    };
+    Err(Failure::usage(format!("the commit does not have {name}, which the last `skep up` has read"))
+        .help(format!("commit it, or write `files: [{name}]` under `serve`; if it is not needed, remove it; then run `skep up`")))
+}
+
+async fn inventory_path(
+    repository: &GitRepository,
+    file_name: &str,
+    checkout: &mut Checkout,
+) -> Result<PathBuf, Failure> {
     let paths = repository
         .inventory
         .clone()
         .map_or_else(|| vec![format!("inventory/{file_name}"), file_name.to_owned()], |path| vec![path]);
+    checkout.take(paths.iter().map(Path::new)).await?;
     paths.iter().map(PathBuf::from).find(|path| path.is_file()).ok_or_else(|| {
         Failure::usage(format!("the commit has no {}", paths.join(" and no ")))
             .help("commit the inventory, or name its path in `serve.repository.inventory` and run `skep up`")

@@ -1,23 +1,23 @@
 //! Deploys the services that a commit changes, as `skep stack deploy` does.
 
 use std::collections::{BTreeMap, BTreeSet};
-
-use std::time::Duration;
+use std::sync::{Arc, Mutex};
 
 use ring::hmac::Key;
 
-use super::Findings;
 use super::read::{CommitFiles, binds};
+use super::{Findings, compare};
 use crate::apply::stack::Resolve;
 use crate::docker::{EditSpec, Network, request};
-use crate::event::Command;
+use crate::event::{Command, Event};
+use crate::host::locked;
 use crate::plan::serve::files_key;
 use crate::run::failure::Failure;
 use crate::run::stack::START_LIMIT;
 use crate::run::stack::deploy::{DeployMode, Prepared, carry_out};
-use crate::run::workflow::Workflow;
+
 use crate::run::{Run, exit};
-use crate::serve::nodes::Nodes;
+
 use crate::serve::reconcile::Reconciler;
 use crate::serve::sources;
 use crate::stack::compare::COMMIT;
@@ -52,13 +52,6 @@ impl Deployment<'_> {
                 failed.push(&named.name);
             }
         }
-        // A stack that comes back is new.
-        let is_named = |name: &String| self.files.inventory.stacks.iter().any(|stack| stack.name == *name);
-        if let Err(failure) =
-            self.reconciler.note(|ledger| ledger.sources.retain(|name, _| is_named(name))).await
-        {
-            findings.fail(self.reconciler, &failure);
-        }
     }
 
     async fn stack(&self, read: &(Project, Stack), waiting: &mut Vec<String>) -> Result<(), Failure> {
@@ -73,6 +66,11 @@ impl Deployment<'_> {
         if changed.is_empty() {
             return Ok(());
         }
+        // After a failure or a kill, the swarm may have either version, so even a revert has to deploy these.
+        deployed.extend(changed.iter().map(|key| (key.clone(), String::new())));
+        self.reconciler
+            .note(|ledger| drop(ledger.sources.insert(stack.name.clone(), deployed.clone())))
+            .await?;
         self.deploy(read, &changed).await?;
         deployed.retain(|key, _| !changed.contains(key));
         deployed.extend(wanted.into_iter().filter(|(key, _)| changed.contains(key)));
@@ -94,13 +92,10 @@ impl Deployment<'_> {
             running.chain(stack.services.iter().map(|service| service.name.clone())).collect();
         kept.retain(|name| !changed.iter().any(|key| *name == format!("{}_{key}", stack.name)));
         let options = Options { prune: true, kept, ..Options::default() };
-        let run = Run::about_services(&self.files.common, &self.files.inventory, Command::StackDeploy, true)?;
-        let mut flow = Workflow::without_hosts(run);
-        // Their facts say which node has which volume.
-        if self.files.inventory.backup.is_some() {
-            flow.observation.hosts =
-                Nodes::open(&self.reconciler.installation)?.look(Duration::from_secs(20)).await.0;
-        }
+        let mut run =
+            Run::about_services(&self.files.common, &self.files.inventory, Command::StackDeploy, true)?;
+        let causes = note_failures(&mut run);
+        let flow = compare::workflow(self.reconciler, run).await?;
         // Only `serve.images` decides when a tag gets another image.
         let mut prepared =
             Prepared::make(&flow, manager, &observed, read, Resolve::Changed, &options).await?;
@@ -111,7 +106,13 @@ impl Deployment<'_> {
         let how = DeployMode { sends_logins: true, detach: false, limit: START_LIMIT };
         let went_well = carry_out(&flow, manager, &prepared, how).await?;
         flow.end_on_swarm(exit::of(went_well), None).await;
-        let problem = prepared.planned.shown.problems.first().map(|problem| format!(": {}", problem.message));
+        let problem = prepared
+            .planned
+            .shown
+            .problems
+            .first()
+            .map(|problem| format!("{}; {}", problem.message, problem.help()));
+        let problem = problem.or_else(|| locked(&causes).first().cloned()).map(|cause| format!(": {cause}"));
         let failure =
             Failure::usage(format!("the stack {} failed{}", stack.name, problem.unwrap_or_default()));
         if went_well { Ok(()) } else { Err(failure) }
@@ -133,6 +134,19 @@ impl Deployment<'_> {
         }
         Ok(observed)
     }
+}
+
+/// Collects why services fail in a run.
+fn note_failures(run: &mut Run<'_>) -> Arc<Mutex<Vec<String>>> {
+    let (causes, shown) = (Arc::new(Mutex::new(Vec::new())), Arc::clone(&run.sink));
+    let noted = Arc::clone(&causes);
+    run.sink = Arc::new(move |event| {
+        if let Event::ServiceFailed { service, cause, .. } = &event {
+            locked(&noted).push(format!("{service}: {cause}"));
+        }
+        shown(event);
+    });
+    causes
 }
 
 /// The services that are new, changed or gone.

@@ -78,7 +78,7 @@ impl<'a> Messages<'a> {
         self.notifier.take_over(stored);
         let ask = async |node: &NodeName| match node == own {
             true => Some(judged.look.is_complete),
-            false => self.has_leader(node, inventory).await,
+            false => has_leader(node, inventory, self.installation.settings.policy.port).await,
         };
         let answers = join_all(on.iter().map(ask)).await;
         self.sender = sender(&answers).map(|place| on[place].clone()).filter(|sender| sender != own);
@@ -94,19 +94,19 @@ impl<'a> Messages<'a> {
         }
     }
 
-    /// Whether the instance on another node sees a swarm with a leader. None if it does not answer.
-    async fn has_leader(&self, node: &NodeName, inventory: &Inventory) -> Option<bool> {
-        let url = http_url(&inventory.node(node)?.address, self.installation.settings.policy.port);
-        let answer = http::send(&format!("{url}healthz").parse().ok()?, Request::builder(), Vec::new()).await;
-        Some(answer.ok()?.status().is_success())
-    }
-
     pub(super) async fn test(&mut self) {
         let deliveries = self.notifier.test().await;
         log(&deliveries);
         let _ =
             atomic::write(&Path::new(RUNTIME).join(TESTED), serde_json::json!(deliveries).to_string(), 0o600);
     }
+}
+
+/// Whether the instance on another node sees a swarm with a leader. None if it does not answer.
+pub(super) async fn has_leader(node: &NodeName, inventory: &Inventory, port: u16) -> Option<bool> {
+    let url = http_url(&inventory.node(node)?.address, port);
+    let answer = http::send(&format!("{url}healthz").parse().ok()?, Request::builder(), Vec::new()).await;
+    Some(answer.ok()?.status().is_success())
 }
 
 /// The first that sees a leader, or else the first that answers at all.

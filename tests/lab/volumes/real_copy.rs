@@ -45,6 +45,10 @@ fn an_untied_service_is_tied_where_it_runs(bench: &Bench) {
         .prints("n2 as the node of the volume web_db, so that its services run only there");
     assert_eq!(bench.on("n2", "docker ps -q"), task, "the tie has replaced the task");
     skep(bench, "plan --exit-code").exits(0);
+    bench.skep(&["stack", "rollback", "web"]).prints("web_db loses its tie");
+    store::inventory(bench, &NODES, WEB, "  volumes: {db: skip}\n");
+    skep(bench, "plan").prints("did you mean `web_db`?");
+    store::inventory(bench, &NODES, WEB, "");
     skep(bench, "volume backup").exits(0);
 }
 
@@ -54,12 +58,14 @@ fn an_outage(bench: &Bench) {
     let restore = "volume restore web_db --on n1";
     skep(bench, "status --json").prints("web_db: it waits for n2, which is down").prints(restore);
     assert_eq!(bench.on("n1", "docker volume ls -q"), "");
+    skep(bench, "stack diff web").prints(restore);
     skep(bench, restore).exits(0);
     shows(bench, "n1", "web_db", "first");
     bench.on("n1", &in_task("web_db", "echo second >/data/page"));
     switch_on(bench, "n2");
     skep(bench, "volume backup").exits(0);
     skep(bench, "volume ls").prints("old copy; the current one is on n1").says("`skep volume use web_db n1`");
+    skep(bench, "volume ls web_db").prints("of a copy that is not in use");
 }
 
 /// The old copy has the newer backup.

@@ -53,8 +53,17 @@ impl Checker<'_> {
         let page_password = self.secret(page.as_ref().and_then(|page| page.password.as_ref()));
         let page_proxy_secret =
             self.secret(page.as_ref().and_then(|page| page.proxy.as_ref()?.secret.as_ref()));
+        for path in keys.files.iter().filter(|path| path.is_absolute() || path.starts_with("~")) {
+            let message = format!("`{}` has no place in the repository", path.display());
+            self.error(
+                path,
+                message,
+                "write its path from the folder of the inventory, such as `stacks/.env`",
+            );
+        }
         Some(Serve {
             policy,
+            files: keys.files.iter().map(|path| path.value.clone()).collect(),
             git_credentials,
             age_key,
             git_crypt_key,

@@ -8,13 +8,15 @@ mod settings;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use action::{Content, Rights, ServeAction, look_command};
-pub use host_sums::{files_key, host_sums};
 #[doc(hidden)]
-pub use places::KEY_REFUSED;
+pub use host_sums::ONLY_BY_UP;
+pub use host_sums::{files_key, host_sums};
 pub use places::{
     AGENT, GENERATED, HOST_KEYS, LOGIN_NOTE, NEW_FOLDER, NODES_FILE, NOTIFY_FILE, PAGE_PASSWORD,
     PAGE_PROXY_SECRET, PLACES, RUNTIME_FOLDER, SETTINGS_FOLDER, STATE_FOLDER, UNIT, unit_text, with_places,
 };
+#[doc(hidden)]
+pub use places::{GIVEN_FILES, KEY_REFUSED};
 pub use settings::{KnownNode, SETTINGS_VERSION, Settings, watches};
 
 use super::{Action, PhaseName, Plan, Step};

@@ -74,7 +74,7 @@ fn compare(running: &Value, wanted: &Value) -> Difference {
     }
 }
 
-fn usual(spec: &Value, names: &BTreeMap<String, String>) -> Value {
+pub(super) fn usual(spec: &Value, names: &BTreeMap<String, String>) -> Value {
     let clean = |path: &str| super::source::clean(path.as_ref()).display().to_string();
     without_defaults(Spec(spec), names, &[RESUMED, COMMIT], clean)
 }

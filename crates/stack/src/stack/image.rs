@@ -137,6 +137,19 @@ pub fn without_digest(name: &str) -> String {
     name.get(..name.len() - added).unwrap_or(name).to_owned()
 }
 
+/// Whether a service has the image that its file names, in any version of its tag. `docker service update --image` leaves
+/// the label with the written name as it was.
+#[doc(hidden)]
+pub fn has_image(running: crate::docker::Spec<'_>, written: &str) -> bool {
+    let (runs, wanted) = (Image::read(running.image()), Image::read(written));
+    let is_local = runs.digest.is_none() && runs.exact_digest().is_some();
+    let tag = |image: &Image| image.tag.clone().unwrap_or_else(|| "latest".to_owned());
+    let is_version =
+        if wanted.digest.is_some() { runs.digest == wanted.digest } else { tag(&runs) == tag(&wanted) };
+    running.written_image() == Some(written)
+        && (is_local || (is_version && (runs.registry, runs.path) == (wanted.registry, wanted.path)))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

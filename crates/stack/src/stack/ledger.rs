@@ -1,10 +1,14 @@
 //! What `skep serve` has deployed, and what the user has paused.
 
+mod standing;
+
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+pub use self::standing::{ServiceRecord, Standing, fingerprint};
 use crate::inventory::model::NodeName;
 use crate::inventory::serve::names_service;
 
@@ -14,6 +18,7 @@ pub struct Ledger {
     /// The last commit that was tried.
     pub commit: Option<CommitRecord>,
     /// For each stack, what its files said about each service when that was last deployed; see `serve/sources.rs`.
+    /// A sum is empty from the start of a deployment until the service runs.
     pub sources: BTreeMap<String, BTreeMap<String, String>>,
     /// What `skep serve` itself has last given the hosts.
     pub host_sums: BTreeMap<String, String>,
@@ -29,6 +34,15 @@ pub struct Ledger {
     /// Which problems the user has got messages about. A node that stands by goes on from there.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub told: Option<String>,
+    /// The stacks that a commit has had, for as long as they run.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub stacks: BTreeSet<String>,
+    /// The files that the last `skep up` has read and that git does not track, by their paths from the inventory's folder.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub untracked: BTreeSet<PathBuf>,
+    /// Since when some images cannot be looked up, and why.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unchecked: Option<(Timestamp, String)>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,6 +57,9 @@ pub struct CommitRecord {
     pub tries_left: u8,
     /// The parts of the inventory that wait for `skep up`, and the services that wait for those.
     pub waiting: Vec<String>,
+    /// How each service has compared with the commit, by stack and name. None if the files could not be read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compared: Option<BTreeMap<String, BTreeMap<String, ServiceRecord>>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

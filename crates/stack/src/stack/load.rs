@@ -9,11 +9,13 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use super::convert::{Content, Stack};
 use super::env_file::Variables;
 use super::source::{Source, Sources};
 use super::{long_form, merge, scalar, variables};
+use crate::host::Fault;
 use crate::inventory::yaml::{self, Dialect, Yaml};
-use crate::inventory::{Diagnostic, Location};
+use crate::inventory::{Diagnostic, Location, Severity};
 use crate::{encoding, user_file};
 
 /// The largest file, in bytes. The largest real ones have a tenth of this.
@@ -65,6 +67,27 @@ impl Project {
         !self.problems.iter().any(Diagnostic::is_error)
     }
 
+    /// The files that the stack reads, and the optional ones that it would read.
+    #[doc(hidden)]
+    pub fn files<'p>(&'p self, stack: &'p Stack) -> impl Iterator<Item = &'p Path> {
+        let objects = stack.configs.iter().chain(&stack.secrets).filter_map(|object| match &object.content {
+            Some(Content::File(path)) => Some(path),
+            _ => None,
+        });
+        self.sources.asked.iter().chain(objects).map(PathBuf::as_path)
+    }
+
+    /// Makes an error of each variable that is not set.
+    #[doc(hidden)]
+    pub fn refuse_unset(&mut self, help: &str) {
+        for problem in &mut self.problems {
+            if let Some(variable) = problem.message.strip_suffix(variables::UNSET) {
+                (problem.message, problem.severity) = (format!("{variable}is not set"), Severity::Error);
+                problem.help = Some(help.into());
+            }
+        }
+    }
+
     /// Whether a service belongs to the stack. If it has `profiles`, `COMPOSE_PROFILES` must name one of them.
     pub(super) fn is_active(&self, service: &Yaml) -> bool {
         is_active(service, &self.variables)
@@ -99,13 +122,23 @@ pub(super) fn seccomp_file(option: &Yaml) -> Option<Yaml> {
     Some(Yaml::text(text.strip_prefix("seccomp")?.strip_prefix([':', '='])?.trim(), option))
 }
 
+/// Returns the plain bytes of a file, which may be encrypted. The variables may name keys.
+#[doc(hidden)]
+pub type Decrypt = fn(&Path, Vec<u8>, &BTreeMap<String, String>) -> Result<Vec<u8>, Fault>;
+
 /// Reads a project.
 pub fn load(request: &Request) -> Project {
+    load_with(request, None)
+}
+
+/// The same, for files that may be encrypted.
+#[doc(hidden)]
+pub fn load_with(request: &Request, decrypt: Option<Decrypt>) -> Project {
     let folder = match request.files.first() {
         Some(first) if first.as_os_str() != "-" => parent(&std::path::absolute(first).unwrap_or_default()),
         _ => std::env::current_dir().unwrap_or_default(),
     };
-    let mut loader = Loader { variables: Rc::new(request.environment.clone()), ..Loader::default() };
+    let mut loader = Loader { variables: Rc::new(request.environment.clone()), decrypt, ..Loader::default() };
     loader.variable_files(&request.env_files, &folder);
     if let Some(name) = &request.name {
         Rc::make_mut(&mut loader.variables).entry(NAME.to_owned()).or_insert_with(|| name.clone());
@@ -125,6 +158,7 @@ struct Loader {
     chain: Vec<PathBuf>,
     /// The files that `extends` has named.
     bases: BTreeMap<PathBuf, Rc<Yaml>>,
+    decrypt: Option<Decrypt>,
 }
 
 impl Loader {
@@ -141,8 +175,10 @@ impl Loader {
         let options = services.filter_map(|service| service.value.get("security_opt")).flat_map(Yaml::items);
         // Compose reads them only when it starts a container, so the conversion reports those that are missing.
         let read = |path: PathBuf| Some((path.clone(), encoding::decode(user_file::read(&path).ok()?).ok()?));
+        let profiles: Vec<_> = options.filter_map(|option| Some(self.path(&seccomp_file(option)?))).collect();
+        self.sources.asked.extend(profiles.clone());
         Project {
-            seccomp_profiles: options.filter_map(|option| read(self.path(&seccomp_file(option)?))).collect(),
+            seccomp_profiles: profiles.into_iter().filter_map(read).collect(),
             name,
             root,
             sources: self.sources,
@@ -173,18 +209,27 @@ impl Loader {
             }
         };
         let shown = path.display();
-        let (message, help) = match (read, encoding::decode(bytes)) {
+        self.sources.asked.insert(path.to_owned());
+        let decrypted = match self.decrypt.filter(|_| read.is_ok()) {
+            Some(decrypt) => decrypt(path, bytes, &self.variables),
+            None => Ok(bytes),
+        };
+        let (message, help) = match (read, decrypted.map(encoding::decode)) {
             (Err(error), _) => {
                 (format!("cannot read {shown}: {error}"), format!("check it with `ls -l {shown}`"))
             }
             (Ok(length), _) if length as u64 > MAX_BYTES => {
                 (format!("{shown} is larger than 4 MiB"), "is this the right file?".to_owned())
             }
-            (_, Err(byte)) => (
+            (_, Err(fault)) => (
+                format!("cannot decrypt {shown}: {} {}", fault.what, fault.cause),
+                fault.help.unwrap_or_default(),
+            ),
+            (_, Ok(Err(byte))) => (
                 format!("{shown} is not UTF-8 text (from byte {byte} on)"),
                 "save it as UTF-8 in your editor".to_owned(),
             ),
-            (_, Ok(text)) => return Some(text),
+            (_, Ok(Ok(text))) => return Some(text),
         };
         let place = named.cloned().unwrap_or_else(|| {
             let source = Source { path: path.to_owned(), text: String::new(), folder: PathBuf::new() };

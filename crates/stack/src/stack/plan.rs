@@ -206,8 +206,20 @@ impl Planned {
         }
         self.shown.services.push(shown);
         check::scheduling(&work, observed, &mut self.shown);
+        self.shown.warnings.extend(taken_back(&work, observed));
         self.work.push(work);
     }
+}
+
+/// Warns if a service gets the image from which it was rolled back. The swarm only remembers that in its old tasks.
+fn taken_back(work: &ServiceChange, observed: &Observed) -> Option<Finding> {
+    let (running, image) = (docker::Service(work.running.as_ref()?), Spec(&work.spec).image());
+    let has_run = observed.tasks_of(running.0).any(|task| docker::Task(task).template().image() == image);
+    let is_back = running.update().is_rollback() || running.previous().is_none();
+    let message = format!("{}: it gets the image again from which it was rolled back", work.name());
+    (has_run && is_back && image.contains('@') && running.spec().image() != image).then(|| {
+        advice(message, "if that image is broken, write the tag or the digest of a good one into the file")
+    })
 }
 
 fn new_file((key, version): (&String, &Version)) -> Option<NewFile> {

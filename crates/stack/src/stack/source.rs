@@ -1,5 +1,6 @@
 //! The files of a project, and the problems in them.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use crate::inventory::yaml::joined;
@@ -14,6 +15,8 @@ const MAX_SHOWN: usize = 50;
 #[derive(Debug, Clone, Default)]
 pub struct Sources {
     files: Vec<Source>,
+    /// Also the files that were not there.
+    pub(super) asked: BTreeSet<PathBuf>,
 }
 
 /// A file of a project.
@@ -87,7 +90,8 @@ impl Sources {
 
 /// Removes `.` and resolves `..`, except at the start of a relative path. Docker sends paths such as `./folder` like
 /// this.
-pub(super) fn clean(path: &Path) -> PathBuf {
+#[doc(hidden)]
+pub fn clean(path: &Path) -> PathBuf {
     let mut cleaned = PathBuf::new();
     for part in path.components() {
         match part {

@@ -13,6 +13,9 @@ const MAX_PROBLEMS: usize = 1000;
 /// Returns the value of a variable, or None if it is not set.
 pub(super) type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
+/// The end of the warning about a variable without a value.
+pub(super) const UNSET: &str = "is not set, so it is empty here";
+
 /// Replaces the variables in all values of a file, except below top-level `x-` keys, which have no effect themselves.
 /// Adds problems to `problems`.
 pub(super) fn substitute(node: &mut Yaml, source: &str, lookup: Lookup<'_>, problems: &mut Vec<Diagnostic>) {
@@ -99,7 +102,7 @@ impl VariableProblem {
         match self {
             Self::Unset { name, .. } => Diagnostic::warning(
                 place,
-                format!("the variable `{name}` is not set, so it is empty here"),
+                format!("the variable `{name}` {UNSET}"),
                 format!("set it in the environment or in `.env`, or write a default: `${{{name}:-value}}`"),
             ),
             Self::Required { name, message, .. } => {

@@ -51,7 +51,14 @@ fn refusal(catalog: &Catalog, name: &str) -> Finding {
             format!("the files of {name} are not in the engine's folder: it has a plugin or mount options"),
             "a share of a node is copied there, as `shares/NAME`; a NAS needs a backup of its own",
         ),
-        _ => catalog.unknown(name, format!("no node that answers has a named local volume {name}")),
+        _ => match catalog.copies(name).iter().find(|node| !catalog.volumes.contains_key(node)) {
+            Some(node) => Finding::of(
+                node,
+                format!("{name} is on {node}, which skep cannot read"),
+                "look at `skep status`",
+            ),
+            None => catalog.unknown(name, format!("no node that answers has a named local volume {name}")),
+        },
     }
 }
 

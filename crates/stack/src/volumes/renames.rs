@@ -78,15 +78,19 @@ pub fn problem(stack: &Stack, swarm: &Observed, inventory: &Inventory) -> Option
                 let Some((old, was)) = old.filter(|(old, _)| !old.starts_with(&start)) else { continue };
                 let node =
                     swarm.nodes.iter().find(|member| Node(member).takes_tasks()).map_or("NODE", node_name);
+                let fix = match was == stack.name {
+                    true => format!("take `was` out of `stacks.{was}`"),
+                    false => format!(
+                        "if you have renamed the stack, write `was: {was}` under `stacks.{}`",
+                        stack.name
+                    ),
+                };
                 let help = format!(
-                    "if you have renamed the stack, write `was: {was}` under `stacks.{}`; if it should start without data, \
-                     run `skep volume use {volume} {node} --empty`",
-                    stack.name
+                    "{fix}; if it should start without data, run `skep volume use {volume} {node} --empty`"
                 );
                 let message = format!(
-                    "{} would start on a new volume {volume}, but {} has its data in {old}",
-                    service.name,
-                    spec.name()
+                    "the service {} would start on a new volume {volume}, but its data are in the volume {old}",
+                    service.name
                 );
                 return Some(Finding::new(&[], message, help));
             }

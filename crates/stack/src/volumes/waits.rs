@@ -2,16 +2,26 @@
 
 use serde_json::Value;
 
+use crate::backup::folders::rule_for;
 use crate::cluster::volume_labels::Place;
 use crate::docker::{Node, Service};
+use crate::inventory::model::Inventory;
 use crate::stack::pins;
 use crate::stack::placement::eligible;
 use crate::stack::plan::Observed;
 use crate::words::typed_word;
 
+/// Whether the inventory wants backups of a volume.
+pub fn may_have_backup(inventory: &Inventory, volume: &str) -> bool {
+    inventory
+        .backup
+        .as_ref()
+        .is_some_and(|backup| rule_for(&backup.volumes, volume).is_none_or(|rule| rule.is_copied()))
+}
+
 /// Why a service waits, and what helps. None unless it waits for a volume. `has_backup` says whether a node has a
 /// backup of a volume, or may have one.
-pub(crate) fn help_for_waiting(
+pub fn help_for_waiting(
     service: &Value,
     swarm: &Observed,
     has_backup: impl Fn(&str, &str) -> bool,

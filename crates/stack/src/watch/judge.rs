@@ -60,7 +60,8 @@ pub fn judge(input: &LookInput<'_>) -> Look {
     observed.iter().for_each(|observed| data::add(&mut problems, input, observed));
     problems
         .extend(observed.iter().flat_map(|all| &all.services).filter_map(|one| services::writers(one, view)));
-    problems.extend(services::of_serve(view, input.ledger));
+    problems.extend(services::of_serve(view, input.ledger, input.at));
+    observed.iter().for_each(|observed| services::compare_with_commit(&mut problems, input.ledger, observed));
     problems.extend(old_backup(view, input.at));
     problems.extend(open_hosts::now(view).iter().map(|open| {
         let finding = open.finding(view).counted_as(Severity::Warning);

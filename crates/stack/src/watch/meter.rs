@@ -76,6 +76,12 @@ impl Meter {
         self.nodes.get(node).into_iter().flat_map(|node| node.history.iter().copied()).collect()
     }
 
+    /// Goes on with the history of an earlier process.
+    #[doc(hidden)]
+    pub fn set_history(&mut self, node: NodeName, points: Vec<Point>) {
+        self.nodes.entry(node).or_default().history = points.into();
+    }
+
     pub(super) fn has_killed(&self, node: &NodeName, now: Timestamp) -> bool {
         is_recent(self.nodes.get(node).and_then(|node| node.killed), now)
     }

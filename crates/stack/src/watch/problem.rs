@@ -46,6 +46,8 @@ pub enum ProblemKind {
     BackupFailed,
     /// The newest backup of the swarm is older than eight days, or that of a volume of a node older than two.
     OldBackup,
+    /// A part of the last commit of `skep serve` waits for `skep up`, or a service was changed by hand.
+    NotAsCommitted,
     /// Any other difference from the inventory, such as a node with another role. It is shown, but never sent.
     Differs,
 }

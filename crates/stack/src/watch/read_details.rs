@@ -83,17 +83,24 @@ pub fn deployments(observed: &Observed) -> Vec<Deployment> {
         };
         let changes = before.map(|before| compare_services(before.0, spec.0, &BTreeMap::new()).changes);
         let differences = changes.iter().flatten().filter_map(difference).collect();
-        let commit = spec.labels().get(COMMIT).map(str::to_owned);
+        // After a rollback, the service has the label of the last good commit again.
+        let deployed = if condition == Condition::Failed { before } else { Some(spec) };
+        let commit = deployed.and_then(|spec| spec.labels().get(COMMIT)).map(str::to_owned);
         Deployment { at, service: service.name().to_owned(), commit, condition, result, differences }
     };
     services.into_iter().take(DEPLOYMENTS).map(deployment).collect()
+}
+
+/// Twelve digits are enough to distinguish two digests.
+fn short(value: &str) -> String {
+    value.split_once("sha256:").map_or(value.to_owned(), |(start, digits)| format!("{start}{digits:.12}"))
 }
 
 fn difference(Change { key, before, after }: &Change) -> Option<String> {
     let is_harmless = key == "image" || HARMLESS.iter().any(|harmless| key.starts_with(harmless));
     Some(match (before, after) {
         _ if key.contains("com.docker.stack.") || key.contains("labels.skep.") => return None,
-        (Some(before), Some(after)) if is_harmless => format!("{key}: {before} → {after}"),
+        (Some(before), Some(after)) if is_harmless => format!("{key}: {} → {}", short(before), short(after)),
         (None, Some(_)) => format!("{key} added"),
         (Some(_), None) => format!("{key} removed"),
         _ => format!("{key} changed"),

@@ -45,6 +45,12 @@ pub(super) struct Case {
     pub(super) told: Option<i64>,
     /// Whether it was reported as coming and going.
     pub(super) flaps: bool,
+    /// See [`rules::cause`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    cause: Option<String>,
+    /// Whether it was reported, but with another cause.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_new_cause: bool,
 }
 
 /// Work on a node or a service.
@@ -96,6 +102,8 @@ impl Case {
             appearances: vec![now],
             told: None,
             flaps: false,
+            cause: None,
+            has_new_cause: false,
         }
     }
 
@@ -133,6 +141,12 @@ impl Case {
         if self.is_unknown(look) {
             return;
         }
+        if let Some(cause) = self.problem(look).and_then(rules::cause)
+            && self.cause.replace(cause.clone()).is_some_and(|earlier| earlier != cause)
+        {
+            let (told, new) = (self.told, Self::new(self.kind, self.subject.clone(), now));
+            *self = Self { told, cause: Some(cause), has_new_cause: told.is_some(), ..new };
+        }
         match (self.problem(look), self.gone) {
             (None, None) => self.gone = Some(now),
             (Some(_), Some(_)) => self.returned(now),
@@ -159,7 +173,7 @@ impl Case {
     }
 
     fn mark_told(&mut self, change: Change, now: i64) {
-        self.told = (change != Change::Over).then_some(now);
+        (self.told, self.has_new_cause) = ((change != Change::Over).then_some(now), false);
         match change {
             Change::Over | Change::Begun if self.flaps => {
                 (self.flaps, self.appearances) = (false, Vec::new())
@@ -225,7 +239,10 @@ impl Cases {
         self.cases.retain(|case| !case.is_forgotten(now));
         self.cases.iter_mut().for_each(|case| case.observe(look, now));
         for problem in look.problems.iter().filter(|problem| rules::rule(problem.kind).is_some()) {
-            let case = Case::new(problem.kind, problem.subject.clone(), now);
+            let case = Case {
+                cause: rules::cause(problem),
+                ..Case::new(problem.kind, problem.subject.clone(), now)
+            };
             if !case.is_unknown(look) && !self.cases.iter().any(|case| case.is(problem)) {
                 self.cases.push(case);
             }
@@ -298,7 +315,7 @@ impl Cases {
             .filter(|other| other.kind == ProblemKind::Crashes)
             .any(|crashes| crashes.told.is_some() || (crashes.gone.is_none() && case.told.is_some()));
         let flaps = case.appearances.len() >= FLAPS && !case.flaps && !is_known;
-        match case.told {
+        match case.told.filter(|_| !case.has_new_cause) {
             _ if flaps && !rules::hovers(case.kind) => Some((Change::Flaps, from, 0)),
             None => Some((Change::Begun, from, if flaps { 0 } else { wait })),
             Some(told) if case.flaps && (level == Level::Warning || case.appeared + HOUR < told + DAY) => {

@@ -107,7 +107,13 @@ pub(super) fn of(address: &Address, envelope: &Envelope<'_>) -> Request {
         }
         Service::Discord => {
             let content = envelope.whole(2000, for_discord);
-            (address.url(), json!({"content": content, "allowed_mentions": {"parse": []}}))
+            // Without a version, Discord takes an old one that names its wait in milliseconds. Without `wait`, it hides errors.
+            let path = address.path.replacen("/api/webhooks/", "/api/v10/webhooks/", 1);
+            let wait = if address.query.is_empty() { "?wait=true" } else { "&wait=true" };
+            (
+                at(path) + if address.query.contains("wait=") { "" } else { wait },
+                json!({"content": content, "allowed_mentions": {"parse": []}}),
+            )
         }
         Service::Slack => (address.url(), json!({"text": envelope.whole(3000, for_slack), "mrkdwn": false})),
         Service::Telegram => {

@@ -30,7 +30,7 @@ pub(super) fn rule(kind: ProblemKind) -> Option<(i64, Level)> {
         DeployFailed | UpdateFailed | RolledBack => (COLLECT, Level::High),
         DiskFull => (10 * MINUTE, Level::High),
         DiskNearlyFull => (10 * MINUTE, Level::Warning),
-        FewTasks => (15 * MINUTE, Level::Warning),
+        FewTasks | NotAsCommitted => (15 * MINUTE, Level::Warning),
         UnderVoltage | OutOfMemory => (MINUTE, Level::Warning),
         Crashes | Certificate | BackupFailed | OldBackup => (COLLECT, Level::Warning),
         Differs => return None,
@@ -46,6 +46,12 @@ pub(super) fn calm(kind: ProblemKind) -> i64 {
         DiskNearlyFull => DAY,
         _ => 5 * MINUTE,
     }
+}
+
+/// A sum of the cause of a problem, if another cause is another matter: another commit, or another fault of a look.
+pub(super) fn cause(problem: &Problem) -> Option<String> {
+    let sum = || crate::resource::file::sha256(problem.finding.message.as_bytes())[..8].to_owned();
+    (problem.kind == DeployFailed && problem.subject == Subject::Swarm).then(sum)
 }
 
 /// Whether it happens rather than lasts. That is reported at most once a day, and has no end to report.
@@ -64,7 +70,9 @@ pub(super) fn is_unknown(kind: ProblemKind, subject: &Subject, is_listed: bool, 
         NothingAnswers | Differs => false,
         OldBackup if *subject == Subject::Swarm => !is_listed && !look.is_complete,
         NoQuorum | NodeDown | DeployFailed => !is_listed && !look.is_complete,
-        NoSpareManager | UpdateFailed | RolledBack | NoTask | Crashes | FewTasks => !look.is_complete,
+        NoSpareManager | UpdateFailed | RolledBack | NoTask | Crashes | FewTasks | NotAsCommitted => {
+            !look.is_complete
+        }
         DiskFull | DiskNearlyFull | UnderVoltage | OutOfMemory | Certificate | BackupFailed | OldBackup => {
             matches!(subject, Subject::Node(node) if look.unread.contains(node))
                 || look.problems.iter().any(|problem| problem.kind == NothingAnswers)
@@ -103,7 +111,7 @@ pub(super) fn contradicts_end(kind: ProblemKind) -> bool {
 }
 
 /// Whether one problem can be the cause of another.
-pub(super) fn explains(kind: ProblemKind, subject: &Subject, effect: &Problem) -> bool {
+pub(crate) fn explains(kind: ProblemKind, subject: &Subject, effect: &Problem) -> bool {
     let is_same = *subject == effect.subject;
     let is_named = matches!(subject, Subject::Node(node) if effect.finding.nodes.contains(node));
     match (kind, effect.kind) {

@@ -143,6 +143,9 @@ fn phrases(kind: ProblemKind, first: &Subject) -> (&'static str, &'static str) {
             ("the backup of {} is old", "{} has|have a new backup")
         }
         ProblemKind::OldBackup => ("the backup of the swarm is old", "the swarm has a new backup"),
+        ProblemKind::NotAsCommitted => {
+            ("the swarm differs from the last commit", "the swarm is as the last commit says")
+        }
         ProblemKind::Differs => ("{} differs|differ from the inventory", ""),
     }
 }

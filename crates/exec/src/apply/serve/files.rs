@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use secrecy::ExposeSecret;
 
 use super::program::{Glibc, Programs};
@@ -17,8 +19,8 @@ use crate::inventory::serve::Serve;
 use crate::inventory::serve::keys::{age_keys, git_login};
 use crate::plan::serve::WantedFile::{self, Absent, Kept, NotHere, Sent};
 use crate::plan::serve::{
-    Content, HOST_KEYS, Installed, KnownNode, NODES_FILE, NOTIFY_FILE, PAGE_PASSWORD, PAGE_PROXY_SECRET,
-    Rights, Settings, UNIT, WantedFiles, unit_text,
+    Content, GIVEN_FILES, HOST_KEYS, Installed, KnownNode, NODES_FILE, NOTIFY_FILE, PAGE_PASSWORD,
+    PAGE_PROXY_SECRET, Rights, Settings, UNIT, WantedFiles, unit_text,
 };
 use crate::resource::file::sha256;
 
@@ -103,6 +105,7 @@ impl<'a> FileSources<'a> {
             ("age-key", key(&serve.age_key, |bytes| Ok(age_keys(&text(bytes)?)))?),
             ("git-crypt-key", key(&serve.git_crypt_key, Ok)?),
             ("config.json", key(&serve.registry_logins, text)?),
+            (GIVEN_FILES, given(inventory, serve)?),
             (NOTIFY_FILE, targets(inventory).await?),
             (PAGE_PASSWORD, secret(&serve.page_password, |password| password_hash(password, swarm)).await?),
             (PAGE_PROXY_SECRET, secret(&serve.page_proxy_secret, str::to_owned).await?),
@@ -127,16 +130,35 @@ fn key<T: Into<Vec<u8>>>(
     let fault = |cause: String| Fault::new(path.display(), cause);
     match crate::user_file::read(path) {
         Ok(bytes) => convert(bytes).map(sent).map_err(fault),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            Ok(NotHere(fault("there is no such file".to_owned()).help("correct it in `serve`")))
-        }
-        Err(error) => Err(fault(format!("cannot read it: {error}"))),
+        Err(error) => unread(path, &error),
     }
 }
 
 fn text(bytes: Vec<u8>) -> Result<String, String> {
     let text = encoding::decode(bytes).map_err(|at| format!("it is not UTF-8 text (from byte {at} on)"))?;
     Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
+}
+
+/// The files of `serve.files` as one. If this computer lacks any of them, the node keeps what it has.
+fn given(inventory: &Inventory, serve: &Serve) -> Result<WantedFile, Fault> {
+    let mut contents = BTreeMap::new();
+    for name in &serve.files {
+        let path = inventory.path.with_file_name("").join(name);
+        match crate::user_file::read(&path) {
+            Ok(bytes) => drop(contents.insert(name, STANDARD.encode(bytes))),
+            Err(error) => return unread(&path, &error),
+        }
+    }
+    Ok(if contents.is_empty() { Absent } else { sent(serde_json::json!(contents).to_string()) })
+}
+
+fn unread(path: &Path, error: &io::Error) -> Result<WantedFile, Fault> {
+    match error.kind() {
+        io::ErrorKind::NotFound => {
+            Ok(NotHere(Fault::new(path.display(), "there is no such file").help("correct it in `serve`")))
+        }
+        _ => Err(Fault::new(path.display(), format!("cannot read it: {error}"))),
+    }
 }
 
 async fn targets(Inventory { notify, .. }: &Inventory) -> Result<WantedFile, Fault> {

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::Manager;
 use crate::docker::{Distribution, Platform, Service};
 use crate::stack::convert::Stack;
-use crate::stack::image::Image;
+use crate::stack::image::{Image, has_image};
 use crate::stack::login::Logins;
 use crate::stack::plan::{ImageSource, Images, Observed, Resolved};
 
@@ -31,7 +31,7 @@ pub enum Resolve {
 pub fn to_resolve<'s>(stack: &'s Stack, observed: &Observed, resolve: Resolve) -> BTreeSet<&'s str> {
     let is_known = |service: &&crate::stack::convert::Service| {
         let running = observed.service(&service.name);
-        running.is_some_and(|running| Service(running).spec().written_image() == Some(&service.image))
+        running.is_some_and(|running| has_image(Service(running).spec(), &service.image))
     };
     let asked = stack.services.iter().filter(|service| match resolve {
         Resolve::Always => true,

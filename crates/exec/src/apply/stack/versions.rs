@@ -17,7 +17,7 @@ use serde_json::Value;
 
 use super::Manager;
 use crate::content;
-use crate::docker::{Config, ConfigKind, id};
+use crate::docker::{Config, ConfigKind, Service, id};
 use crate::engine::Error;
 use crate::inventory::Diagnostic;
 use crate::resource::TextChange;
@@ -84,7 +84,8 @@ pub async fn versions(
             }
             let (name, spec) = new(object, named.is_some());
             contents.0.insert(kind.key(&name), (spec, STANDARD.encode(bytes.expose_secret()).into()));
-            let text = (kind == ConfigKind::Config).then(|| change(&known, object, &bytes)).flatten();
+            let text =
+                (kind == ConfigKind::Config).then(|| change(&known, object, &bytes, observed)).flatten();
             Ok(Version { name, id: None, text })
         };
         match found.await {
@@ -134,9 +135,16 @@ fn letters() -> String {
     (0..8).map(|_| next()).collect()
 }
 
-/// What changes in the text of a config.
-fn change(known: &[Config<'_>], object: &FileObject, bytes: &SecretSlice<u8>) -> Option<TextChange> {
-    let newest = known.iter().max_by_key(|there| there.created());
+/// What changes in the text of a config. After a revert, the version in use is not the newest one.
+fn change(
+    known: &[Config<'_>],
+    object: &FileObject,
+    bytes: &SecretSlice<u8>,
+    observed: &Observed,
+) -> Option<TextChange> {
+    let used =
+        || observed.services.iter().flat_map(|one| Service(one).spec().template().uses(ConfigKind::Config));
+    let newest = known.iter().max_by_key(|there| (used().any(|(_, id)| id == there.id()), there.created()));
     let before = newest.and_then(|there| String::from_utf8(data(*there)?).ok());
     let after = String::from_utf8(bytes.expose_secret().to_vec()).ok()?;
     Some(TextChange { path: object.name.clone().into(), before, after: Some(after) })

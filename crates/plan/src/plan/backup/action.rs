@@ -204,6 +204,9 @@ impl BackupAction {
                 "read all backups, replace damaged data from the volumes, and remove {} that stay incomplete",
                 if *unrepairable == Unrepairable::Keep { "their older backups" } else { "all backups" }
             ),
+            Self::RemoveCopy { volume } if volume.starts_with('/') => {
+                format!("rename its copy of {volume}; its backups stay")
+            }
             Self::RemoveCopy { volume } => format!("remove its copy of {volume}; its backups stay"),
         }
     }

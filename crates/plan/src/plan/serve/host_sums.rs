@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
+use crate::inventory::SecretSource;
 use crate::inventory::model::{Inventory, Placed, Share};
+use crate::inventory::notify::{AddressSource, Notify, Target};
 use crate::resource::file::sha256;
 
 /// A sum for each section, and for each entry of `files`. They are the same on every computer.
@@ -32,8 +34,34 @@ pub fn host_sums(inventory: &Inventory) -> BTreeMap<String, String> {
         };
         ("backup", json!([to, it.at, it.keep, it.longest_freeze, it.volumes]))
     });
-    let all = sections.into_iter().chain(backup).map(|(name, value)| (name.to_owned(), value)).chain(files);
+    let notify = inventory.notify.is_set().then(|| ("notify", messages(&inventory.notify)));
+    let all = sections
+        .into_iter()
+        .chain(backup)
+        .chain(notify)
+        .map(|(name, value)| (name.to_owned(), value))
+        .chain(files);
     all.map(|(name, value)| (name, sha256(value.to_string().as_bytes())[..16].to_owned())).collect()
+}
+
+/// The sections that only the user's own `skep up` gives to `skep serve`.
+#[doc(hidden)]
+pub const ONLY_BY_UP: [&str; 2] = ["serve", "notify"];
+
+/// The folders of secrets differ between computers.
+fn messages(Notify { targets, heartbeat, quiet_hours, messages_per_day }: &Notify) -> Value {
+    let address = |source: &AddressSource| match source {
+        AddressSource::Written(address) => json!(address),
+        AddressSource::Secret(SecretSource::File(path)) => {
+            json!(path.file_name().and_then(|name| name.to_str()))
+        }
+        AddressSource::Secret(source) => json!(source),
+    };
+    let targets = targets.iter().map(|target| match target {
+        Target::Url(source) => address(source),
+        Target::Command(command) => json!(command),
+    });
+    json!([targets.collect::<Value>(), heartbeat.as_ref().map(address), quiet_hours, messages_per_day])
 }
 
 /// The name of the sum for an entry of `files`.

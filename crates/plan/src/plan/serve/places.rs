@@ -35,6 +35,9 @@ pub const NODES_FILE: &str = "nodes.json";
 /// The file in the runtime folder that exists while the git server refuses the key of the node.
 #[doc(hidden)]
 pub const KEY_REFUSED: &str = "key-refused";
+/// The file with those of `serve.files`: their contents in Base64, by their paths.
+#[doc(hidden)]
+pub const GIVEN_FILES: &str = "files.json";
 /// The file with the targets of messages, and their secrets.
 pub const NOTIFY_FILE: &str = "notify.json";
 /// The file with the hash of the page's password: `scrypt$LOG_N$R$P$SALT$HASH`, both in hexadecimal, without a line end.

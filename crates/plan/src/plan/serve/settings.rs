@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::host_sums;
+use super::{ONLY_BY_UP, host_sums};
 use crate::inventory::model::{Inventory, NodeName, Role};
 use crate::inventory::serve::ServePolicy;
 
@@ -27,7 +27,7 @@ pub struct Settings {
     pub file_name: String,
     /// The section `serve`.
     pub policy: ServePolicy,
-    /// What the hosts were given; see [`host_sums`]. Only the sum of `serve` if pushes change the rest.
+    /// What the hosts were given; see [`host_sums`]. Only those of `serve` and `notify` if pushes change the rest.
     pub host_sums: BTreeMap<String, String>,
     /// See [`watches`].
     #[serde(default)]
@@ -38,7 +38,7 @@ impl Settings {
     /// The settings that an inventory wants.
     pub fn of(inventory: &Inventory, policy: &ServePolicy) -> Self {
         let mut host_sums = host_sums(inventory);
-        host_sums.retain(|part, _| part == "serve" || !policy.changes_hosts(inventory));
+        host_sums.retain(|part, _| ONLY_BY_UP.contains(&part.as_str()) || !policy.changes_hosts(inventory));
         Self {
             version: SETTINGS_VERSION,
             cluster: inventory.name.clone(),

@@ -15,6 +15,7 @@ impl Loader {
     /// Reads the variables of a project. Variables that are already set keep their values.
     pub(super) fn variable_files(&mut self, files: &[PathBuf], folder: &Path) {
         let beside = [folder.join(".env")];
+        self.sources.asked.extend(files.is_empty().then(|| beside[0].clone()));
         let files = if files.is_empty() && beside[0].is_file() { &beside } else { files };
         let (mut found, outer) = (Variables::new(), Rc::clone(&self.variables));
         for path in files {
@@ -76,6 +77,7 @@ impl Loader {
             self.problems.push(Diagnostic::error(item, "this does not name a file", help));
             return None;
         }
+        self.sources.asked.insert(self.path(written));
         Some(self.path(written))
             .filter(|path| item.get("required").and_then(scalar::boolean) != Some(false) || path.exists())
     }

@@ -156,3 +156,23 @@ fn a_file_means_the_same_however_it_was_saved() {
         );
     }
 }
+
+#[test]
+fn files_with_variables_are_decrypted_and_all_files_are_named() {
+    let folder = tempfile::tempdir().unwrap();
+    let files = [
+        ("a.yml", "services: {a: {image: '$A', env_file: [b.env, {path: c.env, required: false}]}}"),
+        (".env", "A=ENC[one]"),
+        ("b.env", "B=ENC[two]"),
+    ];
+    files.iter().for_each(|(name, text)| fs::write(folder.path().join(name), text).unwrap());
+    let decrypt: Decrypt =
+        |_, bytes, _| Ok(String::from_utf8_lossy(&bytes).replace("ENC[", "[plain ").into());
+    let project = load_with(&request(&folder, &["a.yml"]), Some(decrypt));
+    let texts = ["services.a.image", "services.a.environment.B"]
+        .map(|key| scalar::text(project.root.nearest(key)).unwrap());
+    assert_eq!(texts, ["[plain one]", "[plain two]"]);
+    let stack = Stack::default();
+    let names = project.files(&stack).filter_map(Path::file_name);
+    assert_eq!(Vec::from_iter(names), [".env", "a.yml", "b.env", "c.env"]);
+}

@@ -7,7 +7,7 @@ use crate::cluster::Finding;
 use crate::docker::{self, ConfigKind, EditSpec, Spec};
 use crate::registry::engine_help;
 use crate::stack::convert::Service;
-use crate::stack::image::Image;
+use crate::stack::image::{Image, has_image};
 
 /// The specification to send, with the digest of the image and the current versions of configs and secrets.
 pub(super) fn specification(
@@ -38,7 +38,7 @@ fn image(
     let image = Image::read(&service.image);
     let runs = running.map(Spec::image).filter(|image| !image.is_empty());
     let runs_on = || running.map(|running| running.platforms().clone()).unwrap_or_default();
-    let same_name = running.and_then(Spec::written_image) == Some(&service.image);
+    let same_name = running.is_some_and(|running| has_image(running, &service.image));
     match images.get(&service.image) {
         Some(Ok(Resolved { digest, platforms, source })) => {
             let real = if image.digest.is_some() { image.familiar() } else { image.pinned(digest) };

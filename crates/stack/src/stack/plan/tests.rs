@@ -152,3 +152,31 @@ fn a_job_that_is_done_is_not_run_again() {
     let there = carried_out(&make(&job, &Observed::default(), &Images::new()), &Observed::default());
     assert!(make(&job, &there, &Images::new()).work.is_empty());
 }
+
+#[test]
+fn an_image_that_was_changed_by_hand_is_a_difference_without_the_registry() {
+    let wanted = stack(WEB);
+    let first = make(&wanted, &Observed::default(), &images(&[("nginx:1", resolved("sha256:1"))]));
+    for (image, differs) in [("nginx:1@sha256:2", false), ("nginx:2@sha256:1", true), ("caddy:1", true)] {
+        let mut swarm = carried_out(&first, &Observed::default());
+        swarm.services[0]["Spec"]["TaskTemplate"]["ContainerSpec"]["Image"] = image.into();
+        assert_eq!(!make(&wanted, &swarm, &Images::new()).shown.is_empty(), differs, "{image}");
+    }
+}
+
+#[test]
+fn the_image_of_a_rollback_is_named() {
+    let (wanted, with) = (stack(WEB), |digest| images(&[("nginx:1", resolved(digest))]));
+    let mut swarm =
+        carried_out(&make(&wanted, &Observed::default(), &with("sha256:1")), &Observed::default());
+    swarm.services[0]["UpdateStatus"] = json!({"State": "rollback_completed"});
+    swarm.tasks.push(json!({"ServiceID": "web", "Spec": {"ContainerSpec": {"Image": "nginx:1@sha256:2"}}}));
+    let warns = |digest| {
+        make(&wanted, &swarm, &with(digest))
+            .shown
+            .warnings
+            .iter()
+            .any(|one| one.message.contains("rolled back"))
+    };
+    assert_eq!(["sha256:1", "sha256:2", "sha256:3"].map(warns), [false, true, false]);
+}

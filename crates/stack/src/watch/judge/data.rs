@@ -78,8 +78,10 @@ fn loose(service: &serde_json::Value, observed: &Observed, caches: &[String]) ->
     let (node, volume) = free.find_map(|volume| {
         Some((observed.nodes.iter().find(|node| pins::place(node, &volume).is_some())?, volume))
     })?;
-    let message =
-        format!("{} is no longer tied to {volume}, and may start on a node without it", name(service));
+    let message = format!(
+        "the service {} is no longer tied to its data in {volume}, and may start without them",
+        name(service)
+    );
     Some(Finding::warning(message).remedy(format!(
         "run `skep volume use {} {}`",
         typed_word(&volume),

@@ -8,7 +8,8 @@ use crate::docker::Service;
 use crate::inventory::model::NodeName;
 use crate::plan::serve::UNIT;
 use crate::stack::health::{Condition, ServiceHealth};
-use crate::stack::ledger::{ImageState, Ledger};
+use crate::stack::ledger::{ImageState, Ledger, Standing};
+use crate::stack::plan::Observed;
 use crate::stack::tasks::name;
 use crate::stack::troubles::Troubles;
 use crate::stack::writers::Writers;
@@ -18,6 +19,8 @@ use crate::watch::{Problem, ProblemKind, Subject};
 const START: SignedDuration = SignedDuration::from_mins(1);
 /// How long a rollback is a problem. The swarm keeps that state until the next update.
 const ROLLBACK: SignedDuration = SignedDuration::from_hours(1);
+/// How long a registry may fail to name the newest image. Its rate limit passes by itself.
+const UNCHECKED: SignedDuration = SignedDuration::from_hours(1);
 /// How often a replica must fail in ten minutes to be a problem.
 const FAILURES: usize = 3;
 
@@ -56,7 +59,7 @@ fn kind(health: &ServiceHealth) -> ProblemKind {
     }
 }
 
-pub(super) fn of_serve(view: &View<'_>, ledger: &Ledger) -> Vec<Problem> {
+pub(super) fn of_serve(view: &View<'_>, ledger: &Ledger, now: Timestamp) -> Vec<Problem> {
     const AGAIN: &str = "`skep serve log` shows more; `skep serve now` tries again";
     let first_line = |text: &str| text.lines().next().unwrap_or_default().to_owned();
     let on = view.inventory.serve.iter().flat_map(|serve| &serve.policy.on);
@@ -75,7 +78,10 @@ pub(super) fn of_serve(view: &View<'_>, ledger: &Ledger) -> Vec<Problem> {
         .failure
         .as_ref()
         .map(|why| format!("`skep serve` cannot look for updates: {}", first_line(why)));
-    let whole = commit.or(look).map(|message| (Subject::Swarm, Finding::new(&[], message, AGAIN)));
+    let unchecked = ledger.unchecked.as_ref().filter(|(since, _)| now.duration_since(*since) > UNCHECKED);
+    let unchecked = unchecked.map(|(_, why)| format!("`skep serve` {}", first_line(why)));
+    let whole =
+        look.or(commit).or(unchecked).map(|message| (Subject::Swarm, Finding::new(&[], message, AGAIN)));
     let images = ledger.images.iter().filter_map(|(service, record)| {
         let ImageState::Failed(why) = &record.state else { return None };
         let message = format!("{service}: {} has a newer image, but {}", record.image, first_line(why));
@@ -83,4 +89,36 @@ pub(super) fn of_serve(view: &View<'_>, ledger: &Ledger) -> Vec<Problem> {
     });
     let all = stopped.chain(whole).chain(images);
     all.map(|(subject, finding)| Problem::new(ProblemKind::DeployFailed, subject, finding)).collect()
+}
+
+/// Adds what differs from the last commit. Takes out the rollbacks that a later commit has accepted.
+pub(super) fn compare_with_commit(problems: &mut Vec<Problem>, ledger: &Ledger, swarm: &Observed) {
+    let Some(commit) = &ledger.commit else { return };
+    let differences = ledger.differences(swarm);
+    let is_accepted = |service: &str| {
+        ledger.record(service).is_some_and(|record| record.standing == Standing::AsCommitted)
+            && !differences.contains_key(service)
+            && swarm.service(service).is_some_and(|own| Service(own).updated() < commit.at)
+    };
+    problems.retain(|problem| {
+        !matches!(&problem.subject, Subject::Service(own) if problem.kind == ProblemKind::RolledBack && is_accepted(own))
+    });
+    let waiting = commit.waiting.iter().filter(|part| !differences.contains_key(part.as_str()));
+    let all: Vec<_> =
+        waiting.map(|part| (part.as_str(), Standing::Waiting)).chain(differences.clone()).collect();
+    let kinds = [
+        (Standing::Waiting, ProblemKind::NotAsCommitted, "run `git pull` and `skep up`"),
+        (Standing::ChangedByHand, ProblemKind::NotAsCommitted, Standing::APPLY_AGAIN),
+        (Standing::Paused, ProblemKind::Differs, "`skep serve resume` deploys it"),
+        (Standing::Left, ProblemKind::Differs, "`skep stack rm STACK` removes it"),
+    ];
+    for kind in [ProblemKind::NotAsCommitted, ProblemKind::Differs] {
+        let has = |standing: Standing| all.iter().filter(move |(_, own)| *own == standing);
+        let kinds = kinds.iter().filter(|(standing, own, _)| *own == kind && has(*standing).next().is_some());
+        let parts = kinds.clone().flat_map(|(standing, ..)| has(*standing));
+        let parts: Vec<_> = parts.map(|(part, standing)| format!("{part} {standing}")).collect();
+        let finding = Finding::warning(format!("commit {:.7}: {}", commit.id, parts.join("; ")));
+        let finding = kinds.fold(finding, |finding, (.., help)| finding.remedy(*help));
+        problems.extend((!parts.is_empty()).then(|| Problem::new(kind, Subject::Swarm, finding)));
+    }
 }

@@ -37,6 +37,7 @@ fn each_kind_has_its_wait_and_its_level() {
         (NoTask, 180, true),
         (Crashes, 30, false),
         (FewTasks, 900, false),
+        (NotAsCommitted, 900, false),
         (Certificate, 30, false),
         (BackupFailed, 30, false),
         (OldBackup, 30, false),
@@ -48,6 +49,16 @@ fn each_kind_has_its_wait_and_its_level() {
         assert_eq!((messages[0].at - MONDAY, messages[0].is_urgent()), (seconds, is_urgent), "{kind:?}");
         assert_eq!(messages.len(), if is_urgent { 2 } else { 1 }, "{kind:?}: only high ones repeat");
     }
+}
+
+#[test]
+fn each_cause_of_a_failed_deployment_gets_its_own_message() {
+    let (mut line, failed) = (Timeline::default(), |cause: &str| of_swarm(DeployFailed, cause, ""));
+    line.add(0, 5 * MINUTE, failed("commit 1")).add(5 * MINUTE, 3 * MINUTE, failed("commit 2"));
+    line.add(10 * MINUTE, 2 * MINUTE, failed("commit 3")).add(14 * MINUTE, 2 * MINUTE, failed("commit 4"));
+    line.add(18 * MINUTE, 10 * MINUTE, failed("its key is refused"));
+    let begun = [1, 6, 11, 15, 19].map(|minute| format!("{minute} a deployment has failed"));
+    assert_eq!(told(&line, HOUR), [&begun[..], &["33 deployments work again".to_owned()]].concat());
 }
 
 #[test]

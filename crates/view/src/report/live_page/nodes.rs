@@ -12,7 +12,7 @@ use crate::report::{Overview, Tone};
 use crate::watch::details::TaskDetails;
 use crate::watch::usage::{Disk, NodeUsage, Portion};
 use crate::watch::{ProblemKind, Subject};
-use crate::words::size;
+use crate::words::{size, small_size};
 
 /// A member of the swarm, or a node of the inventory that is not one.
 struct Node<'a> {
@@ -140,5 +140,5 @@ fn gauges(overview: &Overview, name: &NodeName, usage: &NodeUsage) -> Vec<Value>
 }
 
 fn task(task: &TaskDetails) -> Value {
-    json!({"name": task.name, "state": task.state, "memory": task.memory.map(size), "processor": task.processor})
+    json!({"name": task.name, "state": task.state, "memory": task.memory.map(small_size), "processor": task.processor})
 }

@@ -1,0 +1,109 @@
+//! Compares the user's checkout with the repository that `skep serve` follows.
+
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use crate::apply::ledger;
+use crate::apply::stack::Manager;
+use crate::cluster::Finding;
+use crate::inventory::model::Inventory;
+use crate::plan::{Plan, serve};
+use crate::run::Run;
+use crate::run::options::Caller;
+use crate::run::stack::manager;
+use crate::run::workflow::Workflow;
+use crate::stack::convert::Stack;
+use crate::stack::load::Project;
+use crate::stack::source::clean;
+use crate::words::list;
+
+/// The output of git in the inventory's folder. None if it fails, or is not installed.
+fn git(inventory: &Inventory, arguments: &[&str]) -> Option<Vec<u8>> {
+    let mut git = Command::new("git");
+    let output = git.current_dir(folder(inventory)?).args(arguments).stdin(Stdio::null()).output().ok()?;
+    output.status.success().then_some(output.stdout)
+}
+
+fn folder(inventory: &Inventory) -> Option<PathBuf> {
+    Some(clean(&std::path::absolute(&inventory.path).ok()?).parent()?.to_owned())
+}
+
+/// Whether the user runs skep in a checkout that has the inventory.
+fn is_checkout(run: &Run<'_>) -> bool {
+    let name = run.inventory.path.file_name().and_then(OsStr::to_str);
+    run.common.caller == Caller::User
+        && name.is_some_and(|name| git(run.inventory, &["ls-files", "--error-unmatch", "--", name]).is_some())
+}
+
+/// Whether the user runs skep on a stack that `skep serve` deploys.
+pub(super) fn is_served(run: &Run<'_>, stack: &str) -> bool {
+    run.common.caller == Caller::User
+        && run.inventory.serve.as_ref().is_some_and(|serve| serve.policy.repository.is_some())
+        && run.inventory.stacks.iter().any(|named| named.name == stack)
+}
+
+/// The refusal of a checkout that lacks the last commit of `skep serve`. It would take that commit back.
+pub(super) async fn behind(run: &Run<'_>, manager: &Manager) -> Option<Finding> {
+    if !is_checkout(run) {
+        return None;
+    }
+    let id = ledger::read(manager.api()).await.ok()?.commit?.id;
+    let message =
+        format!("your checkout lacks the commit {id:.7}, which `skep serve` has taken from the repository");
+    git(run.inventory, &["merge-base", "--is-ancestor", "--end-of-options", &id, "HEAD"]).is_none().then(
+        || Finding::new(&[], message, "run `git pull`; to go on with your files, use `--trust-inventory`"),
+    )
+}
+
+/// Shows that refusal in a run that has read its hosts.
+pub(crate) async fn refuse_old_checkout(flow: &mut Workflow<'_>) {
+    let is_served = flow.observation.hosts.values().any(serve::is_on) && !flow.run.choices.trust_inventory;
+    let Some(manager) = manager::of(&flow.run, &flow.observation).filter(|_| is_served) else { return };
+    if let Some(refusal) = behind(&flow.run, &manager).await {
+        flow.show(&Plan::refused(vec![refusal]));
+    }
+}
+
+/// The files of the checkout that a stack reads and git does not track, by their paths from the inventory's folder.
+/// None if `skep serve` does not deploy the stack from this checkout.
+pub(super) fn untracked(run: &Run<'_>, (project, stack): &(Project, Stack)) -> Option<BTreeSet<PathBuf>> {
+    let folder = folder(run.inventory).filter(|_| is_served(run, &stack.name) && is_checkout(run))?;
+    let way_up = String::from_utf8(git(run.inventory, &["rev-parse", "--show-cdup"])?).ok()?;
+    let top = clean(&folder.join(way_up.trim()));
+    let listed = git(run.inventory, &["ls-files", "-z", "--full-name", ":/"])?;
+    let real_top = top.canonicalize().ok()?;
+    let tracked: BTreeSet<_> =
+        listed.split(|byte| *byte == 0).map(|name| real_top.join(OsStr::from_bytes(name))).collect();
+    let is_untracked = |path: &PathBuf| {
+        path.starts_with(&top)
+            && path.canonicalize().is_ok_and(|real| real.is_file() && !tracked.contains(&real))
+    };
+    let files = project.files(stack).filter_map(|path| Some(clean(&std::path::absolute(path).ok()?)));
+    Some(files.filter(is_untracked).filter_map(|path| relative(&path, &folder)).collect())
+}
+
+fn relative(path: &Path, folder: &Path) -> Option<PathBuf> {
+    let mut above = folder.ancestors().enumerate();
+    above
+        .find_map(|(steps, above)| Some(Path::new(&"../".repeat(steps)).join(path.strip_prefix(above).ok()?)))
+}
+
+/// The warning about those of these files that the manager does not get.
+pub(super) fn about_untracked(run: &Run<'_>, read: &(Project, Stack)) -> Option<Finding> {
+    let given = &run.inventory.serve.as_ref()?.files;
+    let files = untracked(run, read)?.into_iter().filter(|path| given.iter().all(|own| clean(own) != *path));
+    let names: Vec<_> = files.map(|path| path.display().to_string()).collect();
+    let message = format!("git does not track {}, so `skep serve` cannot deploy this stack", list(&names));
+    let help =
+        format!("commit what is not secret; write the rest under `serve`: `files: [{}]`", names.join(", "));
+    (!names.is_empty()).then(|| Finding::warning(message).remedy(help))
+}
+
+/// The warning for a plan that changes a stack of `skep serve`.
+pub(super) fn about_change() -> Finding {
+    Finding::warning("`skep serve` looks after this stack, and reports what differs from its last commit")
+        .remedy("commit and push your changes")
+}

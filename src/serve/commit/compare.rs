@@ -1,0 +1,107 @@
+//! Compares the stacks of a commit with the swarm, as `skep stack diff` does.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ring::hmac::Key;
+
+use super::read::CommitFiles;
+use crate::apply::stack::Resolve;
+use crate::event::Command;
+use crate::plan::serve::NODES_FILE;
+use crate::run::Run;
+use crate::run::failure::Failure;
+use crate::run::inputs::choices;
+use crate::run::stack::deploy::Prepared;
+use crate::run::workflow::Workflow;
+use crate::serve::nodes::Nodes;
+use crate::serve::reconcile::Reconciler;
+use crate::serve::{installed, sources};
+use crate::stack::convert::Stack;
+use crate::stack::health::Condition;
+use crate::stack::ledger::{Ledger, ServiceRecord, Standing, fingerprint};
+use crate::stack::load::Project;
+use crate::stack::plan::{Observed, Options, ServiceAction, ServicePlan, StackPlan, of_stack};
+
+/// Begins a run about the stacks. With backups, the facts of the nodes say which of them has which volume, if
+/// `skep serve` has a login to them.
+pub(super) async fn workflow<'r>(reconciler: &Reconciler, run: Run<'r>) -> Result<Workflow<'r>, Failure> {
+    let mut flow = Workflow::without_hosts(run);
+    if flow.run.inventory.backup.is_some() && installed(NODES_FILE).exists() {
+        flow.observation.hosts = Nodes::open(&reconciler.installation)?.look(Duration::from_secs(20)).await.0;
+    }
+    Ok(flow)
+}
+
+/// What would make a stack as the commit says. Only `serve.images` decides when a tag gets another image.
+pub(super) async fn plan(
+    reconciler: &Reconciler,
+    CommitFiles { common, inventory, .. }: &CommitFiles,
+    read: &(Project, Stack),
+    observed: &Observed,
+) -> Result<StackPlan, Failure> {
+    let run = Run::quietly(common, inventory, choices(common, &Default::default()), Command::StackDiff)?;
+    let (flow, options) = (workflow(reconciler, run).await?, Options { prune: true, ..Options::default() });
+    let prepared =
+        Prepared::make(&flow, &reconciler.manager, observed, read, Resolve::Changed, &options).await;
+    flow.leave().await;
+    Ok(prepared?.planned.shown)
+}
+
+/// Compares all stacks. A service that is as the commit says counts as deployed from then on, whoever has made it so.
+pub(super) async fn records(
+    reconciler: &Reconciler,
+    files: &CommitFiles,
+    key: &Key,
+    commit: &str,
+    waiting: &[String],
+) -> Result<BTreeMap<String, BTreeMap<String, ServiceRecord>>, Failure> {
+    let (ledger, observed) = (reconciler.ledger().await?, reconciler.manager.observe().await?);
+    let (mut all, mut sums) = (BTreeMap::new(), BTreeMap::new());
+    for read in &files.stacks {
+        let (stack, plan) = (&read.1.name, plan(reconciler, files, read, &observed).await?);
+        let (mut deployed, wanted) =
+            (ledger.sources.get(stack).cloned().unwrap_or_default(), sources::of(key, read));
+        deployed.retain(|own, _| {
+            wanted.contains_key(own) || observed.service(&format!("{stack}_{own}")).is_some()
+        });
+        let mut records = BTreeMap::new();
+        for service in &plan.services {
+            let Some(own) = service.name.strip_prefix(&format!("{stack}_")) else { continue };
+            let is_due = deployed.get(own) != wanted.get(own);
+            let standing = match () {
+                () if is_as_committed(service, &plan, deployed.get(own).is_some_and(String::is_empty)) => {
+                    Standing::AsCommitted
+                }
+                () if ledger.is_paused(stack, own) => Standing::Paused,
+                () if waiting.contains(&service.name) => Standing::Waiting,
+                () if is_due => Standing::Failed,
+                () => Standing::ChangedByHand,
+            };
+            if standing == Standing::AsCommitted {
+                deployed.extend(wanted.get(own).map(|sum| (own.to_owned(), sum.clone())));
+            }
+            let spec = observed.service(&service.name).map(fingerprint);
+            let earlier = ledger.record(&service.name).filter(|earlier| earlier.spec == spec);
+            let failed_in = (standing == Standing::Failed).then(|| commit.to_owned());
+            let failed_in = failed_in.or_else(|| earlier?.failed_in.clone());
+            records.insert(service.name.clone(), ServiceRecord { standing, spec, failed_in });
+        }
+        all.insert(stack.clone(), records);
+        sums.insert(stack.clone(), deployed);
+    }
+    let note = |ledger: &mut Ledger| {
+        ledger.stacks.extend(std::mem::take(&mut ledger.sources).into_keys().chain(all.keys().cloned()));
+        ledger.stacks.retain(|stack| of_stack(&observed.services, stack).next().is_some());
+        // A stack that comes back is new.
+        ledger.sources.clone_from(&sums);
+    };
+    reconciler.note(note).await.map(|()| all)
+}
+
+/// A service whose deployment `has_begun` must run too. Otherwise its health is not a matter of the commit.
+fn is_as_committed(service: &ServicePlan, plan: &StackPlan, has_begun: bool) -> bool {
+    let mut unwell = plan.unsettled.iter().filter(|health| health.service == service.name);
+    service.fate == ServiceAction::Unchanged
+        && !unwell.any(|health| has_begun || health.condition == Condition::Stopped)
+}

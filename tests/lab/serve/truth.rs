@@ -1,0 +1,288 @@
+//! `skep serve` says that a commit is deployed only if it is what runs. The user's folder is a checkout here.
+
+use std::env::consts::ARCH;
+use std::fs;
+use std::io::Write;
+use std::net::TcpStream;
+use std::process::Command;
+
+use age::secrecy::ExposeSecret;
+
+use super::{HOST_NETWORK, House, ON_HOST, PUSH, service};
+use crate::random::{Random, number};
+use crate::support::Bench;
+
+const IMAGE: &str = "localhost:1/sh:1";
+
+pub(super) fn truth() {
+    let house = &install("truth");
+    a_revert_is_deployed(house);
+    changes_by_hand_are_listed(house);
+    an_old_checkout_is_refused(house);
+    what_git_lacks_is_not_deployed(house);
+    only_needed_files_are_written(house);
+    stalled_clients_delay_no_webhook(house);
+    inventory(house, "{}", "files: [.env]");
+    commit(house, "");
+    house.skep("serve now").exits(0).prints("web_app still runs, but its stack has left the inventory");
+}
+
+/// `SKEP_RANDOM_RUNS=10 SKEP_RANDOM_SEED=1 cargo test --test lab random_pushes -- --nocapture` tries ten series.
+pub(super) fn random_pushes() {
+    let house = &install("series");
+    let first = number("SKEP_RANDOM_SEED").unwrap_or(1);
+    for seed in first..first + number("SKEP_RANDOM_RUNS").unwrap_or(1) {
+        let (random, mut side) = (&mut Random(seed), "side");
+        for step in 0..12 {
+            let (event, word) = (random.below(8), format!("{seed}.{step}"));
+            match event {
+                0 => drop(house.bench.on("n1", "docker service update -d --env-add HAND=1 web_app")),
+                1 => drop(house.bench.on("n1", "docker service rm web_side web_other; true")),
+                2 => drop(house.skep("serve now --all")),
+                3 => revert(house),
+                _ => {
+                    if event == 4 {
+                        git(house, "reset -q --soft start");
+                    }
+                    side = ["side", "other", side][random.below(3) as usize];
+                    stack(house, if event == 5 { "localhost:1/sh:broken" } else { IMAGE }, side, &word);
+                    commit(house, "");
+                }
+            }
+            if random.below(3) == 0 {
+                let kill = "systemctl kill -s USR1 --kill-whom=main skep-serve; sleep 2; systemctl kill -s KILL skep-serve";
+                house.bench.on(
+                    "n1",
+                    &format!("{kill}; sleep 1; until [ -e /run/skep-serve/listens ]; do sleep 0.1; done"),
+                );
+            } else if random.below(3) > 0 && event > 1 {
+                house.skep("serve now");
+            }
+            let status = house.skep("serve status").stdout;
+            let is_green = status.contains(" deployed ") && status.trim().lines().count() == 3;
+            println!("{word}: event {event}, green: {is_green}");
+            if is_green {
+                house.skep("stack diff web --prune --exit-code").exits(0);
+            }
+        }
+        stack(house, IMAGE, "side", "last");
+        commit(house, "");
+        house.skep("serve now --all").exits(0);
+        house.skep("serve status").exits(0).prints(" deployed ");
+        house.skep("stack diff web --prune --exit-code").exits(0);
+    }
+}
+
+fn install(name: &str) -> House {
+    let house = House { bench: Bench::with_registry(name, 1, None) };
+    house.image("n1", IMAGE, "1");
+    house.image("n1", "localhost:1/sh:broken", "broken");
+    house.put_skep("n1");
+    house.write(&format!("skep-{ARCH}"), "#!/bin/sh\nexec /usr/bin/skep \"$@\"\n");
+    #[expect(deprecated, reason = "the age of Debian 12 knows no other kind of key")]
+    let key = age::x25519::Identity::generate();
+    house.write("age.key", key.to_string().expose_secret());
+    house.write("greeting", "one\n");
+    stack(&house, IMAGE, "side", "good");
+    inventory(&house, STACKS, "");
+    house.skep("up --yes").exits(0);
+    house.repository();
+    house.bench.on(
+        "n1",
+        &format!(
+            "mkdir /srv/git/.ssh; echo '{}' >/srv/git/.ssh/authorized_keys",
+            house.webhook("ssh-ed25519")
+        ),
+    );
+    git(&house, "init -q -b main");
+    commit(&house, "cluster.yml web.yml greeting");
+    git(&house, "tag start");
+    house.skep("serve now").exits(0);
+    stack(&house, IMAGE, "side", "fine");
+    commit(&house, "");
+    house.skep("serve status").exits(0).prints("is new");
+    house.skep("serve now").exits(0);
+    house
+}
+
+const STACKS: &str = "{web: {files: [web.yml]}}";
+
+fn inventory(house: &House, stacks: &str, serve: &str) {
+    let url = format!("git@{}:home/stacks.git", house.bench.address("n1"));
+    let serve =
+        format!("serve: {{on: n1, repository: {{url: '{url}'}}, every: 1h, age_key: age.key, {serve}}}");
+    house.bench.inventory(&[("n1", "manager")], &format!("stacks: {stacks}\n{serve}\n"));
+}
+
+fn stack(house: &House, image: &str, side: &str, word: &str) {
+    let app = service("app", image, &format!("configs: [greeting], {ON_HOST}"));
+    let side = service(side, IMAGE, &format!("environment: {{WORD: '{word}'}}, {ON_HOST}"));
+    house.write(
+        "web.yml",
+        format!("services:\n{app}{side}configs: {{greeting: {{file: greeting}}}}\n{HOST_NETWORK}"),
+    );
+}
+
+fn git(house: &House, words: &str) {
+    let mut git = Command::new("git");
+    git.current_dir(house.bench.file("")).args(["-c", "user.name=skep", "-c", "user.email=skep@example.net"]);
+    let output = git.args(words.split_whitespace()).output().unwrap();
+    assert!(output.status.success(), "git {words}: {}", String::from_utf8_lossy(&output.stderr));
+}
+
+/// Commits all changes and these new files, and pushes.
+fn commit(house: &House, new: &str) {
+    git(house, &format!("add {new}"));
+    git(house, "commit -qam change --allow-empty");
+    git(house, "bundle create -q pushed main");
+    house.put(&house.bench.file("pushed"), "n1", "/srv/pushed");
+    house
+        .bench
+        .on("n1", "git -C /srv/git/home/stacks.git fetch -q /srv/pushed +main:main && chown -R git /srv/git");
+}
+
+fn revert(house: &House) {
+    git(house, "revert --no-commit HEAD");
+    commit(house, "");
+}
+
+fn word(house: &House) -> String {
+    house.inspect("web_side", ".Spec.TaskTemplate.ContainerSpec.Env")
+}
+
+fn a_revert_is_deployed(house: &House) {
+    stack(house, "localhost:1/sh:broken", "side", "bad");
+    commit(house, "");
+    house.skep("serve now").exits(1);
+    house.skep("serve status").exits(1).prints("the stack web failed: web_app: ").never("web_side");
+    house.skep("status").prints("has failed");
+    assert_eq!(word(house), "[WORD=bad]");
+    revert(house);
+    house.skep("serve now").exits(0);
+    assert_eq!(word(house), "[WORD=fine]");
+    house.skep("serve status").exits(0).prints("deployed").never("web_");
+    house.skep("status").exits(0).never("rolled back");
+
+    for greeting in ["two\n", "one\n"] {
+        house.write("greeting", greeting);
+        commit(house, "");
+        house.skep("serve now").exits(0);
+    }
+    house.write("greeting", "three\n");
+    house.skep("stack diff web").prints("-one").never("-two").prints("`skep serve` looks after this stack");
+    git(house, "checkout greeting");
+}
+
+fn changes_by_hand_are_listed(house: &House) {
+    house.skep("stack restart web_side --yes").exits(0);
+    house.skep("serve status").exits(0).prints("deployed");
+    house.image("n1", "localhost:1/sh:2", "2");
+    house
+        .bench
+        .on("n1", "docker service update -d --image localhost:1/sh:2 web_app; docker service rm web_side");
+    for _ in 0..2 {
+        let status = house.skep("serve status --json").exits(0).events().remove(0);
+        assert_eq!(
+            status["differences"].to_string(),
+            r#"{"web_app":"changed_by_hand","web_side":"changed_by_hand"}"#
+        );
+        house.skep("serve status").exits(0).never("deployed");
+        house.skep("serve now").exits(0).prints("web_side was changed by hand");
+    }
+    house.skep("status").prints("web_side was changed by hand");
+    house.skep("serve diff --exit-code").exits(3).prints("web_side").prints("sh:2");
+    house.skep("serve pause web/app").exits(0);
+    house.skep("serve now --all").exits(0).prints("web_app is paused").never("by hand");
+    house.skep("serve status").exits(0).never("deployed");
+    house.skep("serve resume").exits(0);
+    house.skep("serve now --all").exits(0);
+    house.shows("web_app", "/version", "1");
+    house.skep("serve diff --exit-code").exits(0);
+}
+
+fn an_old_checkout_is_refused(house: &House) {
+    stack(house, IMAGE, "newer", "fine");
+    commit(house, "");
+    house.skep("serve now").exits(0);
+    git(house, "checkout -q main~");
+    for command in ["plan", "up --yes", "stack deploy web --prune --yes"] {
+        let run = house.skep(command).exits(6);
+        assert!((run.stdout + &run.stderr).contains("your checkout lacks the commit"));
+    }
+    house.inspect("web_newer", ".ID");
+    house.skep("up --yes --trust-inventory").exits(0);
+    house.skep("serve status").exits(0).prints("web_newer").never("deployed");
+    git(house, "checkout -q main");
+    house.skep("up --yes").exits(0);
+    house.skep("serve now").exits(0).never("by hand");
+}
+
+fn what_git_lacks_is_not_deployed(house: &House) {
+    stack(house, IMAGE, "side", "${PASSWORD}");
+    commit(house, "");
+    house.skep("serve now").exits(1).prints("the variable `PASSWORD` is not set").prints("serve.files");
+    stack(house, IMAGE, "side", "${SITE:-test}");
+    house.write(".env", "SITE=home\n");
+    house.skep("up --yes").exits(0).prints("git does not track .env").prints("`files: [.env]`");
+    commit(house, "");
+    house.skep("serve now").exits(1).prints("the commit does not have .env");
+    assert_eq!(word(house), "[WORD=home]");
+    inventory(house, STACKS, "files: [.env]");
+    house.skep("up --yes").exits(0).never("does not track");
+    stack(house, IMAGE, "side", "at-${SITE:-test}");
+    commit(house, "");
+    house.skep("serve now").exits(0);
+    assert_eq!(word(house), "[WORD=at-home]");
+
+    house.write("greeting", "version https://git-lfs.github.com/spec/v1\noid sha256:0\nsize 9\n");
+    commit(house, "");
+    house.skep("serve now").exits(1).prints("greeting is a pointer of Git LFS");
+    revert(house);
+    let text = fs::read_to_string(house.bench.file("web.yml")).unwrap();
+    house.write("web.yml", text.replace("file: greeting", "file: theme/greeting"));
+    fs::create_dir(house.bench.file("theme")).unwrap();
+    git(house, &format!("update-index --add --cacheinfo 160000,{},theme", "1".repeat(40)));
+    commit(house, "");
+    house.skep("serve now").exits(1).prints("theme is a submodule");
+    house.write("web.yml", text);
+}
+
+/// The config is a link to a file in another folder.
+fn only_needed_files_are_written(house: &House) {
+    house.bench.on("n1", "mount -o remount,size=$(($(df -k --output=used /run | tail -1) + 10000))k /run");
+    house.write("texts/film", vec![0; 15 << 20]);
+    house.write("texts/linked", "linked");
+    let link = |target| {
+        fs::remove_file(house.bench.file("greeting")).unwrap();
+        std::os::unix::fs::symlink(target, house.bench.file("greeting")).unwrap();
+        commit(house, "texts");
+    };
+    link("texts/linked");
+    house.skep("serve now").exits(0);
+    house.shows("web_app", "/greeting", "linked");
+    link("texts/film");
+    house.skep("serve now").exits(1).prints("the largest file is texts/film with 15 MiB");
+    assert_eq!(house.skep("serve status --json").events()[0]["commit"]["tries_left"], 0);
+    link("texts/linked");
+}
+
+/// The webhook gets its answer while they are still connected.
+fn stalled_clients_delay_no_webhook(house: &House) {
+    let settings = house.skep("serve webhook --json").exits(0).events().remove(0);
+    assert_eq!(settings["urls"][0], format!("http://{}:9327/hook", house.bench.address("n1")));
+    let stall = |_| {
+        let mut stream = TcpStream::connect((house.bench.address("n1"), 9327)).unwrap();
+        stream.write_all(b"POST /hook HTTP/1.1\r\nhost: skep\r\ncontent-length: 1048576\r\n\r\n{").unwrap();
+        stream
+    };
+    let mut stalled: Vec<_> = (0..8).map(stall).collect();
+    assert_eq!(house.hook("n1", settings["secret"].as_str().unwrap(), PUSH), Some(202));
+    for stream in &mut stalled {
+        stream.set_nonblocking(true).unwrap();
+        assert_eq!(
+            stream.peek(&mut [0]).unwrap_err().kind(),
+            std::io::ErrorKind::WouldBlock,
+            "it is closed already"
+        );
+    }
+}
