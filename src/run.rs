@@ -21,6 +21,7 @@ pub(crate) mod image;
 pub(crate) mod inputs;
 pub(crate) mod inventory_change;
 mod joined;
+pub(crate) mod limited_login;
 pub(crate) mod log;
 pub(crate) mod managers;
 pub(crate) mod members;

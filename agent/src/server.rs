@@ -7,6 +7,8 @@ mod eviction;
 mod exercise;
 pub mod lock;
 pub mod look;
+#[doc(hidden)]
+pub mod old_images;
 mod outcome;
 mod reach;
 pub mod serve;
@@ -34,7 +36,15 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         ["serve"] => serve_until_gone(Path::new(lock::PATH)),
         // Tests have their own locks, so that they do not wait for each other.
         ["serve", lock] => serve_until_gone(Path::new(lock)),
-        ["look"] => look::look(),
+        ["look"] => {
+            // sshd forces this command, and passes on the one that `skep serve` has asked for.
+            let asked = std::env::var("SSH_ORIGINAL_COMMAND").unwrap_or_default();
+            match asked.split(' ').collect::<Vec<_>>()[..] {
+                [_, old_images::COMMAND, ref words @ ..] => old_images::run(words),
+                _ => look::look(),
+            }
+        }
+        [old_images::COMMAND, ref words @ ..] => old_images::run(words),
         ["backup", ref words @ ..] => return crate::backup::main(words),
         ["dial", path] => dial::dial(Path::new(path)),
         _ => {
@@ -46,7 +56,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("{}: {}: {error}", wire::hello(), words.join(" "));
+            eprintln!("{}: {}: {error}", wire::hello(), words[..words.len().min(2)].join(" "));
             ExitCode::FAILURE
         }
     }

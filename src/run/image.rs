@@ -2,6 +2,7 @@
 
 pub(crate) mod pull;
 pub(crate) mod push;
+pub(crate) mod replaced;
 pub(crate) mod resolve;
 pub(crate) mod space;
 pub(crate) mod transfer;

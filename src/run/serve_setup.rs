@@ -16,7 +16,7 @@ use crate::cluster::{Finding, membership};
 use crate::event::Command;
 use crate::host::Fault;
 use crate::inventory::model::{Inventory, NodeName};
-use crate::plan::serve::{self, Installed, KnownNode, Rights, ServeAction, ServeInput, watches};
+use crate::plan::serve::{self, Installed, KnownNode, Rights, ServeAction, ServeInput, needs_agents};
 use crate::plan::{Action, Plan, Step};
 
 /// What the hosts have, and the plan that follows from it.
@@ -190,7 +190,7 @@ async fn add_wanted(
 ) -> Result<(), Fault> {
     let Some(host) = flow.observation.hosts.get(node) else { return Ok(()) };
     let (machine, is_chosen) = (&host.facts.kernel.machine, input.chosen.contains(node));
-    if is_chosen && watches(input.inventory) {
+    if is_chosen && needs_agents(input.inventory) {
         let agent = sources.agents()?.get(machine);
         input.agents.extend(agent.map(|agent| (node.clone(), agent.clone())));
     }

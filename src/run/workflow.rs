@@ -13,6 +13,7 @@ use crate::run::connections::LaterSessions;
 use crate::run::end::End;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, known_nodes};
+use crate::run::limited_login::LimitedLogin;
 use crate::run::options::Common;
 use crate::run::stack::manager;
 use crate::run::{Observation, Run, ask, exit, volume};
@@ -33,6 +34,8 @@ pub(crate) struct Workflow<'a> {
     pub(crate) code: Option<u8>,
     /// The nodes that it has connected to later, when it needed them.
     pub(super) later: LaterSessions,
+    /// The way to the nodes if `skep serve` may not change hosts.
+    pub(crate) limited: Option<Box<dyn LimitedLogin>>,
 }
 
 impl<'a> Workflow<'a> {
@@ -45,8 +48,8 @@ impl<'a> Workflow<'a> {
 
     /// A run that reads no hosts. It connects to a node when it first needs it.
     pub(crate) fn without_hosts(run: Run<'a>) -> Self {
-        let (observation, accounts, findings, code, later) = Default::default();
-        Self { run, observation, accounts, findings, code, later }
+        let (observation, accounts, findings, code, later, limited) = Default::default();
+        Self { run, observation, accounts, findings, code, later, limited }
     }
 
     /// Opens a run that is about services: connects to one manager, and reads the swarm. It takes no run locks.

@@ -6,19 +6,25 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::lease;
+use super::nodes::Nodes;
 use super::reconcile::Reconciler;
 use crate::apply::Stop;
 use crate::apply::stack::{self, Waiting};
 use crate::docker::{EditSpec, Labels, Service, Spec, UpdateState, id};
 use crate::event::Sink;
+use crate::run::limited_login::LimitedLogin;
+
 use crate::inventory::serve::{ImageRule, ServePolicy};
 use crate::report;
 use crate::run::exit;
 use crate::run::failure::Failure;
+use crate::run::image::replaced;
 use crate::run::shared_reporter::SharedReporter;
 use crate::run::stack::START_LIMIT;
 use crate::run::stack::outdated::{self, followed_tag};
 use crate::stack::ledger::{ImageRecord, ImageState, Ledger};
+use crate::stack::plan::Observed;
+use crate::stack::replaced_images;
 
 use crate::download::versions;
 use crate::registry::Repository;
@@ -89,6 +95,7 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
     reconciler.note(note).await?;
     let mut code = exit::of(found.unknown.is_empty());
     if !due.is_empty() {
+        let updated: Vec<_> = due.iter().map(|(service, _)| name(service)).collect();
         code = code.max(
             lease::holding(
                 &reconciler.installation.node,
@@ -96,8 +103,27 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
             )
             .await?,
         );
+        remove_replaced(reconciler, updated, &observed).await?;
     }
     Ok(code)
+}
+
+async fn remove_replaced(
+    reconciler: &Reconciler,
+    mut tried: Vec<&str>,
+    before: &Observed,
+) -> Result<(), Failure> {
+    let (ledger, after) = (reconciler.ledger().await?, reconciler.manager.observe().await?);
+    tried.retain(|name| ledger.images.get(*name).is_some_and(|record| record.state == ImageState::Deployed));
+    let old = replaced_images::find(&tried, before, &after);
+    if !old.replaced.is_empty()
+        && !reconciler.installation.settings.keep_images
+        && let Some(login) = Nodes::if_installed(&reconciler.installation)?
+    {
+        let answers = login.run(&|node| replaced::is_on(&after, node), &old.arguments(), "").await;
+        replaced::report(&reconciler.common, &answers);
+    }
+    Ok(())
 }
 
 /// The stack of a service, and its name in the files.

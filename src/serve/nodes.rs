@@ -5,7 +5,8 @@ use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::FutureExt;
+use futures_util::future::{LocalBoxFuture, join_all};
 use jiff::Timestamp;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt};
 use tokio::task::{JoinHandle, spawn_blocking};
@@ -18,8 +19,9 @@ use crate::facts::{Engine, Facts};
 use crate::fleet::frames;
 use crate::host::{Fault, Host, unix_ms};
 use crate::inventory::model::{self, EngineSource, Inventory, Login, Node, NodeName};
-use crate::plan::serve::{HOST_KEYS, KnownNode, NODES_FILE, Settings, look_command};
+use crate::plan::serve::{AGENT, HOST_KEYS, KnownNode, NODES_FILE, Settings};
 use crate::run::failure::Failure;
+use crate::run::limited_login::{Answers, LimitedLogin};
 use crate::ssh::{self, ConnectError, ConnectFailure, Exec, Identities, Target, Unreachable};
 use crate::wire::{self, Answer, Reply};
 use crate::words::shortened;
@@ -39,6 +41,11 @@ pub(super) struct Nodes {
 }
 
 impl Nodes {
+    /// None if `skep up` has given this manager no login.
+    pub(super) fn if_installed(installation: &Installation) -> Result<Option<Self>, Failure> {
+        installed(NODES_FILE).exists().then(|| Self::open(installation)).transpose()
+    }
+
     pub(super) fn open(installation: &Installation) -> Result<Self, Failure> {
         let path = installed(NODES_FILE);
         let read = || -> Result<(Vec<KnownNode>, Timestamp), Box<dyn std::error::Error>> {
@@ -90,6 +97,19 @@ impl Nodes {
     /// health. After any other fault, the node does not answer.
     pub(super) fn lacks_login(&self, node: &NodeName) -> bool {
         self.readers.get(node).is_some_and(|reader| reader.refusal.is_some())
+    }
+}
+
+impl LimitedLogin for Nodes {
+    fn run<'a>(
+        &'a self,
+        which: &'a dyn Fn(&NodeName) -> bool,
+        arguments: &'a str,
+        input: &'a str,
+    ) -> LocalBoxFuture<'a, Answers> {
+        let chosen = self.readers.iter().filter(|(name, _)| which(name));
+        join_all(chosen.map(async |(name, reader)| (name.clone(), reader.run(arguments, input).await)))
+            .boxed_local()
     }
 }
 
@@ -209,6 +229,19 @@ impl NodeReader {
         })
     }
 
+    /// Runs another agent. That of an older skep reports on its node for each line, so `input` must have no line end.
+    async fn run(&self, arguments: &str, input: &str) -> Result<String, Fault> {
+        let started = RunningAgent::start(&self.target, &self.options, arguments).await;
+        let RunningAgent { mut exec, _session } =
+            started.map_err(|(Missed::NoAnswer(fault) | Missed::NoLogin(fault))| fault)?;
+        let _ = exec.stdin.write_all(input.as_bytes()).await;
+        let _ = exec.stdin.shutdown().await;
+        drop(exec.stdin);
+        let mut printed = String::new();
+        let _ = exec.stdout.take(NOISE).read_to_string(&mut printed).await;
+        Ok(printed)
+    }
+
     /// If this is cancelled, the connection ends. So no look gets the late answer to another.
     async fn ask_agent(&mut self) -> Result<Facts, Missed> {
         if let Some(mut agent) = self.agent.take()
@@ -217,7 +250,7 @@ impl NodeReader {
             self.agent = Some(agent);
             return Ok(facts);
         }
-        let mut agent = RunningAgent::start(&self.target, &self.options).await?;
+        let mut agent = RunningAgent::start(&self.target, &self.options, "look").await?;
         let facts = agent.facts().await.ok_or_else(|| lost(&self.target))?;
         self.agent = Some(agent);
         Ok(facts)
@@ -232,16 +265,16 @@ impl NodeReader {
     }
 }
 
-/// `skep-agent look` on a node.
+/// The agent on a node.
 struct RunningAgent {
     exec: Exec,
     _session: ssh::Session,
 }
 
 impl RunningAgent {
-    async fn start(target: &Target, options: &ssh::Options) -> Result<Self, Missed> {
+    async fn start(target: &Target, options: &ssh::Options, arguments: &str) -> Result<Self, Missed> {
         let session = ssh::connect(target, options).await.map_err(|error| missed(&error))?;
-        let mut exec = session.exec(&look_command()).await.map_err(|_| lost(target))?;
+        let mut exec = session.exec(&format!("{AGENT} {arguments}")).await.map_err(|_| lost(target))?;
         let mut lines = (&mut exec.stdout).take(NOISE).split(b'\n');
         let mut last = String::new();
         while let Some(line) = lines.next_segment().await.map_err(|_| lost(target))? {

@@ -8,6 +8,7 @@
 /srv/NAME.tar       is in the images of this name instead of the shell
 
 With a file of a certificate and its key as its argument, it speaks TLS on port 5443. The version `zstd` has such layers.
+The architecture `amd64=1+riscv64=2` makes an index of these two versions.
 """
 import base64, gzip, hashlib, http.client, http.server, io, json, os, ssl, subprocess, sys, tarfile
 
@@ -43,8 +44,21 @@ def upload(name, kind, content):
     return uploaded[name, content]
 
 
+def publish_index(name: str, tag: str, versions: str) -> int:
+    entries = []
+    for architecture, version in (one.split("=") for one in versions.split("+")):
+        publish(name, architecture, architecture, version)
+        found = ask("GET", f"/v2/{name}/manifests/{architecture}", None, {"Accept": KIND + "distribution.manifest.v2+json", **LOGIN})
+        content, platform = found.read(), dict(architecture=architecture, os="linux")
+        entries.append(dict(mediaType=found.headers["Content-Type"], size=len(content), digest=digest(content), platform=platform))
+    index = dict(schemaVersion=2, mediaType=KIND + "distribution.manifest.list.v2+json", manifests=entries)
+    return ask("PUT", f"/v2/{name}/manifests/{tag}", json.dumps(index), {"Content-Type": index["mediaType"], **LOGIN}).status
+
+
 def publish(name, tag, architecture, version):
     """An image with a shell, and this text in /version. `docker import` and `docker push` cost far more."""
+    if "=" in architecture:
+        return publish_index(name, tag, architecture)
     top, entry = io.BytesIO(), tarfile.TarInfo("version")
     entry.size = len(version)
     with tarfile.open(fileobj=top, mode="w") as archive:
@@ -65,9 +79,10 @@ def publish(name, tag, architecture, version):
         config=upload(name, "container.image.v1+json", json.dumps(config).encode()),
         layers=[upload(name, "image.rootfs.diff.tar.gzip", content) for content in contents],
     )
-    if version == "zstd":
+    if version in ("zstd", "oci"):
         oci = "application/vnd.oci.image."
         manifest["mediaType"], manifest["config"]["mediaType"] = oci + "manifest.v1+json", oci + "config.v1+json"
+    if version == "zstd":
         manifest["layers"][1] = dict(upload(name, "zstd", contents[1] + bytes(512)), mediaType=oci + "layer.v1.tar+zstd")
     layers.update(layer["digest"] for layer in manifest["layers"])
     if tag in limited:

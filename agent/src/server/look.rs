@@ -1,5 +1,5 @@
-//! `skep-agent look`: reports the host's state and does nothing else. It is the only command of the read-only login
-//! of `skep serve`, so it takes no request: each line of its input asks for one report, whatever the line says.
+//! `skep-agent look`: reports the host's state and does nothing else. It is a command of the limited login of
+//! `skep serve`, so it takes no request: each line of its input asks for one report, whatever the line says.
 
 use std::io::{self, BufReader, Read};
 use std::path::Path;

@@ -42,6 +42,11 @@ impl<'a> Container<'a> {
         self.0["State"] == "running"
     }
 
+    /// Whether it has run, and has ended.
+    pub fn has_exited(self) -> bool {
+        self.0["State"] == "exited"
+    }
+
     /// Whether it is frozen.
     pub fn is_paused(self) -> bool {
         self.0["State"] == "paused"

@@ -267,6 +267,9 @@ pub struct Swarm {
     pub subnet_size: Option<Spot<u8>>,
     /// How many finished tasks Docker keeps per slot. Default: Docker's own, 5.
     pub task_history: Option<i64>,
+    /// Leave images on the nodes after updates have replaced them. By default, skep removes those that no rollback needs.
+    #[serde(default)]
+    pub keep_images: bool,
 }
 
 /// Your own command, which runs before or after a phase. It may run more than once. It gets the variables `SKEP_NODE`,

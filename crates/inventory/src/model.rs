@@ -309,6 +309,9 @@ pub struct Swarm {
     pub subnet_size: Option<u8>,
     /// How many finished tasks Docker keeps per slot.
     pub task_history: Option<i64>,
+    /// Whether images that updates replace stay on the nodes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub keep_images: bool,
 }
 
 impl Swarm {

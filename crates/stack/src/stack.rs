@@ -26,6 +26,8 @@ pub mod plan;
 pub mod plugins;
 pub mod program;
 pub mod pushed;
+#[doc(hidden)]
+pub mod replaced_images;
 pub mod share_users;
 pub mod source;
 pub mod spread;

@@ -36,6 +36,8 @@ pub(crate) struct Prepared<'a> {
     transfers: Vec<Transfer>,
     /// The earlier names under which the stack still runs.
     predecessors: BTreeSet<String>,
+    /// The swarm that the plan was made for.
+    before: Observed,
 }
 
 impl<'a> Prepared<'a> {
@@ -119,7 +121,16 @@ impl<'a> Prepared<'a> {
             planned.shown.warnings.push(served::about_change());
         }
         planned.shown.join_findings();
-        Ok(Self { wanted, planned, versions, contents, logins, transfers, predecessors })
+        Ok(Self {
+            wanted,
+            planned,
+            versions,
+            contents,
+            logins,
+            transfers,
+            predecessors,
+            before: observed.clone(),
+        })
     }
 }
 
@@ -215,7 +226,7 @@ pub(crate) async fn carry_out(
     prepared: &Prepared<'_>,
     how: DeployMode,
 ) -> Result<bool, Failure> {
-    let Prepared { wanted, planned, versions, contents, logins, transfers, predecessors } = prepared;
+    let Prepared { wanted, planned, versions, contents, logins, transfers, predecessors, before } = prepared;
     let shown = &planned.shown;
     if !flow.agree_on_stack(DO_THIS, shown) {
         return Ok(false);
@@ -245,6 +256,8 @@ pub(crate) async fn carry_out(
         if !shown.is_empty() {
             stack::clean(manager, &wanted.name, &observed).await;
         }
+        let updated: Vec<_> = planned.work.iter().filter(|_| !detach).map(|work| work.name()).collect();
+        image::replaced::remove(flow, &updated, before, &observed).await;
         let each = of_stack(&observed.services, &wanted.name)
             .map(|service| (tasks::name(service).to_owned(), addresses::of(service, &observed)));
         let addresses: BTreeMap<_, _> = each.filter(|(_, addresses)| !addresses.is_empty()).collect();

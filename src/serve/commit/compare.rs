@@ -8,7 +8,7 @@ use ring::hmac::Key;
 use super::read::CommitFiles;
 use crate::apply::stack::Resolve;
 use crate::event::Command;
-use crate::plan::serve::NODES_FILE;
+
 use crate::run::Run;
 use crate::run::failure::Failure;
 use crate::run::inputs::choices;
@@ -16,7 +16,7 @@ use crate::run::stack::deploy::Prepared;
 use crate::run::workflow::Workflow;
 use crate::serve::nodes::Nodes;
 use crate::serve::reconcile::Reconciler;
-use crate::serve::{installed, sources};
+use crate::serve::sources;
 use crate::stack::convert::Stack;
 use crate::stack::health::Condition;
 use crate::stack::ledger::{Ledger, ServiceRecord, Standing, fingerprint};
@@ -27,8 +27,13 @@ use crate::stack::plan::{Observed, Options, ServiceAction, ServicePlan, StackPla
 /// `skep serve` has a login to them.
 pub(super) async fn workflow<'r>(reconciler: &Reconciler, run: Run<'r>) -> Result<Workflow<'r>, Failure> {
     let mut flow = Workflow::without_hosts(run);
-    if flow.run.inventory.backup.is_some() && installed(NODES_FILE).exists() {
-        flow.observation.hosts = Nodes::open(&reconciler.installation)?.look(Duration::from_secs(20)).await.0;
+    if let Some(mut nodes) = Nodes::if_installed(&reconciler.installation)? {
+        if flow.run.inventory.backup.is_some() {
+            flow.observation.hosts = nodes.look(Duration::from_secs(20)).await.0;
+        }
+        if !reconciler.installation.settings.policy.hosts {
+            flow.limited = Some(Box::new(nodes));
+        }
     }
     Ok(flow)
 }

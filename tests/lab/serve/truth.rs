@@ -22,6 +22,10 @@ pub(super) fn truth() {
     what_git_lacks_is_not_deployed(house);
     only_needed_files_are_written(house);
     stalled_clients_delay_no_webhook(house);
+    inventory(house, &format!("{STACKS}\nnotify: ntfy+http://127.0.0.1:1/topic"), "files: [.env]");
+    commit(house, "");
+    house.skep("serve now").prints("notify");
+    house.skep("serve status").prints("notify").never(" deployed ");
     inventory(house, "{}", "files: [.env]");
     commit(house, "");
     house.skep("serve now").exits(0).prints("web_app still runs, but its stack has left the inventory");

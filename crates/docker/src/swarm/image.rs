@@ -11,6 +11,11 @@ view! {
 }
 
 impl<'a> StoredImage<'a> {
+    /// The items of such a list.
+    pub fn all(list: &'a Value) -> impl Iterator<Item = Self> {
+        items(list).map(Self)
+    }
+
     /// Its ID.
     pub fn id(self) -> &'a str {
         text(&self.0["Id"])

@@ -1,4 +1,4 @@
-//! Runs scripts on a host whose output is data, and sends files to it. Neither needs the agent.
+//! Runs scripts on a host whose output is data, and sends files to it. Neither needs the running agent.
 
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
@@ -17,6 +17,20 @@ impl HostSession {
     pub async fn output_of(&self, script: &str, most: u64) -> Result<Vec<u8>, Fault> {
         let mut printed = Vec::new();
         self.copy_output(script, most, &mut printed).await.map(|()| printed)
+    }
+
+    /// Runs another agent with these plain words, and returns what it prints after its greeting.
+    ///
+    /// # Errors
+    /// Fails if the connection is lost, or if the agent fails.
+    #[doc(hidden)]
+    pub async fn output_of_agent(&self, arguments: &str) -> Result<String, Fault> {
+        let started = self.shared.link().launcher.start(Program::Agent(arguments), &mut |_, _| ()).await;
+        let Channel { input: _input, output, exit } =
+            started.map_err(|error| Fault::new(self.node(), error))?;
+        let mut printed = String::new();
+        let _ = output.take(4096).read_to_string(&mut printed).await;
+        self.success(exit).await.map(|()| printed)
     }
 
     /// The same for output that may not fit into memory.

@@ -42,6 +42,7 @@ impl<'f> Checker<'f> {
             address_pool: pools.into_iter().map(|(_, pool)| pool).collect(),
             subnet_size: swarm.subnet_size.as_ref().map(|size| size.value),
             task_history: swarm.task_history,
+            keep_images: swarm.keep_images,
         }
     }
 

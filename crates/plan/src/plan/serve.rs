@@ -17,7 +17,7 @@ pub use places::{
 };
 #[doc(hidden)]
 pub use places::{GIVEN_FILES, KEY_REFUSED};
-pub use settings::{KnownNode, SETTINGS_VERSION, Settings, watches};
+pub use settings::{KnownNode, SETTINGS_VERSION, Settings, needs_agents, watches};
 
 use super::{Action, PhaseName, Plan, Step};
 use crate::cluster::{Finding, Host};
@@ -105,7 +105,7 @@ pub struct ServeInput<'a> {
     pub chosen: BTreeSet<NodeName>,
     /// The files of the nodes in `serve.on` that may be changed.
     pub files: BTreeMap<NodeName, WantedFiles>,
-    /// The agent of each chosen node, if it [`watches`].
+    /// The agent of each chosen node, if it needs them.
     pub agents: BTreeMap<NodeName, Content>,
 }
 
@@ -196,7 +196,7 @@ fn login(
         Some(agent) if has.agent.as_ref() != Some(&agent.sum) => {
             Some(ServeAction::SendAgent { agent: agent.clone() })
         }
-        _ => (has.agent.is_some() && !watches(input.inventory)).then_some(ServeAction::RemoveAgent),
+        _ => (has.agent.is_some() && !needs_agents(input.inventory)).then_some(ServeAction::RemoveAgent),
     };
     authorize.into_iter().chain(agent).collect()
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{AGENT, KnownNode, watches};
+use super::{AGENT, KnownNode, needs_agents};
 use crate::inventory::model::{Inventory, NodeName};
 use crate::resource::file::sha256;
 use crate::words::list;
@@ -44,7 +44,7 @@ pub enum Rights {
     /// Everything that root may do.
     #[default]
     All,
-    /// Read the node's state.
+    /// Read the node's state, and remove replaced images.
     Read,
 }
 
@@ -52,7 +52,7 @@ impl Rights {
     /// What an inventory wants. None if `skep serve` needs no login.
     pub fn of(inventory: &Inventory) -> Option<Self> {
         let changes_hosts = inventory.serve.as_ref().is_some_and(|serve| serve.policy.hosts);
-        if changes_hosts { Some(Self::All) } else { watches(inventory).then_some(Self::Read) }
+        if changes_hosts { Some(Self::All) } else { needs_agents(inventory).then_some(Self::Read) }
     }
 
     /// The line in root's `authorized_keys` that gives them to a public key.
@@ -128,7 +128,7 @@ impl ServeAction {
             },
             Self::Authorize { rights: Rights::All, .. } => "let `skep serve` log in as root".to_owned(),
             Self::Authorize { rights: Rights::Read, .. } => {
-                "let `skep serve` log in as root, only to read this node's state".to_owned()
+                "let `skep serve` log in as root, only to read this node's state and to remove replaced images".to_owned()
             }
             Self::SendAgent { .. } => "install the agent that reads this node for `skep serve`".to_owned(),
             Self::RemoveAgent => "remove the agent that reads this node for `skep serve`".to_owned(),

@@ -11,9 +11,16 @@ use crate::inventory::serve::ServePolicy;
 /// Version of [`Settings`].
 pub const SETTINGS_VERSION: u32 = 1;
 
-/// Whether `skep serve` watches the cluster. It then has a login to all nodes.
+/// Whether `skep serve` watches the cluster.
 pub fn watches(inventory: &Inventory) -> bool {
     inventory.serve.as_ref().is_some_and(|serve| serve.policy.page.is_some() || inventory.notify.is_set())
+}
+
+/// Whether `skep serve` has a login to all nodes and an agent there: to watch them, or to look after their images.
+#[doc(hidden)]
+pub fn needs_agents(inventory: &Inventory) -> bool {
+    let updates = |policy: &ServePolicy| policy.repository.is_some() || !policy.images.is_empty();
+    watches(inventory) || inventory.serve.as_ref().is_some_and(|serve| updates(&serve.policy))
 }
 
 /// The content of `settings.json`.
@@ -32,6 +39,9 @@ pub struct Settings {
     /// See [`watches`].
     #[serde(default)]
     pub watches: bool,
+    /// Whether images that updates replace stay on the nodes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keep_images: bool,
 }
 
 impl Settings {
@@ -46,6 +56,7 @@ impl Settings {
             policy: policy.clone(),
             host_sums,
             watches: watches(inventory),
+            keep_images: inventory.swarm.keep_images,
         }
     }
 }

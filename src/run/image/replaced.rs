@@ -1,0 +1,50 @@
+//! Removes the images that an update has replaced from all nodes.
+
+use crate::host::Fault;
+use crate::inventory::model::NodeName;
+use crate::run::options::Common;
+use crate::run::workflow::Workflow;
+
+use crate::stack::plan::Observed;
+use crate::stack::replaced_images;
+use crate::stack::tasks::{is_down, node_name};
+use crate::words::{count, list};
+
+/// Call it after the services in `updated` run.
+pub(crate) async fn remove(flow: &Workflow<'_>, updated: &[&str], before: &Observed, after: &Observed) {
+    let old = replaced_images::find(updated, before, after);
+    if old.replaced.is_empty() || flow.run.inventory.swarm.keep_images {
+        return;
+    }
+    let is_on = |node: &NodeName| is_on(after, node);
+    let answers = match &flow.limited {
+        Some(login) => login.run(&is_on, &old.arguments(), "").await,
+        None => flow.on_nodes(is_on, async |session| session.output_of_agent(&old.arguments()).await).await,
+    };
+    report(flow.run.common, &answers);
+}
+
+/// A node that is down would only make the deploy wait.
+pub(crate) fn is_on(swarm: &Observed, name: &NodeName) -> bool {
+    !swarm.nodes.iter().any(|node| node_name(node) == name.0 && is_down(node))
+}
+
+/// `answers` has what the agents have printed. The update has succeeded, so a fault is only a note.
+pub(crate) fn report(common: &Common, answers: &[(NodeName, Result<String, Fault>)]) {
+    let (mut removed, mut nodes) = (0, Vec::new());
+    for (node, answer) in answers {
+        match answer.as_ref().map(|printed| printed.trim().parse::<usize>().unwrap_or_default()) {
+            Ok(0) => {}
+            Ok(number) => {
+                removed += number;
+                nodes.push(node.to_string());
+            }
+            Err(fault) => common
+                .printer()
+                .note(&format!("replaced images stay on {fault}; `skep image prune` removes them")),
+        }
+    }
+    if removed > 0 {
+        common.printer().note(&format!("removed {} from {}", count(removed, "replaced image"), list(&nodes)));
+    }
+}
