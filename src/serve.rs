@@ -30,6 +30,7 @@ use crate::inventory::model::NodeName;
 use crate::plan::serve::{
     RUNTIME_FOLDER as RUNTIME, SETTINGS_FOLDER, SETTINGS_VERSION, STATE_FOLDER as STATE, Settings,
 };
+use crate::registry::http;
 use crate::run::failure::Failure;
 
 /// What `skep up` has installed on this node.
@@ -53,6 +54,9 @@ impl Installation {
             Failure::usage("the settings of `skep serve` are damaged, or from a newer skep")
                 .help("run `skep up`")
         })?;
+        if let Some(proxy) = &settings.proxy {
+            http::use_proxies(proxy.http.as_deref(), proxy.https.as_deref(), &proxy.no_proxy);
+        }
         Ok(Self { node: NodeName::from(read("node")?.trim()), settings })
     }
 }

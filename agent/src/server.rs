@@ -10,6 +10,8 @@ pub mod look;
 #[doc(hidden)]
 pub mod old_images;
 mod outcome;
+#[doc(hidden)]
+pub mod pull;
 mod reach;
 pub mod serve;
 mod streams;
@@ -39,19 +41,20 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         ["look"] => {
             // sshd forces this command, and passes on the one that `skep serve` has asked for.
             let asked = std::env::var("SSH_ORIGINAL_COMMAND").unwrap_or_default();
-            match asked.split(' ').collect::<Vec<_>>()[..] {
-                [_, old_images::COMMAND, ref words @ ..] => old_images::run(words),
-                _ => look::look(),
-            }
+            about_images(&asked.split(' ').skip(1).collect::<Vec<_>>()).unwrap_or_else(look::look)
         }
-        [old_images::COMMAND, ref words @ ..] => old_images::run(words),
         ["backup", ref words @ ..] => return crate::backup::main(words),
         ["dial", path] => dial::dial(Path::new(path)),
-        _ => {
-            // The only message for a person: somebody ran the agent by hand.
-            eprintln!("skep-agent is run by skep: skep-agent serve | look | backup | dial SOCKET | version");
-            return ExitCode::from(2);
-        }
+        _ => match about_images(&words) {
+            Some(done) => done,
+            None => {
+                // The only message for a person: somebody ran the agent by hand.
+                eprintln!(
+                    "skep-agent is run by skep: skep-agent serve | look | backup | dial SOCKET | version"
+                );
+                return ExitCode::from(2);
+            }
+        },
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,
@@ -60,6 +63,16 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
             ExitCode::FAILURE
         }
     }
+}
+
+/// The commands that the limited login of `skep serve` has besides `look`. None for any other.
+fn about_images(words: &[&str]) -> Option<io::Result<()>> {
+    Some(match *words {
+        [old_images::COMMAND, ref digests @ ..] => old_images::run(digests),
+        [pull::GET, name] => pull::run(name, None),
+        [pull::ASK, name, other] => pull::run(name, Some(other)),
+        _ => return None,
+    })
 }
 
 fn serve_until_gone(lock: &Path) -> io::Result<()> {

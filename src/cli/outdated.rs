@@ -21,7 +21,7 @@ pub(super) async fn run(common: &Common, arguments: &Outdated) -> Result<u8, Fai
     let inventory = load_without_files(common)?;
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::Outdated)?;
     let (session, manager, observed) = manager::connect(&run).await?;
-    let found = outdated::find(&manager, &observed).await;
+    let found = outdated::find(&manager, Some(&session), &observed).await;
     session.finish().await;
     let (printer, mut table) = (common.printer(), Table::new(&["service", "image", "newest"]));
     for (service, image) in &found.images {
@@ -40,7 +40,16 @@ pub(super) async fn run(common: &Common, arguments: &Outdated) -> Result<u8, Fai
     if !found.images.is_empty() && !printer.json() {
         printer.result(&table.render(printer.stdout()));
     } else if found.images.is_empty() && found.unknown.is_empty() {
-        printer.note("no service has a newer image");
+        printer.note(&format!(
+            "no {}service has a newer image",
+            if found.unpinned.is_empty() { "" } else { "checked " }
+        ));
+    }
+    if !found.unpinned.is_empty() {
+        printer.note(&format!(
+            "not checked, because no registry has named a digest: {}",
+            crate::words::list(&found.unpinned)
+        ));
     }
     found.unknown.iter().for_each(|unknown| printer.error(&error(&unknown.message, None, printer.stderr())));
     Ok(match () {

@@ -81,7 +81,7 @@ async fn collect(flow: &Workflow<'_>, stacks: &Stacks, path: &Path) -> Result<Ve
 
 /// Downloads the packages for the systems of the nodes that answer. Returns their architectures, and warnings.
 async fn packages<'f>(flow: &'f Workflow<'_>) -> Result<(BTreeSet<&'f str>, Vec<Finding>), Failure> {
-    let (Workflow { run, observation, .. }, view, printer) = (flow, flow.view(), flow.run.common.printer());
+    let (Workflow { run, observation, .. }, view) = (flow, flow.view());
     let (present, absent): (Vec<_>, Vec<_>) =
         view.chosen().partition(|node| observation.sessions.contains_key(&node.name));
     if observation.busy {
@@ -98,13 +98,14 @@ async fn packages<'f>(flow: &'f Workflow<'_>) -> Result<(BTreeSet<&'f str>, Vec<
         .help("one node of each system and architecture is enough; it needs no line"));
     }
     let names: Vec<_> = present.iter().map(|node| &node.name).collect();
-    let _activity = Activity::begin(&printer, &format!("downloading the packages of {}", list(&names)));
+    let title = format!("downloading the packages of {}", list(&names));
     let downloads = names.iter().map(async |&name| {
         let wanted = desire::downloads(&view, &observation.hosts[name])
             .map_err(|problem| Failure::usage(format!("{name}: {}", problem.message)).help(problem.help))?;
         Ok::<_, Failure>(run.downloads.collect_packages(&observation.sessions[name], &wanted).await?)
     });
-    let complaints: Vec<_> = join_all(downloads).await.into_iter().collect::<Result<_, _>>()?;
+    let complaints: Vec<_> =
+        with_bytes(flow, &title, join_all(downloads)).await.into_iter().collect::<Result<_, _>>()?;
     let complaints = BTreeSet::from_iter(complaints.concat());
     let lacks =
         |line| advice(format!("the bundle lacks a package list: {line}"), "check the node's package sources");
@@ -132,15 +133,16 @@ async fn images(
     architectures: &[&str],
     contents: &mut Contents,
 ) -> Result<(), Failure> {
-    let (run, printer, logins) = (&flow.run, flow.run.common.printer(), Logins::of_environment());
+    let (run, logins) = (&flow.run, Logins::of_environment());
     let swarm = match manager::of(run, &flow.observation) {
         Some(manager) => manager.observe().await?,
         None => Default::default(),
     };
-    let registries = Registries::of_options(&run.inventory.engine.options);
+    let registries = Registries::of_options(&run.inventory.engine.options)
+        .with_certificates_of(flow.observation.sessions.values().next())
+        .await;
     let names: BTreeSet<_> = stacks.images().map(|name| Image::read(name).familiar()).collect();
     for name in names.iter().filter(|name| pushed::find(&swarm, name).is_none()) {
-        let _activity = Activity::begin(&printer, &format!("downloading {name}"));
         let download = async {
             let (repository, digest) = registries.locate(&Image::read(name), &logins).await?;
             let collected = run
@@ -149,10 +151,25 @@ async fn images(
                 .await;
             collected.map_err(FetchError::from)
         };
-        download.await.map_err(|why| {
+        with_bytes(flow, &format!("downloading {name}"), download).await.map_err(|why| {
             Failure::failed(format!("cannot download the image {name}: {why}; no bundle was written"))
                 .help(why.help())
         })?;
     }
     Ok(())
+}
+
+/// Shows how many bytes a download has brought: on a live line, or else every 15 seconds.
+async fn with_bytes<T>(flow: &Workflow<'_>, title: &str, download: impl Future<Output = T>) -> T {
+    let (printer, downloads) = (flow.run.common.printer(), &flow.run.downloads);
+    let (activity, before, mut download) =
+        (Activity::begin(&printer, title), downloads.received(), std::pin::pin!(download));
+    let pause = std::time::Duration::from_secs(if printer.live() { 1 } else { 15 });
+    loop {
+        if let Ok(done) = tokio::time::timeout(pause, &mut download).await {
+            return done;
+        }
+        let bytes = size(downloads.received() - before);
+        if printer.live() { activity.show(&bytes) } else { printer.note(&format!("{title}: {bytes}")) }
+    }
 }

@@ -1,7 +1,11 @@
 //! Brings images to nodes, for stacks and for `skep image`.
 
+pub(crate) mod engines;
+pub(crate) mod ensure;
+pub(crate) mod limited;
 pub(crate) mod pull;
 pub(crate) mod push;
+pub(crate) mod reach;
 pub(crate) mod replaced;
 pub(crate) mod resolve;
 pub(crate) mod space;
@@ -45,7 +49,13 @@ async fn info(api: &Api) -> Result<Value, crate::engine::Error> {
 
 /// The free bytes on the disk of an engine.
 async fn free(session: &HostSession, api: &Api) -> Option<u64> {
-    let folder = shell_word(Info(&info(api).await.ok()?).root());
-    let printed = session.output_of(&format!("df -B1 --output=avail {folder}"), 100).await.ok()?;
+    let info = info(api).await.ok()?;
+    let mut script = format!("df -B1 --output=avail {}", shell_word(Info(&info).root()));
+    if Info(&info).has_containerd_store() {
+        // The images are in containerd's folder, whatever Docker's is.
+        script += r#"; root=$(containerd config dump 2>/dev/null | sed -n 's/^root = .\(.*\).$/\1/p')
+            [ ! -d "$root/io.containerd.content.v1.content" ] || df -B1 --output=avail "$root""#;
+    }
+    let printed = session.output_of(&script, 200).await.ok()?;
     String::from_utf8_lossy(&printed).lines().last()?.trim().parse().ok()
 }

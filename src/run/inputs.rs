@@ -56,6 +56,7 @@ fn complete(common: &Common, mut inventory: Inventory) -> Result<Inventory, Fail
         inventory.templates.folder = Some(folder.clone());
     }
     inventory::attach(&mut inventory).map_err(|wrong| failure(common, &wrong))?;
+    crate::registry::http::trust(&inventory.swarm.authorities.pem);
     check_templates(&inventory, &common.printer())?;
     this_computer::recognise(&mut inventory);
     known_nodes(&inventory, &common.limit, |name| {

@@ -18,7 +18,7 @@ use crate::run::settle::Differences;
 use crate::run::stack::{self, Stacks};
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{
-    Run, ask, backup, exit, first_login, fresh_boards, joined, managers, plugins, ssh_key, volume,
+    Run, ask, backup, exit, first_login, fresh_boards, image, joined, managers, plugins, ssh_key, volume,
 };
 
 /// Does everything: connects, observes, plans, asks, applies and verifies. `edit` is written when the changes begin.
@@ -44,6 +44,9 @@ pub(crate) async fn bring_up(
     {
         flow.run.choices.reboot |= may_reboot(&flow);
         if let Some(last_hooks) = converge(&mut flow, &stacks).await {
+            if flow.is_well() {
+                Box::pin(image::engines::supply_newcomers(&flow)).await;
+            }
             if !flow.run.choices.hosts_only {
                 complete(&mut flow, &stacks).await;
             }

@@ -24,9 +24,13 @@ use crate::inventory::model::{Inventory, NodeName};
 use crate::plan::Plan;
 use crate::run::exit;
 use crate::run::failure::Failure;
+use crate::run::image::ensure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
+use crate::run::stack::manager;
 use crate::run::workflow::{DO_THIS, Workflow};
+use crate::stack::local_files::data_of;
+use crate::stack::plan::Observed;
 use crate::volumes::left_behind::{self, Departure};
 use crate::volumes::moves::{self, Move};
 
@@ -129,7 +133,14 @@ pub(crate) async fn move_volume(common: &Common, wanted: &Move, words: Vec<Strin
     let catalog = catalog::read_for(&flow, &Wanted { names, sizes: Sizes::Yes, ..Wanted::default() }).await;
     let wanted = &Move { volume: catalog.data_name(&wanted.volume), ..wanted.clone() };
     let plan = moves::plan(&catalog, wanted);
-    if !make(&mut flow, plan).await && flow.code.is_none() && !flow.run.stop.is_asked() {
+    let has_problems = !plan.problems.is_empty();
+    if let Some(plan) = flow.propose(DO_THIS, |_| plan).await {
+        let has_images = plan.is_empty() || has_images(&flow, &catalog.swarm, wanted).await;
+        if !has_images || (flow.execute(&plan).await && has_problems) {
+            flow.code = Some(exit::FAILED);
+        }
+    }
+    if !flow.is_well() && flow.code.is_none() && !flow.run.stop.is_asked() {
         flow.look_again().await;
         let plan = moves::give_up(&catalog::read(&flow, &[], Sizes::No).await, wanted);
         if !plan.is_empty() {
@@ -138,6 +149,14 @@ pub(crate) async fn move_volume(common: &Common, wanted: &Move, words: Vec<Strin
         }
     }
     Ok(flow.end().await)
+}
+
+/// Gives the new node the images of the services that move with a volume.
+async fn has_images(flow: &Workflow<'_>, swarm: &Observed, Move { volume, to, .. }: &Move) -> bool {
+    let Some(manager) = manager::of(&flow.run, &flow.observation) else { return true };
+    let users =
+        swarm.services.iter().filter(|service| data_of(Service(service).spec().0).any(|own| own == *volume));
+    ensure::is_ensured(flow, &manager, ensure::moved(users, to, swarm)).await
 }
 
 /// Shows a plan, asks and executes it. Returns whether everything was done.

@@ -12,6 +12,8 @@ use crate::plan::swarm::interruption;
 use crate::run::connections::LaterSessions;
 use crate::run::end::End;
 use crate::run::failure::Failure;
+use crate::run::image::engines::{self, Restarts};
+use crate::run::image::reach::Reach;
 use crate::run::inputs::{choices, known_nodes};
 use crate::run::limited_login::LimitedLogin;
 use crate::run::options::Common;
@@ -36,6 +38,7 @@ pub(crate) struct Workflow<'a> {
     pub(super) later: LaterSessions,
     /// The way to the nodes if `skep serve` may not change hosts.
     pub(crate) limited: Option<Box<dyn LimitedLogin>>,
+    pub(super) reach: Reach,
 }
 
 impl<'a> Workflow<'a> {
@@ -48,8 +51,8 @@ impl<'a> Workflow<'a> {
 
     /// A run that reads no hosts. It connects to a node when it first needs it.
     pub(crate) fn without_hosts(run: Run<'a>) -> Self {
-        let (observation, accounts, findings, code, later, limited) = Default::default();
-        Self { run, observation, accounts, findings, code, later, limited }
+        let (observation, accounts, findings, code, later, limited, reach) = Default::default();
+        Self { run, observation, accounts, findings, code, later, limited, reach }
     }
 
     /// Opens a run that is about services: connects to one manager, and reads the swarm. It takes no run locks.
@@ -106,6 +109,7 @@ impl<'a> Workflow<'a> {
         {
             plan.warn(interruption::warnings(&plan, &services));
         }
+        Box::pin(engines::check_stores(self, &mut plan)).await;
         if let Some((nodes, departure)) = self.departure().filter(|_| !plan.is_empty()) {
             plan.warn(Box::pin(volume::left_behind(self, &nodes, departure)).await);
         }
@@ -184,6 +188,14 @@ impl<'a> Workflow<'a> {
 
     /// Executes a plan. Returns whether none of its steps failed.
     pub(crate) async fn execute(&mut self, plan: &Plan) -> bool {
+        let restarts = match Box::pin(Restarts::prepare(self, plan)).await {
+            Ok(restarts) => restarts,
+            Err(failure) => {
+                self.run.reporter.pause(|| failure.print(&self.run.common.printer()));
+                self.code = Some(exit::FAILED);
+                return false;
+            }
+        };
         let (run, view) = (&self.run, self.view());
         let options = ExecuteOptions {
             sessions: &self.observation.sessions,
@@ -196,7 +208,14 @@ impl<'a> Workflow<'a> {
             stop: &run.stop,
             downloads: &run.downloads,
         };
-        let accounts = apply::execute(plan, options).await;
+        let (ask, mut asked) = tokio::sync::mpsc::unbounded_channel::<apply::Restarted>();
+        let refill = async {
+            while let Some(((node, answer), restarts)) = asked.recv().await.zip(restarts.as_ref()) {
+                let _ = answer.send(Box::pin(restarts.refill(self, &node)).await);
+            }
+        };
+        let execute = apply::execute_and_ask(plan, options, restarts.is_some().then_some(ask));
+        let (accounts, ()) = tokio::join!(execute, refill);
         let went_well = !apply::any_failed(&accounts);
         apply::add(&mut self.accounts, accounts);
         went_well

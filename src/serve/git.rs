@@ -176,8 +176,7 @@ fn explained(errors: &str) -> (String, &'static str) {
         }
         () if has("certificate verification failed") || has("SSL certificate") => (
             first,
-            "if the server has your own CA, put that on the manager as /usr/local/share/ca-certificates/NAME.crt, \
-             and run `update-ca-certificates` there",
+            "if the server has your own authority, name it with `ca: FILE` in the inventory, and run `skep up`",
         ),
         () => (first, "check that the manager reaches `serve.repository.url`"),
     }
@@ -195,7 +194,7 @@ mod tests {
             let (why, help) = explained(&format!(
                 "warning: redirecting\nfatal: unable to access 'https://git.lan/a.git/': {cause}\n"
             ));
-            assert!(why.ends_with(cause) && help.contains("update-ca-certificates"), "{why}: {help}");
+            assert!(why.ends_with(cause) && help.contains("`ca: FILE`"), "{why}: {help}");
         }
     }
 }

@@ -18,16 +18,17 @@ use crate::inventory::serve::{ImageRule, ServePolicy};
 use crate::report;
 use crate::run::exit;
 use crate::run::failure::Failure;
-use crate::run::image::replaced;
+use crate::run::image::{limited, replaced};
 use crate::run::shared_reporter::SharedReporter;
 use crate::run::stack::START_LIMIT;
 use crate::run::stack::outdated::{self, followed_tag};
+use crate::stack::image_needs::Need;
 use crate::stack::ledger::{ImageRecord, ImageState, Ledger};
 use crate::stack::plan::Observed;
 use crate::stack::replaced_images;
 
 use crate::download::versions;
-use crate::registry::Repository;
+use crate::registry::{FetchError, Repository};
 use crate::run::image::resolve::complete_platforms;
 use crate::stack::image::Image;
 use crate::stack::login::Logins;
@@ -41,10 +42,10 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
     if policy.images.is_empty() && ledger.images.is_empty() && ledger.unchecked.is_none() {
         return Ok(exit::OK);
     }
-    let mut observed = reconciler.manager.running().await?;
+    let mut observed = reconciler.manager.observe().await?;
     observed.services.retain(|service| rule(policy, service) != ImageRule::Ignore);
     observed.services.sort_by(|one, other| name(one).cmp(name(other)));
-    let found = outdated::find(&reconciler.manager, &observed).await;
+    let found = outdated::find(&reconciler.manager, None, &observed).await;
     let printer = reconciler.common.printer();
     found
         .unknown
@@ -56,7 +57,9 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
     for service in &observed.services {
         let Some((image, runs)) = followed_tag(Service(service).spec()) else { continue };
         let known = ledger.images.get(name(service)).filter(|known| known.image == image);
-        let Some(digest) = found.digests.get(&image) else {
+        // While the swarm replaces tasks, nothing is known about how that ends.
+        let Some(digest) = found.digests.get(&image).filter(|_| !Service(service).update().is_underway())
+        else {
             records.extend(known.map(|known| (name(service).to_owned(), known.clone())));
             continue;
         };
@@ -86,24 +89,18 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
             reconciler.say(&format!("{service}: {} has a newer image", record.image));
         }
     }
-    let (now, why) =
-        (jiff::Timestamp::now(), found.unknown.first().map(|unknown| shortened(&unknown.message, 300)));
-    let note = |ledger: &mut Ledger| {
-        ledger.images = records.clone();
-        ledger.unchecked = why.clone().map(|why| ledger.unchecked.take().unwrap_or((now, why)));
-    };
-    reconciler.note(note).await?;
+    reconciler.note(|ledger| ledger.images = records.clone()).await?;
     let mut code = exit::of(found.unknown.is_empty());
+    let mut delays: Vec<_> = found.unknown.iter().map(|unknown| unknown.message.clone()).collect();
     if !due.is_empty() {
         let updated: Vec<_> = due.iter().map(|(service, _)| name(service)).collect();
-        code = code.max(
-            lease::holding(
-                &reconciler.installation.node,
-                update_all(reconciler, due, &observed.nodes, &found.repositories),
-            )
-            .await?,
-        );
+        let update = update_all(reconciler, due, &observed, &found.repositories, &mut delays);
+        code = code.max(lease::holding(&reconciler.installation.node, update).await?);
         remove_replaced(reconciler, updated, &observed).await?;
+    }
+    let (now, why) = (jiff::Timestamp::now(), delays.first().map(|why| shortened(why, 300)));
+    if why.is_some() != ledger.unchecked.is_some() {
+        reconciler.note(|ledger| ledger.unchecked = why.clone().map(|why| (now, why))).await?;
     }
     Ok(code)
 }
@@ -166,11 +163,12 @@ impl Case {
             service.previous().is_some_and(has) && service.update().is_rollback()
         };
         match tried {
-            Some(ImageState::Deployed) if !has_failed => Some(ImageState::Deployed),
+            // The update was over and well, so a rollback is the choice of the user.
+            Some(ImageState::Deployed) if !has_failed || !has(service.spec()) => Some(ImageState::Deployed),
             _ if has(service.spec()) && !has_failed => Some(ImageState::Deployed),
             _ if self.rule == ImageRule::Tell => Some(ImageState::Available),
             Some(failed @ ImageState::Failed(_)) if !self.again => Some(failed.clone()),
-            // A look was killed before it could record this, or the user has rolled the service back.
+            // A look was killed before it could record this, or the update was not one of `skep serve`.
             _ if has_failed && !self.again => {
                 Some(ImageState::Failed("its update was rolled back or stopped".to_owned()))
             }
@@ -179,12 +177,13 @@ impl Case {
     }
 }
 
-/// A service that cannot be updated does not hold up the others.
+/// A service that cannot be updated does not hold up the others. `delays` gets why some wait for a later look.
 async fn update_all(
     reconciler: &Reconciler,
     due: Vec<(&Value, ImageRecord)>,
-    nodes: &[Value],
+    swarm: &Observed,
     repositories: &BTreeMap<String, Repository>,
+    delays: &mut Vec<String>,
 ) -> Result<u8, Failure> {
     let (logins, mut code, mut resolved) = (Logins::of_environment(), exit::OK, BTreeMap::new());
     for (service, mut record) in due {
@@ -201,13 +200,22 @@ async fn update_all(
             Ok(found) => unchanged(reconciler, service).await.map(|()| found),
             Err(why) => Err(format!("cannot look up {}: {why}", record.image)),
         };
-        let Ok(found) = ready.inspect_err(|why| reconciler.say(&format!("{}: {why}", name(service)))) else {
+        let mut delay = |why: String| {
+            delays.push(format!("{}: {why}", name(service)));
+            reconciler.say(&delays[delays.len() - 1]);
             code = exit::UNREACHABLE;
-            continue;
         };
+        let Ok(found) = ready.map_err(&mut delay) else { continue };
         reconciler.say(&format!("{}: updating to {} ({:.19})", name(service), record.image, record.digest));
-        let updated = match with_image(service, &pinned, &found.platforms, nodes) {
-            Ok(spec) => update(reconciler, service, &spec, &logins).await,
+        let updated = match with_image(service, &pinned, &found.platforms, &swarm.nodes) {
+            Ok(spec) => match pull(reconciler, service, &spec, swarm, &logins).await? {
+                Ok(()) => update(reconciler, service, &spec, &logins).await,
+                Err(why) if why.cause.may_pass() => {
+                    delay(format!("{why}; {}", limited::help(&why)));
+                    continue;
+                }
+                Err(why) => Err(format!("its update failed before a task stopped: {why}")),
+            },
             Err(why) => Err(why),
         };
         if let Err(why) = updated {
@@ -219,6 +227,19 @@ async fn update_all(
             .await?;
     }
     Ok(code)
+}
+
+/// Lets the nodes pull the image of `spec`, while the tasks of `service` still run.
+async fn pull(
+    reconciler: &Reconciler,
+    service: &Value,
+    spec: &Value,
+    swarm: &Observed,
+    logins: &Logins,
+) -> Result<Result<(), FetchError>, Failure> {
+    let Some(nodes) = Nodes::if_installed(&reconciler.installation)? else { return Ok(Ok(())) };
+    let need = Need::of(spec, swarm).instead_of(Some(service), swarm);
+    Ok(limited::ensure(&nodes, Spec(spec).image(), &need, logins).await)
 }
 
 /// Fails if the service has changed since the look began.
@@ -288,6 +309,7 @@ mod tests {
         assert!(matches!(case.state(&back, "new", None), Some(Failed(_))));
         assert!(matches!(case.state(&service("app:1@new", "", "paused"), "new", None), Some(Failed(_))));
         assert_eq!(Case { again: true, ..case }.state(&back, "new", Some(&failed)), None);
+        assert_eq!(Case { again: true, ..case }.state(&back, "new", Some(&Deployed)), Some(Deployed));
         assert_eq!(Case { may_change: false, ..case }.state(&old, "new", None), Some(Waiting));
         assert_eq!(case.state(&old, "new", Some(&Waiting)), None);
         assert_eq!(Case { rule: ImageRule::Tell, ..case }.state(&old, "new", None), Some(Available));

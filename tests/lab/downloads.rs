@@ -3,6 +3,7 @@
 mod causes;
 mod images;
 mod packages;
+mod successors;
 
 use std::fs;
 use std::process::{Command, Stdio};
@@ -18,6 +19,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ),
         ("images_and_packages_are_downloaded_once_for_all_nodes", images::once_for_all),
         ("the_help_for_an_image_follows_from_the_cause", causes::run),
+        ("no_task_stops_without_the_image_of_its_successor", successors::run),
     ]
 }
 

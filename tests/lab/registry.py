@@ -1,6 +1,7 @@
 """Stands on port 5000 before the registry on port 5001, and fails as files in /run say. Also publishes images.
 
 /run/limit-METHOD   requests with this method for a manifest of the tag `1` get 429
+/run/limit-ADDRESS  requests from this address for the tag `1` get 429
 /run/expired        the login no longer counts for layers, which only a pull needs
 /run/break-once     the next layer breaks off in the middle
 /run/token-away     clients are sent to a token server that answers 503
@@ -103,6 +104,8 @@ class Front(http.server.BaseHTTPRequestHandler):
             self.send_header("WWW-Authenticate", f'Bearer realm="http://{self.headers["Host"]}/token"')
             return self.end_headers()
         if wanted in limited and os.path.exists("/run/limit-" + self.command):
+            return self.send_error(429)
+        if wanted == "1" and os.path.exists("/run/limit-" + self.client_address[0]):
             return self.send_error(429)
         headers = {name.title(): ", ".join(self.headers.get_all(name)) for name in self.headers}
         if wanted in layers and os.path.exists("/run/expired"):

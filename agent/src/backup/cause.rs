@@ -57,7 +57,7 @@ impl Cause {
             Self::Locked => "a lock of a killed run ends after 30 minutes",
             Self::Login => "the target refuses the login: check `backup.credentials`",
             Self::Certificate => {
-                "put your CA on each node as /usr/local/share/ca-certificates/NAME.crt, and run `update-ca-certificates` there"
+                "name your own authority with `ca: FILE` in the inventory, and run `skep up`"
             }
             Self::NoBucket => "make the bucket, or correct `backup.to`; then run `skep up`",
             Self::Damage => "the repository is damaged: run `skep volume repair`",

@@ -12,6 +12,7 @@ use super::places::{JOBS, STATE_TAG, volume_tag};
 use super::restic::{LONG, Pass};
 use super::upkeep::UNFINISHED;
 use super::{Purpose, Unrepairable, now};
+use crate::host::OWN_AUTHORITIES;
 use crate::host::{Fault, text};
 
 /// The folder of a repository that gets the damaged packs.
@@ -97,7 +98,9 @@ impl Worker<'_> {
         let (from, script) = (format!("data/{pack:.2}/{pack}"), format!("{JOBS}/pack"));
         let mut command = if let Some(address) = repository.strip_prefix("s3:") {
             self.host.write_private(script.as_ref(), deletion(&text(self.host, &credentials)).as_bytes())?;
-            vec!["curl".to_owned(), format!("-fsSK{script}"), format!("{address}/{from}")]
+            let own = Path::new(OWN_AUTHORITIES).exists().then_some(["--cacert", OWN_AUTHORITIES]);
+            let words = ["curl"].into_iter().chain(own.into_iter().flatten()).map(str::to_owned);
+            words.chain([format!("-fsSK{script}"), format!("{address}/{from}")]).collect::<Vec<_>>()
         } else if repository.starts_with('/') {
             let folder = Path::new(repository);
             return make_folders(&folder.join(DAMAGED))

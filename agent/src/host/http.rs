@@ -29,7 +29,19 @@ pub(crate) fn get(socket: &Path, path: &str, limit: Duration) -> Result<Value, S
 /// # Errors
 /// Like [`get`].
 pub(crate) fn send(socket: &Path, request: &str, body: &str, limit: Duration) -> Result<Vec<u8>, String> {
-    let head = format!("Host: docker\r\nContent-Type: application/json\r\nContent-Length: {}", body.len());
+    send_with(socket, request, "", body, limit)
+}
+
+/// Like [`send`], with more lines of headers.
+pub(crate) fn send_with(
+    socket: &Path,
+    request: &str,
+    headers: &str,
+    body: &str,
+    limit: Duration,
+) -> Result<Vec<u8>, String> {
+    let head =
+        format!("{headers}Host: docker\r\nContent-Type: application/json\r\nContent-Length: {}", body.len());
     let text = format!("{request} HTTP/1.0\r\n{head}\r\n\r\n{body}");
     let answer = ask(socket, &text, Instant::now() + limit).map_err(|error| match error.kind() {
         ErrorKind::WouldBlock | ErrorKind::TimedOut => {

@@ -40,7 +40,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, mpsc, oneshot};
 use tracing::Instrument;
 
 pub use ask::{ask_engine, label_swarm};
@@ -119,6 +119,20 @@ pub struct ExecuteOptions<'a> {
 
 /// Executes a plan.
 pub async fn execute(plan: &Plan, means: ExecuteOptions<'_>) -> Accounts {
+    execute_and_ask(plan, means, None).await
+}
+
+/// A member whose engine has restarted, and where to say whether it is fit for tasks.
+#[doc(hidden)]
+pub type Restarted = (NodeName, oneshot::Sender<Result<(), Fault>>);
+
+/// Executes a plan. The step that restarts the engine of a member waits for the answer of `restarted`.
+#[doc(hidden)]
+pub async fn execute_and_ask(
+    plan: &Plan,
+    means: ExecuteOptions<'_>,
+    restarted: Option<mpsc::UnboundedSender<Restarted>>,
+) -> Accounts {
     let ExecuteOptions { sessions, swarm, managers, inventory, run, forks, sink, stop, downloads } = means;
     let executor = Executor {
         sessions,
@@ -128,6 +142,7 @@ pub async fn execute(plan: &Plan, means: ExecuteOptions<'_>) -> Accounts {
         stop,
         downloads,
         forks: Semaphore::new(forks),
+        restarted,
         accounts: Mutex::default(),
         held_back: Mutex::default(),
         swarm: swarm::SwarmExecutor::new(sessions, swarm, managers),
@@ -149,6 +164,7 @@ struct Executor<'a> {
     stop: &'a Stop,
     downloads: &'a Downloads,
     forks: Semaphore,
+    restarted: Option<mpsc::UnboundedSender<Restarted>>,
     accounts: Mutex<Accounts>,
     /// The sorts of steps that are no longer done on any node, each with the reason.
     held_back: Mutex<Vec<(Exclusion, Fault)>>,
@@ -229,6 +245,11 @@ impl Executor<'_> {
                 let member = self.swarm.before_restart(node).await;
                 done.receipt = self.change(node, change).await?;
                 self.await_member(node, member.as_deref()).await?;
+                if let Some(restarted) = self.restarted.as_ref().filter(|_| member.is_some()) {
+                    let (answer, is_fit) = oneshot::channel();
+                    let _ = restarted.send((node.clone(), answer));
+                    is_fit.await.unwrap_or(Ok(()))?;
+                }
             }
             Action::Change(Change::Tree(change)) => done.receipt = self.place(node, change).await?,
             Action::Change(change) => done.receipt = self.change(node, change).await?,

@@ -93,6 +93,12 @@ impl Downloads {
         self.0.mode
     }
 
+    /// How many bytes this run has downloaded.
+    #[doc(hidden)]
+    pub fn received(&self) -> u64 {
+        self.0.cache.received.load(std::sync::atomic::Ordering::Relaxed)
+    }
+
     pub(crate) fn has_bundle(&self) -> bool {
         self.0.bundle.is_some()
     }

@@ -75,6 +75,7 @@ pub(super) fn attach(inventory: &mut Inventory) -> Result<(), Diagnostic> {
             hook.text = text(script, "script")?;
         }
     }
+    inventory.swarm.authorities.read()?;
     for placed in &mut inventory.files {
         placed.read()?;
     }

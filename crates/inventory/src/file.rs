@@ -54,6 +54,9 @@ pub struct File {
     /// Options of the swarm itself.
     #[serde(default)]
     pub swarm: Swarm,
+    /// A file with the certificates of your own authorities, in PEM, relative to the inventory's folder. The engines,
+    /// git, restic, `skep serve` and skep on this computer trust them. Default: none.
+    pub ca: Option<Spot<PathBuf>>,
     /// Boot settings of boards that containers need.
     #[serde(default)]
     pub boot: boot::BootKeys,

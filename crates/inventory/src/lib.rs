@@ -26,6 +26,7 @@ pub mod yaml;
 
 mod address;
 mod attached;
+mod authorities;
 pub mod boot;
 mod check;
 pub mod external_shares;

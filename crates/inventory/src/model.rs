@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::login::{Connection, FirstLogin, Jump, Login, Sudo};
 pub use super::attached::{OwnTemplate, Templates};
+pub use super::authorities::Authorities;
 pub use super::boot::{Boot, RebootPolicy};
 use super::external_shares::OtherServer;
 pub use super::placed::{LocalFile, Placed};
@@ -224,7 +225,7 @@ pub enum RepositoryKey {
 }
 
 /// Proxies for apt and for the engine. They may contain a login, which skep masks wherever it shows them.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, serde::Deserialize)]
 pub struct Proxy {
     /// For `http://`.
     pub http: Option<String>,
@@ -312,6 +313,9 @@ pub struct Swarm {
     /// Whether images that updates replace stay on the nodes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub keep_images: bool,
+    /// The key `ca`.
+    #[serde(skip)]
+    pub authorities: Authorities,
 }
 
 impl Swarm {

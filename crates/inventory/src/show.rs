@@ -104,6 +104,7 @@ pub fn show(file: &File, surroundings: &Surroundings) -> Yaml {
         ("stacks", Yaml::mapping(stacks)),
         ("plugins", Yaml::mapping(plugins)),
         ("swarm", Yaml::of(swarm).without_unset(SWARM)),
+        ("ca", Yaml::of(&swarm.authorities.file)),
         ("boot", boot),
         ("templates", Yaml::of(&templates.folder)),
         ("hooks", Yaml::new(Value::List(hooks.collect()), &(0..0))),

@@ -11,6 +11,10 @@ pub enum Cause {
     UnknownAuthority,
     /// The certificate has expired or is not valid yet.
     CertificateDate,
+    /// The certificate is for another name.
+    CertificateName,
+    /// The proxy does not answer, or refuses.
+    Proxy,
     /// It speaks plain HTTP.
     NoTls,
     /// It wants a login, or refuses the one that it got.
@@ -76,6 +80,11 @@ impl Cause {
             (Cause::Compression, &["invalid tar header"]),
             (Cause::UnknownAuthority, &["signed by unknown authority"]),
             (Cause::CertificateDate, &["has expired or is not yet valid"]),
+            (
+                Cause::CertificateName,
+                &["certificate is valid for", "any ip sans", "legacy common name", "not valid for any names"],
+            ),
+            (Cause::Proxy, &["proxyconnect"]),
             (Cause::NoTls, &["http response to https client"]),
             (Cause::RateLimit, &["toomanyrequests", "too many requests"]),
             (Cause::ServerFault, &["500 internal", "502 bad gateway", "503 service", "504 gateway"]),
@@ -92,6 +101,17 @@ impl Cause {
         SIGNS.iter().find(fits).map_or(Self::Unknown, |(cause, _)| *cause)
     }
 
+    /// Whether the asker cannot talk to the server at all.
+    pub fn is_out_of_reach(self) -> bool {
+        use Cause::*;
+        matches!(self, NoAnswer | Proxy | NoTls | UnknownAuthority | CertificateDate | CertificateName)
+    }
+
+    /// Whether the same request may succeed later.
+    pub fn may_pass(self) -> bool {
+        self.is_out_of_reach() || matches!(self, Self::RateLimit | Self::ServerFault)
+    }
+
     /// None if the cause is not known: a guess would send the user the wrong way.
     pub fn help(self, asker: Asker) -> Option<&'static str> {
         use Asker::{Engine, ThisComputer};
@@ -101,13 +121,19 @@ impl Cause {
             }
             (Self::NoAnswer, Engine) => "check that the registry is on, and that the nodes reach it",
             (Self::UnknownAuthority, ThisComputer) => {
-                "install the package ca-certificates, or add your own authority with `update-ca-certificates`"
+                "name your own authority with `ca: FILE` in the inventory; for a public one, install the package ca-certificates"
             }
             (Self::UnknownAuthority, Engine) => {
-                "place the certificate of its authority at /etc/docker/certs.d/REGISTRY/ca.crt, with `files` in the \
-                 inventory"
+                "name its authority with `ca: FILE` in the inventory, and run `skep up`"
             }
             (Self::CertificateDate, _) => "renew the server's certificate, or set the clock",
+            (Self::CertificateName, _) => {
+                "make its certificate again with `openssl req … -addext subjectAltName=DNS:NAME`, or `IP:ADDRESS`"
+            }
+            (Self::Proxy, ThisComputer) => {
+                "check the proxy, or add the server to `NO_PROXY`; on a manager, to `engine.proxy.no_proxy`"
+            }
+            (Self::Proxy, Engine) => "check the proxy, or add the registry to `engine.proxy.no_proxy`",
             (Self::NoTls, _) => {
                 "add the registry to `insecure-registries` under `engine.options` in the inventory"
             }

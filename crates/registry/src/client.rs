@@ -4,13 +4,13 @@ use std::net::IpAddr;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use hyper::body::Incoming;
 use hyper::{Method, Request, Response, StatusCode, Uri};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::Value;
 
-use super::{Cause, FetchError, http, pool};
+use super::http::{self, Body};
+use super::{Cause, FetchError, Trust, retry};
 use crate::host::locked;
 
 /// Without the lists, a registry answers with the digest of one architecture.
@@ -23,24 +23,33 @@ const MAX_REQUESTS: usize = 10;
 /// How long a server may take to begin a download.
 const BEGIN: Duration = Duration::from_secs(20);
 
+/// What a user has for a registry.
+#[derive(Clone)]
+pub enum Login {
+    /// The value of an `Authorization` header.
+    Header(SecretString),
+    /// What its server for tokens exchanges for a token.
+    IdentityToken(SecretString),
+}
+
 /// Asks one server. The default has no login, as for a package server.
 #[derive(Default)]
 pub struct Client {
     /// The path of a repository in a registry.
     path: Option<String>,
-    /// The value of an `Authorization` header.
-    login: Option<SecretString>,
+    login: Option<Login>,
+    trust: Trust,
     /// What the registry has accepted last.
     authorization: Mutex<Option<SecretString>>,
 }
 
 impl Client {
-    pub(super) fn of_repository(path: &str, login: Option<SecretString>) -> Self {
-        Self { path: Some(path.to_owned()), login, authorization: Mutex::default() }
+    pub(super) fn of_repository(path: &str, login: Option<Login>, trust: Trust) -> Self {
+        Self { path: Some(path.to_owned()), login, trust, authorization: Mutex::default() }
     }
 
     /// Asks for a file from this byte on.
-    pub async fn download(&self, url: &str, from: u64) -> Result<Response<Incoming>, FetchError> {
+    pub async fn download(&self, url: &str, from: u64) -> Result<Response<Body>, FetchError> {
         self.ask(Method::GET, url, from, BEGIN).await
     }
 
@@ -51,20 +60,27 @@ impl Client {
         url: &str,
         from: u64,
         limit: Duration,
-    ) -> Result<Response<Incoming>, FetchError> {
+    ) -> Result<Response<Body>, FetchError> {
         let first = parse(url)?;
         let (mut url, mut authorization, mut may_log_in) =
             (first.clone(), locked(&self.authorization).clone(), true);
         for _ in 0..MAX_REQUESTS {
-            let answer =
-                pool::send(limit, &url, || self.request(&method, from, authorization.as_ref())).await?;
+            let answer = retry::send(
+                limit,
+                &self.trust,
+                &url,
+                || self.request(&method, from, authorization.as_ref()),
+                "",
+            )
+            .await?;
             match (answer.status(), &self.path) {
                 // A token lasts a few minutes, so one that was accepted before may be refused now.
                 (StatusCode::UNAUTHORIZED, Some(path)) if may_log_in => {
                     let is_own = origin(&url) == origin(&first);
                     let login = self.login.as_ref().filter(|_| is_own);
-                    authorization =
-                        Some(log_in(&url, header(&answer, "www-authenticate"), path, login).await?);
+                    authorization = Some(
+                        log_in(&url, header(&answer, "www-authenticate"), path, login, &self.trust).await?,
+                    );
                     may_log_in = false;
                     if is_own {
                         locked(&self.authorization).clone_from(&authorization);
@@ -125,23 +141,44 @@ async fn log_in(
     registry: &Uri,
     challenge: &str,
     path: &str,
-    login: Option<&SecretString>,
+    login: Option<&Login>,
+    trust: &Trust,
 ) -> Result<SecretString, FetchError> {
     let refused = || Cause::Login.because(format!("{} needs a login", origin(registry)));
     if !challenge.to_ascii_lowercase().starts_with("bearer ") {
-        return login.cloned().ok_or_else(refused);
+        return match login {
+            Some(Login::Header(value)) => Ok(value.clone()),
+            _ => Err(refused()),
+        };
     }
     let field = |name: &str| challenge.split_once(&format!("{name}=\""))?.1.split('"').next();
     let (realm, scope) = (field("realm").ok_or_else(refused)?, format!("repository:{path}:pull"));
     let [service, scope] = [field("service").unwrap_or_default(), field("scope").unwrap_or(&scope)]
         .map(|text| utf8_percent_encode(text, NON_ALPHANUMERIC));
-    let url = parse(&format!(
-        "{realm}{}service={service}&scope={scope}",
-        if realm.contains('?') { '&' } else { '?' }
-    ))?;
-    let answer =
-        http::request(Method::GET, &url, "application/json", login.filter(|_| belongs_to(&url, registry)))
-            .await?;
+    let query = format!("service={service}&scope={scope}");
+    let (login, get) = (
+        login.filter(|_| parse(realm).is_ok_and(|server| is_as_safe(&server, registry))),
+        format!("{realm}{}{query}", if realm.contains('?') { '&' } else { '?' }),
+    );
+    let (url, form) = match login {
+        Some(Login::IdentityToken(token)) => {
+            let token = utf8_percent_encode(token.expose_secret(), NON_ALPHANUMERIC);
+            (parse(realm)?, format!("{query}&client_id=skep&grant_type=refresh_token&refresh_token={token}"))
+        }
+        _ => (parse(&get)?, String::new()),
+    };
+    let request = || {
+        let request = Request::builder().header("accept", "application/json");
+        match login {
+            Some(Login::Header(value)) => request.header("authorization", value.expose_secret()),
+            Some(Login::IdentityToken(_)) => {
+                request.method(Method::POST).header("content-type", "application/x-www-form-urlencoded")
+            }
+            None => request,
+        }
+    };
+    let answer = retry::send(http::TIME_LIMIT, trust, &url, request, &form).await?;
+    let answer = http::within(http::TIME_LIMIT, &url, http::whole(answer)).await?;
     if !answer.status().is_success() {
         let facts = format!("the token server {} answered {}", origin(&url), answer.status());
         return Err(Cause::of_status(answer.status()).because(facts));
@@ -151,15 +188,9 @@ async fn log_in(
     Ok(format!("Bearer {token}").into())
 }
 
-/// Whether a server for tokens may get the login of a registry: `auth.docker.io` that of `registry-1.docker.io`.
-fn belongs_to(server: &Uri, registry: &Uri) -> bool {
-    let [host, own] = [server, registry].map(|url| url.host().unwrap_or_default());
-    let domain = own
-        .split_once('.')
-        .map(|(_, domain)| domain)
-        .filter(|domain| domain.contains('.') && domain.ends_with(char::is_alphabetic));
-    let is_related = format!(".{host}").ends_with(&format!(".{}", domain.unwrap_or(own)));
-    is_related && (server.scheme() == registry.scheme() || server.scheme_str() == Some("https"))
+/// As with engines, the login goes to the server for tokens that the registry names. But it never loses its TLS.
+fn is_as_safe(server: &Uri, registry: &Uri) -> bool {
+    server.scheme() == registry.scheme() || server.scheme_str() == Some("https")
 }
 
 fn parse(url: &str) -> Result<Uri, FetchError> {
@@ -181,14 +212,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_login_stays_with_its_registry() {
+    fn a_login_goes_to_any_server_for_tokens_unless_it_would_lose_its_tls() {
         for (server, registry, gets_it) in [
             ("https://auth.example.org", "https://registry.example.org", true),
             ("http://auth.example.org", "https://registry.example.org", false),
-            ("https://other.org", "https://example.org", false),
-            ("http://11.0.0.1", "http://10.0.0.1", false),
+            ("https://gitlab.lan", "https://registry.lan", true),
         ] {
-            assert_eq!(belongs_to(&parse(server).unwrap(), &parse(registry).unwrap()), gets_it, "{server}");
+            assert_eq!(is_as_safe(&parse(server).unwrap(), &parse(registry).unwrap()), gets_it, "{server}");
         }
     }
 

@@ -1,95 +1,127 @@
-//! One HTTP request from this computer.
+//! One HTTP request from this computer. It follows no redirection.
 
+use std::collections::BTreeMap;
 use std::error::Error;
-use std::sync::{Arc, LazyLock};
+use std::io;
+use std::sync::Mutex;
 use std::time::Duration;
 
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::body::{Bytes, Incoming};
+use http_body_util::{BodyExt, Limited};
+use hyper::body::Bytes;
 use hyper::http::request::Builder;
-use hyper::{Method, Request, Response, Uri, header};
-use hyper_util::rt::TokioIo;
-use secrecy::{ExposeSecret, SecretString};
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
-use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
+use hyper::{Response, Uri};
+pub use reqwest::Body;
+use reqwest::{NoProxy, Proxy, redirect};
+use tokio_rustls::rustls;
 
-use super::{Cause, FetchError};
+use super::{Cause, FetchError, Trust, is_loopback, tls};
+use crate::host::locked;
 
 pub(super) const TIME_LIMIT: Duration = Duration::from_secs(5);
 const MAX_BODY: usize = 4 << 20;
+/// How long after its last request a connection is used again. Routers forget idle connections without a word.
+const IDLE: Duration = Duration::from_secs(15);
 
-pub(super) type Failure = Box<dyn Error + Send + Sync>;
-pub(super) type Connection = hyper::client::conn::http1::SendRequest<Full<Bytes>>;
+type Failure = Box<dyn Error + Send + Sync>;
 
-/// Trusts what this computer trusts.
-static TLS: LazyLock<Result<TlsConnector, rustls::Error>> = LazyLock::new(|| {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    #[expect(
-        deprecated,
-        reason = "the other provider would be a second stack of cryptography, see deny.toml"
-    )]
-    let config = ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into());
-    Ok(Arc::new(
-        config.with_safe_default_protocol_versions()?.with_root_certificates(roots).with_no_client_auth(),
-    )
-    .into())
-});
+/// What all requests of this process have in common.
+static NETWORK: Mutex<Network> =
+    Mutex::new(Network { authorities: String::new(), proxies: Vec::new(), clients: BTreeMap::new() });
 
-pub(super) async fn request(
-    method: Method,
-    url: &Uri,
-    accept: &str,
-    authorization: Option<&SecretString>,
-) -> Result<Response<Bytes>, FetchError> {
-    let mut request = Request::builder().method(method).header(header::ACCEPT, accept);
-    if let Some(authorization) = authorization {
-        request = request.header(header::AUTHORIZATION, authorization.expose_secret());
+struct Network {
+    /// Those of the inventory, in PEM.
+    authorities: String,
+    /// If it is empty, `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` count.
+    proxies: Vec<Proxy>,
+    clients: BTreeMap<Route, reqwest::Client>,
+}
+
+/// How a server is reached.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Route {
+    pub(super) trust: Trust,
+    /// Whether no proxy is used.
+    pub(super) is_direct: bool,
+    /// Whether the connection stays open. Only for requests that may be repeated.
+    pub(super) is_kept: bool,
+}
+
+/// From now on, also trusts these authorities, in PEM.
+pub fn trust(authorities: &str) {
+    let mut network = locked(&NETWORK);
+    network.authorities = authorities.to_owned();
+    network.clients.clear();
+}
+
+/// From now on, uses these proxies and not those of the environment. `except` has hosts, domains and networks.
+pub fn use_proxies(http: Option<&str>, https: Option<&str>, except: &[String]) {
+    let (mut network, proxies) = (locked(&NETWORK), [http.map(Proxy::http), https.map(Proxy::https)]);
+    let limited = |proxy: Proxy| proxy.no_proxy(NoProxy::from_string(&except.join(",").replace("*.", ".")));
+    network.proxies = proxies.into_iter().flatten().flatten().map(limited).collect();
+    network.clients.clear();
+}
+
+fn client(route: Route) -> Result<reqwest::Client, Failure> {
+    let mut network = locked(&NETWORK);
+    if let Some(client) = network.clients.get(&route) {
+        return Ok(client.clone());
     }
-    exchange(TIME_LIMIT, url, request, Vec::new()).await
+    let builder = reqwest::Client::builder()
+        .tls_backend_preconfigured(tls::config(&route.trust, &network.authorities)?)
+        .redirect(redirect::Policy::none())
+        .user_agent(concat!("skep/", env!("CARGO_PKG_VERSION")))
+        .pool_idle_timeout(IDLE)
+        .pool_max_idle_per_host(if route.is_kept { usize::MAX } else { 0 });
+    let builder = match route.is_direct {
+        true => builder.no_proxy(),
+        false => network.proxies.iter().cloned().fold(builder, reqwest::ClientBuilder::proxy),
+    };
+    Ok(network.clients.entry(route).or_insert(builder.build()?).clone())
 }
 
-/// Sends a request that has its method and its own headers.
+/// Sends a request to another skep, without a proxy. It has its method and its own headers.
 pub async fn send(url: &Uri, request: Builder, body: Vec<u8>) -> Result<Response<Bytes>, String> {
-    send_within(TIME_LIMIT, url, request, body).await
+    let route = Route { is_direct: true, ..Route::default() };
+    exchange(TIME_LIMIT, route, url, request, body).await.map_err(for_people)
 }
 
-/// Like [`send`], with another time limit. An error names the host, and no other part of the URL.
+/// Sends a request to any server. An error names the host, and no other part of the URL.
 pub async fn send_within(
     limit: Duration,
     url: &Uri,
     request: Builder,
     body: Vec<u8>,
 ) -> Result<Response<Bytes>, String> {
-    exchange(limit, url, request, body).await.map_err(|error| match error.cause {
-        Cause::UnknownAuthority => error.with_help(),
+    exchange(limit, Route::default(), url, request, body).await.map_err(for_people)
+}
+
+fn for_people(error: FetchError) -> String {
+    match error.cause {
+        Cause::UnknownAuthority | Cause::CertificateName => error.with_help(),
         Cause::NoTls => format!("{error}; try `http://`"),
         _ => error.facts,
-    })
+    }
 }
 
 async fn exchange(
     limit: Duration,
+    route: Route,
     url: &Uri,
     request: Builder,
     body: Vec<u8>,
 ) -> Result<Response<Bytes>, FetchError> {
-    within(limit, url, async {
-        let request = addressed(url, request).body(body.into())?;
-        whole(connect(url).await?.send_request(request).await?).await
-    })
-    .await
+    within(limit, url, async { whole(begin(route, url, request, body).await?).await }).await
 }
 
-/// Adds the path, and the headers that each request has.
-pub(super) fn addressed(url: &Uri, request: Builder) -> Builder {
-    let host = url.host().unwrap_or_default();
-    request
-        .uri(url.path_and_query().map_or("/", |path| path.as_str()))
-        .header(header::HOST, url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}")))
-        .header(header::USER_AGENT, concat!("skep/", env!("CARGO_PKG_VERSION")))
+/// Returns when the head of the answer has arrived.
+pub(super) async fn begin(
+    route: Route,
+    url: &Uri,
+    request: Builder,
+    body: Vec<u8>,
+) -> Result<Response<Body>, Failure> {
+    let client = client(Route { is_direct: route.is_direct || is_loopback(url), ..route })?;
+    Ok(client.execute(request.uri(url).body(body)?.try_into()?).await?.into())
 }
 
 /// Limits the time of some work with a server, and explains its failure.
@@ -99,58 +131,69 @@ pub(super) async fn within<T>(
     work: impl Future<Output = Result<T, Failure>>,
 ) -> Result<T, FetchError> {
     let host = url.host().unwrap_or_default();
-    let done = tokio::time::timeout(limit, work).await;
-    done.map_err(|_| Cause::NoAnswer.because(format!("{host} did not answer within {limit:?}")))?.map_err(
-        |error| {
-            let cause = if error.is::<std::io::Error>() { Cause::NoAnswer } else { Cause::Unknown };
-            let (cause, facts) = explain_tls(&*error).unwrap_or_else(|| (cause, error.to_string()));
+    match tokio::time::timeout(limit, work).await {
+        Ok(done) => done.map_err(|error| {
+            let FetchError { cause, facts } = explain(&*error);
             cause.because(format!("{host}: {facts}"))
-        },
-    )
-}
-
-/// Why TLS has failed. None for any other error.
-fn explain_tls(error: &(dyn Error + 'static)) -> Option<(Cause, String)> {
-    use rustls::CertificateError::{Expired, ExpiredContext, NotValidYet, NotValidYetContext, UnknownIssuer};
-    let dated = |state: &str| {
-        let now = jiff::Timestamp::now().strftime("%F %R UTC");
-        (
-            Cause::CertificateDate,
-            format!("its certificate {state}, or the clock of this computer is wrong: it shows {now}"),
-        )
-    };
-    Some(match error.downcast_ref::<std::io::Error>()?.get_ref()?.downcast_ref()? {
-        rustls::Error::InvalidCertificate(UnknownIssuer) => {
-            (Cause::UnknownAuthority, "this computer does not trust the issuer of its certificate".to_owned())
-        }
-        rustls::Error::InvalidCertificate(Expired | ExpiredContext { .. }) => dated("has expired"),
-        rustls::Error::InvalidCertificate(NotValidYet | NotValidYetContext { .. }) => {
-            dated("is not valid yet")
-        }
-        rustls::Error::InvalidMessage(_) => (Cause::NoTls, "it does not speak TLS on this port".to_owned()),
-        other => (Cause::Unknown, other.to_string()),
-    })
-}
-
-pub(super) async fn connect(url: &Uri) -> Result<Connection, Failure> {
-    let (host, is_plain) =
-        (url.host().unwrap_or_default().trim_matches(['[', ']']), url.scheme_str() == Some("http"));
-    let stream =
-        TcpStream::connect((host, url.port_u16().unwrap_or(if is_plain { 80 } else { 443 }))).await?;
-    match is_plain {
-        true => begin(stream).await,
-        false => begin(TLS.clone()?.connect(host.to_owned().try_into()?, stream).await?).await,
+        }),
+        Err(_) => Err(Cause::NoAnswer.because(format!("{host} did not answer within {limit:?}"))),
     }
 }
 
-async fn begin(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) -> Result<Connection, Failure> {
-    let (sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-    tokio::spawn(connection);
-    Ok(sender)
+/// The innermost cause of an error. The outer ones have the URL, which may be a secret.
+pub fn explain(error: &(dyn Error + 'static)) -> FetchError {
+    let chain = std::iter::successors(Some(error), |error| match error.downcast_ref::<io::Error>() {
+        Some(error) => error.get_ref().map(|inner| inner as _),
+        None => (*error).source(),
+    });
+    let chain: Vec<_> = chain.collect();
+    let last = chain[chain.len() - 1];
+    if let Some(error) = last.downcast_ref::<rustls::Error>() {
+        let (cause, facts) = tls::explain(error);
+        cause.because(facts)
+    } else if last.is::<reqwest::Error>() {
+        Cause::Unknown.because("its address is not valid")
+    } else if chain.iter().any(|error| error.to_string().starts_with("tunnel error")) {
+        Cause::Proxy.because(format!("the proxy gives no connection: {last}"))
+    } else {
+        let is_silent = chain.iter().any(|error| error.is::<io::Error>());
+        if is_silent { Cause::NoAnswer } else { Cause::Unknown }.because(last)
+    }
 }
 
 /// Reads the body of a small answer.
-pub(super) async fn whole(answer: Response<Incoming>) -> Result<Response<Bytes>, Failure> {
+pub(super) async fn whole(answer: Response<Body>) -> Result<Response<Bytes>, Failure> {
     let (head, body) = answer.into_parts();
     Ok(Response::from_parts(head, Limited::new(body, MAX_BODY).collect().await?.to_bytes()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{BufRead, BufReader, Write};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_proxy_gets_the_request_and_its_refusal_is_named() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        use_proxies(None, Some(&format!("http://pi:barley@{}", listener.local_addr().unwrap())), &[]);
+        let proxy = std::thread::spawn(move || {
+            let mut stream = listener.accept().unwrap().0;
+            let lines =
+                BufReader::new(&stream).lines().map(Result::unwrap).take_while(|line| !line.is_empty());
+            let seen = lines.collect::<Vec<_>>().join("\n");
+            write!(stream, "HTTP/1.1 403 No\r\n\r\n").unwrap();
+            seen
+        });
+        let url = "https://registry.invalid/secret".parse().unwrap();
+        let error =
+            exchange(TIME_LIMIT, Route::default(), &url, Builder::new(), Vec::new()).await.unwrap_err();
+        assert_eq!(error.cause, Cause::Proxy, "{error}");
+        assert!(!error.facts.contains("barley") && !error.facts.contains("secret"), "{error}");
+        let seen = proxy.join().unwrap();
+        assert!(
+            seen.starts_with("CONNECT registry.invalid:443 ") && seen.contains("Basic cGk6YmFybGV5"),
+            "{seen}"
+        );
+    }
 }

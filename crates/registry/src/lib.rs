@@ -7,7 +7,8 @@ use skep_agent::{host, resource};
 mod cause;
 mod client;
 pub mod http;
-mod pool;
+mod retry;
+mod tls;
 
 use std::sync::Arc;
 
@@ -15,7 +16,8 @@ use hyper::{Method, StatusCode};
 use secrecy::SecretString;
 
 pub use cause::{Asker, Cause, FetchError, engine_help};
-pub use client::{Client, header, is_loopback, origin};
+pub use client::{Client, Login, header, is_loopback, origin};
+pub use tls::Trust;
 
 /// The images of one name in a registry.
 #[derive(Clone)]
@@ -28,11 +30,13 @@ pub struct Repository {
 impl Repository {
     /// `registry` is a URL, and `login` the value of an `Authorization` header.
     pub fn new(registry: &str, path: &str, login: Option<SecretString>) -> Self {
-        Self {
-            registry: registry.to_owned(),
-            path: path.to_owned(),
-            client: Arc::new(Client::of_repository(path, login)),
-        }
+        Self::with(registry, path, login.map(Login::Header), Trust::Usual)
+    }
+
+    /// The same with any kind of login and of trust.
+    pub fn with(registry: &str, path: &str, login: Option<Login>, trust: Trust) -> Self {
+        let client = Arc::new(Client::of_repository(path, login, trust));
+        Self { registry: registry.to_owned(), path: path.to_owned(), client }
     }
 
     /// What sends its requests.
@@ -80,7 +84,9 @@ mod tests {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         let answers = [
-            format!("401 No\r\nWWW-Authenticate: Bearer realm=\"{url}/token\",service=\"a b\"\r\n\r\n"),
+            format!(
+                "401 No\r\nConnection: close\r\nWWW-Authenticate: Bearer realm=\"{url}/token\",service=\"a b\"\r\n\r\n"
+            ),
             "200 OK\r\n\r\n{\"access_token\": \"t\"}".to_owned(),
             "200 OK\r\nDocker-Content-Digest: sha256:1\r\n\r\n".to_owned(),
         ];
@@ -107,6 +113,40 @@ mod tests {
                 "HEAD /v2/x/manifests/1 HTTP/1.1, authorization: Bearer t",
             ]
         );
+    }
+
+    #[tokio::test]
+    async fn a_busy_server_is_asked_again_and_an_identity_token_is_exchanged() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let answers = [
+            "429 Later\r\nRetry-After: 1\r\nConnection: close\r\n\r\n".to_owned(),
+            format!(
+                "401 No\r\nConnection: close\r\nWWW-Authenticate: Bearer realm=\"{url}/token\",service=\"s\"\r\n\r\n"
+            ),
+            "200 OK\r\n\r\n{\"access_token\": \"t\"}".to_owned(),
+            "200 OK\r\nDocker-Content-Digest: sha256:1\r\n\r\n".to_owned(),
+        ];
+        let server = std::thread::spawn(move || {
+            answers.map(|answer| {
+                let (mut stream, mut seen) = (listener.accept().unwrap().0, String::new());
+                while !seen.contains(if seen.starts_with("POST") { "a%26b" } else { "\r\n\r\n" }) {
+                    let mut byte = [0];
+                    std::io::Read::read_exact(&mut stream, &mut byte).unwrap();
+                    seen.push(byte[0].into());
+                }
+                write!(stream, "HTTP/1.1 {answer}").unwrap();
+                seen
+            })
+        });
+        let repository = Repository::with(&url, "x", Some(Login::IdentityToken("a&b".into())), Trust::Usual);
+        assert_eq!(repository.digest("1").await.unwrap(), "sha256:1");
+        let [.., exchange, last] = server.join().unwrap();
+        assert!(
+            exchange.starts_with("POST /token ") && exchange.contains("grant_type=refresh_token"),
+            "{exchange}"
+        );
+        assert!(last.contains("authorization: Bearer t"), "{last}");
     }
 
     #[tokio::test]

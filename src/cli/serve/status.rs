@@ -13,6 +13,7 @@ use crate::report::{Cell, Surface, Table, Tone};
 use crate::run::failure::Failure;
 use crate::run::{Run, exit};
 use crate::serve::control::{self, Instance};
+use crate::stack::health::ServiceHealth;
 use crate::stack::ledger::{ImageState, Ledger, Standing};
 use crate::stack::plan::Observed;
 use crate::words::rough_time;
@@ -152,6 +153,12 @@ fn about_ledger(ledger: &Ledger, swarm: &Observed) -> Vec<StatusLine> {
         let all = waiting.map(|part| (part.as_str(), Standing::Waiting)).chain(differences.clone());
         let tone = |standing| if standing == Standing::Failed { Tone::Bad } else { Tone::Warn };
         lines.extend(all.map(|(part, standing)| line(part, tone(standing), standing.to_string())));
+    }
+    let is_served = |health: &ServiceHealth| ledger.record(&health.service).is_some();
+    for health in
+        ServiceHealth::of_all(swarm).into_iter().filter(|health| is_served(health) && !health.is_well())
+    {
+        lines.push(line(&health.service, Tone::Warn, health.summary()));
     }
     lines.extend(ledger.images.iter().filter_map(|(service, record)| {
         let newer = format!("{} has a newer image", record.image);

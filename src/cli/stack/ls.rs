@@ -38,8 +38,11 @@ pub(super) async fn run(common: &Common, arguments: &Ls) -> Result<u8, Failure> 
     let inventory = load_without_files(common)?;
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::StackLs)?;
     let (session, manager, observed) = manager::connect(&run).await?;
-    let outdated =
-        if arguments.offline { Outdated::default() } else { outdated::find(&manager, &observed).await };
+    let outdated = if arguments.offline {
+        Outdated::default()
+    } else {
+        outdated::find(&manager, Some(&session), &observed).await
+    };
     session.finish().await;
     let mut services = ServiceHealth::of_all(&observed);
     services.sort_by(|one, other| one.stack.cmp(&other.stack));

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use super::free;
 use super::transfer::Transfer;
+use super::{free, limited};
 use crate::apply::millis;
 use crate::docker::engine_architecture;
 use crate::download::Delivery;
@@ -16,6 +16,8 @@ use crate::inventory::model::NodeName;
 use crate::report::{Level, finding};
 use crate::run::failure::Failure;
 use crate::run::workflow::Workflow;
+use crate::stack::image_needs::Need;
+use crate::stack::login::Logins;
 use crate::stack::plan::advice;
 
 use crate::words::{list, size};
@@ -35,6 +37,16 @@ pub(crate) async fn carry_out(
     transfers: &[Transfer],
     sends_logins: bool,
 ) -> Result<(), Failure> {
+    if let Some(login) = &flow.limited {
+        for Transfer { shown, required, candidates, .. } in transfers {
+            let need =
+                Need { replacing: required.clone(), candidates: candidates.clone(), ..Need::default() };
+            limited::ensure(&**login, &shown.image, &need, &Logins::of_environment()).await.map_err(
+                |why| Failure::failed(format!("{why}; no service was changed")).help(limited::help(&why)),
+            )?;
+        }
+        return Ok(());
+    }
     if transfers.is_empty() {
         return Ok(());
     }
@@ -70,7 +82,9 @@ pub(crate) async fn carry_out(
 }
 
 fn judge(flow: &Workflow<'_>, transfer: &Transfer, faults: &[(&NodeName, Fault)]) -> Result<(), Failure> {
-    let required = faults.iter().find(|(node, _)| transfer.required.contains(node));
+    let required = faults
+        .iter()
+        .find(|(node, _)| transfer.required.contains(node) || transfer.candidates.contains(node));
     let Some((_, fault)) = required.or(faults.first()) else { return Ok(()) };
     let nodes: Vec<_> = faults.iter().map(|(node, _)| node).collect();
     let message =

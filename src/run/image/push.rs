@@ -195,7 +195,17 @@ async fn plan(flow: &Workflow<'_>, pushed: &Pushed, swarm: &Observed) -> Result<
         login: None,
     };
     let (required, shown) = (nodes.iter().cloned().collect(), NewImage { image: name, nodes, shared: true });
-    Ok((Transfer { shown, delivery, may_pull: false, required, is_somewhere: true }, code))
+    Ok((
+        Transfer {
+            shown,
+            delivery,
+            may_pull: false,
+            required,
+            candidates: Default::default(),
+            is_somewhere: true,
+        },
+        code,
+    ))
 }
 
 async fn record(manager: &Manager, swarm: &Observed, pushed: &Pushed) -> Result<Value, Error> {

@@ -1,20 +1,25 @@
 //! Finds out which image a name stands for: from `skep image push`, the bundle, a manager, or this computer.
 
+use std::collections::BTreeSet;
+
 use futures_util::future::join_all;
 
-use super::{ask_engines, info};
+use super::{ask_engines, info, reach};
 use crate::apply::stack::{self, Manager, Resolve};
 use crate::cluster::Finding;
-use crate::docker::Service;
+use crate::docker::{EditSpec, Service};
 use crate::download::{Mode, Origin, Registries, versions};
-use crate::registry::Repository;
+use crate::inventory::model::NodeName;
+use crate::registry::{Cause, Repository};
 use crate::run::workflow::Workflow;
 use crate::stack::convert::Stack;
 use crate::stack::image::Image;
+use crate::stack::image_needs::Need;
 use crate::stack::image_store::{Store, USE_CONTAINERD};
 use crate::stack::login::Logins;
 use crate::stack::plan::{ImageSource, Images, Observed, Resolved, advice};
 use crate::stack::pushed;
+use crate::stack::tasks::inventory_name;
 use crate::words::list;
 
 /// Resolves the images of a stack. The warning is for plans in which a service gets a local name.
@@ -42,13 +47,13 @@ pub(crate) async fn resolve(
         let runs = observed.services.iter().any(|one| Service(one).spec().image().ends_with(&found.digest));
         if lacks_platforms(found) && found.source == ImageSource::Registry && !runs {
             let image = Image { digest: Some(found.digest.clone()), ..Image::read(name) };
-            if let Ok((repository, _)) = registries(manager).await.locate(&image, logins).await {
+            if let Ok((repository, _)) = registries(flow, manager).await.locate(&image, logins).await {
                 complete_platforms(found, &repository).await;
             }
         }
     }
     ask_from_here(flow, manager, &mut images, logins).await;
-    let warning = fit_to_stores(flow, &mut images).await;
+    let warning = fit_to_nodes(flow, (stack, observed), &mut images, logins).await;
     (images, warning)
 }
 
@@ -71,8 +76,9 @@ async fn here(flow: &Workflow<'_>, origin: &Origin, digest: &str) -> Result<Reso
     Ok(Resolved { digest: digest.to_owned(), platforms, source: ImageSource::Controller })
 }
 
-pub(super) async fn registries(manager: &Manager) -> Registries {
-    Registries::of_engine(&info(manager.api()).await.unwrap_or_default())
+pub(super) async fn registries(flow: &Workflow<'_>, manager: &Manager) -> Registries {
+    let session = flow.run.inventory.managers().find_map(|node| flow.observation.sessions.get(&node.name));
+    Registries::of_engine(&info(manager.api()).await.unwrap_or_default()).with_certificates_of(session).await
 }
 
 /// Asks about the images that the manager cannot look up: the nodes may have no line.
@@ -81,7 +87,7 @@ async fn ask_from_here(flow: &Workflow<'_>, manager: &Manager, images: &mut Imag
     if failed.is_empty() || flow.run.downloads.mode() == Mode::Direct {
         return;
     }
-    let registries = &registries(manager).await;
+    let registries = &registries(flow, manager).await;
     let ask = async |(name, found): (&String, &mut Result<Resolved, String>)| {
         let asked = async {
             let (repository, digest) =
@@ -89,7 +95,13 @@ async fn ask_from_here(flow: &Workflow<'_>, manager: &Manager, images: &mut Imag
             here(flow, &Some(repository), &digest).await
         };
         match (asked.await, found) {
-            (Ok(resolved), found) => *found = Ok(resolved),
+            (Ok(resolved), found) => {
+                let is_far = found.as_ref().is_err_and(|why| Cause::of_engine(why).is_out_of_reach());
+                *found = Ok(Resolved {
+                    source: if is_far { resolved.source } else { ImageSource::Registry },
+                    ..resolved
+                });
+            }
             (Err(why), Err(first)) if flow.run.downloads.mode() == Mode::Shared => {
                 *first += &format!("; from this computer: {why}")
             }
@@ -99,24 +111,63 @@ async fn ask_from_here(flow: &Workflow<'_>, manager: &Manager, images: &mut Imag
     join_all(failed.into_iter().map(ask)).await;
 }
 
-/// Gives local names to the images that nodes cannot look up, if a node has the classic store.
-async fn fit_to_stores(flow: &Workflow<'_>, images: &mut Images) -> Option<Finding> {
-    let far = images.values_mut().flatten().filter(|image| image.source == ImageSource::Controller);
-    let far: Vec<_> = far.collect();
-    if far.is_empty() {
-        return None;
+/// Chooses the source of each new image by what the nodes that may run it can reach. It gets a local name if one of
+/// those that cannot pull it has the classic store.
+async fn fit_to_nodes(
+    flow: &Workflow<'_>,
+    (stack, observed): (&Stack, &Observed),
+    images: &mut Images,
+    logins: &Logins,
+) -> Option<Finding> {
+    let mut classic = BTreeSet::new();
+    let shares = flow.run.downloads.mode() != Mode::Direct;
+    for (name, found) in images.iter_mut().filter_map(|(name, found)| Some((name, found.as_mut().ok()?))) {
+        let nodes = takers(name, found, stack, observed);
+        if nodes.is_empty() || found.source == ImageSource::Local || !shares {
+            continue;
+        }
+        let image = Image { digest: Some(found.digest.clone()), ..Image::read(name) };
+        let far = match flow.run.downloads.is_bundled(&found.digest) {
+            true => nodes,
+            false => reach::far(flow, &nodes, &image, logins.to(&image.registry)).await,
+        };
+        let mut stores =
+            ask_engines(flow, |node| far.contains(node), async |_, api| Ok(Store::of(&info(api).await?)))
+                .await;
+        stores.retain(|_, store| *store == Ok(Store::Classic));
+        found.source = match (far.is_empty(), stores.is_empty()) {
+            (true, _) => ImageSource::Registry,
+            (false, true) => ImageSource::Controller,
+            (false, false) => ImageSource::Local,
+        };
+        classic.extend(stores.into_keys());
     }
-    let stores = ask_engines(flow, |_| true, async |_, api| Ok(Store::of(&info(api).await?))).await;
-    let classic: Vec<_> =
-        stores.iter().filter(|(_, store)| **store == Ok(Store::Classic)).map(|(node, _)| node).collect();
-    if classic.is_empty() {
-        return None;
-    }
-    far.into_iter().for_each(|image| image.source = ImageSource::Local);
     let message = format!(
         "the classic image store of {} accepts a digest only from a registry, so services get images with the digest \
-         in their tag; `skep outdated` and `skep serve` do not follow these",
-        list(&classic)
+         in their tag",
+        list(&Vec::from_iter(&classic))
     );
-    Some(advice(message, format!("to keep the real names, {USE_CONTAINERD}")))
+    (!classic.is_empty()).then(|| advice(message, format!("to keep the real names, {USE_CONTAINERD}")))
+}
+
+/// The nodes that may run the services to which an image is new.
+fn takers(name: &str, found: &Resolved, stack: &Stack, observed: &Observed) -> BTreeSet<NodeName> {
+    let mut nodes = BTreeSet::new();
+    for service in stack.services.iter().filter(|service| service.image == name) {
+        let runs = observed
+            .service(&service.name)
+            .and_then(|it| Image::read(Service(it).spec().image()).exact_digest());
+        if runs.as_ref() != Some(&found.digest) {
+            let mut spec = service.spec.clone();
+            EditSpec(&mut spec).set_image(name, found.platforms.clone().into());
+            match Need::of(&spec, observed).allowed {
+                // The deploy may still give a node the label of a volume.
+                none if none.is_empty() => {
+                    nodes.extend(observed.nodes.iter().filter_map(inventory_name).map(NodeName::from))
+                }
+                allowed => nodes.extend(allowed),
+            }
+        }
+    }
+    nodes
 }

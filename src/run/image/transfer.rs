@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::resolve::registries;
-use super::{ask_engines, stored};
+use super::{ask_engines, reach, stored};
 use crate::apply::stack::Manager;
+use crate::cluster::Finding;
 use crate::download::{Delivery, Mode, Origin, Registries};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::registry::FetchError;
-use crate::run::options::Caller;
+
 use crate::run::workflow::Workflow;
 use crate::stack::image::Image;
 use crate::stack::image_needs::Need;
@@ -26,8 +27,25 @@ pub(crate) struct Transfer {
     pub(super) may_pull: bool,
     /// The nodes that must have it. Others only get a warning.
     pub(super) required: BTreeSet<NodeName>,
+    /// Those that must have it too, because they may get a task and cannot pull.
+    pub(super) candidates: BTreeSet<NodeName>,
     /// Whether a node has it already.
     pub(super) is_somewhere: bool,
+}
+
+impl Transfer {
+    /// For `skep serve`, which cannot list the images of a node. It has no line in the plan.
+    fn unseen(name: String, need: Need) -> Self {
+        let (image, digest) = (Image::read(&name), need.digest);
+        Self {
+            shown: NewImage { image: name, nodes: Vec::new(), shared: false },
+            delivery: Delivery { image, digest, origin: None, unlocated: None, login: None },
+            may_pull: true,
+            required: need.replacing,
+            candidates: need.candidates,
+            is_somewhere: true,
+        }
+    }
 }
 
 /// What a node has, and whether the way to it is fast enough.
@@ -45,11 +63,17 @@ pub(crate) async fn plan(
     shown: &mut StackPlan,
 ) -> Vec<Transfer> {
     let mode = flow.run.downloads.mode();
-    needs.retain(|name, need| {
-        need.only_from_skep || is_worth_sharing(mode, name, need) || !need.replacing.is_empty()
+    needs.retain(|_, need| {
+        need.only_from_skep
+            || !need.candidates.is_empty()
+            || !need.replacing.is_empty()
+            || mode != Mode::Direct
     });
-    if needs.is_empty() || flow.run.common.caller == Caller::ServeAlone {
+    if needs.is_empty() {
         return Vec::new();
+    }
+    if flow.limited.is_some() || flow.run.common.caller == crate::run::options::Caller::ServeAlone {
+        return needs.into_iter().map(|(name, need)| Transfer::unseen(name, need)).collect();
     }
     let measures = mode == Mode::Auto
         && needs.iter().any(|(name, need)| !need.only_from_skep && is_worth_sharing(mode, name, need));
@@ -63,15 +87,20 @@ pub(crate) async fn plan(
             })
         },
     );
-    let (seen, registries) = tokio::join!(seen, registries(manager));
+    let (seen, registries) = tokio::join!(seen, registries(flow, manager));
     let (planner, mut transfers) = (Planner { flow, seen, registries, logins }, Vec::new());
     for (name, need) in needs {
         let silent = planner.nodes(&name, &need, None);
         if need.only_from_skep && !silent.is_empty() {
+            let is_needed = silent.iter().any(|node| need.replacing.contains(node));
             let (image, silent) = (Image::read(&name).short(), list(&silent));
             let message =
                 format!("skep cannot give the image {image} to {silent}, whose images it cannot read");
-            shown.warnings.push(advice(message, "`skep status` shows why; then run this command again"));
+            let help = "`skep status` shows why; then run this command again";
+            match is_needed {
+                true => shown.problems.push(Finding::new(&[], message, help)),
+                false => shown.warnings.push(advice(message, help)),
+            }
         }
         transfers.extend(planner.transfer(name, need).await);
     }
@@ -81,6 +110,7 @@ pub(crate) async fn plan(
 
 fn is_worth_sharing(mode: Mode, name: &str, need: &Need) -> bool {
     match mode {
+        _ if !need.starts || !need.is_exact() => false,
         Mode::Auto => need.allowed.len() > 1 && !Registries::is_nearby(&Image::read(name).registry),
         Mode::Direct => false,
         Mode::Shared => true,
@@ -110,16 +140,31 @@ impl Planner<'_> {
         let (mode, image) = (self.flow.run.downloads.mode(), Image::read(&name));
         let mut nodes = self.nodes(&name, &need, Some(false));
         let is_near = nodes.iter().filter_map(|node| self.seen(node)).all(|seen| seen.is_near);
-        let shares = need.only_from_skep || (is_worth_sharing(mode, &name, &need) && is_near);
+        let far = match need.only_from_skep {
+            true => nodes.iter().cloned().collect(),
+            false if !need.is_exact() => BTreeSet::new(),
+            false => {
+                let unsure =
+                    nodes.iter().filter(|node| mode != Mode::Direct || !need.replacing.contains(node));
+                reach::far(self.flow, &unsure.cloned().collect(), &image, self.logins.to(&image.registry))
+                    .await
+            }
+        };
+        let must_share = need.only_from_skep
+            || need.is_exact() && (mode == Mode::Shared || mode == Mode::Auto && !far.is_empty());
+        let for_all = is_worth_sharing(mode, &name, &need) && is_near;
+        let shares = must_share || for_all;
+        // Each pull counts at the registry, so nodes that pull by themselves do that only if they stop a task.
+        let is_due = |node: &NodeName| far.contains(node) || need.replacing.contains(node);
+        nodes.retain(|node| for_all || is_due(node));
         let located = if shares && !nodes.is_empty() { self.locate(&image, &need).await } else { Ok(None) };
         let (unlocated, origin) = (located.as_ref().err().cloned(), located.unwrap_or_default());
-        let may_pull = !need.only_from_skep && mode != Mode::Shared;
-        let shared = origin.is_some() || !may_pull;
-        // Each pull counts at the registry, so nodes that pull by themselves do that only if they stop a task.
-        nodes.retain(|node| shared || need.replacing.contains(node));
+        let shared = origin.is_some() || must_share;
+        nodes.retain(|node| shared || is_due(node));
         (!nodes.is_empty()).then(|| Transfer {
             is_somewhere: !self.nodes(&name, &need, Some(true)).is_empty(),
             shown: NewImage { image: name, nodes, shared },
+            may_pull: !need.only_from_skep && (mode != Mode::Shared || !need.is_exact()),
             delivery: Delivery {
                 login: self.logins.to(&image.registry),
                 image,
@@ -127,7 +172,7 @@ impl Planner<'_> {
                 origin,
                 unlocated,
             },
-            may_pull,
+            candidates: &need.candidates & &far,
             required: need.replacing,
         })
     }

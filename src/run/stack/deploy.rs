@@ -113,7 +113,7 @@ impl<'a> Prepared<'a> {
             let needs = image_needs::needs(&planned, observed, &images, options.detach);
             transfers = image::transfer::plan(flow, manager, needs, &logins, &mut planned.shown).await;
         }
-        planned.shown.warnings.extend(about_names.filter(|_| !transfers.is_empty()));
+        planned.shown.warnings.extend(about_names.filter(|_| !planned.shown.images.is_empty()));
         planned.shown.warnings.extend(logins.warnings());
         planned.shown.warnings.extend(served::about_untracked(&flow.run, read));
         let runs = of_stack(&observed.services, &wanted.name).next().is_some();
@@ -186,11 +186,13 @@ pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failu
         detach,
         limit: arguments.timeout,
     };
-    let went_well = carry_out(&flow, &manager, &prepared, how).await;
-    if went_well.is_err() {
-        flow.leave().await;
-    }
-    let code = exit::of(went_well?);
+    let code = match carry_out(&flow, &manager, &prepared, how).await {
+        Ok(went_well) => exit::of(went_well),
+        Err(failure) => {
+            flow.run.reporter.pause(|| failure.print(&common.printer()));
+            return Ok(flow.end_on_swarm(failure.code, None).await);
+        }
+    };
     let has_failed = code != exit::OK && prepared.planned.shown.problems.is_empty();
     Ok(flow.end_on_swarm(code, has_failed.then(|| format!("stack ps {}", read.1.name))).await)
 }

@@ -8,7 +8,9 @@ use crate::apply::stack::Manager;
 use crate::cluster::Finding;
 use crate::docker::{Service, Spec};
 use crate::download::Registries;
+use crate::fleet::HostSession;
 use crate::registry::Repository;
+use crate::stack::pushed;
 
 use crate::stack::image::Image;
 use crate::stack::login::Logins;
@@ -26,22 +28,31 @@ pub(crate) struct Outdated {
     pub(crate) repositories: BTreeMap<String, Repository>,
     /// Why some images could not be checked.
     pub(crate) unknown: Vec<Finding>,
+    /// The services that have no digest to compare.
+    pub(crate) unpinned: Vec<String>,
 }
 
 /// Asks the registries from this computer. An engine would download the manifest, which Docker Hub counts as a pull.
-pub(crate) async fn find(manager: &Manager, observed: &Observed) -> Outdated {
+pub(crate) async fn find(manager: &Manager, session: Option<&HostSession>, observed: &Observed) -> Outdated {
     let mut tags: BTreeMap<String, Vec<(&str, String)>> = BTreeMap::new();
+    let (mut outdated, logins) = (Outdated::default(), Logins::of_environment());
     for service in &observed.services {
-        if let Some((tag, digest)) = followed_tag(Service(service).spec()) {
-            tags.entry(tag).or_default().push((name(service), digest));
+        let spec = Service(service).spec();
+        match followed_tag(spec) {
+            // No registry has the images of `skep image push`.
+            Some((tag, _)) if pushed::find(observed, &tag).is_some() => {}
+            Some((tag, digest)) => tags.entry(tag).or_default().push((name(service), digest)),
+            None if Image::read(spec.image()).exact_digest().is_none() => {
+                outdated.unpinned.push(name(service).to_owned())
+            }
+            None => {}
         }
     }
-    let (mut outdated, logins) = (Outdated::default(), Logins::of_environment());
     if tags.is_empty() {
         return outdated;
     }
     let engine = manager.api().get("name its registries", "/info").await.unwrap_or_default();
-    let registries = Registries::of_engine(&engine);
+    let registries = Registries::of_engine(&engine).with_certificates_of(session).await;
     let newest = async |tag: &String| registries.locate(&Image::read(tag), &logins).await;
     let answers = join_all(tags.keys().map(newest)).await;
     let mut unknown: BTreeMap<String, Vec<String>> = BTreeMap::new();
@@ -65,7 +76,7 @@ pub(crate) async fn find(manager: &Manager, observed: &Observed) -> Outdated {
 /// The image of a stack's service with its tag, and the digest that runs. None if its file names a digest.
 pub(crate) fn followed_tag(spec: Spec<'_>) -> Option<(String, String)> {
     spec.written_image().filter(|written| !written.contains('@'))?;
-    let mut image = Image::read(spec.image());
-    let digest = image.digest.take().filter(|_| image.tag.is_some())?;
-    Some((image.familiar(), digest))
+    let image = Image::read(spec.image());
+    let (tag, digest) = (Some(image.written_tag()?.to_owned()), image.exact_digest()?);
+    Some((Image { tag, digest: None, ..image }.familiar(), digest))
 }

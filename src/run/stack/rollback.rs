@@ -8,6 +8,7 @@ use crate::docker::{Labels, Service, Spec};
 use crate::event::Command;
 use crate::run::exit;
 use crate::run::failure::Failure;
+use crate::run::image::ensure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
 use crate::run::stack::options::Services;
@@ -46,8 +47,13 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
     let warnings = services.iter().filter_map(|service| untied(Service(service))).collect();
     let went_well = flow
         .agree_on_stack("Roll back to this?", &StackPlan { warnings, ..plan(&services, back) })
+        && ensure::is_ensured(&flow, &manager, ensure::replaced(&services, &observed, previous)).await
         && stack::rollback(&manager, &services, waiting(&flow.run, arguments.timeout)).await;
     Ok(flow.end_on_swarm(exit::of(went_well), None).await)
+}
+
+fn previous(service: Service<'_>) -> &Value {
+    service.previous().unwrap_or(service.spec()).0
 }
 
 /// Warns if the previous version of a service uses a volume, and does not follow it.
@@ -69,6 +75,8 @@ pub(crate) async fn restart(common: &Common, arguments: &Services) -> Result<u8,
     let services = select::services(&observed, &arguments.stack, &arguments.services)?;
     let plan = plan(&services, |_| Difference { restarts: true, ..Difference::default() });
     let went_well = flow.agree_on_stack("Restart this?", &plan)
+        && ensure::is_ensured(&flow, &manager, ensure::replaced(&services, &observed, |it| it.spec().0))
+            .await
         && stack::restart(&manager, &services, waiting(&flow.run, arguments.timeout)).await;
     Ok(flow.end_on_swarm(exit::of(went_well), None).await)
 }

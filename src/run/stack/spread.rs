@@ -10,6 +10,7 @@ use crate::docker::{Task, id};
 use crate::event::Command;
 use crate::run::exit;
 use crate::run::failure::Failure;
+use crate::run::image::ensure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
 use crate::run::workflow::DO_THIS;
@@ -45,7 +46,7 @@ pub(crate) async fn after_start(flow: &Workflow<'_>, manager: &Manager) -> Resul
         }
         tokio::time::sleep(Duration::from_millis(250)).await;
     }
-    Ok(spread(flow, manager, &manager.running().await?, None, || true).await)
+    Ok(spread(flow, manager, &manager.observe().await?, None, || true).await)
 }
 
 async fn spread(
@@ -74,6 +75,7 @@ async fn spread(
     let services: Vec<&Value> = moving.iter().map(|one| one.service).collect();
     !flow.run.stop.is_asked()
         && agrees()
+        && ensure::is_ensured(flow, manager, ensure::spread(&services, observed)).await
         && restart(manager, &services, waiting(&flow.run, START_LIMIT)).await
 }
 

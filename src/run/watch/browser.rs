@@ -39,10 +39,9 @@ pub(crate) async fn show(watched: &mut Watched<'_>, port: u16) -> Result<(), Fai
         page.show(watched.monitor.overview(&judged, Watcher::default(), |_| None), &judged);
         let mut newest = None;
         let ask_registries = async {
-            if let Some((manager, observed)) =
-                judged.running.as_ref().filter(|_| images_due <= Instant::now())
-            {
-                newest = Some(outdated::find(manager, observed).await.digests);
+            if let Some((manager, _)) = judged.running.as_ref().filter(|_| images_due <= Instant::now()) {
+                let observed = manager.observe().await.unwrap_or_default();
+                newest = Some(outdated::find(manager, None, &observed).await.digests);
                 images_due = Instant::now() + IMAGES;
             }
         };

@@ -108,7 +108,12 @@ fn named_files(inventory: &Inventory) -> impl Iterator<Item = &Path> {
         _ => None,
     });
     let placed = inventory.files.iter().map(|placed| &placed.from);
-    scripts.chain(placed).chain(&inventory.templates.folder).chain(key).map(PathBuf::as_path)
+    scripts
+        .chain(placed)
+        .chain(&inventory.templates.folder)
+        .chain(key)
+        .chain(&inventory.swarm.authorities.file)
+        .map(PathBuf::as_path)
 }
 
 /// Adds the files of `serve.files`. `folder` has the inventory.

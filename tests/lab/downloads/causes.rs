@@ -38,15 +38,25 @@ pub(super) fn run() {
     let (tls, authority) = start_tls(&site);
     fs::write(site.bench.file("config.json"), registry::login(&tls)).unwrap();
     let shared = deploy(&format!("{tls}/app:2"), "shared");
-    blames_no_login(site.skep(diff).prints("/etc/docker/certs.d/REGISTRY/ca.crt"));
+    blames_no_login(site.skep(diff).prints("`ca: FILE`"));
     site.bench.on(
         "n2",
         &format!("mkdir -p /etc/docker/certs.d/{tls}; echo '{authority}' >/etc/docker/certs.d/{tls}/ca.crt"),
     );
-    blames_no_login(
-        site.skep(&shared).exits(1).says("this computer does not trust").says("update-ca-certificates"),
-    );
-    site.runs(&["n2"], "1");
+    site.skep(&shared).exits(0);
+    site.runs(&["n2"], "2");
+
+    site.bench.on("n2", "rm -r /etc/docker/certs.d");
+    fs::write(site.bench.file("ca.crt"), authority.replace('\n', "\r\n")).unwrap();
+    site.bench.inventory(&[("n2", "manager")], &format!("{options}ca: ca.crt\n"));
+    site.skep("up --yes").exits(0).prints("restarts docker");
+    site.skep("plan --exit-code").exits(0);
+    site.skep("outdated").exits(0);
+    site.skep(&deploy(&format!("{tls}/app:1"), "direct")).exits(0).never("warning");
+    site.bench.inventory(&[("n2", "manager")], &options);
+    site.skep("up --yes").exits(0);
+    site.skep("outdated").exits(1).says("this computer does not trust").says("`ca: FILE`");
+    site.bench.on("n2", "test ! -e /etc/ssl/certs/skep-ca.pem");
 }
 
 fn with_full_cache(site: &Site, arguments: &str) -> Run {
@@ -59,15 +69,13 @@ fn with_full_cache(site: &Site, arguments: &str) -> Run {
     Run::of(&apart.current_dir(site.bench.file("")).output().unwrap())
 }
 
-/// Returns the name of the registry with TLS, and the certificate of its authority.
+/// Returns the name of the registry with TLS, and its certificate, which is its own authority.
 fn start_tls(site: &Site) -> (String, String) {
     let (address, new) =
         (site.bench.address(OUTSIDE), "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes");
     let script = format!(
-        "set -e; cd /srv; {new} -subj /CN=lab -keyout ca.key -out ca.crt
-        {new} -subj /CN=registry -CA ca.crt -CAkey ca.key -keyout key -out crt \
-            -addext subjectAltName=IP:{address} -addext basicConstraints=CA:FALSE
-        cat crt key >tls.pem; systemd-run -q python3 /srv/front.py /srv/tls.pem; cat ca.crt"
+        "set -e; cd /srv; {new} -subj /CN=registry -keyout key -out crt -addext subjectAltName=IP:{address}
+        cat crt key >tls.pem; systemd-run -q python3 /srv/front.py /srv/tls.pem; cat crt"
     );
     let authority = site.bench.on(OUTSIDE, &script);
     site.bench.settles_to(OUTSIDE, "ss -Hltn 'sport = :5443' | wc -l", "1");

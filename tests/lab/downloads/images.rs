@@ -35,7 +35,7 @@ pub(super) fn once_for_all() {
     a_node_that_forbids_forwarding_pulls_by_itself(&site);
     an_image_that_no_task_needs_fills_no_disk(&site);
     site.cut_off("n3");
-    the_classic_store_says_what_it_cannot_do(&site);
+
     site.cut_off("n2");
     nodes_without_a_line_update_and_roll_back(&site);
     own_images_need_no_registry(&site);
@@ -123,16 +123,8 @@ fn an_image_that_no_task_needs_fills_no_disk(site: &Site) {
     site.bench.on("n2", "docker images | grep idle && docker service rm idle_app");
 }
 
-fn the_classic_store_says_what_it_cannot_do(site: &Site) {
-    publish(site, "3");
-    deploy(site, " --download shared")
-        .exits(1)
-        .says("must ask the registry itself")
-        .says("containerd-snapshotter");
-    site.bench.on("n3", "! docker images -a --digests | grep 127.0.0.1");
-}
-
 fn nodes_without_a_line_update_and_roll_back(site: &Site) {
+    publish(site, "3");
     deploy(site, "").exits(0).prints("the classic image store of n3");
     site.runs(&BOTH, "3");
     site.skep("stack diff web -c web.yml --exit-code").exits(0);

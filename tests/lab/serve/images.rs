@@ -192,7 +192,8 @@ fn a_login_expires_at_the_pull(house: &House) {
     let failures = format!("grep -c 'its update failed' {JOURNAL}");
     house.bench.settles_within(std::time::Duration::from_secs(180), "n1", &failures, "2");
     eprintln!("{}", house.skep("serve log -n 1").exits(0).stdout);
-    is_rolled_back(house);
+    house.skep("serve status").exits(1).prints("before a task stopped");
+    house.shows("web_app", "/version", "3");
     house.bench.on("n1", "rm /run/expired");
     house.skep("serve now").exits(0);
     house.shows("web_app", "/version", "4");

@@ -31,7 +31,7 @@ pub(super) fn updates() {
     house.put_skep("n1");
     house.write(&format!("skep-{ARCH}"), "#!/bin/sh\nexec /usr/bin/skep \"$@\"\n");
     inventory("");
-    house.skep("up --yes --download direct").exits(0).prints("to remove replaced images");
+    house.skep("up --yes --download direct").exits(0).prints("to pull and remove images");
     house.image("n2", "mine:1", "mine");
 
     let before = house.inspect("web_app", ".Version.Index");
@@ -50,10 +50,7 @@ pub(super) fn updates() {
     house.skep("serve now").exits(1).never("removed");
     house.skep("plan").prints("rolled back");
     publish("4");
-    house
-        .skep("stack deploy web --yes --download direct")
-        .exits(0)
-        .says("removed 2 replaced images from n2");
+    house.skep("stack deploy web --yes --download direct").exits(0).says("removed 2 replaced images from n2");
     assert_eq!(versions().trim(), "3 4 mine");
 
     inventory("keep_images: true");
@@ -62,4 +59,15 @@ pub(super) fn updates() {
     publish("5");
     house.skep("serve now").exits(0);
     assert_eq!(versions().trim(), "3 4 5 mine");
+    house.skep("stack rollback web --yes").exits(0);
+    house.skep("serve now").exits(0).never("updating");
+    house.skep("serve status").exits(0);
+
+    publish("6");
+    bench.on("n2", "iptables -I OUTPUT -p tcp --dport 5000 -j REJECT");
+    let before = house.inspect("web_app", ".Version.Index");
+    house.skep("serve now").exits(1).prints("n2 cannot get the image").never("not try this image again");
+    assert_eq!(house.inspect("web_app", ".Version.Index"), before);
+    bench.on("n2", "iptables -D OUTPUT 1");
+    house.skep("serve now").exits(0).prints("updating");
 }

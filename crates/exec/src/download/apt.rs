@@ -13,9 +13,17 @@ use crate::resource::Change;
 use crate::resource::repository::{self, KeyAfter, KeySource};
 use crate::words::shell_word;
 
-/// Prints the URLs of apt's lists and of their mirrors, and a mark if apt has a proxy.
-const LOOK: &str = "apt-get indextargets --no-release-info --format '$(URI)'; cat /etc/apt/mirrors/* 2>/dev/null
-    { apt-config dump; env; } | grep -qiE '^(acquire::https?::proxy[^ ]* \"[^\"]|https?_proxy=.)' && echo skep-proxy; true";
+/// Prints the URLs of apt's lists and of their mirrors, the servers with a login, and a mark if apt has a proxy.
+const LOOK: &str = r#"lists=$(apt-get indextargets --no-release-info --format '$(URI)'); echo "$lists"
+    echo "$lists" | sed -n 's|^mirror+file:\(.*\)/dists/.*|\1|p' | sort -u | xargs -r cat 2>/dev/null
+    cat /etc/apt/mirrors/* 2>/dev/null
+    cat /etc/apt/auth.conf /etc/apt/auth.conf.d/*.conf 2>/dev/null |
+        sed -n 's|^\s*machine\s\+\(https\?://\)\?\([^/[:space:]]*\).*|skep-login=\2|p'
+    { apt-config dump; env; } | grep -qiE '^(acquire::https?::proxy[^ ]* "[^"]|https?_proxy=.)' && echo skep-proxy; true"#;
+
+/// What the URLs of the distributions' own archives have in them.
+const SYSTEMS: [&str; 5] =
+    ["/debian/dists/", "/raspbian/dists/", "/ubuntu/dists/", "/ubuntu-ports/dists/", "ports.ubuntu.com/"];
 
 /// How much a script about apt may print.
 const MOST_PRINTED: u64 = 8 << 20;
@@ -36,7 +44,10 @@ impl Sources {
     fn add(&mut self, text: &str) {
         for word in text.split_whitespace() {
             let Some((scheme, rest)) = word.split_once("://") else {
-                self.is_special |= word == "skep-proxy";
+                let has_login =
+                    |host: &str| self.servers.iter().any(|server| server.ends_with(&format!("//{host}")));
+                self.is_special |=
+                    word == "skep-proxy" || word.strip_prefix("skep-login=").is_some_and(has_login);
                 continue;
             };
             match allowed(word.trim_start_matches("mirror+")) {
@@ -47,8 +58,12 @@ impl Sources {
             let suite = rest.split_once("/dists/").and_then(|(_, suite)| suite.split_once("/main/binary-"));
             let is_large =
                 suite.is_some_and(|(suite, list)| !suite.contains('-') && !list.starts_with("all"));
-            if is_large && scheme.starts_with("http") && !self.is_special {
-                self.list.get_or_insert(format!("{word}.xz"));
+            // Other sources are small too, and many have no list in this form. Armbian's own come first.
+            let is_system =
+                |url: &str| SYSTEMS.iter().any(|sign| url.contains(sign)) && !url.contains("armbian");
+            let is_better = self.list.as_ref().is_none_or(|known| !is_system(known) && is_system(word));
+            if is_large && is_better && scheme.starts_with("http") && !self.is_special {
+                self.list = Some(format!("{word}.xz"));
             }
         }
     }
@@ -210,7 +225,9 @@ mod tests {
     #[test]
     fn sources_name_their_servers_and_a_large_list() {
         let sources = read(
-            "http://deb.debian.org/debian/dists/trixie-updates/main/binary-arm64/Packages
+            "http://deb.debian.org/configng/dists/stable/main/binary-arm64/Packages
+             skep-login=unused.example
+             http://deb.debian.org/debian/dists/trixie-updates/main/binary-arm64/Packages
              http://deb.debian.org/debian/dists/trixie/main/binary-all/Packages
              http://deb.debian.org/debian/dists/trixie/main/binary-arm64/Packages
              mirror+file:/etc/apt/mirrors/debian.list/dists/trixie/main/binary-arm64/Packages
@@ -226,6 +243,7 @@ mod tests {
             "http://deb.debian.org/debian/dists/trixie/main/binary-arm64/Packages.xz"
         );
         assert!(!sources.is_special);
+        assert!(read("https://repo.example/x skep-login=repo.example").is_special);
     }
 
     #[test]

@@ -28,6 +28,8 @@ const MOST_MANIFESTS: usize = 1000;
 struct Stored {
     digest: String,
     size: u64,
+    /// The end of its media type as a layer. crane and kaniko write compressed layers into the old format.
+    compression: &'static str,
 }
 
 impl Stored {
@@ -79,9 +81,9 @@ impl Downloads {
         let saved: Vec<Saved> =
             serde_json::from_slice(&read.await.map_err(|miss| miss.cause)?).map_err(|_| NOT_AN_IMAGE)?;
         let saved = choose(saved, name, |one| one.repo_tags.clone().unwrap_or_default())?.remove(0);
-        let descriptor = |path: &PathBuf, media_type| {
+        let descriptor = |path: &PathBuf, media_type: &str| {
             let file = files.get(&plain(path)).ok_or_else(|| format!("it lacks {}", path.display()))?;
-            Ok::<_, String>(file.descriptor(media_type))
+            Ok::<_, String>(file.descriptor(&format!("{media_type}{}", file.compression)))
         };
         let layers = saved
             .layers
@@ -117,7 +119,8 @@ impl Downloads {
             self.part(&None, BLOBS, &blob.digest).await.ok()?;
         }
         let size = self.part(&None, MANIFESTS, digest).await.ok()?.length?;
-        let mut image = Stored { digest: digest.to_owned(), size }.descriptor(manifest.media_type());
+        let mut image =
+            Stored { digest: digest.to_owned(), size, compression: "" }.descriptor(manifest.media_type());
         // Attestations have the system `unknown`.
         let is_image = platform["os"] == "linux";
         image["platform"] = platform;
@@ -184,7 +187,9 @@ fn plain(path: &Path) -> PathBuf {
 fn store(mut content: impl Read, least: u64, folder: &Folder) -> io::Result<Stored> {
     let (mut file, path) = folder.create(least)?.into_parts();
     let (mut hash, mut size, mut piece) = (Sha256::new(), 0, vec![0; 128 << 10]);
+    let mut first = Vec::new();
     while let length @ 1.. = content.read(&mut piece)? {
+        first.extend(&piece[..length.min(4 - first.len())]);
         hash.update(&piece[..length]);
         file.write_all(&piece[..length])?;
         size += length as u64;
@@ -194,5 +199,10 @@ fn store(mut content: impl Read, least: u64, folder: &Folder) -> io::Result<Stor
     }
     let hex = hex(&hash.finalize());
     folder.keep(&file, path, &file_name(&hex))?;
-    Ok(Stored { digest: format!("sha256:{hex}"), size })
+    let compression = match first[..] {
+        [0x1f, 0x8b, ..] => "+gzip",
+        [0x28, 0xb5, 0x2f, 0xfd] => "+zstd",
+        _ => "",
+    };
+    Ok(Stored { digest: format!("sha256:{hex}"), size, compression })
 }

@@ -5,6 +5,7 @@ mod receive;
 
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 
 use futures_util::FutureExt;
@@ -44,6 +45,8 @@ type Answer = Shared<BoxFuture<'static, Result<Content, Miss>>>;
 pub(super) struct Cache {
     pub(super) folder: Folder,
     state: Mutex<State>,
+    /// How many bytes this run has downloaded.
+    pub(super) received: AtomicU64,
 }
 
 #[derive(Default)]
@@ -56,7 +59,7 @@ struct State {
 
 impl Cache {
     pub(super) fn at(folder: PathBuf) -> Self {
-        Self { folder: Folder::at(folder), state: Mutex::default() }
+        Self { folder: Folder::at(folder), state: Mutex::default(), received: AtomicU64::new(0) }
     }
 
     /// The file, as soon as its server has begun to answer.
@@ -104,7 +107,7 @@ impl Cache {
         // Readers have the open file, so a file for this run needs no name.
         let path = (wanted.keep != Keep::Run).then_some(path);
         tokio::spawn(async move {
-            let mut end = download.write(&file, wanted.sha256.as_deref(), &progress).await;
+            let mut end = download.write(&file, wanted.sha256.as_deref(), &progress, &self.received).await;
             if let (Ok(()), Some(path)) = (&end, path) {
                 let (cache, name) = (Arc::clone(&self), wanted.name.clone());
                 end = blocking(move || cache.folder.keep(&file, path, &name)).await.map_err(Miss::unwritten);

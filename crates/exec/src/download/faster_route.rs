@@ -44,7 +44,9 @@ impl Downloads {
     /// Whether the way to a node is fast enough for images.
     #[doc(hidden)]
     pub async fn is_near(&self, session: &HostSession) -> bool {
-        self.0.speeds.to_node(session).await >= ENOUGH_FOR_IMAGES
+        let to_node = self.0.speeds.to_node(session).await;
+        tracing::debug!(node = %session.node(), to_node, enough = ENOUGH_FOR_IMAGES, "bytes a second, for images");
+        to_node >= ENOUGH_FOR_IMAGES
     }
 }
 
@@ -61,12 +63,13 @@ async fn once(
 }
 
 /// How fast a node downloads by itself, within at most one second. 0 if it cannot. A node that is too slow to begin in
-/// that time counts as fast: it then tries its own line, and still gets its packages here if it has none.
+/// that time counts as fast: it then tries its own line, and still gets its packages here if it has none. So does
+/// one whose server lacks the list.
 async fn line(session: &HostSession, list: &str) -> u64 {
     let script = format!(
         "folder=$(mktemp -d /var/tmp/skep-line.XXXXXX) || exit; begun=$(date +%s%N)
-         timeout 1 /usr/lib/apt/apt-helper -o Acquire::Retries=0 download-file {} $folder/list >/dev/null 2>&1
-         [ $? = 124 -a ! -s $folder/list ] ||
+         timeout 1 /usr/lib/apt/apt-helper -o Acquire::Retries=0 download-file {} $folder/list >$folder/said 2>&1
+         [ $? = 124 -a ! -s $folder/list ] || grep -q ' 404 ' $folder/said ||
              echo $(( $(stat -c %s $folder/list || echo 0) * 1000000000 / ($(date +%s%N) - begun) ))
          rm -f $folder/*; rmdir $folder",
         shell_word(list)

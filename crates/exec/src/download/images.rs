@@ -36,28 +36,48 @@ pub(super) struct ImageFiles {
     origin: Origin,
     /// The image itself, and what the manifests that were served refer to. The cache has other images too.
     allowed: Mutex<BTreeSet<String>>,
+    digest: String,
 }
 
 impl ImageFiles {
     pub(super) fn new(downloads: &Downloads, origin: &Origin, digest: &str) -> Self {
         let allowed = Mutex::new([digest.to_owned()].into());
-        Self { downloads: downloads.clone(), origin: origin.clone(), allowed }
+        Self { downloads: downloads.clone(), origin: origin.clone(), allowed, digest: digest.to_owned() }
+    }
+
+    /// Whether a part belongs to the image. After an interrupted pull, an engine has the manifests and asks only for the
+    /// rest. Each manifest counts as a pull at the registry, so those of the cache come first.
+    async fn has(&self, wanted: &str) -> bool {
+        for origin in [&None, &self.origin] {
+            let mut unread = vec![self.digest.clone()];
+            while let Some(digest) = unread.pop().filter(|_| !locked(&self.allowed).contains(wanted)) {
+                let Ok(manifest) = self.downloads.manifest(origin, &digest).await else { continue };
+                unread.extend(manifest.manifests.iter().rev().map(|part| part.digest.clone()));
+                self.allow(&manifest);
+            }
+        }
+        locked(&self.allowed).contains(wanted)
+    }
+
+    fn allow(&self, manifest: &Manifest) {
+        let parts = manifest.manifests.iter().chain(manifest.blobs());
+        locked(&self.allowed).extend(parts.map(|part| part.digest.clone()));
     }
 }
 
 impl Files for ImageFiles {
     fn find<'a>(&'a self, path: &'a str, _: &'a HeaderMap) -> BoxFuture<'a, Result<Found, Miss>> {
         async move {
-            let part = path.split_once('/').filter(|(_, digest)| locked(&self.allowed).contains(*digest));
-            let Some((kind @ (MANIFESTS | BLOBS), digest)) = part else {
+            let part = path.split_once('/').filter(|(_, digest)| hex_of(digest).is_some());
+            let Some((kind @ (MANIFESTS | BLOBS), digest)) = part else { return Err(Miss::unknown()) };
+            if !self.has(digest).await {
                 return Err(Miss::unknown());
-            };
+            }
             let content = self.downloads.part(&self.origin, kind, digest).await?;
             let mut media_type = "application/octet-stream".to_owned();
             if kind == MANIFESTS {
                 let manifest = read(content.clone()).await?;
-                let parts = manifest.manifests.iter().chain(manifest.blobs());
-                locked(&self.allowed).extend(parts.map(|part| part.digest.clone()));
+                self.allow(&manifest);
                 media_type = manifest.media_type().to_owned();
             }
             let mut headers = HeaderMap::new();

@@ -205,13 +205,15 @@ async fn a_node_gets_only_the_parts_of_its_image_and_storage_servers_get_no_logi
     let origin = Some(Repository::new(&outside.url, "app", Some("Basic me".into())));
     let server = Server::new(ImageFiles::new(&run_in(&folder), &origin, &image));
     let part = async |path: &str| ask(&server, &format!("GET /v2/SECRET/{path}"), &[]).await;
-    assert_eq!(part(&layer).await.status(), 404);
+    // After an interrupted pull, an engine asks for a layer first.
+    assert_eq!(body(part(&layer).await).await, b"arm64");
     let index = part(&format!("manifests/{image}")).await;
     assert_eq!(index.headers()["content-type"], manifest::INDEX);
     let index = manifest::Manifest::read(&body(index).await).unwrap();
     part(&format!("manifests/{}", index.manifests[1].digest)).await;
     assert_eq!(body(part(&layer).await).await, b"arm64");
-    assert_eq!(part(&format!("blobs/{}", digest(b"amd64"))).await.status(), 404);
+    outside.put(&format!("/v2/app/blobs/{}", digest(b"other")), b"other");
+    assert_eq!(part(&format!("blobs/{}", digest(b"other"))).await.status(), 404);
     assert_eq!(storage.state().requests, ["GET /layer"]);
     assert_eq!(outside.state().requests.iter().filter(|request| !request.ends_with("login")).count(), 1);
 }

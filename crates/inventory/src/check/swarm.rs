@@ -6,7 +6,7 @@ use ipnet::IpNet;
 
 use super::Checker;
 use crate::located_value::Spot;
-use crate::model::Swarm;
+use crate::model::{Authorities, Swarm};
 use crate::subnets::{Purpose, Taken};
 
 const LARGEST_SUBNET_SIZE: u8 = 29;
@@ -43,6 +43,10 @@ impl<'f> Checker<'f> {
             subnet_size: swarm.subnet_size.as_ref().map(|size| size.value),
             task_history: swarm.task_history,
             keep_images: swarm.keep_images,
+            authorities: Authorities {
+                file: self.file.ca.as_ref().map(|file| self.local_path(file)),
+                pem: String::new(),
+            },
         }
     }
 

@@ -50,13 +50,16 @@ pub(super) fn keys(inventory: &Inventory, texts: &Texts<'_>) -> Vec<Key> {
         engine_proxy(&inventory.engine.proxy, texts).key(),
     ];
     let users = users(inventory).map(|users| users.key());
-    always.into_iter().chain(files.map(|file| file.key())).chain(repository).chain(users).collect()
+    let always = always.into_iter().chain(authorities(inventory).map(|resource| resource.key()));
+    always.chain(files.map(|file| file.key())).chain(repository).chain(users).collect()
 }
 
 /// The resources that the engine of this host needs.
 pub(super) fn part(inventory: &Inventory, host: &Host, choices: &Choices, texts: &Texts<'_>) -> Part {
     let proxy = &inventory.engine.proxy;
-    let (ways, settings) = (vec![apt_proxy(proxy, texts)], vec![engine_proxy(proxy, texts)]);
+    let [certificates, restart] = authorities(inventory);
+    let (ways, settings) =
+        (vec![apt_proxy(proxy, texts), certificates], vec![engine_proxy(proxy, texts), restart]);
     let mut part = Part { ways, settings, users: users(inventory), ..Part::default() };
     part.problem = add_packages(inventory, host, choices, texts, &mut part).err();
     part
@@ -349,6 +352,18 @@ fn engine_proxy(proxy: &Proxy, texts: &Texts<'_>) -> Resource {
         text,
         restart: true,
     })
+}
+
+/// The certificates of `ca`, and a drop-in that changes with them: an engine reads them only once.
+fn authorities(inventory: &Inventory) -> [Resource; 2] {
+    let pem = &inventory.swarm.authorities.pem;
+    let note = format!(
+        "# Written by skep. The engine restarts if `ca` changes: {:.16}\n",
+        file::sha256(pem.as_bytes())
+    );
+    let (name, text) = ("10-skep-ca.conf".to_owned(), if pem.is_empty() { String::new() } else { note });
+    let restart = Resource::Dropin(dropin::Desired { unit: UNIT.to_owned(), name, text, restart: true });
+    [system_file(crate::host::OWN_AUTHORITIES, pem.clone()), restart]
 }
 
 fn system_file(path: &str, text: String) -> Resource {

@@ -1,4 +1,4 @@
-//! Finds the images that nodes should have before a stack changes.
+//! Finds the images that nodes should have before tasks stop or start.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ use crate::inventory::model::NodeName;
 /// An image, and the nodes that need it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Need {
-    /// Its digest.
+    /// Its digest, or its tag if the digest is not known.
     pub digest: String,
     /// Whether nodes can only get it from skep.
     pub only_from_skep: bool,
@@ -23,12 +23,75 @@ pub struct Need {
     pub is_pushed: bool,
     /// The nodes that may run it. A task that moves there later must find it too.
     pub allowed: BTreeSet<NodeName>,
-    /// Those of them that stop a task for it.
+    /// Those of them that must have it before a task stops.
     pub replacing: BTreeSet<NodeName>,
+    /// Those of them that may get the successor of a task that stops. They must have it, or be able to get it.
+    pub candidates: BTreeSet<NodeName>,
+    /// Whether tasks start with it now.
+    pub starts: bool,
 }
 
-/// The needs by the names of the images in the services. Leaves out images whose digest is not known, and those that
-/// nodes can pull by themselves if no task starts now or the user does not wait.
+/// Needs by the names of the images in the services.
+#[doc(hidden)]
+pub type Needs = BTreeMap<String, Need>;
+
+impl Need {
+    /// The need of a service, while none of its tasks stops or starts.
+    #[doc(hidden)]
+    pub fn of(spec: &Value, observed: &Observed) -> Self {
+        let (image, written) =
+            (Image::read(Spec(spec).image()), Spec(spec).written_image().unwrap_or_default());
+        let exact = image.exact_digest();
+        Self {
+            only_from_skep: image.digest.is_none() && exact.is_some(),
+            is_pushed: pushed::find(observed, written).is_some_and(|(_, one)| Some(one.digest) == exact),
+            digest: exact.or(image.tag).unwrap_or_else(|| "latest".to_owned()),
+            allowed: names(eligible(spec, &observed.nodes).into_iter().filter(|node| !is_down(node))),
+            ..Self::default()
+        }
+    }
+
+    /// Whether the name stands for exactly one image. Otherwise skep cannot give it to a node.
+    #[doc(hidden)]
+    pub fn is_exact(&self) -> bool {
+        self.digest.contains(':')
+    }
+
+    /// The need if new tasks take the place of those of `running`, or are the first ones.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn instead_of(mut self, running: Option<&Value>, observed: &Observed) -> Self {
+        let drained = names(observed.nodes.iter().filter(|node| Node(node).is_drained()));
+        let (active, used) =
+            (&self.allowed - &drained, running.map(|it| nodes_of(it, observed)).unwrap_or_default());
+        if !used.is_empty() {
+            let staying = &used & &active;
+            self.replacing = if staying.is_empty() { active.clone() } else { staying };
+            self.candidates.clone_from(&active);
+        }
+        Self { allowed: if self.only_from_skep { self.allowed } else { active }, starts: true, ..self }
+    }
+
+    /// Adds it to those of other services.
+    #[doc(hidden)]
+    pub fn add_to(mut self, needs: &mut Needs, spec: &Value) {
+        if !self.is_exact() {
+            // The user may have built it on some nodes only.
+            self.allowed.clone_from(&self.replacing);
+            self.candidates.clone_from(&self.replacing);
+        }
+        if !self.allowed.is_empty() {
+            let all = needs.entry(Spec(spec).image().to_owned()).or_insert_with(|| self.clone());
+            all.allowed.extend(self.allowed);
+            all.replacing.extend(self.replacing);
+            all.candidates.extend(self.candidates);
+            all.starts |= self.starts;
+        }
+    }
+}
+
+/// The needs of a deploy. Leaves out the images that nodes can pull by themselves if no task starts now or the user does
+/// not wait.
 pub fn needs(
     planned: &Planned,
     observed: &Observed,
@@ -40,32 +103,30 @@ pub fn needs(
     let unchanged = planned.shown.services.iter().filter(|service| service.fate == ServiceAction::Unchanged);
     let unchanged = unchanged
         .filter_map(|service| Some((Service(observed.service(&service.name)?).spec().0, None, false)));
-    let mut needs: BTreeMap<String, Need> = BTreeMap::new();
+    let mut needs = Needs::new();
     for (spec, running, starts) in changed.chain(unchanged) {
-        let (name, written) = (Spec(spec).image(), Spec(spec).written_image().unwrap_or_default());
-        let image = Image::read(name);
-        let resolved = images.get(written);
-        let is_far = resolved
+        let resolved = images.get(Spec(spec).written_image().unwrap_or_default());
+        let mut need = Need::of(spec, observed);
+        need.only_from_skep |= resolved
             .is_some_and(|resolved| resolved.as_ref().is_ok_and(|one| one.source != ImageSource::Registry));
-        let only_from_skep = is_far || image.digest.is_none();
-        let Some(digest) = image.exact_digest().filter(|_| only_from_skep || starts) else { continue };
-        let may_run = |node: &&Value| !is_down(node) && (only_from_skep || !Node(node).is_drained());
-        let allowed = names(eligible(spec, &observed.nodes).into_iter().filter(may_run));
-        let tasks = running.into_iter().flat_map(|running| observed.tasks_of(running));
-        let used = names(
-            tasks.filter(|task| starts && observed.runs(task)).filter_map(|task| observed.node_of(task)),
-        );
-        let is_pushed = pushed::find(observed, written).is_some_and(|(_, one)| one.digest == digest);
-        let need = needs.entry(name.to_owned()).or_insert(Need {
-            digest,
-            only_from_skep,
-            is_pushed,
-            ..Need::default()
-        });
-        need.replacing.extend(used.intersection(&allowed).cloned());
-        need.allowed.extend(allowed);
+        if starts {
+            need.instead_of(running, observed).add_to(&mut needs, spec);
+        } else if need.only_from_skep {
+            need.add_to(&mut needs, spec);
+        }
     }
     needs
+}
+
+/// The nodes on which tasks of a service run.
+#[doc(hidden)]
+pub fn nodes_of(service: &Value, observed: &Observed) -> BTreeSet<NodeName> {
+    names(
+        observed
+            .tasks_of(service)
+            .filter(|task| observed.runs(task))
+            .filter_map(|task| observed.node_of(task)),
+    )
 }
 
 fn names<'n>(nodes: impl Iterator<Item = &'n Value>) -> BTreeSet<NodeName> {

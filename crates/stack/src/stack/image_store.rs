@@ -9,7 +9,7 @@ use super::pushed;
 use crate::docker::{Container, Info, Service, StoredImage};
 
 /// The way out if the classic store cannot do something.
-pub const USE_CONTAINERD: &str = "use the containerd store of Docker 28 or newer: `engine: {options: {features: \
+pub const USE_CONTAINERD: &str = "use the containerd store of Docker 28 or newer: `engine: {source: docker, options: {features: \
                                   {containerd-snapshotter: true}}}` in the inventory";
 
 /// Where an engine keeps its images.
@@ -54,7 +54,10 @@ impl Stored {
         let tag = image.tag.clone().filter(|_| image.digest.is_none());
         let by_id = wanted.len() >= 12
             && self.id.trim_start_matches("sha256:").starts_with(wanted.trim_start_matches("sha256:"));
-        by_id || self.names.contains(&Image { tag, ..image }.familiar())
+        // The containerd store lists some images without their names. Its IDs are the digests.
+        let by_digest = image.exact_digest().as_ref() == Some(&self.id)
+            && (image.digest.is_some() || self.names.is_empty());
+        by_id || by_digest || self.names.contains(&Image { tag, ..image }.familiar())
     }
 
     /// The name for people: the first tag, else the first name, else the ID.
@@ -114,6 +117,7 @@ mod tests {
             (json!({ "RepoDigests": ["nginx@sha256:2"] }), &["web"][..]),
             (json!({ "RepoDigests": ["nginx@sha256:1"] }), &["a rollback of web"]),
             (json!({ "RepoTags": ["own:latest"] }), &["web"]),
+            (json!({ "Id": "sha256:1" }), &["a rollback of web"]),
             (json!({ "Id": "sha256:c", "RepoTags": ["<none>:<none>"] }), &["a container"]),
             (json!({ "RepoTags": ["nginx:1"], "RepoDigests": ["nginx@sha256:0"] }), &[]),
         ] {

@@ -96,6 +96,13 @@ pub fn basic(login: &SecretString) -> Option<SecretString> {
     Some(format!("Basic {}", STANDARD.encode(pair)).into())
 }
 
+/// The identity token of a login, if it has one instead of a password.
+#[doc(hidden)]
+pub fn identity_token(login: &SecretString) -> Option<SecretString> {
+    let login: Value = serde_json::from_slice(&URL_SAFE.decode(login.expose_secret()).ok()?).ok()?;
+    login["identitytoken"].as_str().map(SecretString::from)
+}
+
 fn stored(config: &Value, address: &str) -> Option<SecretString> {
     let auths = config["auths"].as_object()?;
     let host = |address: &str| {

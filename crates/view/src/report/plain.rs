@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::Write;
+use std::time::{Duration, Instant};
 
 use super::errors::{Level, findings};
 use super::node_lines::Board;
@@ -17,6 +18,9 @@ use crate::inventory::model::NodeName;
 use crate::plan::PhaseName;
 use crate::stack::image::Image;
 use crate::words::count;
+
+/// How often a long transfer gets a line.
+const NOW_AND_THEN: Duration = Duration::from_secs(15);
 
 /// Text for one of the two streams.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,6 +40,8 @@ pub(super) struct Plain {
     nodes: Nodes,
     /// The last message about each node, so that it is not repeated.
     last_messages: BTreeMap<NodeName, String>,
+    /// When the last line about the image of each node was written.
+    last_progress: BTreeMap<NodeName, Instant>,
     /// The finished phases, with the milliseconds that each took.
     phases: Vec<(PhaseName, u64)>,
     streams: Streams,
@@ -58,6 +64,7 @@ impl Plain {
             board: Board::default(),
             nodes: Nodes::default(),
             last_messages: BTreeMap::new(),
+            last_progress: BTreeMap::new(),
             phases: Vec::new(),
             streams,
         }
@@ -72,7 +79,7 @@ impl Plain {
             }
             _ => self.lines(event),
         };
-        self.board.apply(event, std::time::Duration::ZERO);
+        self.board.apply(event, Duration::ZERO);
         lines
     }
 
@@ -133,6 +140,18 @@ impl Plain {
             Event::Finished { summary } => finished(summary, &self.nodes, &self.phases, &out, &err),
             Event::StackPlanned { plan } => vec![Line::Out(stack::plan(plan, &out))],
             Event::StackReachable { addresses } => vec![Line::Out(stack::addresses(addresses, &out))],
+            Event::ImageStarted { node, .. } => {
+                self.last_progress.insert(node.clone(), Instant::now());
+                vec![]
+            }
+            Event::ImageProgress { node, image, progress }
+                if self.last_progress.get(node).is_some_and(|last| last.elapsed() >= NOW_AND_THEN) =>
+            {
+                self.last_progress.insert(node.clone(), Instant::now());
+                let (image, done, total) =
+                    (clean(&Image::read(image).short()), bytes(progress.done), bytes(progress.total));
+                self.step(|plain| plain.about(node, "image", &format!("{image}: {done} of {total}")))
+            }
             Event::ImageDone { node, image, shared, ms } => {
                 vec![Line::Err(stack::image_done(node, image, *shared, *ms, &err))]
             }
@@ -146,7 +165,6 @@ impl Plain {
                 vec![Line::Err(stack::failed(service, cause, log, &err))]
             }
             Event::Connecting { .. }
-            | Event::ImageStarted { .. }
             | Event::ImageProgress { .. }
             | Event::ServiceStarted { .. }
             | Event::Declined

@@ -3,11 +3,12 @@
 use std::fs::File;
 use std::io::Write;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use http_body_util::BodyExt;
-use hyper::body::{Bytes, Incoming};
+use hyper::body::Bytes;
 use hyper::{Response, StatusCode, header};
 use sha2::{Digest, Sha256};
 use tokio::sync::watch;
@@ -16,6 +17,7 @@ use tokio::time::{sleep, timeout};
 use crate::download::content::{Arrival, Miss, blocking};
 use crate::host::hex;
 use crate::registry::header as value_of;
+use crate::registry::http::{Body, explain};
 
 /// How long a server may send nothing.
 const SILENCE: Duration = Duration::from_secs(20);
@@ -25,11 +27,11 @@ const TRIES: u32 = 3;
 
 /// Asks the server of a file for its bytes from a place on.
 pub(in crate::download) type Upstream =
-    Box<dyn Fn(u64) -> BoxFuture<'static, Result<Response<Incoming>, Miss>> + Send + Sync>;
+    Box<dyn Fn(u64) -> BoxFuture<'static, Result<Response<Body>, Miss>> + Send + Sync>;
 
 pub(super) struct Download {
     upstream: Upstream,
-    answer: Response<Incoming>,
+    answer: Response<Body>,
     /// The place in the file of the answer's next byte.
     at: u64,
 }
@@ -54,10 +56,12 @@ impl Download {
         file: &Arc<File>,
         sha256: Option<&str>,
         progress: &watch::Sender<Arrival>,
+        received: &AtomicU64,
     ) -> Result<(), Miss> {
         let (mut hash, mut written, length) = (Sha256::new(), 0, self.length());
         while let Some(piece) = self.after(written).await? {
             written += piece.len() as u64;
+            received.fetch_add(piece.len() as u64, Ordering::Relaxed);
             let file = Arc::clone(file);
             let stored = blocking(move || {
                 hash.update(&piece);
@@ -92,7 +96,7 @@ impl Download {
                         false => continue,
                     }
                 }
-                Ok(Some(Err(error))) => error.to_string(),
+                Ok(Some(Err(error))) => explain(&error).facts,
                 Err(_) => format!("the server has sent nothing for {} s", SILENCE.as_secs()),
             };
             loop {

@@ -44,7 +44,7 @@ pub enum Rights {
     /// Everything that root may do.
     #[default]
     All,
-    /// Read the node's state, and remove replaced images.
+    /// Read the node's state, and pull and remove images.
     Read,
 }
 
@@ -128,7 +128,7 @@ impl ServeAction {
             },
             Self::Authorize { rights: Rights::All, .. } => "let `skep serve` log in as root".to_owned(),
             Self::Authorize { rights: Rights::Read, .. } => {
-                "let `skep serve` log in as root, only to read this node's state and to remove replaced images".to_owned()
+                "let `skep serve` log in as root, only to read this node's state and to pull and remove images".to_owned()
             }
             Self::SendAgent { .. } => "install the agent that reads this node for `skep serve`".to_owned(),
             Self::RemoveAgent => "remove the agent that reads this node for `skep serve`".to_owned(),

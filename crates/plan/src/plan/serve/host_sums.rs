@@ -22,7 +22,13 @@ pub fn host_sums(inventory: &Inventory) -> BTreeMap<String, String> {
         ("swarm", json!(swarm)),
         ("boot", json!(boot)),
         ("templates", templates.collect()),
-        ("serve", json!(inventory.serve.as_ref().map(|serve| &serve.policy))),
+        (
+            "serve",
+            match &inventory.serve {
+                Some(serve) if !serve.files.is_empty() => json!([serve.policy, serve.files]),
+                serve => json!(serve.as_ref().map(|serve| &serve.policy)),
+            },
+        ),
     ];
     let files = files.iter().filter(|placed| !placed.credentials).map(|one| (files_key(one), placed(one)));
     // The paths of the secrets differ between computers.
@@ -39,6 +45,7 @@ pub fn host_sums(inventory: &Inventory) -> BTreeMap<String, String> {
         .into_iter()
         .chain(backup)
         .chain(notify)
+        .chain(Some(&swarm.authorities.pem).filter(|pem| !pem.is_empty()).map(|pem| ("ca", json!(pem))))
         .map(|(name, value)| (name.to_owned(), value))
         .chain(files);
     all.map(|(name, value)| (name, sha256(value.to_string().as_bytes())[..16].to_owned())).collect()

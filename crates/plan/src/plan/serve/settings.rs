@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{ONLY_BY_UP, host_sums};
-use crate::inventory::model::{Inventory, NodeName, Role};
+use crate::inventory::model::{Inventory, NodeName, Proxy, Role};
 use crate::inventory::serve::ServePolicy;
 
 /// Version of [`Settings`].
@@ -42,6 +42,9 @@ pub struct Settings {
     /// Whether images that updates replace stay on the nodes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keep_images: bool,
+    /// The proxy of the engines, which `skep serve` uses too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proxy: Option<Proxy>,
 }
 
 impl Settings {
@@ -57,6 +60,8 @@ impl Settings {
             host_sums,
             watches: watches(inventory),
             keep_images: inventory.swarm.keep_images,
+            proxy: Some(inventory.engine.proxy.clone())
+                .filter(|proxy| proxy.http.is_some() || proxy.https.is_some()),
         }
     }
 }

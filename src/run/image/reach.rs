@@ -1,0 +1,55 @@
+//! Finds the nodes whose engines cannot reach a registry.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
+use std::time::Duration;
+
+use secrecy::SecretString;
+
+use super::{ask_engines, info};
+use crate::docker::Info;
+use crate::engine::{Api, Error};
+use crate::host::locked;
+use crate::inventory::model::NodeName;
+use crate::registry::Cause;
+use crate::run::workflow::Workflow;
+use crate::stack::image::{HUB, Image};
+
+/// How long an engine may take. Behind a router that drops its packets, it would try for a minute.
+const LIMIT: Duration = Duration::from_secs(12);
+
+/// Whether a node reaches a registry. Each is asked once in a run.
+pub(crate) type Reach = Mutex<BTreeMap<(NodeName, String), bool>>;
+
+/// Those of these nodes that cannot pull an image. A node that does not answer is not among them.
+pub(super) async fn far(
+    flow: &Workflow<'_>,
+    nodes: &BTreeSet<NodeName>,
+    image: &Image,
+    login: Option<SecretString>,
+) -> BTreeSet<NodeName> {
+    let key = |node: &NodeName| (node.clone(), image.registry.clone());
+    let is_new = |node: &NodeName| nodes.contains(node) && !locked(&flow.reach).contains_key(&key(node));
+    for (node, answer) in
+        ask_engines(flow, is_new, async |_, api| reaches(api, image, login.as_ref()).await).await
+    {
+        locked(&flow.reach).extend(answer.ok().map(|reaches| (key(&node), reaches)));
+    }
+    nodes.iter().filter(|node| locked(&flow.reach).get(&key(node)) == Some(&false)).cloned().collect()
+}
+
+/// A request for a tag that does not exist counts as no pull. But a mirror would pass that one on to Docker Hub.
+async fn reaches(api: &Api, image: &Image, login: Option<&SecretString>) -> Result<bool, Error> {
+    let has_mirror = image.registry == HUB && Info(&info(api).await?).mirrors().next().is_some();
+    let name = if has_mirror { image.familiar() } else { absent(image) };
+    match tokio::time::timeout(LIMIT, api.image(&name, login)).await {
+        Ok(Err(Error::Refused { message, .. })) => Ok(!Cause::of_engine(&message).is_out_of_reach()),
+        Ok(answer) => answer.map(|_| true),
+        Err(_) => Ok(false),
+    }
+}
+
+/// A name in the repository of an image that no registry has.
+pub(super) fn absent(image: &Image) -> String {
+    format!("{}:skep-probe", image.repository())
+}
