@@ -8,7 +8,7 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use nix::sys::signal::{Signal, killpg};
+use nix::sys::signal::{SigSet, Signal, killpg};
 use nix::unistd::Pid;
 
 use crate::host::{Fault, Host};
@@ -190,6 +190,14 @@ impl<'h> Command<'h> {
         if let Some(folder) = &self.folder {
             command.current_dir(folder);
         }
+        // The agent blocks the signals that end a program, and its children would inherit that.
+        #[expect(
+            unsafe_code,
+            reason = "between fork and exec, this only sets the mask of signals, which is safe there"
+        )]
+        unsafe {
+            command.pre_exec(|| Ok(SigSet::empty().thread_set_mask()?));
+        }
         command
             .args(&self.words[1..])
             .env("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
@@ -323,6 +331,12 @@ mod tests {
         let output = sh("echo out; echo err >&2; exit 3").run().unwrap();
         assert_eq!(output, CommandOutput { status: 3, stdout: "out\n".into(), stderr: "err\n".into() });
         assert_eq!(output.expect_success("it").unwrap_err(), Fault::new("it", "err"));
+    }
+
+    #[test]
+    fn a_program_gets_the_signals_that_the_agent_blocks() {
+        SigSet::from(Signal::SIGTERM).thread_block().unwrap();
+        assert_eq!(sh("kill $$").run().unwrap().status, 143);
     }
 
     #[test]
