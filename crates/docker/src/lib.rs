@@ -20,6 +20,7 @@ mod json;
 mod labels;
 mod node;
 pub mod request;
+mod stored_image;
 #[cfg(feature = "controller")]
 mod swarm;
 mod volume;
@@ -29,6 +30,7 @@ pub use info::{ClusterInfo, Info, Membership};
 pub use json::{id, text};
 pub use labels::{IMAGE, Labels, NAMESPACE, NODE_LABEL};
 pub use node::{Node, Platform};
+pub use stored_image::StoredImage;
 #[cfg(feature = "controller")]
 pub use swarm::*;
 pub use volume::{Volume, VolumeFile, VolumeOptions};

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 pub use config::{Config, ConfigKind};
 pub use edit::EditSpec;
-pub use image::{Credentials, Distribution, StoredImage};
+pub use image::{Credentials, Distribution};
 use jiff::Timestamp;
 pub use mount::{Mount, MountKind};
 pub use network::Network;
