@@ -92,6 +92,10 @@ async fn converge(flow: &mut Workflow<'_>, stacks: &Stacks) -> Option<Vec<Phase<
             last_hooks.extend(done.take_last_hooks());
         }
         flow.execute(&done).await;
+        if flow.code.is_some() {
+            // No step has begun, so a list of what is left would only bury the cause.
+            return None;
+        }
         flow.observation.joined.extend(joined::newcomers(&done));
         if !flow.is_well() || done.is_empty() || done.problems.is_empty() {
             return Some(last_hooks);

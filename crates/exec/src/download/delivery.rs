@@ -98,7 +98,10 @@ impl Delivery {
             );
             match Cause::of_engine(&cause) {
                 Cause::NoAnswer => Fault { cause, ..fault }
-                    .help(format!("let the node reach the registry, or {USE_CONTAINERD}")),
+                    .help(format!(
+                    "let the node reach the registry; or run `skep stack deploy` with another version of the image, which \
+                     gets a local name; or keep the service off this node with a constraint; or {USE_CONTAINERD}"
+                )),
                 _ => Fault { cause, ..fault },
             }
         })
