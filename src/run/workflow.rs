@@ -191,7 +191,7 @@ impl<'a> Workflow<'a> {
         let restarts = match Box::pin(Restarts::prepare(self, plan)).await {
             Ok(restarts) => restarts,
             Err(failure) => {
-                self.run.reporter.pause(|| failure.print(&self.run.common.printer()));
+                self.print_failure(&failure);
                 self.code = Some(exit::FAILED);
                 return false;
             }
@@ -219,6 +219,11 @@ impl<'a> Workflow<'a> {
         let went_well = !apply::any_failed(&accounts);
         apply::add(&mut self.accounts, accounts);
         went_well
+    }
+
+    /// Prints a failure above the live lines.
+    pub(crate) fn print_failure(&self, failure: &Failure) {
+        self.run.reporter.pause(|| failure.print(&self.run.common.printer()));
     }
 
     /// Whether everything was done so far.

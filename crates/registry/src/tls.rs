@@ -15,7 +15,7 @@ use tokio_rustls::rustls::{
 use super::Cause;
 use crate::host::OWN_AUTHORITIES;
 
-/// Whom a client trusts for one server.
+/// The certificates that a client accepts from one server.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Trust {
     /// The authorities of this computer and of the inventory.
@@ -23,7 +23,7 @@ pub enum Trust {
     Usual,
     /// These certificates too, in PEM.
     Also(String),
-    /// Anybody, as an engine does for `insecure-registries`.
+    /// Any certificate, as an engine does for `insecure-registries`.
     Any,
 }
 

@@ -35,8 +35,7 @@ pub(crate) async fn ensure(flow: &Workflow<'_>, manager: &Manager, needs: Needs)
 
 /// The same, and prints a failure. Returns whether the tasks may stop.
 pub(crate) async fn is_ensured(flow: &Workflow<'_>, manager: &Manager, needs: Needs) -> bool {
-    let print = |failure: &Failure| _ = flow.run.reporter.pause(|| failure.print(&flow.run.common.printer()));
-    ensure(flow, manager, needs).await.inspect_err(print).is_ok()
+    ensure(flow, manager, needs).await.inspect_err(|failure| flow.print_failure(failure)).is_ok()
 }
 
 /// For services whose tasks are replaced by those of the specification that `next` chooses.

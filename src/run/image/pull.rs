@@ -38,12 +38,13 @@ pub(crate) async fn carry_out(
     sends_logins: bool,
 ) -> Result<(), Failure> {
     if let Some(login) = &flow.limited {
+        let logins = Logins::of_environment();
         for Transfer { shown, required, candidates, .. } in transfers {
             let need =
                 Need { replacing: required.clone(), candidates: candidates.clone(), ..Need::default() };
-            limited::ensure(&**login, &shown.image, &need, &Logins::of_environment()).await.map_err(
-                |why| Failure::failed(format!("{why}; no service was changed")).help(limited::help(&why)),
-            )?;
+            limited::ensure(&**login, &shown.image, &need, &logins).await.map_err(|why| {
+                Failure::failed(format!("{why}; no service was changed")).help(limited::help(&why))
+            })?;
         }
         return Ok(());
     }

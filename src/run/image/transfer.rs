@@ -11,6 +11,7 @@ use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::registry::FetchError;
 
+use crate::run::options::Caller;
 use crate::run::workflow::Workflow;
 use crate::stack::image::Image;
 use crate::stack::image_needs::Need;
@@ -72,7 +73,7 @@ pub(crate) async fn plan(
     if needs.is_empty() {
         return Vec::new();
     }
-    if flow.limited.is_some() || flow.run.common.caller == crate::run::options::Caller::ServeAlone {
+    if flow.run.common.caller == Caller::ServeAlone {
         return needs.into_iter().map(|(name, need)| Transfer::unseen(name, need)).collect();
     }
     let measures = mode == Mode::Auto

@@ -189,7 +189,7 @@ pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failu
     let code = match carry_out(&flow, &manager, &prepared, how).await {
         Ok(went_well) => exit::of(went_well),
         Err(failure) => {
-            flow.run.reporter.pause(|| failure.print(&common.printer()));
+            flow.print_failure(&failure);
             return Ok(flow.end_on_swarm(failure.code, None).await);
         }
     };

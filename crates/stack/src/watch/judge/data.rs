@@ -79,7 +79,7 @@ fn loose(service: &serde_json::Value, observed: &Observed, caches: &[String]) ->
         Some((observed.nodes.iter().find(|node| pins::place(node, &volume).is_some())?, volume))
     })?;
     let message = format!(
-        "the service {} is no longer tied to its data in {volume}, and may start without them",
+        "the service {} has lost its tie to the data in {volume}, and may start without them",
         name(service)
     );
     Some(Finding::warning(message).remedy(format!(
