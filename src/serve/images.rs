@@ -43,6 +43,8 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
         return Ok(exit::OK);
     }
     let mut observed = reconciler.manager.observe().await?;
+    let unpinned =
+        observed.services.iter().filter_map(|service| unpinned(policy, service)).collect::<Vec<_>>();
     observed.services.retain(|service| rule(policy, service) != ImageRule::Ignore);
     observed.services.sort_by(|one, other| name(one).cmp(name(other)));
     let found = outdated::find(&reconciler.manager, None, &observed).await;
@@ -91,7 +93,9 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
     }
     reconciler.note(|ledger| ledger.images = records.clone()).await?;
     let mut code = exit::of(found.unknown.is_empty());
-    let mut delays: Vec<_> = found.unknown.iter().map(|unknown| unknown.message.clone()).collect();
+    unpinned.iter().for_each(|why| reconciler.say(why));
+    let mut delays: Vec<_> =
+        found.unknown.iter().map(|unknown| unknown.message.clone()).chain(unpinned).collect();
     if !due.is_empty() {
         let updated: Vec<_> = due.iter().map(|(service, _)| name(service)).collect();
         let update = update_all(reconciler, due, &observed, &found.repositories, &mut delays);
@@ -137,6 +141,19 @@ fn rule(policy: &ServePolicy, service: &Value) -> ImageRule {
         Some((running, _)) if running == written => policy.rule(stack, key),
         _ => ImageRule::Ignore,
     }
+}
+
+/// Why a service with a rule cannot be checked, if it has no digest.
+fn unpinned(policy: &ServePolicy, service: &Value) -> Option<String> {
+    let (spec, (stack, key)) = (Service(service).spec(), stack_and_key(service));
+    let lacks_digest = spec.written_image().is_some() && Image::read(spec.image()).exact_digest().is_none();
+    (lacks_digest && policy.rule(stack, key) != ImageRule::Ignore).then(|| {
+        format!(
+            "cannot look for a newer image of {}, which runs without a digest; deploy its stack while the registry \
+             answers, or set its rule in `serve.images` to `ignore`",
+            name(service)
+        )
+    })
 }
 
 fn is_paused(ledger: &Ledger, service: &Value) -> bool {

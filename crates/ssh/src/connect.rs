@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use russh::Preferred;
 use russh::client::{self, Handle};
 use russh::keys::{Algorithm, PublicKey};
+use russh::{Preferred, cipher};
 use tokio::time::{Instant, sleep};
 
 use super::ask::{LoginTimer, SecretPrompt};
@@ -183,18 +183,31 @@ async fn handshake(
     }
 }
 
-/// Algorithms in russh's order. The hybrid of ML-KEM and X25519 costs both sides together 0.4 ms more than X25519
-/// alone, and withstands a quantum computer. ChaCha20 comes before AES-GCM: AES-GCM is a tenth faster, but only if the
-/// processor has instructions for it, and many boards have none. All of these are safe. CBC and SHA-1 are not among
-/// them.
+/// AES-GCM takes a fraction of ChaCha20's time if the processor has instructions for it. A board without them still
+/// decrypts faster than its card writes.
+const CIPHERS: &[cipher::Name] = &[
+    cipher::AES_128_GCM,
+    cipher::AES_256_GCM,
+    cipher::CHACHA20_POLY1305,
+    cipher::AES_256_CTR,
+    cipher::AES_192_CTR,
+    cipher::AES_128_CTR,
+];
+
+/// Other algorithms are in russh's order. The hybrid of ML-KEM and X25519 costs both sides together 0.4 ms more than
+/// X25519 alone, and withstands a quantum computer. All of these are safe. CBC and SHA-1 are not among them.
 fn config(
     options: &Options,
     patience: Duration,
     host_keys: Vec<Algorithm>,
     certificates: Vec<Algorithm>,
 ) -> client::Config {
-    let preferred =
-        Preferred { key: host_keys.into(), host_key_certificates: certificates.into(), ..Preferred::DEFAULT };
+    let preferred = Preferred {
+        key: host_keys.into(),
+        host_key_certificates: certificates.into(),
+        cipher: CIPHERS.into(),
+        ..Preferred::DEFAULT
+    };
     client::Config {
         keepalive_interval: Some(options.keepalive),
         keepalive_max: KEEPALIVES,

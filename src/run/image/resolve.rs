@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
 
-use super::{ask_engines, info, reach};
+use super::{ask_engines, info, reach, stored};
 use crate::apply::stack::{self, Manager, Resolve};
 use crate::cluster::Finding;
 use crate::docker::{EditSpec, Service};
 use crate::download::{Mode, Origin, Registries, versions};
+use crate::engine::Api;
 use crate::inventory::model::NodeName;
 use crate::registry::{Cause, Repository};
 use crate::run::workflow::Workflow;
@@ -112,7 +113,7 @@ async fn ask_from_here(flow: &Workflow<'_>, manager: &Manager, images: &mut Imag
 }
 
 /// Chooses the source of each new image by what the nodes that may run it can reach. It gets a local name if one of
-/// those that cannot pull it has the classic store.
+/// those that lack it and cannot pull it has the classic store.
 async fn fit_to_nodes(
     flow: &Workflow<'_>,
     (stack, observed): (&Stack, &Observed),
@@ -120,10 +121,10 @@ async fn fit_to_nodes(
     logins: &Logins,
 ) -> Option<Finding> {
     let mut classic = BTreeSet::new();
-    let shares = flow.run.downloads.mode() != Mode::Direct;
+    let mode = flow.run.downloads.mode();
     for (name, found) in images.iter_mut().filter_map(|(name, found)| Some((name, found.as_mut().ok()?))) {
-        let nodes = takers(name, found, stack, observed);
-        if nodes.is_empty() || found.source == ImageSource::Local || !shares {
+        let nodes = takers(name, found, (stack, observed), mode);
+        if nodes.is_empty() || found.source == ImageSource::Local || mode == Mode::Direct {
             continue;
         }
         let image = Image { digest: Some(found.digest.clone()), ..Image::read(name) };
@@ -131,10 +132,13 @@ async fn fit_to_nodes(
             true => nodes,
             false => reach::far(flow, &nodes, &image, logins.to(&image.registry)).await,
         };
-        let mut stores =
-            ask_engines(flow, |node| far.contains(node), async |_, api| Ok(Store::of(&info(api).await?)))
-                .await;
-        stores.retain(|_, store| *store == Ok(Store::Classic));
+        let real = &image.familiar();
+        let needs_local_name = async |_: &_, api: &Api| {
+            Ok(Store::of(&info(api).await?) == Store::Classic
+                && !stored(api).await?.iter().any(|it| it.is(real)))
+        };
+        let mut stores = ask_engines(flow, |node| far.contains(node), needs_local_name).await;
+        stores.retain(|_, needs| *needs == Ok(true));
         found.source = match (far.is_empty(), stores.is_empty()) {
             (true, _) => ImageSource::Registry,
             (false, true) => ImageSource::Controller,
@@ -150,14 +154,19 @@ async fn fit_to_nodes(
     (!classic.is_empty()).then(|| advice(message, format!("to keep the real names, {USE_CONTAINERD}")))
 }
 
-/// The nodes that may run the services to which an image is new.
-fn takers(name: &str, found: &Resolved, stack: &Stack, observed: &Observed) -> BTreeSet<NodeName> {
+/// The nodes that may run the services to which an image is new. A node without a line may have joined since a service
+/// got the real name. Only `--download shared` looks for those, because every deploy would have to ask all nodes.
+fn takers(
+    name: &str,
+    found: &Resolved,
+    (stack, observed): (&Stack, &Observed),
+    mode: Mode,
+) -> BTreeSet<NodeName> {
     let mut nodes = BTreeSet::new();
     for service in stack.services.iter().filter(|service| service.image == name) {
-        let runs = observed
-            .service(&service.name)
-            .and_then(|it| Image::read(Service(it).spec().image()).exact_digest());
-        if runs.as_ref() != Some(&found.digest) {
+        let runs = observed.service(&service.name).map(|it| Image::read(Service(it).spec().image()));
+        let same = runs.filter(|runs| runs.exact_digest().as_ref() == Some(&found.digest));
+        if same.is_none_or(|runs| runs.digest.is_some() && mode == Mode::Shared) {
             let mut spec = service.spec.clone();
             EditSpec(&mut spec).set_image(name, found.platforms.clone().into());
             match Need::of(&spec, observed).allowed {

@@ -76,16 +76,18 @@ pub(crate) async fn plan(
     if flow.run.common.caller == Caller::ServeAlone {
         return needs.into_iter().map(|(name, need)| Transfer::unseen(name, need)).collect();
     }
-    let measures = mode == Mode::Auto
-        && needs.iter().any(|(name, need)| !need.only_from_skep && is_worth_sharing(mode, name, need));
     let seen = ask_engines(
         flow,
         |node| needs.values().any(|need| need.allowed.contains(node)),
         async |session, api| {
-            Ok(Seen {
-                images: stored(api).await?,
-                is_near: !measures || flow.run.downloads.is_near(session).await,
-            })
+            let images = stored(api).await?;
+            let lacks = |(name, need): (&String, &Need)| {
+                !need.only_from_skep
+                    && is_worth_sharing(mode, name, need)
+                    && !images.iter().any(|it| it.is(name))
+            };
+            let measures = mode == Mode::Auto && needs.iter().any(lacks);
+            Ok(Seen { images, is_near: !measures || flow.run.downloads.is_near(session).await })
         },
     );
     let (seen, registries) = tokio::join!(seen, registries(flow, manager));

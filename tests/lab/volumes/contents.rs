@@ -54,7 +54,8 @@ fn folders(bench: &Bench) {
     inventory(bench, "/srv: freeze");
     skep(bench, "up").exits(0).never("without a backup");
     skep(bench, "volume backup web_bound").exits(0).says("its containers were frozen");
-    skep(bench, "volume move /srv/app n1").exits(0);
+    bench.on("n1", "docker rmi -f $(docker images --digests --format '{{.Repository}}@{{.Digest}}' page)");
+    skep(bench, "volume move /srv/app n1").exits(0).says("n1  pulled");
     shows(bench, "n1", "web_app", "first");
     assert_eq!(bench.on("n1", &in_task("web_app", "cat /bound/file; echo mistake >/data/page")), "bound\n");
     assert_eq!(bench.on("n2", "cat /srv/app.skep-old-*/page"), "first\n");

@@ -195,7 +195,7 @@ impl Downloads {
     }
 
     /// Asks for each step, because a hook or a step before may have added a source.
-    async fn sources(&self, session: &HostSession, more: &str) -> Result<Sources, Fault> {
+    pub(super) async fn sources(&self, session: &HostSession, more: &str) -> Result<Sources, Fault> {
         let mut sources = Sources::default();
         sources.add(&String::from_utf8_lossy(&session.output_of(LOOK, MOST_PRINTED).await?));
         sources.add(more);

@@ -99,8 +99,8 @@ impl Delivery {
             match Cause::of_engine(&cause) {
                 Cause::NoAnswer => Fault { cause, ..fault }
                     .help(format!(
-                    "let the node reach the registry; or run `skep stack deploy` with another version of the image, which \
-                     gets a local name; or keep the service off this node with a constraint; or {USE_CONTAINERD}"
+                    "let the node reach the registry; or run `skep stack deploy --download shared`, which restarts the \
+                     service with a local name; or keep the service off this node with a constraint; or {USE_CONTAINERD}"
                 )),
                 _ => Fault { cause, ..fault },
             }

@@ -14,8 +14,8 @@ use crate::words::shell_word;
 /// From this many bytes a second on, the way to the nodes is a fast cable, and their line is not measured.
 const CABLE: u64 = 80_000_000;
 
-/// From this many bytes a second on, images are shared. That also saves pulls, so the line does not count.
-const ENOUGH_FOR_IMAGES: u64 = 4_000_000;
+/// Below this many bytes a second, nodes pull images by themselves, also if their line could not be measured.
+const LEAST_FOR_IMAGES: u64 = 4_000_000;
 
 /// What was measured in this run, once for all nodes with the same route. In bytes a second.
 #[derive(Default)]
@@ -41,12 +41,16 @@ impl Speeds {
 }
 
 impl Downloads {
-    /// Whether the way to a node is fast enough for images.
+    /// Whether a node gets images faster from this computer. Its package server stands for the line to the registry.
     #[doc(hidden)]
     pub async fn is_near(&self, session: &HostSession) -> bool {
         let to_node = self.0.speeds.to_node(session).await;
-        tracing::debug!(node = %session.node(), to_node, enough = ENOUGH_FOR_IMAGES, "bytes a second, for images");
-        to_node >= ENOUGH_FOR_IMAGES
+        tracing::debug!(node = %session.node(), to_node, "bytes a second, for images");
+        if !(LEAST_FOR_IMAGES..CABLE).contains(&to_node) {
+            return to_node >= CABLE;
+        }
+        let sources = self.sources(session, "").await.unwrap_or_default();
+        self.0.speeds.order(session, &sources).await == Order::SharedFirst
     }
 }
 

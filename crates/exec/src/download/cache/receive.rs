@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 use http_body_util::BodyExt;
 use hyper::body::Bytes;
 use hyper::{Response, StatusCode, header};
-use sha2::{Digest, Sha256};
+use ring::digest::{Context, SHA256};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
@@ -58,7 +58,8 @@ impl Download {
         progress: &watch::Sender<Arrival>,
         received: &AtomicU64,
     ) -> Result<(), Miss> {
-        let (mut hash, mut written, length) = (Sha256::new(), 0, self.length());
+        // Without a processor's instructions for it, ring hashes twice as fast as sha2.
+        let (mut hash, mut written, length) = (Context::new(&SHA256), 0, self.length());
         while let Some(piece) = self.after(written).await? {
             written += piece.len() as u64;
             received.fetch_add(piece.len() as u64, Ordering::Relaxed);
@@ -73,7 +74,7 @@ impl Download {
             })?;
             progress.send_modify(|arrival| arrival.bytes = written);
         }
-        let has_hash = sha256.is_none_or(|wanted| hex(&hash.finalize()) == wanted);
+        let has_hash = sha256.is_none_or(|wanted| hex(hash.finish().as_ref()) == wanted);
         match has_hash && length.is_none_or(|length| length == written) {
             true => Ok(()),
             false => Err(Miss::failed("the server has sent a file with a wrong hash or length")),

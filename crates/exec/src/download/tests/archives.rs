@@ -72,6 +72,30 @@ async fn dockers_older_format_is_read_by_name_also_compressed() {
 }
 
 #[tokio::test]
+async fn a_compressed_layer_in_the_older_format_gets_its_own_media_type() {
+    let saved = json!([{ "Config": "sha256:a", "Layers": ["a.tar.gz", "b.tar"] }]).to_string();
+    let (mut archive, config) = (tar::Builder::new(Vec::new()), config("arm64"));
+    for (path, content) in [
+        ("sha256:a", config.as_bytes()),
+        ("a.tar.gz", &[0x1f, 0x8b, 8, 0]),
+        ("b.tar", b"plain"),
+        ("manifest.json", saved.as_bytes()),
+    ] {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(content.len() as u64);
+        archive.append_data(&mut header, path, content).unwrap();
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let run = run_in(&folder);
+    let index = run.import(Cursor::new(archive.into_inner().unwrap()), &Image::read("any")).await.unwrap();
+    let image = run.manifest(&None, &index).await.unwrap().manifests.remove(0).digest;
+    let text = run.part(&None, "manifests", &image).await.unwrap().whole(1 << 20).await.unwrap();
+    let layers = &serde_json::from_slice::<Value>(&text).unwrap()["layers"];
+    let ends = |at: usize| layers[at]["mediaType"].as_str().unwrap().rsplit('.').next().unwrap();
+    assert_eq!([ends(0), ends(1)], ["tar+gzip", "tar"]);
+}
+
+#[tokio::test]
 async fn platforms_without_their_layers_are_left_out() {
     let mut files = Vec::new();
     let mut blob = |content: String| {

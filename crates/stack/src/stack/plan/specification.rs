@@ -43,8 +43,8 @@ fn image(
         Some(Ok(Resolved { digest, platforms, source })) => {
             let real = if image.digest.is_some() { image.familiar() } else { image.pinned(digest) };
             let local = image.local(digest).familiar();
-            // The same image keeps its name if the nodes lose their line, or get one.
-            let is_local = runs == Some(&local) || (*source == ImageSource::Local && runs != Some(&real));
+            // The same image keeps its name if the nodes get a line.
+            let is_local = runs == Some(&local) || *source == ImageSource::Local;
             let pinned = if is_local { local } else { real };
             // If only the platforms differ, the service needs no update.
             let platforms = if runs == Some(&pinned) { runs_on() } else { json!(platforms) };
