@@ -3,7 +3,9 @@
 import hashlib
 import http.server
 import json
+import re
 import shutil
+import subprocess
 import tarfile
 import threading
 import time
@@ -71,8 +73,12 @@ class Outside(http.server.ThreadingHTTPServer):
             entry = tarfile.TarInfo("ballast")
             entry.size = size
             archive.addfile(entry, random)
+            # A program for its tasks, with the libraries that it needs.
+            libraries = re.findall(r"/lib\S+", subprocess.check_output(["ldd", "/bin/sleep"], text=True))
+            for path in ["/bin/sleep", *libraries]:
+                archive.add(Path(path).resolve(), path)
         layer = self.store("layer.v1.tar", self.folder / "new")
-        config = {"architecture": architecture, "os": "linux", "config": {"Cmd": ["/ballast"]}}
+        config = {"architecture": architecture, "os": "linux", "config": {"Cmd": ["/bin/sleep", "infinity"], "StopSignal": "SIGKILL"}}
         config["rootfs"] = {"type": "layers", "diff_ids": [layer["digest"]]}
         config = self.store_json("config.v1+json", config)
         manifest = {"schemaVersion": 2, "mediaType": OCI + "manifest.v1+json", "config": config, "layers": [layer]}

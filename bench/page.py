@@ -40,6 +40,7 @@ class Download(NamedTuple):
 
 PACKAGES, IMAGE, SLOW, QUICK = "bare nodes to a swarm", "an image of 100 MB", "16 Mbit/s", "quick"
 CHOSEN = "bare nodes to a swarm, skep chooses; against `--download direct`"
+CHOSEN_IMAGE = "tasks with an image of 100 MB, skep chooses; against the faster way"
 
 
 def medians(runs):
@@ -132,6 +133,11 @@ def download_goals(results):
     slow, quick = rows[PACKAGES, 10], rows[CHOSEN, 3]
     yield at_least(f"10 nodes behind {SLOW}, faster than apt-get", 5, slow.alone.time / slow.skep.time)
     yield at_most("a quick line, of `--download direct`", 1.05, quick.skep.time / quick.alone.time)
+    for one in results:
+        if one.what == IMAGE:
+            yield at_most(f"a shared image, {one.nodes} × 100 MB, of `docker pull`", 1.1, one.skep.time / one.alone.time)
+    image = rows[CHOSEN_IMAGE, 3]
+    yield at_most("an image on a quick line, of the faster way", 1.05, image.skep.time / image.alone.time)
 
 
 def at_most(what, most, value, show=ratio):
