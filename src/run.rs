@@ -14,6 +14,7 @@ pub(crate) mod end;
 pub(crate) mod exit;
 pub(crate) mod failure;
 mod first_login;
+pub(crate) mod floating;
 pub(crate) mod fresh_boards;
 mod hidden_input;
 mod history;

@@ -2,6 +2,8 @@
 
 pub mod clock;
 pub mod engine;
+#[doc(hidden)]
+pub mod floating;
 mod gzip;
 pub mod inspection;
 pub mod kernel;
@@ -103,11 +105,14 @@ impl Facts {
             });
             // Only an audit may have to wait for the clock.
             let clock = audit.map(|_| scope.spawn(|| Clock::read(host, true)));
-            let (system, kernel, network) =
+            let (system, kernel, mut network) =
                 (System::read(host), Kernel::read(host, options), network::read());
             let (storage, unmounted) = (storage::read(host), unmounted::read(host));
             let engine_setup = engine::Setup::read(host);
-            let surroundings = audit.map_or_else(|| Surroundings::read(host), |_| Surroundings::default());
+            let surroundings = Surroundings {
+                floating: floating::Floating::take(&mut network, host),
+                ..audit.map_or_else(|| Surroundings::read(host), |_| Surroundings::default())
+            };
             let clock = match clock {
                 Some(clock) => clock.join().expect("the clock's reader does not panic"),
                 None => Clock::read(host, false),

@@ -29,6 +29,7 @@ pub mod member;
 pub mod module;
 pub mod mount;
 pub mod networkd;
+pub mod own_unit;
 pub mod packages;
 pub mod reboot;
 pub mod repository;
@@ -326,4 +327,6 @@ kinds! {
     Networkd = networkd,
     /// Files and folders from the user's computer.
     Tree = tree,
+    /// A unit of skep with its files.
+    OwnUnit = own_unit,
 }

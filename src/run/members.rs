@@ -6,8 +6,8 @@ use crate::cluster::{View, join};
 use crate::event::Command;
 use crate::inventory::edit::remove_node;
 use crate::inventory::model::{Inventory, NodeName};
-use crate::plan::backup;
 use crate::plan::swarm::removal::{availability, removal};
+use crate::plan::{Plan, backup, firewall, floating};
 use crate::run::failure::Failure;
 use crate::run::inputs::load;
 use crate::run::inventory_change::InventoryChange;
@@ -37,6 +37,8 @@ pub(crate) async fn remove(common: &Common, nodes: &[NodeName], remains: Remains
     let whole = |view: &View<'_>| {
         let mut plan = removal(view, nodes);
         if plan.refusals.is_empty() {
+            plan.phases.splice(..0, Plan::new(vec![floating::before_removal(view, nodes)]).phases);
+            plan.phases.extend(Plan::new(vec![firewall::after_removal(view, nodes)]).phases);
             plan.phases.extend(backup::removal(view, nodes).phases);
             plan.phases.extend(serve.phases);
             plan.warnings.extend(serve.warnings);

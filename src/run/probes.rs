@@ -4,3 +4,4 @@ mod ask;
 pub(crate) mod reach;
 pub(crate) mod services;
 pub(crate) mod shares;
+mod strangers;

@@ -77,7 +77,12 @@ impl Workflow<'_> {
         plan
     }
 
-    async fn look_until(&mut self, limit: Duration, pause: Duration, mut is_over: impl FnMut(&Self) -> bool) {
+    pub(super) async fn look_until(
+        &mut self,
+        limit: Duration,
+        pause: Duration,
+        mut is_over: impl FnMut(&Self) -> bool,
+    ) {
         let deadline = Instant::now() + limit;
         while !is_over(self) && !self.run.stop.is_asked() && Instant::now() < deadline {
             sleep(pause).await;

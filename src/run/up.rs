@@ -7,7 +7,7 @@ use crate::cluster::health::Health;
 use crate::cluster::{Choices, Finding, membership, open_hosts};
 use crate::event::Command;
 use crate::inventory::model::{NodeName, RebootPolicy};
-use crate::plan::swarm::replacement;
+use crate::plan::swarm::{SwarmAction, replacement};
 use crate::plan::{self, Phase, Plan, Step};
 use crate::run::failure::Failure;
 use crate::run::inputs::WholeInventory;
@@ -18,7 +18,8 @@ use crate::run::settle::Differences;
 use crate::run::stack::{self, Stacks};
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{
-    Run, ask, backup, exit, first_login, fresh_boards, image, joined, managers, plugins, ssh_key, volume,
+    Run, ask, backup, exit, first_login, floating, fresh_boards, image, joined, managers, plugins, ssh_key,
+    volume,
 };
 
 /// Does everything: connects, observes, plans, asks, applies and verifies. `edit` is written when the changes begin.
@@ -85,6 +86,7 @@ async fn converge(flow: &mut Workflow<'_>, stacks: &Stacks) -> Option<Vec<Phase<
     }
     loop {
         let mut done = flow.name_interrupted(plan).await;
+        Box::pin(floating::check(flow, stacks, &mut done)).await;
         if !flow.agree(DO_THIS, &done) || keeps_inventory(flow, &done) || !flow.write_edit() {
             return None;
         }
@@ -97,13 +99,18 @@ async fn converge(flow: &mut Workflow<'_>, stacks: &Stacks) -> Option<Vec<Phase<
             return None;
         }
         flow.observation.joined.extend(joined::newcomers(&done));
-        if !flow.is_well() || done.is_empty() || done.problems.is_empty() {
+        // The firewall closes to a member only after it has left.
+        let removes = done
+            .swarm_actions()
+            .any(|(_, action)| matches!(action, SwarmAction::Remove { .. } | SwarmAction::Forget { .. }));
+        let closes = removes && flow.run.inventory.swarm.firewall.is_some();
+        if !flow.is_well() || done.is_empty() || (done.problems.is_empty() && !closes) {
             return Some(last_hooks);
         }
         // Some steps could not be planned before. For example, skep cannot see what a stopped engine has until it runs.
         flow.look_again().await;
         plan = flow.plan_at_rest().await;
-        if plan.is_empty() || plan.problems == done.problems {
+        if plan.is_empty() || (plan.problems == done.problems && !closes) {
             return Some(last_hooks);
         }
     }
@@ -138,6 +145,7 @@ async fn complete(flow: &mut Workflow<'_>, stacks: &Stacks) {
         || !plugins::set_up(flow).await
         || !stacks.deploy(flow).await
         || !volume::tie_others(flow).await
+        || !floating::await_holders(flow).await
     {
         flow.code = Some(exit::FAILED);
     }

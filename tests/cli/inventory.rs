@@ -350,6 +350,55 @@ fn check_names_rules_that_match_nothing() {
 }
 
 #[test]
+fn check_names_bad_floating_addresses_and_limits_with_their_place() {
+    for (section, cause) in [
+        ("floating: {a: {address: 192.168.2.1, port: 80}}", "is the address of a node"),
+        ("floating: {a: {address: 192.168.2.50/24, port: 80}}", "without a prefix length"),
+        ("floating: {a: {address: 'fd00::1', port: 80}}", "must be IPv4"),
+        ("floating: {a: {address: 192.168.2.50}}", "names no service"),
+        ("floating: {a: {address: 192.168.2.50, port: 53, dns: a.lan}}", "exclude each other"),
+        ("floating: {a: {address: 192.168.2.50, dns: 'a; b'}}", "is not a name in DNS"),
+        ("floating: {a: {address: 192.168.2.50, port: 80, on: []}}", "has no node"),
+        (
+            "floating: {a: {address: 192.168.2.50, port: 80}, b: {address: 192.168.3.50, port: 81}}",
+            "the same number",
+        ),
+        ("firewall: {limit: {1-1024: []}}", "would limit SSH"),
+        ("firewall: {limit: {80/sctp: []}}", "is not a port"),
+        ("firewall: {limit: {80: [], 70-90/UDP: []}}", "limited already"),
+        ("firewall: {limit: {80: [lan]}}", "is not an address or a network"),
+    ] {
+        let ran = check_with(section, &[]);
+        assert!(
+            ran.code == 2 && ran.stderr.contains(cause) && ran.stderr.contains("cluster.yml:"),
+            "{}",
+            ran.stderr
+        );
+    }
+}
+
+#[test]
+fn floating_addresses_and_limits_are_shown_as_they_can_be_written() {
+    let folder = tempfile::tempdir().unwrap();
+    let sections = "floating: {a: {address: 192.168.2.50, dns: Home.LAN.}}\nfirewall: {limit: {8080: [10.1.0.7], 22/UDP: []}}";
+    fs::write(folder.path().join("a.yml"), format!("{GOOD}{sections}\n")).unwrap();
+    let show = |file| skep(folder.path(), &["-i", file, "--json", "inventory", "show"]).stdout;
+    fs::write(folder.path().join("b.yml"), skep(folder.path(), &["-i", "a.yml", "inventory", "show"]).stdout)
+        .unwrap();
+    for text in [show("a.yml"), show("b.yml")] {
+        assert!(text.contains(r#""dns":"home.lan""#) && text.contains(r#""8080":["10.1.0.7/32"]"#), "{text}");
+    }
+}
+
+#[test]
+fn the_stacks_for_floating_addresses_have_no_warning() {
+    for file in ["inventory/stacks/dns.yml", "inventory/stacks/proxy.yml"] {
+        let ran = skep(Path::new(env!("CARGO_MANIFEST_DIR")), &["stack", "check", "-c", file]);
+        assert!(ran.code == 0 && !ran.stderr.contains("warning"), "{}", ran.stderr);
+    }
+}
+
+#[test]
 fn an_endless_inventory_is_refused() {
     let ran = skep(Path::new("/"), &["inventory", "check", "/dev/zero"]);
     assert!(ran.code == 2 && ran.stderr.contains("larger than"), "{}", ran.stderr);

@@ -17,6 +17,7 @@ mod clones;
 mod data;
 mod deploys;
 mod downloads;
+mod edge;
 mod engine;
 mod faults;
 mod first_hour;
@@ -63,6 +64,7 @@ fn main() -> ExitCode {
         random::trials(),
         volumes::trials(),
         downloads::trials(),
+        edge::trials(),
         systems::trials(),
         watch::trials(),
         serve::trials(),

@@ -131,6 +131,10 @@ class Front(http.server.BaseHTTPRequestHandler):
         # Clients try TLS first. Its first message may have no line end to wait for.
         if self.rfile.peek(1)[:1] != b"\x16":
             super().handle()
+        else:
+            # Without an answer, the containerd store does not try HTTP.
+            self.rfile.read1()
+            self.wfile.write(b"HTTP/1.1 400 Bad Request\r\n\r\n")
 
     def log_message(self, *_):
         pass

@@ -4,6 +4,7 @@
 //! network of their own unless a test is about that, because it would cost more than all the rest of a start.
 
 mod board;
+mod edge;
 mod first_hour;
 #[path = "../lab/harness.rs"]
 mod harness;
@@ -28,7 +29,7 @@ use skep::lab::{self, Arch};
 fn main() -> ExitCode {
     harness::run(Suite {
         program: Program::Machines,
-        tests: [nfs::trials(), first_hour::trials(), board::trials()].concat(),
+        tests: [nfs::trials(), first_hour::trials(), board::trials(), edge::trials()].concat(),
         // Each test keeps about one processor busy. With less, Docker and systemd exceed their own time limits.
         most_at_once: harness::processors(),
         usual: Duration::from_secs(600),

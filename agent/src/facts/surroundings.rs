@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use super::Facts;
+use super::floating::Floating;
 use super::inspection::network::{Route, read_ipv4, resolvers};
 use crate::host::Host;
 
@@ -16,13 +17,21 @@ pub struct Surroundings {
     pub routes: Vec<Route>,
     /// The host's name servers, and those that a resolver on the host asks in turn.
     pub name_servers: Vec<String>,
+    /// The addresses that move between nodes. An audit has them here too.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Floating::is_empty")]
+    pub floating: Floating,
 }
 
 impl Surroundings {
     /// Reads the routes and name servers. What cannot be read is empty.
     pub fn read(host: &Host) -> Self {
         let (own, upstream) = resolvers(host);
-        Self { routes: read_ipv4(host), name_servers: own.into_iter().flatten().chain(upstream).collect() }
+        Self {
+            routes: read_ipv4(host),
+            name_servers: own.into_iter().flatten().chain(upstream).collect(),
+            ..Self::default()
+        }
     }
 }
 

@@ -52,7 +52,7 @@ pub fn concerned(findings: &[Finding]) -> BTreeSet<NodeName> {
 fn inspected(hosts: &BTreeMap<NodeName, Host>) -> BTreeMap<NodeName, Host> {
     let mut hosts = hosts.clone();
     for facts in hosts.values_mut().map(|host| &mut host.facts).filter(|facts| facts.inspection.is_none()) {
-        let Surroundings { routes, name_servers } = facts.surroundings.clone();
+        let Surroundings { routes, name_servers, .. } = facts.surroundings.clone();
         let network = Network { routes, resolvers: Some(name_servers), ..Network::default() };
         facts.inspection = Some(Box::new(Inspection { network, ..Inspection::default() }));
     }

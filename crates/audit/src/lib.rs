@@ -202,6 +202,8 @@ pub const CHECKS: &[&Check] = &[
     &network::holders::HOLDERS,
     &network::mtu::MTU,
     &network::firewall::FIREWALL,
+    &network::strangers::STRANGERS,
+    &network::floating::FLOATING,
     &network::bridges::BRIDGE_NETWORKS,
     &network::forwarding::IP_FORWARDING,
     &network::forwarding::IPV6_ADVERTISEMENTS,

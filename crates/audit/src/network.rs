@@ -3,6 +3,7 @@
 pub(super) mod addresses;
 pub(super) mod bridges;
 pub(super) mod firewall;
+pub(super) mod floating;
 pub(super) mod forwarding;
 pub(super) mod holders;
 pub(super) mod links;
@@ -11,6 +12,7 @@ pub(super) mod mtu;
 pub(super) mod names;
 mod opening;
 pub(super) mod ports;
+pub(super) mod strangers;
 
 pub(super) use bridges::neighbour;
 

@@ -154,6 +154,9 @@ pub struct Reach {
     /// The programs that listen on the swarm's ports, by node. A node is missing if this could not be read.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub holders: BTreeMap<NodeName, Vec<PortHolders>>,
+    /// The TCP ports of the swarm and of NFS that this computer reaches, by node. A node is missing if it was not tried.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub open_to_strangers: BTreeMap<NodeName, Vec<u16>>,
 }
 
 /// A port of one node that was tried from another node.

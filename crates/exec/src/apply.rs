@@ -8,6 +8,7 @@
 mod ask;
 pub mod backup;
 mod clones;
+mod hand_over;
 mod history;
 mod hold_back;
 mod journal;

@@ -30,6 +30,10 @@ mod authorities;
 pub mod boot;
 mod check;
 pub mod external_shares;
+#[doc(hidden)]
+pub mod firewall;
+#[doc(hidden)]
+pub mod floating;
 mod forms;
 #[doc(hidden)]
 pub mod fuzzing;

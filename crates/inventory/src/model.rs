@@ -316,6 +316,12 @@ pub struct Swarm {
     /// The key `ca`.
     #[serde(skip)]
     pub authorities: Authorities,
+    /// The key `floating`.
+    #[serde(skip)]
+    pub floating: Vec<super::floating::Floating>,
+    /// The key `firewall`.
+    #[serde(skip)]
+    pub firewall: Option<super::firewall::Firewall>,
 }
 
 impl Swarm {

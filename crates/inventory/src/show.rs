@@ -105,6 +105,8 @@ pub fn show(file: &File, surroundings: &Surroundings) -> Yaml {
         ("plugins", Yaml::mapping(plugins)),
         ("swarm", Yaml::of(swarm).without_unset(SWARM)),
         ("ca", Yaml::of(&swarm.authorities.file)),
+        ("floating", Yaml::mapping(swarm.floating.iter().map(|one| (&one.name, Yaml::of(one))))),
+        ("firewall", Yaml::of(&swarm.firewall)),
         ("boot", boot),
         ("templates", Yaml::of(&templates.folder)),
         ("hooks", Yaml::new(Value::List(hooks.collect()), &(0..0))),

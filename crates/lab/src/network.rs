@@ -87,7 +87,7 @@ fn rules(table: &str, subnet: &Ipv4Net) -> String {
          table ip {table} {{\n\
          \tchain postrouting {{\n\
          \t\ttype nat hook postrouting priority 100; policy accept;\n\
-         \t\tip saddr {subnet} ip daddr != {subnet} masquerade\n\
+         \t\tip saddr {subnet} ip daddr != {subnet} ip daddr != 224.0.0.0/4 masquerade\n\
          \t}}\n\
          }}\n"
     )
@@ -263,7 +263,7 @@ mod tests {
         table ip skep_lab_000005 {
         	chain postrouting {
         		type nat hook postrouting priority 100; policy accept;
-        		ip saddr 172.16.5.0/24 ip daddr != 172.16.5.0/24 masquerade
+        		ip saddr 172.16.5.0/24 ip daddr != 172.16.5.0/24 ip daddr != 224.0.0.0/4 masquerade
         	}
         }
         ");

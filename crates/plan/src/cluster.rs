@@ -12,6 +12,8 @@ pub mod data_path;
 #[doc(hidden)]
 pub mod disk;
 mod finding;
+#[doc(hidden)]
+pub mod floating;
 pub mod health;
 mod holdings;
 mod host;

@@ -10,11 +10,16 @@ mod clones;
 pub mod desire;
 mod draft;
 mod engine;
+#[doc(hidden)]
+pub mod firewall;
 mod first_login;
+#[doc(hidden)]
+pub mod floating;
 mod hooks;
 mod host;
 mod in_turn;
 mod make;
+mod own_units;
 pub mod placed;
 mod reboot;
 pub mod serve;
@@ -271,6 +276,8 @@ pub enum PhaseName {
     Packages,
     /// Kernel modules and parameters.
     Kernel,
+    /// The firewall.
+    Firewall,
     /// The engine's options and state.
     Engine,
     /// Shared directories and NFS exports.
@@ -285,6 +292,8 @@ pub enum PhaseName {
     Swarm,
     /// Node labels.
     Labels,
+    /// Floating addresses.
+    Floating,
     /// `skep serve`.
     Serve,
 }
@@ -295,6 +304,7 @@ impl std::fmt::Display for PhaseName {
             Self::FirstLogin => "first login",
             Self::Packages => "packages",
             Self::Kernel => "kernel",
+            Self::Firewall => "firewall",
             Self::Engine => "engine",
             Self::Exports => "exports",
             Self::Mounts => "mounts",
@@ -302,6 +312,7 @@ impl std::fmt::Display for PhaseName {
             Self::Backup => "backup",
             Self::Swarm => "swarm",
             Self::Labels => "labels",
+            Self::Floating => "floating",
             Self::Serve => "serve",
         })
     }

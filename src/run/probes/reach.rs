@@ -34,8 +34,9 @@ const GOSSIP_INTERVAL: Duration = Duration::from_millis(200);
 pub(crate) async fn drive(view: &View<'_>, sessions: &BTreeMap<NodeName, HostSession>) -> Reach {
     let (parties, agents) = parties(view, sessions, |_| true);
     let mut trial = Trial::of(view.inventory, data_path::port(view), parties, token());
-    carry_out(&mut trial, &agents).await;
-    trial.reach()
+    let ((), open_to_strangers) =
+        tokio::join!(carry_out(&mut trial, &agents), super::strangers::open_ports(view, sessions));
+    Reach { open_to_strangers, ..trial.reach() }
 }
 
 /// Tries the ports that the swarm needs between the members that just `joined` and all other members. Waits for engines

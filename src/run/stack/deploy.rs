@@ -260,8 +260,10 @@ pub(crate) async fn carry_out(
         }
         let updated: Vec<_> = planned.work.iter().filter(|_| !detach).map(|work| work.name()).collect();
         image::replaced::remove(flow, &updated, before, &observed).await;
-        let each = of_stack(&observed.services, &wanted.name)
-            .map(|service| (tasks::name(service).to_owned(), addresses::of(service, &observed)));
+        let floating = flow.run.inventory.swarm.floating.iter().map(|one| one.socket()).collect();
+        let each = of_stack(&observed.services, &wanted.name).map(|service| {
+            (tasks::name(service).to_owned(), addresses::with_floating(service, &observed, &floating))
+        });
         let addresses: BTreeMap<_, _> = each.filter(|(_, addresses)| !addresses.is_empty()).collect();
         if !addresses.is_empty() && !how.detach {
             (flow.run.sink)(Event::StackReachable { addresses });

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use crate::apply::ledger;
 use crate::apply::stack::{Manager, Resolve};
 
+use crate::docker::Spec;
 use crate::inventory::Inventory;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
@@ -76,6 +77,15 @@ impl Stacks {
     /// The images of all services, as the files name them.
     pub(crate) fn images(&self) -> impl Iterator<Item = &str> {
         self.0.iter().flat_map(|(_, stack)| &stack.services).map(|service| service.image.as_str())
+    }
+
+    /// The specifications of all services.
+    pub(crate) fn specifications(&self) -> impl Iterator<Item = Spec<'_>> {
+        self.0.iter().flat_map(|(_, stack)| &stack.services).map(|service| Spec(&service.spec))
+    }
+
+    pub(crate) fn use_network(&self, name: &str) -> bool {
+        self.0.iter().flat_map(|(_, stack)| &stack.networks).any(|network| network.name == name)
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -1,6 +1,7 @@
 //! Asks a manager about the services, and turns one look after another into a status and an overview.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddrV4;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -11,7 +12,7 @@ use tokio::time::timeout;
 use crate::apply::stack::Manager;
 use crate::apply::{Sessions, ledger};
 use crate::cluster::health::Health;
-use crate::cluster::{Finding, Severity, View};
+use crate::cluster::{Finding, Severity, View, floating};
 use crate::docker::{Node, Service};
 use crate::engine::Error;
 use crate::fleet::HostSession;
@@ -93,7 +94,8 @@ impl Monitor {
             ledger: ledger.as_ref().unwrap_or(&none),
         });
         let observed = running.and_then(Result::ok).map(Arc::new);
-        let mut status = status(health, unreachable, &look, observed.as_deref());
+        let mut status = status(health, unreachable, &look, observed.as_deref(), &floating::sockets(&view));
+        status.floating = floating::holders(&view);
         status.obstacles = view.obstacles.clone();
         status.usage = view
             .hosts
@@ -258,13 +260,17 @@ fn status(
     unreachable: &BTreeMap<NodeName, Fault>,
     look: &Look,
     observed: Option<&Observed>,
+    floating: &BTreeSet<SocketAddrV4>,
 ) -> Status {
     let (errors, warnings) =
         look.shown().map(finding).partition(|finding| finding.severity == Severity::Error);
     let mut status = Status { warnings, ..Status::new(health, unreachable.clone(), errors) };
     if let Some(observed) = observed {
         status.services = ServiceHealth::of_all(observed);
-        let all = observed.services.iter().map(|one| (name(one).to_owned(), addresses::of(one, observed)));
+        let all = observed
+            .services
+            .iter()
+            .map(|one| (name(one).to_owned(), addresses::with_floating(one, observed, floating)));
         status.addresses = all.filter(|(_, addresses)| !addresses.is_empty()).collect();
     }
     status

@@ -14,10 +14,11 @@ pub(crate) const FIREWALL: Check = Check {
         the internet (docs.docker.com, \"Use overlay networks\"). The check reads the addresses of the host, \
         and the settings of ufw, firewalld, nftables and netfilter-persistent. A public IPv4 address without \
         any of them is a warning. With one of them it is a note: look at the rules yourself, because this \
-        check does not judge them. Ports that containers publish bypass ufw's rules.",
+        check does not judge them. Ports that containers publish bypass ufw's rules. With the key `firewall`, \
+        the check `strangers` takes its place.",
     examine: |case| {
         let port = data_path::port(case.view);
-        case.each(|subject| [judge(subject, port)])
+        case.each(|subject| case.inventory().swarm.firewall.is_none().then(|| judge(subject, port)))
     },
 };
 

@@ -78,6 +78,12 @@ impl HostSession {
         }
     }
 
+    /// Whether the connection has no jump host and no proxy.
+    #[doc(hidden)]
+    pub fn is_direct(&self) -> bool {
+        self.shared.target.get().is_some_and(|target| matches!(target.route, Route::Direct))
+    }
+
     /// How many bytes a second this computer can send to the host. 0 if it is too slow to measure.
     pub(crate) async fn speed(&self) -> u64 {
         let link = self.shared.link();

@@ -43,6 +43,8 @@ impl<'f> Checker<'f> {
             subnet_size: swarm.subnet_size.as_ref().map(|size| size.value),
             task_history: swarm.task_history,
             keep_images: swarm.keep_images,
+            floating: self.floating(),
+            firewall: self.firewall(),
             authorities: Authorities {
                 file: self.file.ca.as_ref().map(|file| self.local_path(file)),
                 pem: String::new(),
@@ -63,7 +65,7 @@ impl<'f> Checker<'f> {
     }
 
     /// The addresses of nodes in the file, with their places.
-    fn node_addresses(&self) -> Vec<(&'f Spot<String>, IpAddr)> {
+    pub(super) fn node_addresses(&self) -> Vec<(&'f Spot<String>, IpAddr)> {
         let written = self.file.nodes().flat_map(|(_, node)| node.address.iter().chain(&node.advertise));
         written.filter_map(|text| Some((text, text.parse().ok()?))).collect()
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::facts::engine::Running;
 use crate::facts::{Engine, Facts};
 use crate::host::Fault;
-use crate::resource::{Key, Observed, boot, exports, file, packages, unit};
+use crate::resource::{Key, Observed, boot, exports, file, own_unit, packages, unit};
 
 /// The state of one node.
 #[derive(Debug, Clone)]
@@ -36,6 +36,14 @@ impl Host {
     #[doc(hidden)]
     pub fn unit(&self, name: &str) -> Option<&unit::Observed> {
         if let Observed::Unit(unit) = self.state(&Key::Unit(name.to_owned()))? { Some(unit) } else { None }
+    }
+
+    pub(crate) fn own_unit(&self, name: &str) -> Option<&own_unit::Observed> {
+        if let Observed::OwnUnit(unit) = self.state(&Key::OwnUnit(name.to_owned()))? {
+            Some(unit)
+        } else {
+            None
+        }
     }
 
     #[doc(hidden)]

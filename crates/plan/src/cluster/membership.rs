@@ -334,6 +334,11 @@ impl Membership {
         self.by_id(node_id)
     }
 
+    /// The record of a node of the inventory, also if the node is off or its engine does not run.
+    pub(crate) fn named(&self, name: &NodeName) -> Option<&SwarmNode> {
+        self.records().find(|record| self.name_of(record) == Some(name))
+    }
+
     /// The record with this node ID.
     pub(crate) fn by_id(&self, node_id: &str) -> Option<&SwarmNode> {
         self.records().find(|record| record.id == node_id)

@@ -90,6 +90,7 @@ pub fn keys(inventory: &Inventory, node: &Node, choices: &Choices) -> Vec<Key> {
     keys.extend(first_login::key(node));
     keys.extend(clones::keys(choices));
     keys.extend(super::serve::keys());
+    keys.extend(super::own_units::keys(inventory));
     for (_, resource) in want(inventory, node, &bare, Part::default(), &texts) {
         let key = resource.key();
         if !keys.contains(&key) {
@@ -136,6 +137,7 @@ pub(super) fn template_errors(inventory: &Inventory, node: &Node) -> Vec<Templat
     let texts = Texts::new(&inventory.templates, node);
     engine::keys(inventory, &texts);
     want(inventory, node, &Traits::bare(), Part::default(), &texts);
+    super::floating::try_template(inventory, node, &texts);
     texts.errors()
 }
 
@@ -215,6 +217,7 @@ fn packages(inventory: &Inventory, node: &Node, traits: &Traits) -> packages::De
         .chain(needed.into_iter().flatten())
         .chain(super::serve::packages(inventory, &node.name))
         .chain(super::backup::packages(inventory))
+        .chain(super::own_units::packages(inventory, &node.name))
         .map(str::to_owned)
         .collect();
     packages::Desired { install, asked: distribution::asked(), ..packages::Desired::default() }

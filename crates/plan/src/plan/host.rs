@@ -58,7 +58,7 @@ fn compare(node: &Node, host: &Host, view: &View<'_>, draft: &mut Draft) {
 }
 
 /// The template lines of the text that a step writes.
-fn origin(node: &Node, change: &Change, texts: &Texts<'_>) -> Option<Origin> {
+pub(super) fn origin(node: &Node, change: &Change, texts: &Texts<'_>) -> Option<Origin> {
     let change = change.describe().text?;
     let lines = texts.origin(&change.after?)?;
     Some(Origin { node: node.name.clone(), path: change.path, lines })

@@ -32,7 +32,7 @@ pub(super) fn in_turn(
     plan: &mut Plan,
 ) -> Vec<Step> {
     let membership = view.membership();
-    let leads = |name: &NodeName| record(name, membership).is_some_and(|record| record.leader);
+    let leads = |name: &NodeName| membership.named(name).is_some_and(|record| record.leader);
     let mut names: Vec<&NodeName> = view.seen().map(|(node, _)| &node.name).collect();
     let replaces = steps.iter().any(replaces_engine);
     let is_worker = |name: &NodeName| {
@@ -44,7 +44,7 @@ pub(super) fn in_turn(
     for name in names {
         let (mut own, others): (Vec<Step>, _) = steps.into_iter().partition(|step| step.node == *name);
         steps = others;
-        let record = record(name, membership).filter(|record| record.labels.contains_key(AVAILABILITY_LABEL));
+        let record = membership.named(name).filter(|record| record.labels.contains_key(AVAILABILITY_LABEL));
         if own.is_empty() && !given_back.contains(name) {
             left_drained.extend(record.map(|record| (name, record.id.clone())));
             continue;
@@ -76,7 +76,7 @@ fn turn(
     membership: &Membership,
     plan: &mut Plan,
 ) -> Vec<Step> {
-    let record = record(node, membership);
+    let record = membership.named(node);
     let drained = record.is_some_and(|record| record.labels.contains_key(AVAILABILITY_LABEL));
     let undrain = |record: &SwarmNode| Step::swarm(node, SwarmAction::Undrain { node_id: record.id.clone() });
     if steps.iter().any(stops_engine) {
@@ -105,7 +105,7 @@ fn turn(
 
 /// Drains a member before these steps, and makes it available after them. A node that its user drained stays drained.
 pub(super) fn while_drained(node: &NodeName, mut steps: Vec<Step>, membership: &Membership) -> Vec<Step> {
-    let Some(record) = record(node, membership) else { return steps };
+    let Some(record) = membership.named(node) else { return steps };
     if matches!(membership.standing(node), NodeStanding::Member { .. }) {
         steps.insert(0, Step::swarm(node, SwarmAction::Drain { node_id: record.id.clone() }));
     }
@@ -121,11 +121,6 @@ fn can_give_away_tasks(node: &NodeName, membership: &Membership) -> bool {
     let others = membership.records();
     let mut others = others.filter(|record| membership.name_of(record) != Some(node));
     matches!(membership.standing(node), NodeStanding::Member { ready: true, .. }) && others.any(takes_tasks)
-}
-
-/// The node's record in our swarm, even if its engine is not running.
-fn record<'m>(node: &NodeName, membership: &'m Membership) -> Option<&'m SwarmNode> {
-    membership.records().find(|record| membership.name_of(record) == Some(node))
 }
 
 /// Whether a step stops a running engine to replace it.
@@ -198,7 +193,7 @@ pub(super) fn may_be_away(node: &NodeName, why: Absence, membership: &Membership
 /// because nothing can replace it.
 fn costs_quorum(node: &NodeName, membership: &Membership, not: &str) -> Option<Finding> {
     let Managers { total, reachable } = membership.managers();
-    let counts = record(node, membership).is_some_and(|record| membership.answers(record));
+    let counts = membership.named(node).is_some_and(|record| membership.answers(record));
     (counts && total > 1 && !can_lose(reachable, total)).then(|| {
         let needed = quorum(total);
         let message = format!(

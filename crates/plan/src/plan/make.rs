@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use super::draft::{Draft, keep_to_limit};
 use super::engine::obstacles;
-use super::{backup, clones, first_login, hooks, host, in_turn, reboot, shares, underlay, validate};
+use super::{
+    backup, clones, first_login, hooks, host, in_turn, own_units, reboot, shares, underlay, validate,
+};
 use crate::cluster::twins::Identity;
 use crate::cluster::{Finding, Severity, View, open_hosts};
 use crate::inventory::model::NodeName;
@@ -27,6 +29,7 @@ const PASSES: &[fn(&View<'_>, &mut Draft)] = &[
     first_logins_or_swarm,
     obstacles::arrange,
     keep_to_limit,
+    own_units::arrange,
     add_hooks,
     doubt_old_inventory,
 ];

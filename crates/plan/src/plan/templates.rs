@@ -87,6 +87,21 @@ pub const TEMPLATES: &[Template] = &[
         text: include_str!("../../../../templates/engine-not-unattended.conf.j2"),
         variables: &["node", "packages"],
     },
+    Template {
+        name: "keepalived.conf.j2",
+        about: "the floating addresses of a node: /etc/skep-floating/keepalived.conf",
+        text: include_str!("../../../../templates/keepalived.conf.j2"),
+        variables: &[
+            "node",
+            "addresses",
+            "addresses[].name",
+            "addresses[].address",
+            "addresses[].interface",
+            "addresses[].id",
+            "addresses[].priority",
+            "addresses[].check",
+        ],
+    },
 ];
 
 impl Template {

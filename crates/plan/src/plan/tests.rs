@@ -72,6 +72,7 @@ pub(super) fn bare(key: &Key) -> Observed {
         }
         Key::Networkd(()) => Observed::Networkd(networkd::Observed::default()),
         Key::Tree(_) => Observed::Tree(tree::Observed::default()),
+        Key::OwnUnit(_) => Observed::OwnUnit(Default::default()),
         Key::Wizard(()) => Observed::Wizard(wizard::Observed::default()),
     }
 }
@@ -161,6 +162,7 @@ pub(super) fn settled(resource: &Resource) -> Observed {
         | Resource::Account(_)
         | Resource::Basics(_)
         | Resource::Sshd(_)
+        | Resource::OwnUnit(_)
         | Resource::Wizard(()) => {
             unreachable!("settled by what a plan would write: {resource:?}")
         }

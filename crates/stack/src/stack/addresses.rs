@@ -1,6 +1,7 @@
 //! Where people reach a service: at its published ports, and at the host names in Traefik's labels.
 
-use std::net::{IpAddr, SocketAddr};
+use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr, SocketAddrV4};
 
 use serde_json::Value;
 
@@ -11,11 +12,21 @@ use super::tasks::{is_down, node_name};
 
 /// The addresses of a service, with one node for each port.
 pub fn of(service: &Value, observed: &Observed) -> Vec<String> {
+    with_floating(service, observed, &BTreeSet::new())
+}
+
+/// The same. A service that a floating address follows is reached at that one.
+#[doc(hidden)]
+pub fn with_floating(service: &Value, observed: &Observed, floating: &BTreeSet<SocketAddrV4>) -> Vec<String> {
     let running = observed.tasks_of(service).filter(|task| observed.runs(task));
     let placed = running.filter_map(|task| Some((task, observed.node_of(task)?)));
     let Some((task, own)) = placed.min_by_key(|(_, node)| node_name(node)) else { return Vec::new() };
     let first =
         observed.nodes.iter().filter(|node| !is_down(node)).min_by_key(|node| node_name(node)).unwrap_or(own);
+    let follows =
+        |socket: &&SocketAddrV4| Service(service).ports().any(|port| port.number == u64::from(socket.port()));
+    let floating = floating.iter().find(follows).map(|socket| IpAddr::V4(*socket.ip()));
+    let at = |node: &Value, port: Port<'_>| at(floating.or_else(|| of_node(node))?, port);
     let mut addresses = routes(Labels::of(service));
     addresses
         .extend(Service(service).ports().filter(|port| !port.on_host).filter_map(|port| at(first, port)));
@@ -31,8 +42,8 @@ pub fn of_node(node: &Value) -> Option<IpAddr> {
     as_manager.map(|address| address.ip()).or_else(|_| Node(node).address().parse()).ok()
 }
 
-fn at(node: &Value, port: Port<'_>) -> Option<String> {
-    let address = SocketAddr::new(of_node(node)?, port.number.try_into().ok()?);
+fn at(address: IpAddr, port: Port<'_>) -> Option<String> {
+    let address = SocketAddr::new(address, port.number.try_into().ok()?);
     Some(match (port.protocol, port.target) {
         ("tcp", 443 | 8443 | 9443) => format!("https://{address}"),
         ("tcp", 80 | 81 | 3000 | 3001 | 5000 | 8000..=8200 | 9000 | 9090) => format!("http://{address}"),

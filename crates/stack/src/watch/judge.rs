@@ -16,6 +16,7 @@ use crate::cluster::health::{FindingKind, Health};
 use crate::cluster::{BACKUP_LABEL, Finding, Severity, View, open_hosts, volume_labels};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
+use crate::plan::firewall;
 use crate::stack::health::Condition;
 use crate::stack::ledger::Ledger;
 use crate::stack::plan::Observed;
@@ -63,6 +64,10 @@ pub fn judge(input: &LookInput<'_>) -> Look {
     problems.extend(services::of_serve(view, input.ledger, input.at));
     observed.iter().for_each(|observed| services::compare_with_commit(&mut problems, input.ledger, observed));
     problems.extend(old_backup(view, input.at));
+    problems.extend(floating(view));
+    problems.extend(
+        firewall::outdated(view).map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)),
+    );
     problems.extend(open_hosts::now(view).iter().map(|open| {
         let finding = open.finding(view).counted_as(Severity::Warning);
         Problem::new(ProblemKind::Differs, Subject::Node(open.node.name.clone()), finding)
@@ -117,6 +122,14 @@ fn busy(view: &View<'_>, troubles: &[Troubles]) -> Busy {
 #[doc(hidden)]
 pub fn backup(view: &View<'_>) -> Option<Timestamp> {
     view.membership().ours.as_ref()?.cluster.labels.get(BACKUP_LABEL)?.parse().ok()
+}
+
+/// One problem for all addresses, because a kind and a subject identify it.
+fn floating(view: &View<'_>) -> Option<Problem> {
+    let all = crate::cluster::floating::findings(view).into_iter();
+    let finding = all
+        .reduce(|first, next| Finding { message: format!("{}; {}", first.message, next.message), ..first })?;
+    Some(Problem::new(ProblemKind::FloatingAddress, Subject::Swarm, finding))
 }
 
 fn old_backup(view: &View<'_>, now: Timestamp) -> Option<Problem> {

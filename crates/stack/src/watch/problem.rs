@@ -34,6 +34,8 @@ pub enum ProblemKind {
     UpdateFailed,
     /// The swarm has taken an update of a service back by itself, in the last hour.
     RolledBack,
+    /// No node holds a floating address, or several do.
+    FloatingAddress,
     /// A service has no running task.
     NoTask,
     /// One task of a service has failed three times in ten minutes.

@@ -26,7 +26,7 @@ pub(super) fn rule(kind: ProblemKind) -> Option<(i64, Level)> {
     Some(match kind {
         NoQuorum => (MINUTE, Level::High),
         NothingAnswers | NodeDown | NoSpareManager => (5 * MINUTE, Level::High),
-        NoTask => (3 * MINUTE, Level::High),
+        NoTask | FloatingAddress => (3 * MINUTE, Level::High),
         DeployFailed | UpdateFailed | RolledBack => (COLLECT, Level::High),
         DiskFull => (10 * MINUTE, Level::High),
         DiskNearlyFull => (10 * MINUTE, Level::Warning),
@@ -70,9 +70,8 @@ pub(super) fn is_unknown(kind: ProblemKind, subject: &Subject, is_listed: bool, 
         NothingAnswers | Differs => false,
         OldBackup if *subject == Subject::Swarm => !is_listed && !look.is_complete,
         NoQuorum | NodeDown | DeployFailed => !is_listed && !look.is_complete,
-        NoSpareManager | UpdateFailed | RolledBack | NoTask | Crashes | FewTasks | NotAsCommitted => {
-            !look.is_complete
-        }
+        FloatingAddress | NoSpareManager | UpdateFailed | RolledBack | NoTask | Crashes | FewTasks
+        | NotAsCommitted => !look.is_complete,
         DiskFull | DiskNearlyFull | UnderVoltage | OutOfMemory | Certificate | BackupFailed | OldBackup => {
             matches!(subject, Subject::Node(node) if look.unread.contains(node))
                 || look.problems.iter().any(|problem| problem.kind == NothingAnswers)
@@ -87,7 +86,7 @@ pub(super) fn is_caused_by_work(kind: ProblemKind, subject: &Subject, busy: &Sub
         // That the work itself has failed must be reported.
         DeployFailed | UpdateFailed | RolledBack => false,
         // A node that is drained or restarted may have a task of any service.
-        NothingAnswers | NoQuorum | NoSpareManager | NoTask | Crashes | FewTasks => {
+        FloatingAddress | NothingAnswers | NoQuorum | NoSpareManager | NoTask | Crashes | FewTasks => {
             subject == busy || matches!(busy, Subject::Node(_))
         }
         _ => subject == busy,

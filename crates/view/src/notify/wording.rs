@@ -134,6 +134,9 @@ fn phrases(kind: ProblemKind, first: &Subject) -> (&'static str, &'static str) {
             ("the update of {} has failed", "{} is|are steady after the failed update")
         }
         ProblemKind::RolledBack => ("the update of {} was rolled back", ""),
+        ProblemKind::FloatingAddress => {
+            ("a floating address does not have one holder", "each floating address has its holder again")
+        }
         ProblemKind::NoTask => ("{} does|do not run", "{} runs|run again"),
         ProblemKind::Crashes => ("{} keeps|keep crashing", "{} has|have stopped crashing"),
         ProblemKind::FewTasks => ("{} has|have too few tasks", "{} has|have all tasks again"),

@@ -3,6 +3,7 @@
 mod boxes;
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 
 use boxes::Item;
 use serde::{Deserialize, Serialize};
@@ -44,6 +45,9 @@ pub struct Status {
     /// Where people reach each service: URLs, or `IP:PORT/PROTOCOL`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub addresses: BTreeMap<String, Vec<String>>,
+    /// The nodes that hold each floating address. It should be one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub floating: BTreeMap<Ipv4Addr, Vec<NodeName>>,
     /// What each node uses, if it answered.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub usage: BTreeMap<NodeName, NodeUsage>,
@@ -55,7 +59,7 @@ pub struct Status {
 impl Status {
     /// A status in the current version of the JSON form.
     pub fn new(health: Health, unreachable: BTreeMap<NodeName, Fault>, findings: Vec<Finding>) -> Self {
-        let (obstacles, services, addresses, usage, warnings) = Default::default();
+        let (obstacles, services, addresses, floating, usage, warnings) = Default::default();
         Self {
             version: STATUS_VERSION,
             health,
@@ -64,6 +68,7 @@ impl Status {
             findings,
             services,
             addresses,
+            floating,
             usage,
             warnings,
         }
@@ -92,6 +97,7 @@ pub fn status(status: &Status, surface: &Surface) -> String {
     let mut blocks = vec![headline(status, surface)];
     blocks.extend(boxes::draw(&groups(&status.health, surface), surface));
     blocks.push(table(status).render(surface));
+    blocks.push(floating(status));
     blocks.extend((!status.services.is_empty()).then(|| services(status).render(surface)));
     blocks.extend(findings(Level::Error, &status.findings, surface));
     blocks.extend(findings(Level::Warning, &status.warnings, surface));
@@ -225,6 +231,14 @@ fn table(Status { health, usage, .. }: &Status) -> Table<'static> {
         table.row(vec![Cell::new(&name.0, Tone::Strong), Cell::from(""), Cell::new(why, Tone::Bad)]);
     }
     table
+}
+
+fn floating(status: &Status) -> String {
+    let lines = status.floating.iter().map(|(address, holders)| match holders.as_slice() {
+        [] => format!("{address} is on none of the nodes that answer"),
+        holders => format!("{address} is on {}", clean(&crate::words::list(holders))),
+    });
+    lines.collect::<Vec<_>>().join("\n")
 }
 
 fn portion(portion: Option<Portion>) -> Cell {

@@ -45,6 +45,12 @@ pub fn host_sums(inventory: &Inventory) -> BTreeMap<String, String> {
         .into_iter()
         .chain(backup)
         .chain(notify)
+        .chain(
+            Some(&swarm.floating)
+                .filter(|all| !all.is_empty())
+                .map(|all| ("floating", all.iter().map(|one| json!([one.name, one])).collect())),
+        )
+        .chain(swarm.firewall.as_ref().map(|firewall| ("firewall", json!(firewall))))
         .chain(Some(&swarm.authorities.pem).filter(|pem| !pem.is_empty()).map(|pem| ("ca", json!(pem))))
         .map(|(name, value)| (name.to_owned(), value))
         .chain(files);

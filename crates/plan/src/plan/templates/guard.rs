@@ -22,6 +22,7 @@ pub(super) fn flaw(template: &Template, context: &Value, text: &str) -> Option<F
     match template.name {
         "exports.j2" => exports_flaw(context, text),
         "nfs.mount.j2" => mount_flaw(context, text),
+        "keepalived.conf.j2" => floating_flaw(context, text),
         _ => None,
     }
 }
@@ -46,6 +47,16 @@ fn exports_flaw(context: &Value, text: &str) -> Option<Flaw> {
     let mut seen = BTreeSet::new();
     let (line, entry) = exported.iter().find(|(_, entry)| !seen.insert(entry))?;
     Some(Flaw { line: usize::try_from(*line).ok(), cause: format!("it says `{entry}` twice") })
+}
+
+/// skep finds a floating address by its label. With another prefix length, it could become the source of the swarm's packets.
+fn floating_flaw(context: &Value, text: &str) -> Option<Flaw> {
+    let lines: Vec<_> = text.lines().map(|line| Vec::from_iter(line.split_whitespace()).join(" ")).collect();
+    let addresses =
+        context["addresses"].as_array().into_iter().flatten().filter_map(|one| one["address"].as_str());
+    let mut wanted = addresses.map(|address| format!("{address}/32 label {}", crate::facts::floating::NAME));
+    let missing = wanted.find(|wanted| !lines.iter().any(|line| line.starts_with(wanted)))?;
+    Some(Flaw { line: None, cause: format!("it does not say `{missing}`") })
 }
 
 fn texts<'v>(list: &'v Value, key: &'static str) -> impl Iterator<Item = &'v str> {

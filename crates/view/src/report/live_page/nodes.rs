@@ -95,7 +95,13 @@ fn card(overview: &Overview, node: &Node<'_>) -> Value {
     let tasks = overview.nodes.get(&node.key).map_or(&[][..], |details| &details.tasks);
     let facts = node.member.map(|member| {
         let engine = format!("engine {}", member.engine_version);
-        [member.addr.clone(), member.architecture.clone(), engine]
+        let held = overview.status.floating.iter().filter(|(_, holders)| holders.contains(&node.key));
+        let held = held.map(|(address, _)| format!("holds {address}"));
+        [member.addr.clone()]
+            .into_iter()
+            .chain(held)
+            .chain([member.architecture.clone(), engine])
+            .collect::<Vec<_>>()
     });
     json!({
         "id": node.id,

@@ -1,0 +1,18 @@
+//! Whether each floating address has one holder.
+
+use crate::cluster::floating::{findings, holders};
+use crate::{Check, Family, Finding};
+
+pub(crate) const FLOATING: Check = Check {
+    id: "floating",
+    family: Family::Network,
+    title: "floating addresses",
+    explanation: "An address of the key `floating` should be on exactly one node. The check reads the addresses of \
+        all nodes. It is an error if no node has it, because its service answers nowhere or keepalived does not run. \
+        It is also an error if several have it: they do not hear each other, and clients reach either of them.",
+    examine: |case| {
+        let single = holders(case.view).into_iter().filter(|(_, holders)| holders.len() == 1);
+        let held = single.map(|(address, holders)| Finding::ok(format!("holds {address}")).about(holders));
+        held.chain(findings(case.view)).collect()
+    },
+};

@@ -1,0 +1,72 @@
+//! Which nodes hold the floating addresses now.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{Ipv4Addr, SocketAddrV4};
+
+use super::{Finding, View};
+use crate::inventory::floating::Floating;
+use crate::inventory::model::NodeName;
+use crate::words::list;
+
+/// Each address with the port of its service. `skep serve` has no inventory, so the nodes' own lists count too.
+pub fn sockets(view: &View<'_>) -> BTreeSet<SocketAddrV4> {
+    let wanted: BTreeSet<_> = view.inventory.swarm.floating.iter().map(Floating::socket).collect();
+    let offered = view.hosts.values().flat_map(|host| &host.facts.surroundings.floating.offered);
+    if wanted.is_empty() { offered.copied().collect() } else { wanted }
+}
+
+/// The holders of each address among the nodes that answer.
+pub fn holders(view: &View<'_>) -> BTreeMap<Ipv4Addr, Vec<NodeName>> {
+    sockets(view).iter().map(|socket| (*socket.ip(), holders_of(view, *socket.ip()))).collect()
+}
+
+fn holders_of(view: &View<'_>, address: Ipv4Addr) -> Vec<NodeName> {
+    let holders =
+        view.hosts.iter().filter(|(_, host)| host.facts.surroundings.floating.held.contains(&address));
+    holders.map(|(name, _)| name.clone()).collect()
+}
+
+/// The addresses that have no holder, or several.
+pub fn findings(view: &View<'_>) -> Vec<Finding> {
+    sockets(view).into_iter().filter_map(|socket| finding(view, socket)).collect()
+}
+
+fn finding(view: &View<'_>, socket: SocketAddrV4) -> Option<Finding> {
+    let (address, holders) = (*socket.ip(), holders_of(view, *socket.ip()));
+    if holders.len() > 1 {
+        let help = "they do not hear each other's VRRP: `skep up` renews an old firewall of skep; with ufw, run \
+                    `ufw allow to 224.0.0.18` on each; Wi-Fi or a switch must pass multicast between them";
+        return Some(Finding::new(
+            &holders,
+            format!("several nodes hold the address {address}: {}", list(&holders)),
+            help,
+        ));
+    }
+    let wanted = view.inventory.swarm.floating.iter().find(|floating| floating.address == address);
+    let may_hold_unseen = |name: &NodeName| {
+        let is_off = view.membership().named(name).is_none_or(|record| record.state == "down");
+        !view.hosts.contains_key(name) && !is_off && wanted.is_none_or(|floating| floating.on.contains(name))
+    };
+    if !holders.is_empty()
+        || view.hosts.is_empty()
+        || view.inventory.nodes.iter().any(|node| may_hold_unseen(&node.name))
+    {
+        return None;
+    }
+    let is_stopped =
+        |host: &super::Host| host.own_unit(crate::facts::floating::NAME).is_some_and(|unit| !unit.runs);
+    let is_set_up =
+        |host: &super::Host| host.facts.surroundings.floating.offered.contains(&socket) && !is_stopped(host);
+    let help = match wanted {
+        _ if !view.hosts.values().any(is_set_up) => {
+            "no node that answers runs its keepalived: run `skep up`".to_owned()
+        }
+        _ => format!(
+            "a node takes it while port {} answers there{}: `skep stack ls` shows whether the service runs, and \
+             `journalctl -u skep-floating` on a node what keepalived does",
+            socket.port(),
+            wanted.filter(|it| it.protocol() == "udp").map_or("", |_| " and knows the name of `dns`"),
+        ),
+    };
+    Some(Finding::new(&[], format!("no node holds the address {address}"), help))
+}

@@ -1,0 +1,87 @@
+//! The addresses from which the members of a swarm send.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use super::{NAME, RULES};
+use crate::cluster::{View, advertise};
+use crate::facts::SwarmNode;
+use crate::inventory::model::{Node, NodeName};
+use crate::resource::own_unit;
+
+/// The name of all members that the inventory lacks. No node can have it.
+const OTHERS: &str = "(not in the inventory)";
+
+/// What all nodes must know of the swarm.
+#[derive(Debug, Default)]
+pub(in crate::plan) struct Members {
+    /// Addresses by the name of their node.
+    pub(super) addresses: BTreeMap<String, BTreeSet<IpAddr>>,
+    pub(super) data_path: u16,
+}
+
+impl Members {
+    /// What cannot be read now stays as the other nodes have it. So a node that is off changes no rule.
+    pub(in crate::plan) fn of(view: &View<'_>, leaving: &[NodeName]) -> Self {
+        let (membership, mut noted) = (view.membership(), Self::noted(view));
+        let mut addresses = BTreeMap::new();
+        for node in view.inventory.nodes.iter().filter(|node| !leaving.contains(&node.name)) {
+            let known = seen(view, node).or_else(|| noted.addresses.remove(&node.name.0));
+            let guessed = || {
+                let on_record = membership.named(&node.name).and_then(address);
+                on_record.or(node.advertise).or(node.address.parse().ok()).into_iter().collect()
+            };
+            addresses.insert(node.name.0.clone(), known.unwrap_or_else(guessed));
+        }
+        let is_other = |record: &&SwarmNode| membership.name_of(record).is_none();
+        let (others, data_path) = match membership.ours.is_none() && noted.data_path > 0 {
+            true => (noted.addresses.remove(OTHERS).unwrap_or_default(), noted.data_path),
+            false => (
+                membership.records().filter(is_other).filter_map(address).collect(),
+                membership.data_path_port(),
+            ),
+        };
+        addresses.insert(OTHERS.to_owned(), others);
+        Self { addresses, data_path }
+    }
+
+    /// What the nodes' files have.
+    fn noted(view: &View<'_>) -> Self {
+        let (mut noted, path) = (Self::default(), own_unit::folder(NAME).join(RULES));
+        let texts = view.hosts.values().filter_map(|host| host.own_unit(NAME)?.files.get(&path));
+        for line in texts.flat_map(|text| text.lines()) {
+            if let Some((address, name)) = line.split_once(" accept # node ")
+                && let Some(Ok(address)) = address.rsplit(' ').next().map(str::parse::<IpAddr>)
+            {
+                noted.addresses.entry(name.to_owned()).or_default().insert(address);
+            }
+            let port = line.strip_prefix("define data_path = ").and_then(|port| port.parse().ok());
+            noted.data_path = port.unwrap_or(noted.data_path);
+        }
+        noted
+    }
+
+    /// The rules that admit them.
+    pub(super) fn rules(&self) -> impl Iterator<Item = String> {
+        self.addresses.keys().flat_map(|name| self.rules_of(name))
+    }
+
+    pub(super) fn rules_of(&self, name: &str) -> impl Iterator<Item = String> {
+        let addresses = self.addresses.get(name).into_iter().flatten();
+        addresses
+            .map(move |address| format!("{} saddr {address} accept # node {name}", super::family(*address)))
+    }
+}
+
+/// A node with a cable and Wi-Fi in one network may send from either address.
+fn seen(view: &View<'_>, node: &Node) -> Option<BTreeSet<IpAddr>> {
+    let facts = &view.hosts.get(&node.name)?.facts;
+    let advertised = advertise::current(node, facts).ok()?;
+    Some(
+        advertise::own(&facts.network).map(|own| own.addr()).filter(|own| advertised.contains(own)).collect(),
+    )
+}
+
+fn address(record: &SwarmNode) -> Option<IpAddr> {
+    record.addr.parse().ok().filter(|address: &IpAddr| !address.is_unspecified() && !address.is_loopback())
+}

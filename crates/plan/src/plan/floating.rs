@@ -1,0 +1,159 @@
+//! What nodes need for floating addresses: a keepalived of skep's own, beside that of the user.
+//!
+//! It speaks VRRP by multicast. So no node has a list of the others, which would be old after it was off.
+
+use std::net::{IpAddr, Ipv4Addr};
+
+use ipnet::{IpNet, Ipv4Net};
+use serde_json::{Value, json};
+
+use super::templates::Texts;
+use super::{Phase, PhaseName, Step};
+use crate::cluster::{Host, View, advertise};
+use crate::facts::Interface;
+use crate::facts::floating::{LIST, NAME};
+use crate::inventory::floating::{Floating, Probe};
+use crate::inventory::model::{Inventory, Node, NodeName};
+use crate::resource::{Problem, own_unit};
+
+/// The configuration of the user's own keepalived.
+pub(super) const USERS_FILE: &str = "/etc/keepalived/keepalived.conf";
+
+/// The script that says whether a service answers, for bash.
+pub const ANSWERS: &str = include_str!("floating/answers.sh");
+
+const CHECK: &str = "keepalived --config-test --use-file keepalived.conf >&2 ||
+    { echo 'correct your template keepalived.conf.j2, if you have one'; exit 1; }";
+
+/// The addresses that a node may hold.
+pub fn of_node<'i>(inventory: &'i Inventory, node: &NodeName) -> impl Iterator<Item = &'i Floating> {
+    inventory.swarm.floating.iter().filter(move |floating| floating.on.contains(node))
+}
+
+/// Where the inventory has an address: `inventory.yml:12:14`.
+pub fn place(inventory: &Inventory, floating: &Floating) -> String {
+    format!("{}:{}:{}", inventory.path.display(), floating.place.line, floating.place.column)
+}
+
+/// The interface and the address with which a host is in the network of a floating address.
+pub fn link<'h>(node: &Node, host: &'h Host, floating: Ipv4Addr) -> Option<(&'h str, Ipv4Net)> {
+    let advertised = advertise::current(node, &host.facts).ok();
+    let networks = |interface: &'h Interface| {
+        let v4 = |(ip, prefix): &(IpAddr, u8)| {
+            if let IpAddr::V4(ip) = ip { Ipv4Net::new(*ip, *prefix).ok() } else { None }
+        };
+        interface.addresses.iter().filter_map(v4).map(|own| (interface.name.as_str(), own))
+    };
+    let own = host.facts.network.iter().filter(|interface| !advertise::is_containers(&interface.name));
+    let fitting = own.flat_map(networks).filter(|(_, own)| own.contains(&floating));
+    fitting.min_by_key(|(_, own)| advertised != Some(IpNet::V4(*own)))
+}
+
+/// The arguments of [`ANSWERS`] on the node with the address `own`.
+pub fn arguments(floating: &Floating, own: Ipv4Addr) -> String {
+    match &floating.probe {
+        Probe::Port(port) => format!("{own} {port}"),
+        Probe::Dns(name) => format!("{own} 53 {name}"),
+    }
+}
+
+/// The unit of a node. It has no files if the node may hold no address.
+pub(super) fn wanted(
+    inventory: &Inventory,
+    node: &Node,
+    host: &Host,
+    texts: &Texts<'_>,
+) -> Result<own_unit::Desired, Problem> {
+    let each = of_node(inventory, &node.name).map(|floating| {
+        let (interface, own) = fitting_link(node, host, floating).map_err(|(cause, help)| {
+            let message =
+                format!("it cannot hold {} ({}): {cause}", floating.address, place(inventory, floating));
+            Problem::new(message, help)
+        })?;
+        Ok(variables(floating, interface, own))
+    });
+    let addresses = each.collect::<Result<Vec<_>, Problem>>()?;
+    if addresses.is_empty() {
+        return Ok(absent());
+    }
+    let (folder, list) = (own_unit::folder(NAME), of_node(inventory, &node.name));
+    let files = [
+        (own_unit::unit_file(NAME), include_str!("floating/unit.service").to_owned()),
+        (
+            folder.join("keepalived.conf"),
+            texts.render("keepalived.conf.j2", json!({ "addresses": addresses })),
+        ),
+        (folder.join("answers.sh"), ANSWERS.to_owned()),
+        (LIST.into(), list.map(|floating| format!("{}\n", floating.socket())).collect()),
+    ];
+    Ok(own_unit::Desired { files: files.into(), check: CHECK.to_owned(), ..absent() })
+}
+
+fn absent() -> own_unit::Desired {
+    own_unit::Desired { name: NAME.to_owned(), ..Default::default() }
+}
+
+/// Renders the template without a host, so that `texts` has its errors.
+pub(super) fn try_template(inventory: &Inventory, node: &Node, texts: &Texts<'_>) {
+    let addresses: Vec<_> =
+        of_node(inventory, &node.name).map(|one| variables(one, "eth0", one.address)).collect();
+    if !addresses.is_empty() {
+        texts.render("keepalived.conf.j2", json!({ "addresses": addresses }));
+    }
+}
+
+fn variables(floating: &Floating, interface: &str, own: Ipv4Addr) -> Value {
+    json!({
+        "name": floating.name,
+        "address": floating.address,
+        "interface": interface,
+        "id": floating.router_id(),
+        // A high one takes over sooner. Nodes with the same one would do that at the same moment.
+        "priority": 254 - own.octets()[3] % 64,
+        "check": format!("/bin/bash /etc/{NAME}/answers.sh {}", arguments(floating, own)),
+    })
+}
+
+fn fitting_link<'h>(
+    node: &Node,
+    host: &'h Host,
+    floating: &Floating,
+) -> Result<(&'h str, Ipv4Addr), (String, &'static str)> {
+    const OTHER: &str = "choose a free address of the nodes' network, outside the range of your DHCP server";
+    let address = floating.address;
+    let Some((interface, own)) = link(node, host, address) else {
+        let networks = advertise::own(&host.facts.network).filter(|own| own.addr().is_ipv4());
+        let networks = crate::words::list(&networks.map(|own| own.trunc()).collect::<Vec<_>>());
+        let help = "choose an address in the network of the nodes, or name those of its network with `on`";
+        return Err((format!("the address is outside its network {networks}"), help));
+    };
+    let users = host.text(USERS_FILE).unwrap_or_default();
+    let words: Vec<_> = users
+        .lines()
+        .flat_map(|line| line.split(['#', '!']).take(1))
+        .flat_map(str::split_whitespace)
+        .collect();
+    if words.iter().any(|word| word.split('/').next() == Some(&address.to_string()))
+        || words.windows(2).any(|pair| pair == ["virtual_router_id", &floating.router_id().to_string()])
+    {
+        let cause =
+            format!("your own {USERS_FILE} has that address or the router ID {}", floating.router_id());
+        return Err((
+            cause,
+            "choose another address, or take that instance out of your keepalived on all nodes",
+        ));
+    }
+    if host.facts.network.iter().any(|interface| interface.has(address.into())) {
+        return Err(("that is one of its own addresses".to_owned(), OTHER));
+    }
+    if [own.network(), own.broadcast()].contains(&address) {
+        return Err((format!("no host of {} can have that address", own.trunc()), OTHER));
+    }
+    Ok((interface, own.addr()))
+}
+
+/// The steps before nodes leave the inventory.
+pub fn before_removal(view: &View<'_>, leaving: &[NodeName]) -> Phase<Vec<Step>> {
+    let steps = leaving.iter().filter_map(|node| super::own_units::step(view, node, absent()));
+    Phase { name: PhaseName::Floating, steps: steps.collect() }
+}

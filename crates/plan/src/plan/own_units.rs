@@ -1,0 +1,72 @@
+//! Plans the firewall and the floating addresses. Unlike other resources, they depend on more than their own host.
+
+use super::draft::Draft;
+use super::firewall::{self, Members};
+use super::templates::Texts;
+use super::{Action, PhaseName, Step, floating, host};
+use crate::cluster::{Finding, View};
+use crate::inventory::model::{Inventory, NodeName};
+use crate::resource::own_unit::{self, OwnUnit};
+use crate::resource::{Change, Key, Kind, Problem};
+
+/// What each run reads. A node may have the units of keys that the inventory has lost.
+pub(super) fn keys(inventory: &Inventory) -> impl Iterator<Item = Key> {
+    let is_used = inventory.swarm.firewall.is_some() || !inventory.swarm.floating.is_empty();
+    let units = [firewall::NAME, crate::facts::floating::NAME].map(|name| Key::OwnUnit(name.to_owned()));
+    units.into_iter().chain(is_used.then(|| Key::File(floating::USERS_FILE.into())))
+}
+
+pub(super) fn packages(inventory: &Inventory, node: &NodeName) -> impl Iterator<Item = &'static str> {
+    let keepalived = floating::of_node(inventory, node).next().map(|_| "keepalived");
+    inventory.swarm.firewall.iter().flat_map(|_| ["nftables", "iproute2"]).chain(keepalived)
+}
+
+/// Adds the steps. This comes after `--limit` was applied, because all members must admit a new node.
+pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
+    let members = Members::of(view, &[]);
+    for (node, host) in view.seen() {
+        let (name, texts) = (&node.name, Texts::new(&view.inventory.templates, node));
+        let is_chosen = view.choices.includes(name);
+        for (phase, wanted) in [
+            (PhaseName::Firewall, firewall::wanted(view.inventory, node, host, &members)),
+            (PhaseName::Floating, floating::wanted(view.inventory, node, host, &texts)),
+        ] {
+            // keepalived starts with the engine, and these hosts get their swarm later.
+            if phase == PhaseName::Floating && view.choices.hosts_only {
+                continue;
+            }
+            let unread = |it: &own_unit::Desired| {
+                let fault = host.observed.get(&Key::OwnUnit(it.name.clone()))?.as_ref().err()?;
+                (!it.files.is_empty()).then(|| Problem::new(fault.to_string(), "run `skep plan` again"))
+            };
+            match wanted.and_then(|it| unread(&it).map_or(Ok(it), Err)).map(|it| change(view, name, &it)) {
+                Ok(Some(change)) if is_chosen || firewall::admits_chosen(view, &members, &change) => {
+                    let change = Change::OwnUnit(change);
+                    draft.plan.origins.extend(host::origin(node, &change, &texts));
+                    draft.add(phase, name, Action::Change(change));
+                }
+                Err(Problem { message, help }) if is_chosen => {
+                    draft.plan.refusals.push(Finding::of(name, format!("{name}: {message}"), help));
+                }
+                _ => {}
+            }
+        }
+        for error in texts.errors() {
+            Finding::of(name, error.message(), error.help()).merge_into(&mut draft.plan.refusals);
+        }
+    }
+    let changes = !draft.phase(PhaseName::Firewall).is_empty();
+    draft.plan.warn(firewall::warnings(view, changes).into_iter().filter(|it| view.choices.concerns(it)));
+}
+
+fn change(view: &View<'_>, node: &NodeName, desired: &own_unit::Desired) -> Option<own_unit::Change> {
+    OwnUnit::diff(desired, view.hosts.get(node)?.own_unit(&desired.name)?).ok()?
+}
+
+/// The step after which a node has this unit. None if it has it, or could not be read.
+pub(super) fn step(view: &View<'_>, node: &NodeName, desired: own_unit::Desired) -> Option<Step> {
+    change(view, node, &desired).map(|change| Step::change(node, Change::OwnUnit(change)))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,121 @@
+//! Tests a floating address before its first use, and waits for its holder afterwards.
+
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use crate::cluster::{Finding, floating};
+use crate::docker::{Port, Service};
+use crate::fleet::HostSession;
+use crate::inventory::floating::Floating;
+use crate::plan::floating::{ANSWERS, arguments, link, place};
+use crate::plan::{PhaseName, Plan};
+use crate::run::stack::{Stacks, manager};
+use crate::run::workflow::Workflow;
+use crate::words::shell_word;
+
+/// Two checks of the service and three missed adverts take eight seconds.
+const ELECTION: Duration = Duration::from_secs(20);
+
+/// Refuses a plan with a new address that another machine has, or with a new port that nothing publishes.
+pub(crate) async fn check(flow: &Workflow<'_>, stacks: &Stacks, plan: &mut Plan) {
+    if !plan.refusals.is_empty() || plan.steps().all(|(phase, _)| phase != PhaseName::Floating) {
+        return;
+    }
+    let inventory = flow.run.inventory;
+    let offered =
+        || flow.observation.hosts.values().flat_map(|host| &host.facts.surroundings.floating.offered);
+    for floating in inventory.swarm.floating.iter().filter(|it| offered().all(|known| *known != it.socket()))
+    {
+        let (address, place, candidates) =
+            (floating.address, place(inventory, floating), candidates(flow, floating));
+        // A node that skep cannot read may hold it by right.
+        let is_new = offered().all(|known| *known.ip() != address);
+        if let Some((session, _)) = candidates.first().filter(|_| is_new)
+            && let Some(mac) = owner(session, address).await
+        {
+            let help = "choose a free address, outside the range of your DHCP server";
+            plan.refusals.push(Finding::new(
+                &[],
+                format!("{place}: the machine {mac} has the address {address}"),
+                help,
+            ));
+        }
+        if !is_served(flow, stacks, floating, &candidates).await {
+            let port = format!("{}/{}", floating.socket().port(), floating.protocol());
+            let message =
+                format!("{place}: nothing publishes the port {port}, so no node would hold {address}");
+            let help = "correct the port; or add its stack to `stacks` and run without `--limit`; or deploy it before \
+                        you add the address";
+            plan.refusals.push(Finding::new(&[], message, help));
+        }
+    }
+}
+
+/// The nodes that may hold an address, each with its own one in that network.
+fn candidates<'f>(flow: &'f Workflow<'_>, floating: &Floating) -> Vec<(&'f HostSession, Ipv4Addr)> {
+    let one = |name| {
+        let (node, host) = (flow.run.inventory.node(name)?, flow.observation.hosts.get(name)?);
+        Some((flow.observation.sessions.get(name)?, link(node, host, floating.address)?.1.addr()))
+    };
+    floating.on.iter().filter_map(one).collect()
+}
+
+/// The hardware address that answers by ARP. Even a machine that drops all packets answers that.
+async fn owner(session: &HostSession, address: Ipv4Addr) -> Option<String> {
+    let script = format!(
+        r#"ip neighbour flush to {address}; bash -c 'echo >/dev/udp/{address}/9'
+        for try in 1 2 3 4 5 6 7 8; do
+            sleep 0.2; ip neighbour show to {address} | grep -o -m1 'lladdr [^ ]*' && break
+        done; true"#
+    );
+    let printed = session.output_of(&script, 1024).await.ok()?;
+    Some(String::from_utf8_lossy(&printed).trim().strip_prefix("lladdr ")?.to_owned())
+}
+
+async fn is_served(
+    flow: &Workflow<'_>,
+    stacks: &Stacks,
+    floating: &Floating,
+    candidates: &[(&HostSession, Ipv4Addr)],
+) -> bool {
+    let fits = |port: Port<'_>| {
+        port.number == u64::from(floating.socket().port()) && port.protocol == floating.protocol()
+    };
+    // A task in the host's network publishes nothing, and may listen anywhere.
+    if stacks.specifications().any(|spec| spec.ports().any(fits)) || stacks.use_network("host") {
+        return true;
+    }
+    if let Some(manager) = manager::of(&flow.run, &flow.observation)
+        && let Ok(swarm) = manager.running().await
+        && swarm.services.iter().any(|service| Service(service).ports().any(fits))
+    {
+        return true;
+    }
+    let answers = async |(session, own): &(&HostSession, Ipv4Addr)| {
+        let script =
+            format!("timeout 2 bash -c {} answers {}", shell_word(ANSWERS), arguments(floating, *own));
+        session.output_of(&script, 1024).await.is_ok()
+    };
+    join_all(candidates.iter().map(answers)).await.contains(&true)
+}
+
+/// Waits until each address has one holder. Returns whether it has. If that is so already, no host is read again.
+pub(crate) async fn await_holders(flow: &mut Workflow<'_>) -> bool {
+    let findings = |flow: &Workflow<'_>| floating::findings(&flow.view());
+    if flow.run.inventory.swarm.floating.is_empty() || !flow.run.common.limit.is_empty() {
+        return true;
+    }
+    flow.look_until(ELECTION, Duration::from_secs(1), |flow| findings(flow).is_empty()).await;
+    let (findings, printer) = (findings(flow), flow.run.common.printer());
+    for finding in &findings {
+        flow.run.note(&crate::report::finding(crate::report::Level::Error, finding, printer.stderr()));
+    }
+    for (address, holders) in floating::holders(&flow.view()) {
+        if let ([holder], false) = (holders.as_slice(), flow.accounts.is_empty()) {
+            flow.run.note(&format!("{address} is on {holder}"));
+        }
+    }
+    findings.is_empty()
+}

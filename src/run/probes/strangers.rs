@@ -1,0 +1,32 @@
+//! Connects from this computer to the ports that only nodes need.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use crate::apply::Sessions;
+use crate::cluster::data_path::GOSSIP;
+use crate::cluster::{Host, PORT, View};
+use crate::inventory::model::{Node, NodeName};
+use crate::plan::firewall::NFS_PORTS;
+
+/// A closed port gives no answer.
+const LIMIT: Duration = Duration::from_secs(1);
+
+/// The open ports of the nodes to which SSH connects directly. Empty if this computer is a node itself.
+pub(super) async fn open_ports(view: &View<'_>, sessions: &Sessions) -> BTreeMap<NodeName, Vec<u16>> {
+    let is_node = view.inventory.nodes.iter().any(|node| node.login.is_this_computer);
+    let is_direct =
+        |(node, _): &(&Node, &Host)| !is_node && sessions.get(&node.name).is_some_and(|it| it.is_direct());
+    let ports = async |(node, _): (&Node, &Host)| {
+        let host = node.host_name.as_ref().unwrap_or(&node.address).as_str();
+        let is_open =
+            async |port| timeout(LIMIT, TcpStream::connect((host, port))).await.ok()?.ok().map(|_| port);
+        let open = join_all([NFS_PORTS[0], PORT, GOSSIP].map(is_open)).await;
+        (node.name.clone(), open.into_iter().flatten().collect())
+    };
+    join_all(view.seen().filter(is_direct).map(ports)).await.into_iter().collect()
+}

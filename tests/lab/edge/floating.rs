@@ -1,0 +1,194 @@
+//! A client asks a floating address ten times a second, while its holder fails or is drained.
+
+use std::fs;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use super::{LINK, NODES, STRANGER, free, lab, skep};
+use crate::support::Bench;
+
+fn inventory(bench: &Bench, floating: &str) {
+    bench.inventory(
+        &NODES,
+        &format!("stacks: {{web: {{files: [web.yml]}}}}\nfirewall: true\nfloating: {{{floating}}}\n"),
+    );
+}
+
+fn holders(bench: &Bench, nodes: &[&'static str], address: &str) -> Vec<&'static str> {
+    let has = |node: &&str| !bench.on(node, &format!("ip -o address show to {address}")).is_empty();
+    nodes.iter().copied().filter(has).collect()
+}
+
+/// Waits until this many of these nodes have the address.
+#[track_caller]
+fn held(bench: &Bench, nodes: &[&'static str], address: &str, count: usize) -> Vec<&'static str> {
+    let begun = Instant::now();
+    loop {
+        let holders = holders(bench, nodes, address);
+        if holders.len() == count {
+            return holders;
+        }
+        assert!(begun.elapsed() < Duration::from_secs(60), "{address} is on {holders:?}");
+        sleep(Duration::from_millis(300));
+    }
+}
+
+fn names() -> [&'static str; 3] {
+    NODES.map(|(name, _)| name)
+}
+
+fn start_client(bench: &Bench, address: &str) {
+    fs::write(bench.file("client.py"), include_str!("client.py")).unwrap();
+    bench.copy(&bench.file("client.py"), STRANGER, "/run/client.py");
+    bench.on(
+        STRANGER,
+        &format!("systemd-run -p StandardOutput=append:/run/answers python3 /run/client.py {address}"),
+    );
+}
+
+/// Lets something happen to the holder, waits until another node answers, and prints the longest gap. With
+/// `SKEP_TIMED=1`, that must be at most `most` seconds.
+fn moves(
+    bench: &Bench,
+    address: &str,
+    what: &str,
+    most: f64,
+    act: impl FnOnce(&'static str),
+) -> &'static str {
+    let holder = held(bench, &names(), address, 1)[0];
+    bench.settles_to(STRANGER, "tail -n1 /run/answers | cut -d' ' -f2", holder);
+    bench.on(STRANGER, ": >/run/answers; while [ ! -s /run/answers ]; do sleep 0.1; done");
+    act(holder);
+    bench.settles_to(STRANGER, &format!("tail -n20 /run/answers | grep -vc {holder}; true"), "20");
+    let answers = bench.on(STRANGER, "cut -d' ' -f1 /run/answers");
+    let times: Vec<f64> = answers.lines().map(|time| time.parse().unwrap()).collect();
+    let gap = times.windows(2).map(|pair| pair[1] - pair[0]).fold(0.0, f64::max);
+    println!("gap after {what}: {gap:.1} s");
+    assert!(gap <= most || std::env::var_os("SKEP_TIMED").is_none(), "{what}");
+    holder
+}
+
+/// The drain hands the address over: its holder has let it go while its own task still answered.
+fn drain(bench: &Bench, address: &str) {
+    let drained = moves(bench, address, "a drain", 1.0, |holder| {
+        bench.on(holder, "journalctl --rotate --vacuum-time=1us 2>/dev/null");
+        skep(bench, &format!("node drain {holder}")).exits(0);
+    });
+    let log = bench.on(drained, "journalctl -o cat -u skep-floating");
+    assert!(
+        log.find("Stopping").is_some_and(|stop| log.find("FAULT").is_none_or(|fault| stop < fault)),
+        "{log}"
+    );
+    skep(bench, &format!("node activate {drained}")).exits(0);
+}
+
+pub(super) fn usual() {
+    let bench = &lab("floating");
+    let (web, dns) = (&free(bench, 50), &free(bench, 53));
+    for (floating, cause) in [
+        (format!("address: {}, port: 8080", bench.address(STRANGER)), "has the address"),
+        (format!("address: {web}, port: 8081"), "nothing publishes the port 8081/tcp"),
+        ("address: 198.18.7.7, port: 8080".to_owned(), "outside its network"),
+    ] {
+        inventory(bench, &format!("web: {{{floating}}}"));
+        skep(bench, "up").exits(6).prints(cause).prints("cluster.yml:");
+    }
+    let both = |name: &str| {
+        format!("web: {{address: {web}, port: 8080}}, dns: {{address: {dns}, dns: {name}, on: [n2, n3]}}")
+    };
+    inventory(bench, &both("ten-letter.router.lan"));
+    skep(bench, "up").exits(0).says(&format!("{web} is on n")).says(&format!("{dns} is on n"));
+    skep(bench, "up").exits(0).prints("Nothing to do");
+    let holder = held(bench, &names(), web, 1)[0];
+    skep(bench, "status")
+        .exits(0)
+        .prints(&format!("{web} is on {holder}"))
+        .prints(&format!("http://{web}:8080"));
+    let audit =
+        skep(bench, "audit --json").events().into_iter().map(|event| event.to_string()).collect::<String>();
+    assert!(
+        audit.contains(&format!("holds {web}")) && audit.contains("reaches no port of the swarm"),
+        "{audit}"
+    );
+    start_client(bench, web);
+    drain(bench, web);
+
+    inventory(bench, &both("unknown.lan"));
+    skep(bench, "up --limit n2,n3").exits(0);
+    held(bench, &names(), dns, 0);
+    skep(bench, "status").exits(1).prints(&format!("no node holds the address {dns}"));
+
+    bench.inventory(&NODES, "");
+    skep(bench, "up").exits(0).prints("stop and remove skep-floating.service");
+    for node in names() {
+        assert_eq!(
+            bench.on(node, "find /etc -name 'skep-f*'; nft list tables | grep skep; pidof keepalived; true"),
+            ""
+        );
+    }
+    held(bench, &names(), web, 0);
+    skep(bench, "undo last").exits(0);
+    held(bench, &names(), web, 1);
+}
+
+pub(super) fn failures() {
+    let bench = &lab("failover");
+    let address = &free(bench, 50);
+    inventory(bench, &format!("web: {{address: {address}, port: 8080, on: [n2, n3]}}"));
+    skep(bench, "up").exits(0);
+    start_client(bench, address);
+    let all_are_ready = || {
+        for node in ["n2", "n3"] {
+            let state = "journalctl -o cat _SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID skep-floating) | grep -o 'Entering [A-Z]*' | tail -n1 | grep -c 'BACKUP\\|MASTER'; true";
+            bench.settles_to(node, "docker ps -q | wc -l", "1");
+            bench.settles_to(node, state, "1");
+        }
+    };
+    all_are_ready();
+    overlay_traffic_of_the_holder(bench, held(bench, &names(), address, 1)[0]);
+    drain(bench, address);
+    all_are_ready();
+    moves(bench, address, "a stopped task", 6.0, |holder| {
+        drop(bench.on(holder, "docker kill $(docker ps -q)"))
+    });
+    all_are_ready();
+    let stopped = moves(bench, address, "a stopped engine", 1.0, |holder| {
+        drop(bench.on(holder, "systemctl stop docker docker.socket"))
+    });
+    bench.on(stopped, "systemctl start docker");
+    all_are_ready();
+
+    // Nothing leaves a node whose link is gone, so its keepalived cannot say goodbye.
+    let cut = "nft 'add table inet cut; add chain inet cut out { type filter hook postrouting priority 0; policy drop; }; add rule inet cut out oifname != \"'\"$link\"'\" accept'";
+    let off = moves(bench, address, "a power cut", 5.0, |holder| {
+        bench.on(holder, &format!("link={LINK}; {cut}"));
+        bench.lab().stop_node(holder).unwrap();
+    });
+    bench.lab().start_node(off).unwrap();
+    bench.awake(&[off]);
+    all_are_ready();
+
+    let part = "nft 'add table inet part; add chain inet part in { type filter hook input priority 0; }; add rule inet part in meta l4proto 112 drop'";
+    ["n2", "n3"].iter().for_each(|node| drop(bench.on(node, part)));
+    held(bench, &names(), address, 2);
+    skep(bench, "status").exits(1).prints(&format!("several nodes hold the address {address}: n2 and n3"));
+    ["n2", "n3"].iter().for_each(|node| drop(bench.on(node, "nft delete table inet part")));
+    let holder = held(bench, &names(), address, 1)[0];
+    bench.settles_to(STRANGER, "tail -n1 /run/answers | cut -d' ' -f2", holder);
+
+    // networkd removes addresses that it does not know. If it leaves the link alone, this has the same effect.
+    bench.on(holder, "systemctl restart systemd-networkd; sleep 2; ip address flush label skep-floating");
+    let holder = held(bench, &names(), address, 1)[0];
+    bench.on(STRANGER, ": >/run/answers");
+    bench.settles_to(STRANGER, "tail -n1 /run/answers | cut -d' ' -f2", holder);
+    skep(bench, "up").exits(0).prints("Nothing to do");
+}
+
+fn overlay_traffic_of_the_holder(bench: &Bench, holder: &str) {
+    bench.on("n1", "docker network create -d overlay --attachable across");
+    let run = "docker run --rm --network across -v /usr:/usr:ro";
+    bench.on("n1", &format!("{run} -d --name far localhost/app python3 -m http.server 80"));
+    let ask = "from urllib.request import *; print(urlopen('http://far', timeout=3).status)";
+    bench.settles_to(holder, &format!("{run} localhost/app python3 -c \"{ask}\" 2>&1; true"), "200");
+    bench.on("n1", "docker kill far");
+}
