@@ -5,6 +5,8 @@ pub mod engine;
 #[doc(hidden)]
 pub mod floating;
 mod gzip;
+#[doc(hidden)]
+pub mod hardware;
 pub mod inspection;
 pub mod kernel;
 pub mod kernel_options;
@@ -111,6 +113,7 @@ impl Facts {
             let engine_setup = engine::Setup::read(host);
             let surroundings = Surroundings {
                 floating: floating::Floating::take(&mut network, host),
+                hardware: hardware::Hardware::read(host),
                 ..audit.map_or_else(|| Surroundings::read(host), |_| Surroundings::default())
             };
             let clock = match clock {

@@ -7,6 +7,8 @@
 use skep_docker as docker;
 
 pub mod backup;
+#[doc(hidden)]
+pub mod devices;
 pub mod facts;
 pub mod host;
 #[doc(hidden)]

@@ -12,5 +12,9 @@ static MEMORY: GlobalDlmalloc = GlobalDlmalloc;
 
 fn main() -> ExitCode {
     let arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
-    skep_agent::server::main(&arguments)
+    let name = std::env::args_os().next().map(std::path::PathBuf::from);
+    match name.is_some_and(|name| name.ends_with("runc")) {
+        true => skep_agent::devices::main(&arguments),
+        false => skep_agent::server::main(&arguments),
+    }
 }

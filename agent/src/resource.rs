@@ -16,8 +16,11 @@ pub mod account;
 pub mod basics;
 pub mod boot;
 pub mod clock;
+pub mod containerd_root;
 pub mod daemon;
+pub mod devices;
 pub mod directory;
+pub mod disk;
 pub mod dropin;
 mod effect;
 pub mod exports;
@@ -329,4 +332,10 @@ kinds! {
     Tree = tree,
     /// A unit of skep with its files.
     OwnUnit = own_unit,
+    /// A data disk.
+    Disk = disk,
+    /// The folder of containerd.
+    ContainerdRoot = containerd_root,
+    /// The devices that tasks may get.
+    Devices = devices,
 }

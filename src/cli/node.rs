@@ -1,5 +1,7 @@
 //! `skep node`: changes single nodes.
 
+mod hardware;
+
 use clap::{Args, Subcommand};
 use clap_complete::ArgValueCandidates;
 
@@ -35,6 +37,9 @@ pub(super) enum NodeCommand {
     },
     /// List the nodes with their roles; the same as `skep status`
     Ls,
+    /// List the disks and devices of the nodes, and propose lines for the inventory
+    #[command(after_help = "Example:\n  skep node hardware --limit n2")]
+    Hardware,
     /// Let nodes leave the swarm, then remove them from the inventory
     #[command(
         after_help = "Examples:\n  skep node rm n4           Docker and its data stay on the host\n  skep node rm n4 --purge   also undo what skep did there, as far as this computer's journals know"
@@ -87,6 +92,7 @@ fn role(text: &str) -> Result<Role, String> {
 pub(super) async fn run(common: &Common, command: NodeCommand) -> Result<u8, Failure> {
     match command {
         NodeCommand::Add { hosts, name, role } => add(common, hosts, name, role).await,
+        NodeCommand::Hardware => hardware::run(common).await,
         NodeCommand::Ls => super::status::run(common, &Default::default()).await,
         NodeCommand::Rm { nodes: NodeArgs { nodes }, purge } => {
             members::remove(common, &nodes, if purge { Remains::Foreign } else { Remains::All }).await

@@ -110,6 +110,9 @@ pub(crate) struct Changing {
     /// Give hosts that were copied from one card their own machine-ids, host names, host keys and engine IDs
     #[arg(long)]
     pub(crate) repair_clones: bool,
+    /// Format this disk of the inventory without a question, if it is blank
+    #[arg(long, value_name = "NODE:MOUNT-POINT")]
+    pub(crate) format_disk: Vec<String>,
     /// Let new machines join without the volumes in the backups of the machines that they replace
     #[arg(long)]
     pub(crate) no_restore: bool,

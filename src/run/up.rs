@@ -6,9 +6,11 @@ use crate::apply;
 use crate::cluster::health::Health;
 use crate::cluster::{Choices, Finding, membership, open_hosts};
 use crate::event::Command;
+use crate::inventory::hardware::Disk;
 use crate::inventory::model::{NodeName, RebootPolicy};
 use crate::plan::swarm::{SwarmAction, replacement};
 use crate::plan::{self, Phase, Plan, Step};
+use crate::resource::disk::probe::Block;
 use crate::run::failure::Failure;
 use crate::run::inputs::WholeInventory;
 use crate::run::inventory_change::InventoryChange;
@@ -44,6 +46,8 @@ pub(crate) async fn bring_up(
     if flow.code.is_none() && first_login::take_in(&mut flow, &agreed).await && repair_clones(&mut flow).await
     {
         flow.run.choices.reboot |= may_reboot(&flow);
+        let agreed = may_format(&flow);
+        flow.run.choices.format.extend(agreed);
         if let Some(last_hooks) = converge(&mut flow, &stacks).await {
             if flow.is_well() {
                 Box::pin(image::engines::supply_newcomers(&flow)).await;
@@ -75,6 +79,23 @@ fn may_reboot(Workflow { run, observation, .. }: &Workflow<'_>) -> bool {
     }
     let due: Vec<_> = plan::reboots_due(&run.view(observation)).into_keys().map(|node| node.0).collect();
     !due.is_empty() && ask::reboots(run, &due)
+}
+
+/// Asks for each blank disk whether to format it. `--yes` is not an answer to that.
+fn may_format(flow: &Workflow<'_>) -> Vec<String> {
+    let (view, run) = (flow.view(), &flow.run);
+    let agrees = |(word, disk, block): &(String, &Disk, &Block)| {
+        let kind = disk.format.map_or("", |format| format.name());
+        let question = format!(
+            "skep finds nothing on the disk {} for {word}: {}.\nFormat it with {kind}? This cannot be undone.",
+            disk.id,
+            block.title()
+        );
+        !run.choices.format.contains(word)
+            && ask::may_offer(run.common)
+            && ask::confirm(&run.reporter, &question)
+    };
+    plan::hardware::blank(&view).into_iter().filter(agrees).map(|(word, ..)| word).collect()
 }
 
 /// Plans, asks and applies, until nothing more can be planned. Returns the hooks that wait for plugins and stacks. None

@@ -398,6 +398,66 @@ fn the_stacks_for_floating_addresses_have_no_warning() {
     }
 }
 
+/// Runs skep beside an inventory whose only node has these keys, and a stack with these services.
+fn with_hardware(keys: &str, services: &str, arguments: &[&str]) -> Ran {
+    let folder = tempfile::tempdir().unwrap();
+    let inventory = format!(
+        "nodes: {{n1: {{address: 192.168.2.1, role: manager, {keys}}}}}\nstacks: {{web: {{files: [web.yml]}}}}\n"
+    );
+    fs::write(folder.path().join("cluster.yml"), inventory).unwrap();
+    fs::write(folder.path().join("web.yml"), format!("services: {{{services}}}\n")).unwrap();
+    skep(folder.path(), &[&["-i", "cluster.yml"], arguments].concat())
+}
+
+#[test]
+fn check_names_bad_disks_and_devices() {
+    for (keys, cause) in [
+        ("disks: {/srv/a: {format: ext4}}", "names no disk"),
+        ("disks: {/srv/a: {id: /dev/sda1}}", "another disk after each boot"),
+        ("disks: {/var: {id: usb-a}}", "cover a part of the system"),
+        ("disks: {/srv/a: {id: usb-a}, /srv/b: {id: usb-a}}", "two mount points"),
+        ("disks: {/srv/a: {id: usb-a}, /srv/a/b: {id: usb-b}}", "mount point of another disk"),
+        ("devices: {all: /dev/}", "is not a device"),
+        ("devices: {gpu: /dev/dri, card: /dev/dri/card0}", "does not fit `gpu: /dev/dri`"),
+    ] {
+        let ran = with_hardware(keys, "a: {image: a}", &["inventory", "check"]);
+        assert!(ran.code == 2 && ran.stderr.contains(cause), "{keys}: {}", ran.stderr);
+    }
+}
+
+#[test]
+fn a_stick_serves_one_task_and_a_gpu_many() {
+    let service =
+        |device: &str, deploy: &str| format!("{{image: a, devices: ['{device}'], deploy: {{{deploy}}}}}");
+    let stick = |deploy| service("/dev/ttyUSB0:/dev/ttyACM0:rw", deploy);
+    for (services, cause) in [
+        (format!("a: {}", stick("")), ""),
+        (
+            format!(
+                "a: {}",
+                service("/dev/dri/renderD128", "replicas: 3, update_config: {order: start-first}")
+            ),
+            "",
+        ),
+        (format!("a: {}", stick("replicas: 2")), "`a` has 2 tasks"),
+        (format!("a: {}", stick("rollback_config: {order: start-first}")), "starts a second one"),
+        (format!("a: {0}, b: {0}", stick("")), "`a` has it too"),
+    ] {
+        let ran = with_hardware(
+            "devices: {stick: /dev/ttyUSB0, gpu: /dev/dri}",
+            &services,
+            &["stack", "check", "web"],
+        );
+        assert!(
+            (ran.code == 0) == cause.is_empty()
+                && ran.stderr.contains(cause)
+                && !ran.stderr.contains("no devices"),
+            "{}",
+            ran.stderr
+        );
+    }
+}
+
 #[test]
 fn an_endless_inventory_is_refused() {
     let ran = skep(Path::new("/"), &["inventory", "check", "/dev/zero"]);

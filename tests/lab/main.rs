@@ -22,6 +22,7 @@ mod engine;
 mod faults;
 mod first_hour;
 mod first_login;
+mod hardware;
 mod harmless;
 mod harness;
 mod hooks;
@@ -65,6 +66,7 @@ fn main() -> ExitCode {
         volumes::trials(),
         downloads::trials(),
         edge::trials(),
+        hardware::trials(),
         systems::trials(),
         watch::trials(),
         serve::trials(),

@@ -6,6 +6,7 @@
 mod board;
 mod edge;
 mod first_hour;
+mod hardware;
 #[path = "../lab/harness.rs"]
 mod harness;
 #[path = "../lab/laptop.rs"]
@@ -29,7 +30,8 @@ use skep::lab::{self, Arch};
 fn main() -> ExitCode {
     harness::run(Suite {
         program: Program::Machines,
-        tests: [nfs::trials(), first_hour::trials(), board::trials(), edge::trials()].concat(),
+        tests: [nfs::trials(), first_hour::trials(), board::trials(), edge::trials(), hardware::trials()]
+            .concat(),
         // Each test keeps about one processor busy. With less, Docker and systemd exceed their own time limits.
         most_at_once: harness::processors(),
         usual: Duration::from_secs(600),

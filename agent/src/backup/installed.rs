@@ -51,7 +51,7 @@ impl Installed {
             sum: Self::sum_of([&settings_text, &service, &timer]),
             secrets: if has_password { settings.secrets } else { String::new() },
             is_current: ENABLED.iter().all(|link| host.path(link).exists() == settings.is_scheduled)
-                && is_this_program(host),
+                && host.is_this_program(PROGRAM),
             is_scheduled: settings.is_scheduled,
             state: state(0),
             further: (1..=settings.further.len()).map(state).collect(),
@@ -67,10 +67,4 @@ impl Installed {
     pub fn sum_of(texts: [&str; 3]) -> String {
         sha256(texts.concat().as_bytes())
     }
-}
-
-fn is_this_program(host: &Host) -> bool {
-    let paths = [host.path(PROGRAM), "/proc/self/exe".into()];
-    let [size, own_size] = paths.each_ref().map(|path| fs::metadata(path).map(|file| file.len()).ok());
-    size == own_size && fs::read(&paths[0]).ok() == fs::read(&paths[1]).ok()
 }

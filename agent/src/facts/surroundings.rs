@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Facts;
 use super::floating::Floating;
+use super::hardware::Hardware;
 use super::inspection::network::{Route, read_ipv4, resolvers};
 use crate::host::Host;
 
@@ -21,6 +22,10 @@ pub struct Surroundings {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "Floating::is_empty")]
     pub floating: Floating,
+    /// Its disks and devices. An audit has them here too.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Hardware::is_empty")]
+    pub hardware: Hardware,
 }
 
 impl Surroundings {

@@ -83,6 +83,13 @@ impl Host {
         Folder::open(directory)?.write(name, bytes, mode, uid, gid)
     }
 
+    /// Whether the file is the program that runs now.
+    pub(crate) fn is_this_program(&self, path: &str) -> bool {
+        let paths = [self.path(path), "/proc/self/exe".into()];
+        let [size, own_size] = paths.each_ref().map(|path| fs::metadata(path).map(|file| file.len()).ok());
+        size == own_size && fs::read(&paths[0]).ok() == fs::read(&paths[1]).ok()
+    }
+
     /// Writes a system file: mode 0644, owned by root (or by the owner of the root directory).
     ///
     /// # Errors

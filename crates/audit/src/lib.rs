@@ -30,6 +30,7 @@ mod days;
 #[doc(hidden)]
 pub mod deep;
 mod engine;
+mod hardware;
 mod identity;
 #[doc(hidden)]
 pub mod joined;
@@ -133,6 +134,7 @@ pub const CHECKS: &[&Check] = &[
     &identity::ADDRESS,
     &identity::ENGINE_ID,
     &space_and_memory::DISK,
+    &hardware::HARDWARE,
     &space_and_memory::MEMORY,
     &packages::STATE,
     &packages::HELD,

@@ -12,6 +12,7 @@ mod external_shares;
 mod firewall;
 mod first_login;
 mod floating;
+mod hardware;
 mod hooks;
 mod named_files;
 mod node_error;

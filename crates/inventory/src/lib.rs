@@ -37,6 +37,8 @@ pub mod floating;
 mod forms;
 #[doc(hidden)]
 pub mod fuzzing;
+#[doc(hidden)]
+pub mod hardware;
 mod host_arg;
 mod load;
 mod located_value;

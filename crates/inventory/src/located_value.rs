@@ -112,6 +112,10 @@ impl<T> Default for Entries<T> {
 }
 
 impl<T> Entries<T> {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Names and values in the order of the file.
     pub fn iter(&self) -> impl Iterator<Item = (&Spot<String>, &T)> {
         self.0.iter().map(|(name, value)| (name, value))

@@ -322,6 +322,9 @@ pub struct Swarm {
     /// The key `firewall`.
     #[serde(skip)]
     pub firewall: Option<super::firewall::Firewall>,
+    /// The keys `disks` and `devices` of the nodes that have them.
+    #[serde(skip)]
+    pub hardware: BTreeMap<NodeName, super::hardware::Hardware>,
 }
 
 impl Swarm {

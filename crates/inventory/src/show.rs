@@ -81,8 +81,9 @@ pub fn show(file: &File, surroundings: &Surroundings) -> Yaml {
         serve,
         notify,
     } = &inventory;
-    let nodes =
-        nodes.iter().zip(file.nodes()).map(|(one, (_, written))| (&one.name.0, node(one, written, file)));
+    let nodes = nodes.iter().zip(file.nodes()).map(|(one, (_, written))| {
+        (&one.name.0, node(one, written, file, super::hardware::of(&inventory, &one.name)))
+    });
     let shares = shares
         .iter()
         .zip(file.shares.iter())
@@ -127,8 +128,13 @@ pub fn some_nodes<'n>(shown: &Yaml, names: impl Iterator<Item = &'n str>) -> Yam
     Yaml::mapping(names.filter_map(|name| Some((name, shown.get("nodes")?.get(name)?.clone()))))
 }
 
-fn node(node: &Node, written: &file::NodeKeys, file: &File) -> Yaml {
+fn node(node: &Node, written: &file::NodeKeys, file: &File, hardware: &super::hardware::Hardware) -> Yaml {
     let mut shown = Yaml::of(node);
+    for (key, value) in [("disks", Yaml::of(&hardware.disks)), ("devices", Yaml::of(&hardware.devices))] {
+        if !value.is_empty() {
+            shown.set(key, value);
+        }
+    }
     shown.set("labels", without_secrets(&node.labels));
     if let Some(first) = shown.get_mut("first_login").filter(|first| first.nearest("hostname").is_null()) {
         first.set("hostname", Yaml::of(&KEEP));

@@ -14,6 +14,8 @@ pub mod disk;
 mod finding;
 #[doc(hidden)]
 pub mod floating;
+#[doc(hidden)]
+pub mod hardware;
 pub mod health;
 mod holdings;
 mod host;

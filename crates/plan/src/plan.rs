@@ -15,6 +15,8 @@ pub mod firewall;
 mod first_login;
 #[doc(hidden)]
 pub mod floating;
+#[doc(hidden)]
+pub mod hardware;
 mod hooks;
 mod host;
 mod in_turn;
@@ -272,6 +274,8 @@ impl Action {
 pub enum PhaseName {
     /// First logins to freshly flashed hosts, and their basic settings.
     FirstLogin,
+    /// Disks and devices.
+    Hardware,
     /// Packages and the repository that they come from.
     Packages,
     /// Kernel modules and parameters.
@@ -302,6 +306,7 @@ impl std::fmt::Display for PhaseName {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.pad(match self {
             Self::FirstLogin => "first login",
+            Self::Hardware => "hardware",
             Self::Packages => "packages",
             Self::Kernel => "kernel",
             Self::Firewall => "firewall",

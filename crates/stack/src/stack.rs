@@ -9,6 +9,8 @@ pub mod config;
 
 pub mod converge;
 pub mod convert;
+#[doc(hidden)]
+pub mod devices;
 pub mod health;
 pub mod hosts;
 pub mod image;

@@ -22,7 +22,7 @@ use crate::stack::load::Project;
 use crate::stack::login::Logins;
 use crate::stack::plan::{Images, Observed, Options, Planned, Versions, advice, of_stack, plan};
 use crate::stack::writers::Writers;
-use crate::stack::{addresses, image_needs, share_users, tasks};
+use crate::stack::{addresses, devices, image_needs, share_users, tasks};
 use crate::volumes::ties::{self, Ties};
 use crate::volumes::{folders as unchosen, help_for_waiting, may_have_backup, renames, rules};
 
@@ -104,6 +104,7 @@ impl<'a> Prepared<'a> {
         let writers =
             planned.work.iter().filter_map(|work| Writers::of(&work.spec, &flow.run.inventory.shares));
         planned.shown.warnings.extend(writers.map(|writers| writers.planned()));
+        planned.shown.problems.extend(devices::taken(wanted, observed, inventory));
         if planned.shown.problems.is_empty() {
             hosts::check(flow, &mut planned, &observed.nodes, options.detach).await;
             plugins::check(manager, &mut planned, &observed.nodes, &logins).await;

@@ -14,7 +14,7 @@ use crate::run::stack::options::Sources;
 use crate::stack::convert::{Stack, convert};
 use crate::stack::load::{Project, Request, load_with};
 use crate::stack::placed::bind_placed;
-use crate::stack::volumes;
+use crate::stack::{devices, volumes};
 use skep_exec::content;
 
 /// The files that skep looks for if the user names none. `docker compose` does the same.
@@ -74,8 +74,10 @@ pub(crate) fn converted(request: &Request, inventory: Option<&Inventory>) -> (Pr
     if project.problems.iter().any(|problem| problem.severity == Severity::Error && !problem.of_swarm) {
         return (project, Stack::default());
     }
+    let devices = devices::take(&mut project, inventory);
     let (mut stack, problems) = convert(&project, &project.name);
     project.problems.extend(problems);
+    project.problems.extend(devices::add(&mut stack, &devices));
     bind_placed(&mut stack, inventory.map_or(&[], |inventory| &inventory.files));
     (project, stack)
 }

@@ -41,6 +41,21 @@ impl EditSpec<'_> {
         }
     }
 
+    /// Binds a path of the node.
+    pub fn add_bind(&mut self, source: &str, target: &str, is_read_only: bool) {
+        let mut mount = json!({"Type": "bind", "Source": source, "Target": target});
+        if is_read_only {
+            mount["ReadOnly"] = true.into();
+        }
+        let mounts = &mut self.container()["Mounts"];
+        *mounts = mounts.as_array().into_iter().flatten().cloned().chain([mount]).collect();
+    }
+
+    /// Lets no node run two of its tasks.
+    pub fn allow_one_task_per_node(&mut self) {
+        self.placement()["MaxReplicas"] = 1.into();
+    }
+
     /// Lets it publish no port.
     pub fn remove_ports(&mut self) {
         self.0["EndpointSpec"]["Ports"] = Value::Null;

@@ -45,6 +45,7 @@ impl<'f> Checker<'f> {
             keep_images: swarm.keep_images,
             floating: self.floating(),
             firewall: self.firewall(),
+            hardware: self.hardware(),
             authorities: Authorities {
                 file: self.file.ca.as_ref().map(|file| self.local_path(file)),
                 pem: String::new(),

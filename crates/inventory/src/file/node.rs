@@ -26,14 +26,17 @@ impl Deref for Defaults {
 }
 
 /// The keys that only one machine can have.
-const KEYS_OF_ONE_MACHINE: [&str; 5] = ["address", "mac", "advertise", "host_key", "connection"];
+const KEYS_OF_ONE_MACHINE: [&str; 6] = ["address", "mac", "advertise", "host_key", "connection", "disks"];
 
 impl Defaults {
     /// The keys that only one machine can have and their places, if they are written here.
     pub(crate) fn keys_of_one_machine(&self) -> impl Iterator<Item = (&'static str, &Range<usize>)> {
-        let NodeKeys { address, mac, advertise, host_key, connection, .. } = &self.0;
+        let NodeKeys { address, mac, advertise, host_key, connection, disks, .. } = &self.0;
         let texts = [address, mac, advertise, host_key].map(|text| text.as_ref().map(|text| &text.span));
-        let spans = texts.into_iter().chain([connection.as_ref().map(|connection| &connection.span)]);
+        let spans = texts.into_iter().chain([
+            connection.as_ref().map(|connection| &connection.span),
+            disks.iter().next().map(|(at, _)| &at.span),
+        ]);
         KEYS_OF_ONE_MACHINE.into_iter().zip(spans).filter_map(|(key, span)| Some((key, span?)))
     }
 }
@@ -101,6 +104,12 @@ pub struct NodeKeys {
     /// Labels of the swarm node, added to those of `defaults`.
     #[serde(default)]
     pub labels: Entries<Spot<String>>,
+    /// Data disks, by their mount points.
+    #[serde(default, skip_serializing_if = "Entries::is_empty")]
+    pub disks: Entries<crate::hardware::DiskKeys>,
+    /// Devices that services may use, or folders of them, by names of your choice: `gpu: /dev/dri`.
+    #[serde(default, skip_serializing_if = "Entries::is_empty")]
+    pub devices: Entries<Spot<String>>,
     /// Whether the node is written as only its address: `n1: 192.168.2.1`.
     #[serde(skip)]
     pub only_address: bool,

@@ -101,6 +101,8 @@ pub struct Choices {
     pub no_restore: bool,
     /// Whether only the hosts are set up, because a backup of the swarm is restored on them afterwards.
     pub hosts_only: bool,
+    /// The blank disks that may be formatted, each as `NODE:MOUNT-POINT`.
+    pub format: BTreeSet<String>,
 }
 
 impl Choices {

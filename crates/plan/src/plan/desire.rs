@@ -90,6 +90,7 @@ pub fn keys(inventory: &Inventory, node: &Node, choices: &Choices) -> Vec<Key> {
     keys.extend(first_login::key(node));
     keys.extend(clones::keys(choices));
     keys.extend(super::serve::keys());
+    keys.extend(super::hardware::keys(inventory, &node.name));
     keys.extend(super::own_units::keys(inventory));
     for (_, resource) in want(inventory, node, &bare, Part::default(), &texts) {
         let key = resource.key();

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use super::draft::{Draft, keep_to_limit};
 use super::engine::obstacles;
 use super::{
-    backup, clones, first_login, hooks, host, in_turn, own_units, reboot, shares, underlay, validate,
+    backup, clones, first_login, hardware, hooks, host, in_turn, own_units, reboot, shares, underlay,
+    validate,
 };
 use crate::cluster::twins::Identity;
 use crate::cluster::{Finding, Severity, View, open_hosts};
@@ -20,6 +21,7 @@ use crate::words::list;
 /// What makes a plan, in this order. Each pass sees the steps of those before it.
 const PASSES: &[fn(&View<'_>, &mut Draft)] = &[
     refuse_unfit_hosts,
+    hardware::arrange,
     host::compare_all,
     first_login::replace_preset_passwords,
     reboot::arrange,
@@ -39,6 +41,7 @@ const WARNINGS: &[fn(&View<'_>) -> Vec<Finding>] = &[
     moved::warnings,
     shares::warnings,
     pools::warnings,
+    |view| crate::cluster::hardware::of_devices(view).collect(),
     |view| Identity::HostKey.findings(view).collect(),
     clones::cut_short,
     kernel::warnings,

@@ -73,6 +73,9 @@ pub(super) fn bare(key: &Key) -> Observed {
         Key::Networkd(()) => Observed::Networkd(networkd::Observed::default()),
         Key::Tree(_) => Observed::Tree(tree::Observed::default()),
         Key::OwnUnit(_) => Observed::OwnUnit(Default::default()),
+        Key::Disk(_) => Observed::Disk(Default::default()),
+        Key::ContainerdRoot(()) => Observed::ContainerdRoot(Default::default()),
+        Key::Devices(()) => Observed::Devices(Default::default()),
         Key::Wizard(()) => Observed::Wizard(wizard::Observed::default()),
     }
 }
@@ -163,6 +166,9 @@ pub(super) fn settled(resource: &Resource) -> Observed {
         | Resource::Basics(_)
         | Resource::Sshd(_)
         | Resource::OwnUnit(_)
+        | Resource::Disk(_)
+        | Resource::ContainerdRoot(_)
+        | Resource::Devices(_)
         | Resource::Wizard(()) => {
             unreachable!("settled by what a plan would write: {resource:?}")
         }

@@ -1,7 +1,7 @@
 //! Hosts with disks that are not mounted. Files that are written now would be below the mount point, and hidden when
 //! the disk is mounted again.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use crate::cluster::{Finding, Host};
 use crate::facts::unmounted::above;
@@ -10,6 +10,7 @@ use crate::host::engine_data::DEFAULT_DATA_ROOT;
 use crate::inventory::model::{Inventory, Node};
 use crate::inventory::sharing;
 use crate::plan::PhaseName;
+use crate::resource::{Key, Observed};
 
 /// Refuses to write the engine's data or a shared directory to a path whose disk is missing.
 pub(super) fn refusals(
@@ -25,14 +26,32 @@ pub(super) fn refusals(
     let data = writes_data.then(|| ("its engine's data", data(inventory, host)));
     let shares = sharing::served(inventory, &node.name).filter(|_| has_steps(PhaseName::Exports));
     let shares = shares.map(|share| ("a shared directory", share.path.clone()));
-    let missing = data.into_iter().chain(shares);
+    // The plan mounts a listed disk before it writes to it.
+    let listed = &crate::inventory::hardware::of(inventory, &node.name).disks;
+    let is_mounted_first = |path: &PathBuf| {
+        has_steps(PhaseName::Hardware)
+            && listed.keys().any(|at| path.starts_with(at))
+            && is_connected(host, path)
+    };
+    let missing = data.into_iter().chain(shares).filter(|(_, path)| !is_mounted_first(path));
     let missing = missing.filter_map(|(what, path)| Some((what, above(&facts.unmounted, &path)?)));
     missing.map(|(what, unmounted)| refusal(node, what, unmounted)).collect()
 }
 
-fn data(inventory: &Inventory, host: &Host) -> PathBuf {
+pub(super) fn data(inventory: &Inventory, host: &Host) -> PathBuf {
     let wanted = inventory.engine.options.get("data-root").and_then(|root| root.as_str()).map(PathBuf::from);
     wanted.or_else(|| host.facts.swarm_files.root.clone()).unwrap_or_else(|| DEFAULT_DATA_ROOT.into())
+}
+
+fn is_connected(host: &Host, path: &Path) -> bool {
+    host.observed.iter().any(|seen| match seen {
+        (Key::Disk(key), Ok(Observed::Disk(disk))) => {
+            path.starts_with(&key.at)
+                && disk.found.as_ref().is_some_and(|it| it.has_file_system && it.twin.is_none())
+                && !disk.has_files
+        }
+        _ => false,
+    })
 }
 
 fn refusal(node: &Node, what: &str, Unmounted { at, source, by }: &Unmounted) -> Finding {

@@ -54,7 +54,7 @@ fn attempt(inventory: &Inventory, share: &Share, mount: &ShareMount) -> String {
 }
 
 /// Quotes text as one word of a command in a unit file (systemd.service(5), "Command lines").
-fn unit_word(text: &str) -> String {
+pub(super) fn unit_word(text: &str) -> String {
     let mut word = String::from("\"");
     for character in text.chars() {
         match character {

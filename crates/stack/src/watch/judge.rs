@@ -13,7 +13,7 @@ pub use {data::doubled, nodes::certificate};
 
 use super::{Busy, Look, Meter, Problem, ProblemKind, Subject};
 use crate::cluster::health::{FindingKind, Health};
-use crate::cluster::{BACKUP_LABEL, Finding, Severity, View, open_hosts, volume_labels};
+use crate::cluster::{BACKUP_LABEL, Finding, Severity, View, hardware, open_hosts, volume_labels};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::plan::firewall;
@@ -65,6 +65,11 @@ pub fn judge(input: &LookInput<'_>) -> Look {
     observed.iter().for_each(|observed| services::compare_with_commit(&mut problems, input.ledger, observed));
     problems.extend(old_backup(view, input.at));
     problems.extend(floating(view));
+    problems.extend(
+        hardware::of_devices(view).map(|finding| {
+            Problem::new(ProblemKind::Differs, Subject::Node(finding.nodes[0].clone()), finding)
+        }),
+    );
     problems.extend(
         firewall::outdated(view).map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)),
     );

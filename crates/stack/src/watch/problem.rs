@@ -20,6 +20,8 @@ pub enum ProblemKind {
     NodeDown,
     /// No more manager may fail, although the inventory has one to spare.
     NoSpareManager,
+    /// A disk that a node needs is not mounted, or has become read-only.
+    DiskFailed,
     /// A disk has 95 % of its bytes or inodes used.
     DiskFull,
     /// A disk has 90 % of its bytes or inodes used.
@@ -130,8 +132,8 @@ impl Look {
         match (problem.kind, &problem.subject) {
             (NothingAnswers | NoQuorum | Differs, _) => true,
             (
-                DiskFull | DiskNearlyFull | UnderVoltage | OutOfMemory | Certificate | BackupFailed
-                | OldBackup,
+                DiskFailed | DiskFull | DiskNearlyFull | UnderVoltage | OutOfMemory | Certificate
+                | BackupFailed | OldBackup,
                 Subject::Node(node),
             ) => !self.unread.contains(node),
             _ => self.is_complete,

@@ -122,6 +122,7 @@ fn phrases(kind: ProblemKind, first: &Subject) -> (&'static str, &'static str) {
         ProblemKind::NoQuorum => ("the swarm has no leader", "the swarm has a leader again"),
         ProblemKind::NodeDown => ("{} is|are down", "{} is|are back"),
         ProblemKind::NoSpareManager => ("no more manager may fail", "the swarm has a spare manager again"),
+        ProblemKind::DiskFailed => ("a disk of {} is missing or read-only", "the disks of {} work again"),
         ProblemKind::DiskFull => ("a disk of {} is full", "the disk of {} is no longer full"),
         ProblemKind::DiskNearlyFull => ("a disk of {} is nearly full", "the disk of {} has room again"),
         ProblemKind::UnderVoltage => ("{} has|have too little power", ""),

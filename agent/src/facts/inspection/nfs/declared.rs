@@ -41,7 +41,7 @@ impl std::fmt::Display for Declared {
 }
 
 /// Reads the declared mounts. What cannot be read is left out.
-pub(in crate::facts) fn read(host: &Host) -> Vec<Declared> {
+pub(crate) fn read(host: &Host) -> Vec<Declared> {
     let mut declared = fstab(&crate::host::text(host, "/etc/fstab"));
     let names = names_in(host, UNITS);
     for name in names.iter().filter(|name| name.ends_with(".mount") || name.ends_with(".automount")) {

@@ -46,6 +46,9 @@ pub fn host_sums(inventory: &Inventory) -> BTreeMap<String, String> {
         .chain(backup)
         .chain(notify)
         .chain(
+            Some(&swarm.hardware).filter(|all| !all.is_empty()).map(|all| ("disks and devices", json!(all))),
+        )
+        .chain(
             Some(&swarm.floating)
                 .filter(|all| !all.is_empty())
                 .map(|all| ("floating", all.iter().map(|one| json!([one.name, one])).collect())),

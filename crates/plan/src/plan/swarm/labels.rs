@@ -7,6 +7,7 @@ use crate::cluster::membership::{NodeStanding, kept};
 use crate::cluster::volume_labels::Place;
 use crate::cluster::{NODE_LABEL, View};
 use crate::facts::SwarmNode;
+use crate::inventory::hardware;
 use crate::inventory::model::Node;
 use crate::plan::Step;
 use crate::plan::swarm::SwarmAction;
@@ -25,19 +26,23 @@ impl Planner<'_> {
         // A node that joins again gets a new node ID and has no labels.
         if actions.clone().any(|action| matches!(action, SwarmAction::Rejoin { .. })) {
             let mut labels = self.labels_before_removal(node).cloned().unwrap_or_default();
-            labels.extend(inherited(node, &record.into_iter().chain(ghosts).collect::<Vec<_>>()));
+            labels.extend(inherited(self.view, node, &record.into_iter().chain(ghosts).collect::<Vec<_>>()));
             return Some(label(node, None, labels));
         }
         let Some(record) = record else {
             return actions
                 .any(SwarmAction::joins)
-                .then(|| label(node, None, for_new_machine(self.view, inherited(node, &ghosts))));
+                .then(|| label(node, None, for_new_machine(self.view, inherited(self.view, node, &ghosts))));
         };
-        let mut labels = for_new_machine(self.view, inherited(node, &ghosts));
+        let mut labels = for_new_machine(self.view, inherited(self.view, node, &ghosts));
+        let is_gone = |key: &&String| key.starts_with(hardware::LABEL) && !labels.contains_key(*key);
+        let remove: BTreeSet<_> = record.labels.keys().filter(is_gone).cloned().collect();
         labels.retain(|key, value| {
             record.labels.get(key).is_none_or(|own| own != value && labelled_volume(key).is_none())
         });
-        (!labels.is_empty()).then(|| label(node, Some(record.id.clone()), labels))
+        let node_id = Some(record.id.clone());
+        (!labels.is_empty() || !remove.is_empty())
+            .then(|| Step::swarm(&node.name, SwarmAction::Label { node_id, labels, remove }))
     }
 
     /// The labels that a node had when a run from this computer removed its record.
@@ -48,8 +53,8 @@ impl Planner<'_> {
 }
 
 /// Sets the labels of a node that has not joined yet.
-pub(super) fn first(node: &Node) -> Step {
-    label(node, None, inherited(node, &[]))
+pub(super) fn first(view: &View<'_>, node: &Node) -> Step {
+    label(node, None, inherited(view, node, &[]))
 }
 
 /// With backups, a new machine only runs the services of a volume after skep has seen that it has the data.
@@ -62,8 +67,15 @@ fn for_new_machine(view: &View<'_>, mut labels: BTreeMap<String, String>) -> BTr
 }
 
 /// The labels of the records that a node replaces, and those of the inventory, which take precedence.
-fn inherited(node: &Node, ghosts: &[&SwarmNode]) -> BTreeMap<String, String> {
+fn inherited(view: &View<'_>, node: &Node, ghosts: &[&SwarmNode]) -> BTreeMap<String, String> {
     let mut labels: BTreeMap<String, String> = ghosts.iter().flat_map(|ghost| kept(ghost).0).collect();
+    labels.retain(|key, _| !key.starts_with(hardware::LABEL));
+    labels.extend(
+        hardware::of(view.inventory, &node.name)
+            .devices
+            .keys()
+            .map(|name| (format!("{}{name}", hardware::LABEL), "true".to_owned())),
+    );
     labels.extend(node.labels.clone());
     labels.insert(NODE_LABEL.to_owned(), node.name.0.clone());
     labels

@@ -164,7 +164,7 @@ impl<'a> Planner<'a> {
         self.join(&rest, Role::Manager);
         self.join(&rest, Role::Worker);
         self.report_even();
-        self.plan.labels = newcomers.iter().map(|node| labels::first(node)).collect();
+        self.plan.labels = newcomers.iter().map(|node| labels::first(self.view, node)).collect();
     }
 
     /// Whether it is certain that no host is in a swarm, and `first` can make one. If not, adds the reasons.

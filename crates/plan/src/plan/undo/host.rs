@@ -7,7 +7,7 @@ use crate::cluster::{Finding, View};
 use crate::inventory::model::NodeName;
 use crate::plan::undo::PastRun;
 use crate::plan::{Action, Phase, Step};
-use crate::resource::{Change, Receipt};
+use crate::resource::{Change, Receipt, disk};
 use crate::rules::distribution::ENGINES;
 
 /// Plans the undo on the hosts, and collects the findings.
@@ -33,6 +33,9 @@ impl<'a> HostUndo<'a> {
     /// The change that undoes one step. None if everything is as before already, or if it must stay.
     pub(super) fn change(&mut self, node: &NodeName, receipt: &Receipt) -> Option<Change> {
         self.replaced(node, receipt);
+        if let Receipt::Disk(disk::Change { desired, .. }) = receipt {
+            self.warn(node, format!("{} stays mounted, because data may be there", desired.key.at.display()));
+        }
         let back = receipt.undo()?;
         let observed = match self.view.hosts.get(node)?.observed.get(&back.key()?) {
             Some(Ok(observed)) => observed,

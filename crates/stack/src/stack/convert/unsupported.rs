@@ -41,12 +41,12 @@ const IGNORED: &[Row] = &[
     (
         &["device_cgroup_rules"],
         "containers get no devices",
-        "run services that need a device outside the swarm",
+        "use `devices`, and list the device at its node in the inventory",
     ),
     (
         &["devices"],
         "containers get no devices",
-        "a mounted device cannot be opened either; use `docker run --device` on its node with an `attachable` network, or ser2net for a serial stick",
+        "list the device under `devices` of its node in the inventory, with the same path, and run `skep up`; `skep node hardware` proposes the line",
     ),
     (&["domainname"], "containers get no domain name", "use `hostname`"),
     (&["external_links"], "containers are not linked", "put both services into one network"),

@@ -3,7 +3,7 @@
 
 use super::LookInput;
 use crate::cluster::certificate::Certificate;
-use crate::cluster::{Finding, Host, Severity, View, disk, volume_backups};
+use crate::cluster::{Finding, Host, Severity, View, disk, hardware, volume_backups};
 use crate::inventory::model::NodeName;
 use crate::watch::usage::NodeUsage;
 use crate::watch::{Problem, ProblemKind, Subject};
@@ -20,6 +20,7 @@ pub(super) fn problems(input: &LookInput<'_>, name: &NodeName) -> Vec<Problem> {
     let now = input.at.as_second().unsigned_abs();
     let found = [
         frozen(input, name).map(|finding| (ProblemKind::NodeDown, finding)),
+        failed_disk(input, name).map(|finding| (ProblemKind::DiskFailed, finding)),
         usage.and_then(|usage| full_disk(input.view, usage, name)),
         input
             .meter
@@ -52,6 +53,14 @@ fn frozen(input: &LookInput<'_>, name: &NodeName) -> Option<Finding> {
         Finding::warning(message)
             .remedy(format!("try `skep ssh {name}`; if {name} hangs, switch it off and on")),
     )
+}
+
+fn failed_disk(input: &LookInput<'_>, name: &NodeName) -> Option<Finding> {
+    let services = input.running.into_iter().flatten().flat_map(|swarm| &swarm.services);
+    let mounts = services.flat_map(|service| crate::docker::Service(service).spec().mounts());
+    let bound: Vec<_> = mounts.filter_map(|mount| Some(mount.path_of_node()?.into())).collect();
+    let needed = hardware::needed_disks(input.view, name, input.view.hosts.get(name)?, &bound);
+    needed.into_iter().find_map(|disk| hardware::of_disk(name, disk))
 }
 
 fn full_disk(view: &View<'_>, usage: &NodeUsage, name: &NodeName) -> Option<(ProblemKind, Finding)> {

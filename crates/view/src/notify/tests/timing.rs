@@ -28,6 +28,7 @@ fn each_kind_has_its_wait_and_its_level() {
         (NoQuorum, 60, true),
         (NodeDown, 300, true),
         (NoSpareManager, 300, true),
+        (DiskFailed, 180, true),
         (DiskFull, 600, true),
         (DiskNearlyFull, 600, false),
         (UnderVoltage, 60, false),

@@ -1,0 +1,64 @@
+//! Lets tasks open the devices that the inventory lists. A service has no field for devices, but it can bind one.
+//!
+//! The agent is also installed as `runc`, in a folder that comes first in the `PATH` of systemd. So the engine needs no
+//! setting and no restart, and containers start as before once that file is gone.
+
+mod grant;
+mod replug;
+
+use std::ffi::OsString;
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode};
+
+pub(crate) use replug::stale;
+
+/// Where the wrapper is.
+pub const WRAPPER: &str = "/usr/local/sbin/runc";
+
+/// The devices and folders of devices that containers may get, one a line.
+pub const LIST: &str = "/etc/skep-devices";
+
+/// The argument with which udev runs the wrapper.
+pub(crate) const REPLUG: &str = "skep-replug";
+
+/// Runs runc with these arguments. Whatever fails before that costs a container its devices, and nothing else.
+pub fn main(arguments: &[OsString]) -> ExitCode {
+    let words: Vec<_> = arguments.iter().map(|word| word.to_str().unwrap_or_default()).collect();
+    let bundle = words.windows(2).find(|pair| pair[0] == "--bundle").map(|pair| Path::new(pair[1]));
+    match (&words[..], bundle) {
+        ([REPLUG], _) => return replug::restart_stale(),
+        ([.., id], Some(bundle)) if words.contains(&"create") => drop(prepare(bundle, id)),
+        ([.., id], _) if words.contains(&"delete") => replug::forget(id),
+        _ => {}
+    }
+    let error = real_runc().map(|runc| Command::new(runc).args(arguments).exec());
+    eprintln!("{WRAPPER}: {}", error.map_or("runc is not installed".to_owned(), |error| error.to_string()));
+    ExitCode::from(127)
+}
+
+fn prepare(bundle: &Path, id: &str) -> Option<()> {
+    let listed = fs::read_to_string(LIST).ok()?;
+    let listed: Vec<_> = listed.lines().filter_map(|line| fs::canonicalize(line).ok()).collect();
+    let (file, new) = (bundle.join("config.json"), bundle.join("config.json.new"));
+    let mut config = serde_json::from_slice(&fs::read(&file).ok()?).ok()?;
+    let granted = grant::add(&mut config, &listed);
+    if granted.is_empty() {
+        return None;
+    }
+    // It has the variables of the container.
+    fs::File::create(&new).and_then(|new| new.set_permissions(fs::metadata(&file)?.permissions())).ok()?;
+    fs::write(&new, config.to_string()).and_then(|()| fs::rename(&new, &file)).ok()?;
+    replug::note(id, &granted)
+}
+
+fn real_runc() -> Option<PathBuf> {
+    let identity = |path: &Path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
+    let own = [identity(Path::new(WRAPPER)), identity(Path::new("/proc/self/exe"))];
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let folders = std::env::split_paths(&path).chain(["/usr/sbin", "/usr/bin"].map(PathBuf::from));
+    let mut programs = folders.filter(|folder| folder.is_absolute()).map(|folder| folder.join("runc"));
+    programs.find(|program| program.is_file() && !own.contains(&identity(program)))
+}

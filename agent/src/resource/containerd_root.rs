@@ -1,0 +1,120 @@
+//! The folder of containerd. With its image store, it has all images, whatever `data-root` says.
+
+use std::fs;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::Effect;
+use super::daemon::engine;
+use crate::host::{Fault, Host, systemd};
+use crate::resource::{Description, Kind, Problem, Progress, Remainder};
+
+/// The folder on a disk to which [`USUAL`] should be a link. It has no undo.
+#[derive(Debug)]
+pub enum ContainerdRoot {}
+
+/// The name of that folder.
+pub const NAME: &str = "skep-containerd";
+const USUAL: &str = "/var/lib/containerd";
+/// Where the old data are until the link is there.
+const OLD: &str = "/var/lib/containerd.skep-old";
+
+/// The observed state.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Observed {
+    /// Where the data are. None if there are none.
+    pub data: Option<PathBuf>,
+    /// Whether a move has not ended.
+    pub is_interrupted: bool,
+    /// Whether the user has given them a place, with a link or a mount.
+    pub is_users: bool,
+}
+
+/// A move of the data.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Change {
+    /// Their new place.
+    pub to: PathBuf,
+    /// Whether the engine stops for it.
+    pub restart: bool,
+}
+
+impl Kind for ContainerdRoot {
+    type Key = ();
+    type Desired = PathBuf;
+    type Observed = Observed;
+    type Change = Change;
+    type Receipt = Change;
+
+    fn key(_: &PathBuf) {}
+
+    fn observe(keys: &[()], host: &Host) -> Result<Vec<Observed>, Fault> {
+        Ok(vec![look(host)?; keys.len()])
+    }
+
+    fn diff(to: &PathBuf, observed: &Observed) -> Result<Option<Change>, Problem> {
+        let is_right = observed.is_users || (observed.data.as_ref() == Some(to) && !observed.is_interrupted);
+        Ok((!is_right).then(|| Change { to: to.clone(), restart: observed.data.is_some() }))
+    }
+
+    fn apply(change: &Change, host: &Host, progress: &mut dyn FnMut(Progress)) -> Result<Change, Fault> {
+        let has_engine = change.restart && systemd::property(host, engine::UNIT, "LoadState")? == "loaded";
+        for unit in ["docker.socket", engine::UNIT, "containerd.service"].iter().filter(|_| change.restart) {
+            systemd::turn(host, "stop", unit)?;
+        }
+        progress(Progress::text(format!("copying {USUAL}")));
+        let moved = relocate(&change.to, host);
+        if has_engine {
+            engine::restart(host)?;
+        }
+        moved.map(|()| change.clone())
+    }
+
+    fn key_of(_: &Change) -> Option<()> {
+        Some(())
+    }
+
+    fn rest(_: &Change, _: &Observed) -> Remainder<Change> {
+        Remainder::of(None)
+    }
+
+    fn describe(change: &Change) -> Description {
+        let title = format!("move {USUAL} to {}, and leave a link", change.to.display());
+        Description { effect: Effect::restart_if(change.restart), ..Description::line(title) }
+    }
+}
+
+fn look(host: &Host) -> Result<Observed, Fault> {
+    let (link, is_interrupted) = (fs::read_link(host.path(USUAL)).ok(), host.metadata(OLD)?.is_some());
+    let is_mount =
+        crate::host::mounts::at(&crate::host::text(host, "/proc/self/mountinfo"), Path::new(USUAL)).is_some();
+    let is_users = is_mount || link.as_ref().is_some_and(|link| !link.ends_with(NAME));
+    let folder = [USUAL, OLD].into_iter().find(|path| host.path(path).is_dir());
+    Ok(Observed { data: link.or(folder.map(PathBuf::from)), is_interrupted, is_users })
+}
+
+/// The data stay where they are until the copy is whole.
+fn relocate(to: &Path, host: &Host) -> Result<(), Fault> {
+    let (fault, from) = (|error| Fault::new(to.display(), error), look(host)?.data);
+    let (usual, part, link) =
+        (host.path(USUAL), to.with_extension("part"), host.path(USUAL).with_extension("skep-new"));
+    if let Some(from) = from.filter(|from| from != to) {
+        let script = r#"rm -rf -- "$2" && cp -a -x --reflink=auto -- "$1/." "$2" && sync -f -- "$2" && mv -T --backup=numbered -- "$2" "$3" || { rm -rf -- "$2"; exit 1; }"#;
+        let paths = [&*from, &part, to].map(Path::to_string_lossy);
+        let copy =
+            host.command("sh").args(["-c", script, "sh"]).args(paths).limit(Duration::from_secs(12 * 3600));
+        copy.run()?.expect_success("copying the data of containerd")?;
+    }
+    fs::create_dir_all(host.path(to)).map_err(fault)?;
+    if usual.is_dir() && !usual.is_symlink() {
+        let _ = fs::remove_dir_all(host.path(OLD));
+        fs::rename(&usual, host.path(OLD)).map_err(fault)?;
+    }
+    let _ = fs::remove_file(&link);
+    symlink(to, &link).and_then(|()| fs::rename(&link, &usual)).map_err(fault)?;
+    let _ = fs::remove_dir_all(host.path(OLD));
+    Ok(())
+}

@@ -1,0 +1,29 @@
+//! Whether the disks and devices of the nodes are there.
+
+use crate::cluster::hardware::{needed_disks, of_devices, of_disk};
+use crate::{Check, CheckInput, Family, Finding};
+
+pub(crate) const HARDWARE: Check = Check {
+    id: "hardware",
+    family: Family::System,
+    title: "data disks and devices",
+    explanation: "USB disks drop out under load or with a weak supply, and a file system becomes read-only after an \
+        error. The check compares fstab and the mount units with what is mounted. It is an error if that has happened \
+        to a disk of the key `disks`, of the engine, of a share, or of a folder that a service binds. It is a warning \
+        if a device of the key `devices` is not connected, or if a container still has it from before a replug.",
+    examine,
+};
+
+fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
+    let services = case.services.into_iter().flatten().flat_map(|swarm| &swarm.services);
+    let mounts = services.flat_map(|service| crate::docker::Service(service).spec().mounts());
+    let bound: Vec<_> = mounts.filter_map(|mount| Some(mount.path_of_node()?.into())).collect();
+    let disks = case.each(|subject| {
+        let name = &subject.node.name;
+        let judge = |disk| {
+            of_disk(name, disk).unwrap_or_else(|| Finding::ok(format!("{} is mounted", disk.at.display())))
+        };
+        needed_disks(case.view, name, subject.host, &bound).into_iter().map(judge).collect::<Vec<_>>()
+    });
+    disks.into_iter().chain(of_devices(case.view)).collect()
+}

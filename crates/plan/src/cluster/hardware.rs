@@ -1,0 +1,70 @@
+//! Disks that are missing or read-only, and devices that tasks cannot use.
+
+use std::path::{Path, PathBuf};
+
+use super::{Finding, Host, View};
+use crate::facts::hardware::{DataDisk, DiskState};
+use crate::inventory::hardware;
+use crate::inventory::model::NodeName;
+use crate::inventory::sharing::served;
+use crate::resource::mount::unit_name;
+use crate::words::typed_word;
+
+/// The disks of a node that it needs: those of the inventory, of its engine, of its shares, and of the `bound` folders.
+pub fn needed_disks<'h>(
+    view: &View<'_>,
+    node: &NodeName,
+    host: &'h Host,
+    bound: &[PathBuf],
+) -> Vec<&'h DataDisk> {
+    let (listed, root) = (&hardware::of(view.inventory, node).disks, host.facts.swarm_files.data_directory());
+    let shares = served(view.inventory, node).map(|share| share.path.as_path());
+    let paths: Vec<&Path> =
+        shares.chain(bound.iter().chain(listed.keys()).map(PathBuf::as_path)).chain([root]).collect();
+    let disks = host.facts.surroundings.hardware.disks.iter();
+    disks.filter(|disk| disk.is_own || paths.iter().any(|path| path.starts_with(&disk.at))).collect()
+}
+
+/// None if the disk works.
+pub fn of_disk(node: &NodeName, disk: &DataDisk) -> Option<Finding> {
+    let (at, unit) = (disk.at.display(), typed_word(&unit_name(&disk.at)));
+    let (state, help) = match disk.state {
+        DiskState::Mounted => return None,
+        DiskState::Missing => (
+            "is not mounted",
+            format!(
+                "connect it, and check its power; if it stays away, run `systemctl start {unit}` on {node}, and then `skep up`"
+            ),
+        ),
+        DiskState::ReadOnly => (
+            "has become read-only",
+            format!(
+                "`dmesg | tail` on {node} shows why; check its cable and power, then reboot {node}, which checks the file system"
+            ),
+        ),
+    };
+    Some(Finding::of(node, format!("the disk for {at} on {node} {state}"), help))
+}
+
+/// The listed devices that are not connected, or that a container has lost.
+pub fn of_devices<'v>(view: &'v View<'_>) -> impl Iterator<Item = Finding> + 'v {
+    view.hosts.iter().flat_map(|(node, host)| {
+        let hardware = &host.facts.surroundings.hardware;
+        let missing = hardware.missing.iter().map(move |path| {
+            let help =
+                "connect it, and its task starts by itself; `skep node hardware` lists what is connected";
+            Finding::warning_of(
+                node,
+                format!("the device {} of {node} is not connected", path.display()),
+                help,
+            )
+        });
+        missing.chain(hardware.replugged.iter().map(move |path| {
+            let message = format!(
+                "{} was plugged into {node} again, and a container still has the old one",
+                path.display()
+            );
+            Finding::warning_of(node, message, "restart its service: `skep stack restart STACK SERVICE`")
+        }))
+    })
+}

@@ -1,0 +1,174 @@
+//! Plans the disks and devices of nodes, and lets engines wait for their disks.
+
+use std::path::{Path, PathBuf};
+
+use super::desire::{NFS_UNIT, systemd_value};
+use super::draft::Draft;
+use super::engine::UNIT;
+use super::unmounted::data;
+use super::wait_for_shares::unit_word;
+use super::{Action, PhaseName};
+use crate::cluster::{Finding, Host, View};
+use crate::inventory::hardware::{self, Disk};
+use crate::inventory::model::{Inventory, Node, NodeName};
+use crate::inventory::sharing::served;
+use crate::resource::disk::probe::Block;
+use crate::resource::mount::unit_name;
+use crate::resource::{Change, Key, Observed, Problem, Resource, containerd_root, disk, dropin};
+
+const DROPIN: &str = "20-skep-disks.conf";
+const CONTAINERD: &str = "containerd.service";
+
+pub(super) fn keys(inventory: &Inventory, node: &NodeName) -> Vec<Key> {
+    let disks = hardware::of(inventory, node).disks.iter().map(|(at, disk)| Key::Disk(key(at, disk)));
+    let dropins = [UNIT, CONTAINERD].map(|unit| waiting(unit, String::new()).key());
+    let root = containerd_folder(inventory, node).map(|_| Key::ContainerdRoot(()));
+    disks.chain(dropins).chain(root).chain([Key::Devices(())]).collect()
+}
+
+fn key(at: &Path, disk: &Disk) -> disk::Key {
+    disk::Key { at: at.to_owned(), id: disk.id.clone() }
+}
+
+/// How `--format-disk` names a disk: `n2:/srv/data`.
+pub fn word(node: &NodeName, at: &Path) -> String {
+    format!("{node}:{}", at.display())
+}
+
+/// The blank disks that the inventory wants formatted, each with its [`word`].
+pub fn blank<'v>(view: &'v View<'_>) -> Vec<(String, &'v Disk, &'v Block)> {
+    let mut blank = Vec::new();
+    for (node, host) in view.seen().filter(|(node, _)| view.choices.includes(&node.name)) {
+        for (at, disk) in
+            hardware::of(view.inventory, &node.name).disks.iter().filter(|(_, disk)| disk.format.is_some())
+        {
+            if let Some(Ok(Observed::Disk(observed))) = host.observed.get(&Key::Disk(key(at, disk))) {
+                blank.extend(observed.blank().map(|found| (word(&node.name, at), disk, &found.block)));
+            }
+        }
+    }
+    blank
+}
+
+pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
+    let blank = blank(view);
+    for (node, host) in view.seen() {
+        for resource in resources(view, node, host) {
+            let (name, at) =
+                (&node.name, if let Resource::Disk(it) = &resource { Some(&it.key.at) } else { None });
+            let change = match host.observed.get(&resource.key()) {
+                Some(Ok(observed)) => resource.diff(observed),
+                Some(Err(fault)) if at.is_some() => {
+                    Err(Problem::new(fault.to_string(), "run `skep plan` again"))
+                }
+                _ => Ok(None),
+            };
+            match change {
+                Ok(None) => {}
+                // The copy restarts the engine, so the nodes take turns.
+                Ok(Some(change @ Change::ContainerdRoot(containerd_root::Change { restart: true, .. }))) => {
+                    draft.add(PhaseName::Engine, name, Action::Change(change));
+                }
+                Ok(Some(change)) => draft.add(PhaseName::Hardware, name, Action::Change(change)),
+                Err(Problem { message, mut help }) => {
+                    if let Some(word) =
+                        at.map(|at| word(name, at)).filter(|word| blank.iter().any(|it| it.0 == *word))
+                    {
+                        help = format!(
+                            "`skep up` without `--yes` asks whether to format it; `--format-disk {word}` is the answer for scripts"
+                        );
+                    }
+                    // Files for a new disk would go to the card. A disk that has failed must not stop all other work.
+                    let is_new = at.is_some_and(|at| {
+                        host.facts.surroundings.hardware.disks.iter().all(|it| it.at != *at)
+                    });
+                    let findings = if is_new { &mut draft.plan.refusals } else { &mut draft.plan.problems };
+                    findings.push(Finding::of(name, format!("{name}: {message}"), help));
+                }
+            }
+        }
+    }
+}
+
+fn resources(view: &View<'_>, node: &Node, host: &Host) -> Vec<Resource> {
+    let (inventory, listed) = (view.inventory, hardware::of(view.inventory, &node.name));
+    let root = data(inventory, host);
+    let disk = |(at, disk): (&PathBuf, &Disk)| {
+        let has_share = served(inventory, &node.name).any(|share| share.path.starts_with(at));
+        let wakes = [root.starts_with(at).then_some(UNIT), has_share.then_some(NFS_UNIT)];
+        let format = disk.format.filter(|_| view.choices.format.contains(&word(&node.name, at)));
+        Resource::Disk(disk::Desired {
+            key: key(at, disk),
+            format: format.map(|format| format.name().to_owned()),
+            wakes: wakes.into_iter().flatten().map(str::to_owned).collect(),
+        })
+    };
+    let mut points: Vec<_> = host
+        .facts
+        .surroundings
+        .hardware
+        .disks
+        .iter()
+        .map(|disk| &disk.at)
+        .chain(listed.disks.keys())
+        .collect();
+    points.sort();
+    points.dedup();
+    let (engines, others): (Vec<_>, Vec<_>) = points.into_iter().partition(|at| root.starts_with(at));
+    let requires: String = engines
+        .iter()
+        .map(|at| format!("[Unit]\nRequiresMountsFor=\"{}\"\n", systemd_value(&at.to_string_lossy())))
+        .collect();
+    let waits = wait_for_others(&root, &others, |at| listed.disks.contains_key(at));
+    let mut all: Vec<_> = listed.disks.iter().map(disk).collect();
+    all.extend([waiting(UNIT, format!("{requires}{waits}")), waiting(CONTAINERD, requires)]);
+    let is_there = |to: &PathBuf| {
+        let (at, disk) = listed.disks.iter().find(|(at, _)| to.starts_with(at))?;
+        host.observed.get(&Key::Disk(key(at, disk)))?.as_ref().ok().and_then(|observed| {
+            all.iter().find(|it| it.key() == Key::Disk(key(at, disk)))?.diff(observed).ok()
+        })
+    };
+    let folder = containerd_folder(inventory, &node.name).filter(|to| is_there(to).is_some());
+    all.extend(folder.map(Resource::ContainerdRoot));
+    all.push(Resource::Devices(listed.devices.values().cloned().collect()));
+    all
+}
+
+/// Before the engine starts, each empty mount point is closed to writes. The engine waits only for disks that are listed or
+/// that a container has used: a disk for backups may be away on purpose. A manager keeps its vote without them.
+fn wait_for_others(root: &Path, points: &[&PathBuf], is_listed: impl Fn(&Path) -> bool) -> String {
+    if points.is_empty() {
+        return String::new();
+    }
+    let script: Vec<_> = include_str!("hardware/wait.sh").lines().map(str::trim).collect();
+    let script = script.join("; ").replace("do;", "do").replace("then;", "then");
+    let each =
+        points.iter().flat_map(|at| [at.display().to_string(), unit_name(at), is_listed(at).to_string()]);
+    let words = [script, "sh".to_owned(), root.display().to_string()].into_iter().chain(each);
+    format!(
+        "[Service]\nExecStartPre=-/bin/sh -c {}\n",
+        words.map(|word| unit_word(&word)).collect::<Vec<_>>().join(" ")
+    )
+}
+
+fn waiting(unit: &str, settings: String) -> Resource {
+    let text = match settings.is_empty() {
+        true => settings,
+        false => format!(
+            "# Written by skep: nothing must be written below the mount point of a disk that is missing.\n{settings}"
+        ),
+    };
+    Resource::Dropin(dropin::Desired { unit: unit.to_owned(), name: DROPIN.to_owned(), text, restart: false })
+}
+
+/// The place for containerd's data, if the inventory has the engine's data on a listed disk.
+fn containerd_folder(inventory: &Inventory, node: &NodeName) -> Option<PathBuf> {
+    let root = Path::new(inventory.engine.options.get("data-root")?.as_str()?);
+    Some(
+        hardware::of(inventory, node)
+            .disks
+            .keys()
+            .find(|at| root.starts_with(at))?
+            .join(containerd_root::NAME),
+    )
+}

@@ -1,0 +1,163 @@
+//! Devices in tasks, and disks that skep must not touch. `/dev/fuse` stands in for a stick: a container cannot open it
+//! without a rule, unlike a terminal.
+
+use std::fs;
+
+use crate::support::{Bench, NEWEST, Run, Test};
+
+pub(crate) fn trials() -> Vec<Test> {
+    vec![
+        ("tasks_open_only_the_devices_that_their_node_lists", devices),
+        ("a_disk_with_anything_on_it_is_not_formatted", refusals),
+    ]
+}
+
+const STACK: &str = r#"
+x-task: &task
+  image: localhost/app
+  command: [sh, -c, "for d in /dev/stick /host/stick /host/other; do (: <>$$d) 2>/dev/null && echo $$d; done; echo end; exec sleep infinity"]
+  stop_grace_period: 0s
+  networks: [host]
+networks: {host: {external: true}}
+services:
+  app: {<<: *task, user: "1000", devices: ["/dev/stick:/dev/stick"], volumes: [/usr:/usr:ro], deploy: {mode: global, update_config: {monitor: 1s}}}
+  spy: {<<: *task, volumes: [/usr:/usr:ro, "/dev:/host"], deploy: {mode: global, update_config: {monitor: 1s}}}
+"#;
+
+fn skep(bench: &Bench, arguments: &str) -> Run {
+    bench.skep(&arguments.split(' ').chain(["--yes"]).collect::<Vec<_>>())
+}
+
+/// Gives these nodes more keys.
+fn inventory(bench: &Bench, nodes: &[(&str, &str)], keys: &str, rest: &str) {
+    let roles: Vec<_> = nodes.iter().map(|(name, role)| (*name, format!("{role}, {keys}"))).collect();
+    bench.inventory(&Vec::from_iter(roles.iter().map(|(name, role)| (*name, role.as_str()))), rest);
+}
+
+fn opened(bench: &Bench, node: &str, service: &str, wanted: &str) {
+    bench.settles_to(
+        node,
+        &format!("docker logs $(docker ps -q -f name=web_{service}) 2>&1 | xargs"),
+        wanted,
+    );
+}
+
+fn devices() {
+    const NODES: [(&str, &str); 2] = [("n2", "manager"), ("n1", "worker")];
+    let mut bench = Bench::with_engine("devices", 1);
+    bench.grow_to(skep::lab::Spec {
+        nodes: 2,
+        engine: true,
+        release: Some(NEWEST.to_owned()),
+        ..Default::default()
+    });
+    let bench = &bench;
+    for (node, _) in NODES {
+        bench.on(node, "cd / && tar -c bin lib $(ls -d lib64) | docker import - localhost/app");
+        bench.on(
+            node,
+            "mknod -m 660 /dev/stick c 10 229; chgrp dialout /dev/stick; mknod /dev/other c 10 237",
+        );
+    }
+    fs::write(bench.file("web.yml"), STACK).unwrap();
+    let stacks = "stacks: {web: {files: [web.yml]}}\n";
+    inventory(bench, &NODES, "", stacks);
+    skep(bench, "up").exits(0).says("list the device under `devices` of its node");
+    opened(bench, "n1", "app", "end");
+
+    let started = || bench.on("n1", "systemctl show -P ActiveEnterTimestampMonotonic docker");
+    let before = started();
+    inventory(bench, &NODES, "devices: {stick: /dev/stick}", stacks);
+    skep(bench, "up").exits(0).never("containers get no devices");
+    assert_eq!(started(), before, "the engine needs no restart");
+    skep(bench, "stack restart web").exits(0);
+    for (node, _) in NODES {
+        opened(bench, node, "app", "/dev/stick end");
+        opened(bench, node, "spy", "end");
+        let unlisted = "docker run --rm --network none -v /usr:/usr:ro -v /dev/other:/other localhost/app sh -c ': </other' 2>&1; true";
+        assert!(bench.on(node, unlisted).contains("not permitted"));
+    }
+    skep(bench, "up").exits(0).prints("Nothing to do");
+
+    bench.on("n1", "rm /dev/stick");
+    skep(bench, "status").prints("the device /dev/stick of n1 is not connected");
+    bench.on("n1", "mknod -m 666 /dev/stick c 10 229");
+    skep(bench, "status").prints("a container still has the old one");
+    // Lab nodes have no udev.
+    bench.on(
+        "n1",
+        "old=$(docker ps -q -f name=web_app); /usr/local/sbin/runc skep-replug; timeout 30 docker wait $old",
+    );
+    opened(bench, "n1", "app", "/dev/stick end");
+    skep(bench, "status").exits(0).never("old one");
+
+    bench.on(
+        "n1",
+        "apt-get update -q && apt-get install -qy --reinstall runc docker.io && systemctl restart docker",
+    );
+    opened(bench, "n1", "app", "/dev/stick end");
+    let starts = "docker run --rm --network none -v /usr:/usr:ro localhost/app true";
+    bench.on(
+        "n1",
+        &format!("head -c 99 /dev/urandom >/etc/skep-devices; {starts}; echo /dev/stick >/etc/skep-devices"),
+    );
+
+    bench.on("n1", "docker create --name own --network none -v /usr:/usr:ro localhost/app true");
+    inventory(bench, &NODES, "", stacks);
+    skep(bench, "up").exits(0).prints("remove the wrapper");
+    assert_eq!(
+        bench.on(
+            "n1",
+            "docker start -a own; ls /usr/local/sbin /etc/udev/rules.d | grep -c 'runc\\|skep-dev'; true"
+        ),
+        "0\n"
+    );
+    assert!(!bench.on("n2", "docker node inspect n1").contains("skep.device"));
+    opened(bench, "n1", "app", "end");
+}
+
+fn refusals() {
+    let bench = &Bench::with_engine("disks", 1);
+    bench.on("n1", "apt-get update -q && apt-get install -qy e2fsprogs fdisk lvm2");
+    let attach = "mknod /dev/loop-control c 10 237; for n in $(seq 0 63); do mknod /dev/loop$n b 7 $n; done
+        truncate -s 64M /srv/image && losetup --find --show /srv/image";
+    let device = bench.on("n1", attach);
+    let device = device.trim();
+    // The kernel detaches it when the node's last process ends.
+    bench.on(
+        "n1",
+        &format!("systemd-run -p StandardInput=file:{device} sleep infinity; sleep 1; losetup -d {device}"),
+    );
+    let up = |format: &str| {
+        inventory(
+            bench,
+            &[("n1", "manager")],
+            &format!("disks: {{/srv/data: {{id: {device}{format}}}}}"),
+            "",
+        );
+        let sum = || bench.on("n1", &format!("sync; sha256sum <{device}"));
+        let (before, run) = (sum(), skep(bench, "up --format-disk n1:/srv/data").exits(6));
+        assert_eq!(sum(), before);
+        run
+    };
+    up("").prints("is blank").prints("add `format: ext4`");
+    inventory(
+        bench,
+        &[("n1", "manager")],
+        &format!("disks: {{/srv/data: {{id: {device}, format: ext4}}}}"),
+        "",
+    );
+    skep(bench, "up").exits(6).prints("--format-disk n1:/srv/data");
+    for (prepare, cause) in [
+        ("echo 'label: gpt' | sfdisk -q --no-reread --no-tell-kernel @", "a signature of gpt"),
+        ("wipefs -aqf @; pvcreate -q @", "a signature of LVM2_member"),
+        ("wipefs -aqf @; mkswap -q @", "a signature of swap"),
+        ("wipefs -aqf @; mkfs.ext4 -q @; mount -o ro @ /mnt", "is in use at /mnt"),
+        ("umount /mnt; mkdir /srv/data; touch /srv/data/file", "would hide the files"),
+        ("rm /srv/data/file; echo '@ /srv/data ext4 defaults 0 2' >/etc/fstab", "add `nofail`"),
+    ] {
+        bench.on("n1", &format!("set -e; {}", prepare.replace('@', device)));
+        let run = if cause.contains("nofail") { skep(bench, "plan") } else { up(", format: ext4") };
+        run.prints(cause);
+    }
+}

@@ -1,0 +1,101 @@
+//! Disks and devices with udev and cgroup v2. The kernel of the lab has no USB, so its driver scsi_debug is the stick: it
+//! comes and goes with events of udev, and has a name in `/dev/disk/by-id`.
+
+use std::time::Duration;
+
+use skep::lab::{Arch, Spec};
+
+use super::support::{Bench, Test};
+
+pub(crate) fn trials() -> Vec<Test> {
+    vec![("on_machines_a_task_survives_a_replug_and_the_engine_waits_for_its_disk", run)]
+}
+
+const BOOT: Duration = Duration::from_secs(400);
+
+fn inventory(bench: &Bench, keys: &str, rest: &str) {
+    bench.inventory(&[("n1", &format!("manager, {keys}"))], rest);
+}
+
+fn run() {
+    let spec = Spec {
+        machines: vec![Arch::Amd64],
+        nodes: 0,
+        engine: true,
+        packages: &["e2fsprogs"],
+        ..Spec::default()
+    };
+    let bench = &Bench::up("kernel-hardware", spec);
+    bench.on("n1", "cd / && tar -c bin lib lib64 | docker import - localhost/app");
+    let stick = bench.on(
+        "n1",
+        "modprobe scsi_debug; modprobe sd_mod; sleep 5; udevadm settle; ls /dev/disk/by-id/scsi-* | head -n1",
+    );
+    bench.skep(&["node", "hardware"]).exits(0).prints("scsi_debug").prints("format: ext4");
+    devices(bench, stick.trim());
+    disk(bench);
+}
+
+fn devices(bench: &Bench, stick: &str) {
+    let stack = format!(
+        "networks: {{host: {{external: true}}}}\nservices: {{app: {{image: localhost/app, command: [sleep, infinity], \
+         stop_grace_period: 0s, networks: [host], volumes: ['/usr:/usr:ro'], devices: ['{stick}:/dev/stick']}}}}\n"
+    );
+    std::fs::write(bench.file("web.yml"), stack).unwrap();
+    inventory(bench, &format!("devices: {{stick: {stick}}}"), "stacks: {web: {files: [web.yml]}}\n");
+    bench.skep(&["up", "--yes"]).exits(0);
+    let read = "docker exec $(docker ps -q) head -c 512 /dev/stick | wc -c";
+    assert_eq!(
+        bench.on(
+            "n1",
+            &format!("docker info -f '{{{{.CgroupVersion}}}}'; {read}; systemctl daemon-reload; {read}")
+        ),
+        "2\n512\n512\n"
+    );
+    let old = bench.on("n1", "docker ps -q");
+    bench.on("n1", "echo 1 >/sys/block/sda/device/delete; udevadm settle");
+    bench.skep(&["status"]).prints("is not connected");
+    bench.on("n1", "for host in /sys/class/scsi_host/*; do echo - - - >$host/scan; done");
+    bench.settles_within(BOOT, "n1", &format!("docker ps -q | grep -v {} | wc -l", old.trim()), "1");
+    assert_eq!(bench.on("n1", read), "512\n");
+    bench.skep(&["stack", "rm", "web", "--yes"]).exits(0);
+}
+
+/// A file is the second drive. It is missing after a boot, until the test connects it.
+fn disk(bench: &Bench) {
+    const CONNECT: &str = "modprobe loop; losetup /dev/loop5 /srv/image; udevadm settle";
+    bench.on("n1", &format!("echo y | docker network rm ingress; truncate -s 1G /srv/image; {CONNECT}"));
+    inventory(
+        bench,
+        "disks: {/srv/data: {id: /dev/loop5, format: ext4}}",
+        "engine: {options: {data-root: /srv/data/docker}}\n",
+    );
+    bench.skep(&["up", "--yes"]).exits(6);
+    bench
+        .skep(&["up", "--yes", "--format-disk", "n1:/srv/data"])
+        .exits(0)
+        .prints("format /dev/loop5 (model unknown, 1.0 GB");
+    bench.skep(&["up", "--yes", "--format-disk", "n1:/srv/data"]).exits(0).prints("Nothing to do");
+    let state = "docker info -f '{{.DockerRootDir}} {{.Swarm.ControlAvailable}}' 2>&1; readlink /var/lib/containerd; docker images -q | wc -l";
+    let whole = "/srv/data/docker true\n/srv/data/skep-containerd\n1";
+    bench.settles_within(BOOT, "n1", state, whole);
+
+    bench.on("n1", "sync");
+    bench.lab().stop_node("n1").unwrap();
+    bench.lab().start_node("n1").unwrap();
+    bench.settles_within(BOOT, "n1", "systemctl list-jobs --no-legend | wc -l", "0");
+    assert_eq!(
+        bench.on("n1", "systemctl is-active docker; mkdir /srv/data/docker 2>/dev/null; ls -A /srv/data"),
+        "inactive\n"
+    );
+    bench.skep(&["status"]).exits(1).prints("the disk for /srv/data on n1 is not mounted");
+    bench.on("n1", CONNECT);
+    bench.settles_within(BOOT, "n1", "systemctl is-active docker; true", "active");
+    bench.settles_within(BOOT, "n1", state, whole);
+    assert!(bench.on("n1", "journalctl -b -u 'systemd-fsck@*'").contains("loop5"));
+
+    inventory(bench, "", "engine: {options: {data-root: /srv/data/docker}}\n");
+    bench.skep(&["up", "--yes"]).exits(0).prints("Nothing to do");
+    bench.on("n1", "echo 1 >/sys/fs/ext4/loop5/trigger_fs_error; mount -o remount,abort /srv/data; true");
+    bench.skep(&["audit", "--no-ports"]).exits(4).prints("the disk for /srv/data on n1 has become read-only");
+}
