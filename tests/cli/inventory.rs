@@ -365,6 +365,8 @@ fn check_names_bad_floating_addresses_and_limits_with_their_place() {
         ),
         ("firewall: {limit: {1-1024: []}}", "would limit SSH"),
         ("firewall: {limit: {80/sctp: []}}", "is not a port"),
+        ("firewall: {limit: {2377: [10.1.0.7]}}", "a port of the swarm"),
+        ("firewall: {limit: {80: [10.1.0.7/24]}}", "`10.1.0.7` for one machine"),
         ("firewall: {limit: {80: [], 70-90/UDP: []}}", "limited already"),
         ("firewall: {limit: {80: [lan]}}", "is not an address or a network"),
     ] {

@@ -119,7 +119,7 @@ impl Kind for OwnUnit {
         let verb = match () {
             () if files.is_empty() => "stop and remove",
             () if before.is_empty() => "set up and start",
-            () if before == files => "start",
+            () if before == files => "enable and start",
             () => "change",
         };
         let text = |files: &'_ Files, path: &Path| files.get(path).cloned();
@@ -213,7 +213,7 @@ mod tests {
         for (wanted, observed, title) in [
             ("", has("", false), None),
             ("1", has("1", true), None),
-            ("1", has("1", false), Some("start u.service")),
+            ("1", has("1", false), Some("enable and start u.service")),
             ("1", has("", false), Some("set up and start u.service")),
             ("2", has("1", true), Some("change u.service")),
             ("", has("1", false), Some("stop and remove u.service")),

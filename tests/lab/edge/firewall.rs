@@ -69,6 +69,10 @@ pub(super) fn run() {
     no_way_around(bench);
     skep(bench, "up").exits(0).prints("Nothing to do");
 
+    for change in ["insert rule inet skep guard accept", "flush table inet skep"] {
+        bench.on("n1", &format!("nft {change}; sleep 3"));
+        reaches(bench, "22", 0);
+    }
     bench.on("n1", "systemctl enable --now nftables");
     bench.settles_to("n1", "nft list tables | grep -c skep; true", "1");
     bench.on("n1", "systemctl restart docker");
@@ -120,7 +124,7 @@ fn a_member_misses_a_new_node(bench: &Bench, firewall: &str) {
     bench.settles("n1", |members| members.iter().any(|member| member.contains("n3 Ready")));
     bench.lab().start_node("n2").unwrap();
     bench.awake(&["n2"]);
-    skep(bench, "status").exits(1).prints("the firewall of n2 does not run, or has other rules");
+    skep(bench, "status").exits(1).prints("the firewall of n2 is off, is not enabled, or has other rules");
     skep(bench, "up").exits(0);
     skep(bench, "status").exits(0);
 }

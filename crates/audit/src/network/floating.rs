@@ -9,10 +9,11 @@ pub(crate) const FLOATING: Check = Check {
     title: "floating addresses",
     explanation: "An address of the key `floating` should be on exactly one node. The check reads the addresses of \
         all nodes. It is an error if no node has it, because its service answers nowhere or keepalived does not run. \
-        It is also an error if several have it: they do not hear each other, and clients reach either of them.",
+        It is also an error if several have it: they do not hear each other, and clients reach either of them. \
+        So is a node whose keepalived is off or has old addresses.",
     examine: |case| {
         let single = holders(case.view).into_iter().filter(|(_, holders)| holders.len() == 1);
         let held = single.map(|(address, holders)| Finding::ok(format!("holds {address}")).about(holders));
-        held.chain(findings(case.view)).collect()
+        held.chain(findings(case.view)).chain(crate::plan::floating::outdated(case.view)).collect()
     },
 };

@@ -28,8 +28,8 @@ fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
             () if outdated.as_ref().is_some_and(|finding| finding.nodes.contains(name)) => None,
             () if open.is_empty() => Some(Finding::ok("this computer reaches no port of the swarm")),
             () if has_firewall => Some(Finding::error(format!("{reaches} in spite of the firewall")).remedy(format!(
-                "if this computer sends from the address of a node, as through its VPN, all is well; otherwise look at \
-                 `nft list table inet skep` on {name}"
+                "if this computer sends from the address of a node, as through its VPN, all is well; otherwise run \
+                 `systemctl restart skep-firewall` on {name}"
             ))),
             () => Some(
                 Finding::note(format!("{reaches}; whoever reaches {}/udp too can send into overlay networks", data_path::port(case.view)))

@@ -30,6 +30,12 @@ impl Checker<'_> {
             };
             if file.nodes().any(|(_, node)| limit.has(ssh_port(&node.port), "tcp")) {
                 self.refuse(ports, "would limit SSH, which could lock you out", "leave the port of SSH out");
+            } else if [2377, 7946, 4789].iter().any(|port| limit.ports == (*port..=*port)) {
+                self.refuse(
+                    ports,
+                    "is a port of the swarm, which only its members reach",
+                    "remove this line",
+                );
             } else if limits.iter().any(overlaps) {
                 self.refuse(
                     ports,
@@ -43,8 +49,15 @@ impl Checker<'_> {
     }
 
     fn limit_network(&mut self, text: &Spot<String>) -> Option<IpNet> {
-        let found = network(text).map(|network| network.trunc());
-        if found.is_none() {
+        let found = network(text);
+        if let Some(written) = found.filter(|it| *it != it.trunc()) {
+            let help = format!(
+                "write `{}` for one machine, or `{}` for all of them",
+                written.addr(),
+                written.trunc()
+            );
+            self.refuse(text, "is an address in a network, not the network itself", help);
+        } else if found.is_none() {
             self.refuse(
                 text,
                 "is not an address or a network",

@@ -12,8 +12,10 @@ impl Checker<'_> {
         let all: Vec<_> =
             file.floating.iter().filter_map(|(name, keys)| self.floating_one(name, keys)).collect();
         for (first, later) in pairs(&all).filter(|(first, later)| first.router_id() == later.router_id()) {
-            let message =
-                format!("the addresses of `{}` and `{}` end in the same number", first.name, later.name);
+            let message = format!(
+                "the addresses of `{}` and `{}` are the same, or end in the same number",
+                first.name, later.name
+            );
             let help = "choose another address: nodes tell floating addresses apart by that number";
             self.error(&file.floating.span_of(&later.name), message, help);
         }

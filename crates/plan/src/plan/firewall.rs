@@ -155,8 +155,8 @@ pub(super) fn admits_chosen(view: &View<'_>, members: &Members, change: &own_uni
     !change.after.files.is_empty() && needed.any(|rule| !before.lines().any(|line| line.trim() == rule))
 }
 
-/// What the firewall leaves open, and members that miss a change.
-pub(super) fn warnings(view: &View<'_>, changes: bool) -> Vec<Finding> {
+/// What the firewall leaves open.
+pub(super) fn warnings(view: &View<'_>) -> Vec<Finding> {
     if view.inventory.swarm.firewall.is_none() {
         return Vec::new();
     }
@@ -168,15 +168,7 @@ pub(super) fn warnings(view: &View<'_>, changes: bool) -> Vec<Finding> {
         );
         Some(Finding::of(&node.name, message, "write the clients of its exports as addresses or networks"))
     });
-    let names = view.inventory.nodes.iter().map(|node| &node.name);
-    let off: Vec<_> = names
-        .filter(|name| !view.hosts.contains_key(*name) && view.membership().named(name).is_some())
-        .collect();
-    let missed = (changes && !off.is_empty()).then(|| {
-        let message = format!("the firewall of {} is not changed, and may shut new nodes out", list(&off));
-        Finding::new(&[], message, "run `skep up` when all nodes are on again")
-    });
-    open.chain(missed).collect()
+    open.collect()
 }
 
 /// The steps after nodes have left the swarm for good: they lose their firewall, and the others close to them.
@@ -204,7 +196,9 @@ pub fn outdated(view: &View<'_>) -> Option<Finding> {
             .map_or(true, |it| own_units::step(view, &node.name, it).is_some())
     };
     let nodes: Vec<_> = view.seen().filter(differs).map(|(node, _)| node.name.clone()).collect();
-    let message =
-        format!("the firewall of {} does not run, or has other rules than the inventory", list(&nodes));
+    let message = format!(
+        "the firewall of {} is off, is not enabled, or has other rules than the inventory",
+        list(&nodes)
+    );
     (!nodes.is_empty()).then(|| Finding::new(&nodes, message, "run `skep up`"))
 }

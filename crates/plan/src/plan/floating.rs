@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::templates::Texts;
 use super::{Phase, PhaseName, Step};
-use crate::cluster::{Host, View, advertise};
+use crate::cluster::{Finding, Host, View, advertise};
 use crate::facts::Interface;
 use crate::facts::floating::{LIST, NAME};
 use crate::inventory::floating::{Floating, Probe};
@@ -156,4 +156,18 @@ fn fitting_link<'h>(
 pub fn before_removal(view: &View<'_>, leaving: &[NodeName]) -> Phase<Vec<Step>> {
     let steps = leaving.iter().filter_map(|node| super::own_units::step(view, node, absent()));
     Phase { name: PhaseName::Floating, steps: steps.collect() }
+}
+
+/// The nodes that cannot take an address over, or that may hold one which the inventory does not have.
+pub fn outdated(view: &View<'_>) -> Option<Finding> {
+    let differs = |(node, host): &(&Node, &Host)| {
+        let wanted = wanted(view.inventory, node, host, &Texts::new(&view.inventory.templates, node));
+        wanted.map_or(true, |it| super::own_units::step(view, &node.name, it).is_some())
+    };
+    let nodes: Vec<_> = view.seen().filter(differs).map(|(node, _)| node.name.clone()).collect();
+    let message = format!(
+        "skep's keepalived on {} is off, is not enabled, or has other addresses than the inventory",
+        crate::words::list(&nodes)
+    );
+    (!nodes.is_empty()).then(|| Finding::new(&nodes, message, "run `skep up`"))
 }

@@ -55,8 +55,24 @@ pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
             Finding::of(name, error.message(), error.help()).merge_into(&mut draft.plan.refusals);
         }
     }
-    let changes = !draft.phase(PhaseName::Firewall).is_empty();
-    draft.plan.warn(firewall::warnings(view, changes).into_iter().filter(|it| view.choices.concerns(it)));
+    draft.plan.warn(firewall::warnings(view).into_iter().filter(|it| view.choices.concerns(it)));
+    let names = view.inventory.nodes.iter().map(|node| &node.name);
+    let off: Vec<_> = names
+        .filter(|name| !view.hosts.contains_key(*name) && view.membership().named(name).is_some())
+        .collect();
+    for (phase, what, effect) in [
+        (PhaseName::Firewall, "the firewall", "is not changed, and may shut new nodes out"),
+        (
+            PhaseName::Floating,
+            "the keepalived",
+            "is not changed, and may take an address that the inventory had before",
+        ),
+    ] {
+        if !off.is_empty() && !draft.phase(phase).is_empty() {
+            let message = format!("{what} of {} {effect}", crate::words::list(&off));
+            draft.plan.warn([Finding::new(&[], message, "run `skep up` when all nodes are on again")]);
+        }
+    }
 }
 
 fn change(view: &View<'_>, node: &NodeName, desired: &own_unit::Desired) -> Option<own_unit::Change> {

@@ -30,7 +30,9 @@ pub fn with_floating(service: &Value, observed: &Observed, floating: &BTreeSet<S
     let mut addresses = routes(Labels::of(service));
     addresses
         .extend(Service(service).ports().filter(|port| !port.on_host).filter_map(|port| at(first, port)));
-    addresses.extend(Task(task).ports().filter_map(|port| at(own, port)));
+    // A task does not always report its ports again after its node has lost the managers.
+    let fixed = Service(service).ports().filter(|port| port.on_host && port.number > 0);
+    addresses.extend(Task(task).ports().chain(fixed).filter_map(|port| at(own, port)));
     addresses.sort();
     addresses.dedup();
     addresses

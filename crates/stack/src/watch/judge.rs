@@ -16,7 +16,7 @@ use crate::cluster::health::{FindingKind, Health};
 use crate::cluster::{BACKUP_LABEL, Finding, Severity, View, hardware, open_hosts, volume_labels};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
-use crate::plan::firewall;
+use crate::plan::{self, firewall};
 use crate::stack::health::Condition;
 use crate::stack::ledger::Ledger;
 use crate::stack::plan::Observed;
@@ -71,7 +71,10 @@ pub fn judge(input: &LookInput<'_>) -> Look {
         }),
     );
     problems.extend(
-        firewall::outdated(view).map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)),
+        firewall::outdated(view)
+            .into_iter()
+            .chain(plan::floating::outdated(view))
+            .map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)),
     );
     problems.extend(open_hosts::now(view).iter().map(|open| {
         let finding = open.finding(view).counted_as(Severity::Warning);

@@ -73,12 +73,20 @@ impl Members {
     }
 }
 
-/// A node with a cable and Wi-Fi in one network may send from either address.
+/// A node with a cable and Wi-Fi in one network may send from either, but only from the first address of each. Further ones may
+/// move to other machines, as those of the user's own keepalived do.
 fn seen(view: &View<'_>, node: &Node) -> Option<BTreeSet<IpAddr>> {
     let facts = &view.hosts.get(&node.name)?.facts;
     let advertised = advertise::current(node, facts).ok()?;
+    let is_alike =
+        |(ip, prefix): &&(IpAddr, u8)| advertised.contains(ip) && *prefix == advertised.prefix_len();
+    let links =
+        facts.network.iter().filter(|link| !link.name.contains(':') && !advertise::is_containers(&link.name));
     Some(
-        advertise::own(&facts.network).map(|own| own.addr()).filter(|own| advertised.contains(own)).collect(),
+        links
+            .filter_map(|link| Some(link.addresses.iter().find(is_alike)?.0))
+            .chain([advertised.addr()])
+            .collect(),
     )
 }
 

@@ -6,8 +6,9 @@ use crate::cluster::floating::findings;
 use crate::facts::Support;
 use crate::inventory::firewall::{Firewall, Limit};
 use crate::inventory::floating::{Floating, Probe};
-use crate::inventory::model::Position;
 use crate::inventory::model::Role::{Manager, Worker};
+use crate::inventory::model::{NodeName, Position};
+use crate::plan::swarm::removal::availability;
 use crate::plan::tests::{on_settled_hosts, share};
 use crate::plan::{Action, PhaseName, Plan, firewall, floating, make};
 use crate::resource::{Change, Key, Observed, file, own_unit};
@@ -95,6 +96,30 @@ fn a_node_that_is_off_changes_no_rule() {
     assert!(rules(&world).contains("ip saddr 192.168.2.102 accept") && !rules(&world).contains("2001:"));
     let world = applied(world).off("n2").off("n1");
     assert_eq!(nodes(&world, PhaseName::Firewall), [""; 0]);
+}
+
+#[test]
+fn addresses_that_may_move_to_another_machine_are_not_admitted() {
+    let mut world = world();
+    let network = &mut world.facts_mut("n1").network;
+    network[0]
+        .addresses
+        .extend([("192.168.2.77".parse().unwrap(), 32), ("192.168.2.78".parse().unwrap(), 24)]);
+    network.push(interface("eth0:1", &["192.168.2.79/24"]));
+    assert!(!rules(&world).contains("192.168.2.7"), "{}", rules(&world));
+}
+
+#[test]
+fn old_addresses_and_the_drain_of_the_last_node_are_named() {
+    let mut world = applied(world());
+    assert_eq!(floating::outdated(&world.view()), None);
+    let warnings = |nodes: &[NodeName]| availability(&world.view(), nodes, "drain").warnings.len();
+    assert_eq!([warnings(&["n1".into()]), warnings(&["n1".into(), "n2".into()])], [0, 1]);
+    world.inventory.swarm.floating[0].address = Ipv4Addr::new(192, 168, 2, 52);
+    assert_eq!(floating::outdated(&world.view()).unwrap().nodes.len(), 2);
+    assert!(
+        make(&world.off("n2").view()).warnings.iter().any(|it| it.message.contains("the keepalived of n2"))
+    );
 }
 
 #[test]
