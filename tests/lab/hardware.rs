@@ -15,7 +15,7 @@ pub(crate) fn trials() -> Vec<Test> {
 const STACK: &str = r#"
 x-task: &task
   image: localhost/app
-  command: [sh, -c, "for d in /dev/stick /host/stick /host/other; do (: <>$$d) 2>/dev/null && echo $$d; done; echo end; exec sleep infinity"]
+  command: [sh, -c, "for d in /dev/stick /host/stick /host/other; do [ -c $$d ] && (: <>$$d) 2>/dev/null && echo $$d; done; echo end; exec sleep infinity"]
   stop_grace_period: 0s
   networks: [host]
 networks: {host: {external: true}}

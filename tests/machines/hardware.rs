@@ -31,6 +31,7 @@ fn run() {
         "n1",
         "modprobe scsi_debug; modprobe sd_mod; sleep 5; udevadm settle; ls /dev/disk/by-id/scsi-* | head -n1",
     );
+    inventory(bench, "", "");
     bench.skep(&["node", "hardware"]).exits(0).prints("scsi_debug").prints("format: ext4");
     devices(bench, stick.trim());
     disk(bench);
