@@ -73,6 +73,10 @@ pub(super) fn run() {
         bench.on("n1", &format!("nft {change}; sleep 3"));
         reaches(bench, "22", 0);
     }
+    // After a power cut, Docker 20.10 may keep a port of the host for a task that is gone.
+    let portless: Vec<_> = super::STACK.lines().filter(|line| !line.contains("ports:")).collect();
+    std::fs::write(bench.file("web.yml"), portless.join("\n")).unwrap();
+    skep(bench, "up").exits(0);
     bench.on("n1", "systemctl enable --now nftables");
     bench.settles_to("n1", "nft list tables | grep -c skep; true", "1");
     bench.on("n1", "systemctl restart docker");
