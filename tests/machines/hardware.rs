@@ -97,6 +97,9 @@ fn disk(bench: &Bench) {
 
     inventory(bench, "", "engine: {options: {data-root: /srv/data/docker}}\n");
     bench.skep(&["up", "--yes"]).exits(0).prints("Nothing to do");
-    bench.on("n1", "echo 1 >/sys/fs/ext4/loop5/trigger_fs_error; mount -o remount,abort /srv/data; true");
-    bench.skep(&["audit", "--no-ports"]).exits(4).prints("the disk for /srv/data on n1 has become read-only");
+    bench.on("n1", "echo 1 >/sys/fs/ext4/loop5/trigger_fs_error; sleep 5");
+    bench
+        .skep(&["audit", "--no-ports"])
+        .exits(4)
+        .prints("the disk for /srv/data on n1 is read-only, or has errors");
 }

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::inspection::nfs::declared::{self, Declared};
 use super::read::mount_table;
 use crate::devices::{self, LIST};
+use crate::host::mounts::Row;
 use crate::host::{Host, text};
 use crate::resource::disk::OURS;
 
@@ -38,7 +39,7 @@ pub struct DataDisk {
 pub enum DiskState {
     /// It is mounted as it should be.
     Mounted,
-    /// It should take writes, and does not.
+    /// It should take writes and does not, or its file system has errors.
     ReadOnly,
     /// It is not mounted.
     Missing,
@@ -56,7 +57,9 @@ impl Hardware {
             };
             let state = match table.iter().rfind(|row| row.at == at || row.at == declared.at) {
                 None => DiskState::Missing,
-                Some(row) if row.info.options.iter().any(is_stopped) => DiskState::ReadOnly,
+                Some(row) if row.info.options.iter().any(is_stopped) || has_errors(row, host) => {
+                    DiskState::ReadOnly
+                }
                 Some(_) => DiskState::Mounted,
             };
             DataDisk { is_own: text(host, &declared.by).starts_with(OURS), at: declared.at, state }
@@ -75,6 +78,16 @@ impl Hardware {
     pub(super) fn is_empty(&self) -> bool {
         *self == Self::default()
     }
+}
+
+/// Many kernels stop all writes to ext4 after an error, and still list it as `rw`. A check of the file system resets the count.
+fn has_errors(row: &Row, host: &Host) -> bool {
+    let device = std::fs::read_link(host.path(format!("/sys/dev/block/{}", row.device))).unwrap_or_default();
+    let count = text(
+        host,
+        &format!("/sys/fs/ext4/{}/errors_count", device.file_name().unwrap_or_default().display()),
+    );
+    count.trim().parse::<u64>().is_ok_and(|count| count > 0)
 }
 
 fn is_data_disk(declared: &Declared) -> bool {

@@ -37,9 +37,9 @@ pub fn of_disk(node: &NodeName, disk: &DataDisk) -> Option<Finding> {
             ),
         ),
         DiskState::ReadOnly => (
-            "has become read-only",
+            "is read-only, or has errors",
             format!(
-                "`dmesg | tail` on {node} shows why; check its cable and power, then reboot {node}, which checks the file system"
+                "`dmesg | tail` on {node} shows why; check its cable and power, then reboot {node}; that checks the file system, unless its line in fstab ends with 0"
             ),
         ),
     };

@@ -9,6 +9,7 @@ use super::unmounted::data;
 use super::wait_for_shares::unit_word;
 use super::{Action, PhaseName};
 use crate::cluster::{Finding, Host, View};
+use crate::facts::hardware::DiskState;
 use crate::inventory::hardware::{self, Disk};
 use crate::inventory::model::{Inventory, Node, NodeName};
 use crate::inventory::sharing::served;
@@ -115,20 +116,32 @@ fn resources(view: &View<'_>, node: &Node, host: &Host) -> Vec<Resource> {
     points.sort();
     points.dedup();
     let (engines, others): (Vec<_>, Vec<_>) = points.into_iter().partition(|at| root.starts_with(at));
-    let requires: String = engines
-        .iter()
-        .map(|at| format!("[Unit]\nRequiresMountsFor=\"{}\"\n", systemd_value(&at.to_string_lossy())))
-        .collect();
+    let requirement =
+        |at: &PathBuf| format!("[Unit]\nRequiresMountsFor=\"{}\"\n", systemd_value(&at.to_string_lossy()));
+    // A disk of the user that skep has never seen mounted may be gone for good. Its node has its own problem in the plan.
+    let is_required = |at: &&PathBuf| {
+        let is_missing = host
+            .facts
+            .surroundings
+            .hardware
+            .disks
+            .iter()
+            .any(|disk| disk.at == **at && disk.state == DiskState::Missing);
+        let has_it = matches!(host.observed.get(&waiting(UNIT, String::new()).key()),
+        Some(Ok(Observed::Dropin(dropin::Observed { text: Some(text), .. }))) if text.contains(&requirement(at)));
+        listed.disks.contains_key(*at) || !is_missing || has_it
+    };
+    let requires: String = engines.into_iter().filter(is_required).map(requirement).collect();
     let waits = wait_for_others(&root, &others, |at| listed.disks.contains_key(at));
     let mut all: Vec<_> = listed.disks.iter().map(disk).collect();
     all.extend([waiting(UNIT, format!("{requires}{waits}")), waiting(CONTAINERD, requires)]);
-    let is_there = |to: &PathBuf| {
-        let (at, disk) = listed.disks.iter().find(|(at, _)| to.starts_with(at))?;
-        host.observed.get(&Key::Disk(key(at, disk)))?.as_ref().ok().and_then(|observed| {
-            all.iter().find(|it| it.key() == Key::Disk(key(at, disk)))?.diff(observed).ok()
+    let can_be_mounted = |to: &PathBuf| {
+        let has_no_problem = |it: &Resource| matches!(host.observed.get(&it.key()), Some(Ok(observed)) if it.diff(observed).is_ok());
+        all.iter().any(|it| {
+            matches!(it, Resource::Disk(disk) if to.starts_with(&disk.key.at)) && has_no_problem(it)
         })
     };
-    let folder = containerd_folder(inventory, &node.name).filter(|to| is_there(to).is_some());
+    let folder = containerd_folder(inventory, &node.name).filter(can_be_mounted);
     all.extend(folder.map(Resource::ContainerdRoot));
     all.push(Resource::Devices(listed.devices.values().cloned().collect()));
     all
