@@ -41,7 +41,7 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
 
 fn prepare(bundle: &Path, id: &str) -> Option<()> {
     let listed = fs::read_to_string(LIST).ok()?;
-    let listed: Vec<_> = listed.lines().filter_map(|line| fs::canonicalize(line).ok()).collect();
+    let listed: Vec<_> = listed.lines().map(PathBuf::from).collect();
     let (file, new) = (bundle.join("config.json"), bundle.join("config.json.new"));
     let mut config = serde_json::from_slice(&fs::read(&file).ok()?).ok()?;
     let granted = grant::add(&mut config, &listed);

@@ -420,7 +420,8 @@ fn check_names_bad_disks_and_devices() {
         ("disks: {/srv/a: {id: usb-a}, /srv/b: {id: usb-a}}", "two mount points"),
         ("disks: {/srv/a: {id: usb-a}, /srv/a/b: {id: usb-b}}", "mount point of another disk"),
         ("devices: {all: /dev/}", "is not a device"),
-        ("devices: {gpu: /dev/dri, card: /dev/dri/card0}", "does not fit `gpu: /dev/dri`"),
+        ("devices: {gpu: /dev/dri, card: /dev/dri/card0}", "and `/dev/dri` overlap"),
+        ("devices: {stick: '/dev/ttyUSB0:/dev/ttyACM0'}", "is not a device"),
     ] {
         let ran = with_hardware(keys, "a: {image: a}", &["inventory", "check"]);
         assert!(ran.code == 2 && ran.stderr.contains(cause), "{keys}: {}", ran.stderr);
@@ -453,7 +454,7 @@ fn a_stick_serves_one_task_and_a_gpu_many() {
         assert!(
             (ran.code == 0) == cause.is_empty()
                 && ran.stderr.contains(cause)
-                && !ran.stderr.contains("no devices"),
+                && !ran.stderr.contains("only the devices"),
             "{}",
             ran.stderr
         );

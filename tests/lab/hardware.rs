@@ -15,7 +15,7 @@ pub(crate) fn trials() -> Vec<Test> {
 const STACK: &str = r#"
 x-task: &task
   image: localhost/app
-  command: [sh, -c, "for d in /dev/stick /host/stick /host/other; do [ -c $$d ] && (: <>$$d) 2>/dev/null && echo $$d; done; echo end; exec sleep infinity"]
+  command: [sh, -c, "for d in /dev/stick /host/real /host/other; do [ -c $$d ] && (: <>$$d) 2>/dev/null && echo $$d; done; echo end; exec sleep infinity"]
   stop_grace_period: 0s
   networks: [host]
 networks: {host: {external: true}}
@@ -56,7 +56,7 @@ fn devices() {
         bench.on(node, "cd / && tar -c bin lib $(ls -d lib64) | docker import - localhost/app");
         bench.on(
             node,
-            "mknod -m 660 /dev/stick c 10 229; chgrp dialout /dev/stick; mknod /dev/other c 10 237",
+            "mknod -m 660 /dev/real c 10 229; chgrp dialout /dev/real; ln -s real /dev/stick; mknod /dev/other c 10 237",
         );
     }
     fs::write(bench.file("web.yml"), STACK).unwrap();
@@ -68,15 +68,20 @@ fn devices() {
     let started = || bench.on("n1", "systemctl show -P ActiveEnterTimestampMonotonic docker");
     let before = started();
     inventory(bench, &NODES, "devices: {stick: /dev/stick}", stacks);
-    skep(bench, "up").exits(0).never("containers get no devices");
+    skep(bench, "up").exits(0).never("get only the devices");
     assert_eq!(started(), before, "the engine needs no restart");
     skep(bench, "stack restart web").exits(0);
     for (node, _) in NODES {
         opened(bench, node, "app", "/dev/stick end");
         opened(bench, node, "spy", "end");
-        let unlisted = "docker run --rm --network none -v /usr:/usr:ro -v /dev/other:/other localhost/app sh -c ': </other' 2>&1; true";
-        assert!(bench.on(node, unlisted).contains("not permitted"));
+        for unlisted in ["/dev/other", "/dev/real"] {
+            let open = format!(
+                "docker run --rm --network none -v /usr:/usr:ro -v {unlisted}:/other localhost/app sh -c ': </other' 2>&1; true"
+            );
+            assert!(bench.on(node, &open).contains("not permitted"), "{unlisted}");
+        }
     }
+    inventory(bench, &NODES, "devices: {renamed: /dev/stick}", stacks);
     skep(bench, "up").exits(0).prints("Nothing to do");
 
     bench.on("n1", "rm /dev/stick");
@@ -104,7 +109,7 @@ fn devices() {
 
     bench.on("n1", "docker create --name own --network none -v /usr:/usr:ro localhost/app true");
     inventory(bench, &NODES, "", stacks);
-    skep(bench, "up").exits(0).prints("remove the wrapper");
+    skep(bench, "up").exits(0).prints("remove the wrapper").prints("tasks that have it stop");
     assert_eq!(
         bench.on(
             "n1",

@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
-use nix::sys::stat::{major, minor};
+use nix::libc::{major, minor};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -28,7 +28,8 @@ pub(super) fn add(config: &mut Value, listed: &[PathBuf]) -> Vec<Granted> {
         let Some(source) = mount["source"].as_str().filter(|source| source.starts_with("/dev/")) else {
             continue;
         };
-        if !fs::canonicalize(source).is_ok_and(|real| listed.iter().any(|one| real.starts_with(one))) {
+        // Another name of the device does not count: a deploy could not see that two services have one stick.
+        if source.contains("..") || !listed.iter().any(|one| Path::new(source).starts_with(one)) {
             continue;
         }
         let is_read_only = mount["options"].as_array().is_some_and(|all| all.contains(&json!("ro")));

@@ -21,6 +21,21 @@ pub struct Unmounted {
     pub by: String,
 }
 
+impl Unmounted {
+    /// The command that mounts it, and what to do if its disk is gone for good.
+    #[doc(hidden)]
+    pub fn advice(&self) -> (String, String) {
+        let (at, by) = (self.at.display(), &self.by);
+        match by.rsplit_once('/').filter(|_| by.ends_with(".mount")) {
+            Some((_, unit)) => (
+                format!("systemctl start '{unit}'"),
+                format!("remove {by}, and its entry in `disks` if it has one"),
+            ),
+            None => (format!("mount {at}"), format!("remove its line from {by}")),
+        }
+    }
+}
+
 /// Compares `/etc/fstab` and the administrator's mount units with what is mounted.
 pub(super) fn read(host: &Host) -> Vec<Unmounted> {
     let declared = declared::read(host);

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::mount::unit_name;
-use crate::facts::inspection::nfs::declared;
+use super::mount::{declared, unit_name};
+
 use crate::host::{Fault, Host, mounts, systemd, text};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChange};
 use probe::Found;
@@ -153,7 +153,13 @@ impl Kind for Disk {
                 .expect_success(&unit)?;
         }
         systemd::daemon_reload(host)?;
-        systemd::turn(host, "start", &unit).map(|()| change.clone())
+        let help = |fault: Fault| {
+            match fault.cause.contains("already mounted") {
+true => fault.help("a container still has the disk from before: stop the services that bind it, or reboot the node"),
+false => fault,
+}
+        };
+        systemd::turn(host, "start", &unit).map(|()| change.clone()).map_err(help)
     }
 
     fn key_of(change: &Change) -> Option<Key> {
@@ -171,6 +177,9 @@ impl Kind for Disk {
         let title = match (format, &change.before.declared) {
             (Some(kind), _) => format!("format {id} ({disk}) with {kind}, and mount it at {at}"),
             (None, Some(UsersMount { by, .. })) => format!("mount {id} at {at}, as {by} says"),
+            (None, None) if change.before.mounted.is_some() => {
+                format!("set up the unit that mounts {id} at {at}")
+            }
             (None, None) => format!("mount {id} at {at}, now and at each boot"),
         };
         Description { text: change.file(), ..Description::line(title) }
@@ -234,7 +243,7 @@ fn obstacle(Key { at, .. }: &Key, observed: &Observed) -> Option<(String, String
         _ if is_mounted => return None,
         _ if !block.mounted.is_empty() => (
             format!("is in use at {}", block.mounted),
-            format!("write that mount point, or correct the `id`; {LIST}"),
+            "write that mount point, or correct the `id`; to move it, first take it out as docs/hardware.md says".to_owned(),
         ),
         _ if observed.has_files => (
             format!("would hide the files in {at}"),

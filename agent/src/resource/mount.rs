@@ -12,6 +12,8 @@ use crate::host::{Fault, Host, systemd};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChange};
 
 mod advice;
+#[doc(hidden)]
+pub mod declared;
 mod rest;
 mod stale;
 mod unit_name;

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::located_value::Spot;
 use super::model::{Inventory, NodeName};
 
-/// The node label that says that a node lists a device. The name of the device follows.
+/// The node label that says that a node lists a device. See [`label`].
 pub const LABEL: &str = "skep.device.";
 
 /// A data disk.
@@ -70,6 +70,12 @@ pub struct Disk {
 pub fn of<'i>(inventory: &'i Inventory, node: &NodeName) -> &'i Hardware {
     static NONE: Hardware = Hardware { disks: BTreeMap::new(), devices: BTreeMap::new() };
     inventory.swarm.hardware.get(node).unwrap_or(&NONE)
+}
+
+/// The label of the nodes that list this path. It does not have the device's name, so another name stops no task.
+pub fn label(path: &Path) -> String {
+    let below = path.strip_prefix("/dev").unwrap_or(path).to_string_lossy();
+    LABEL.to_owned() + &below.replace(|c: char| !c.is_ascii_alphanumeric() && !"_.".contains(c), "-")
 }
 
 /// Whether only one program can use a device: it is a serial line.

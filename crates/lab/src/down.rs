@@ -54,7 +54,9 @@ impl Lab {
     /// Removes only what skep created. The state file is the last one, so that an interrupted removal can be repeated.
     fn remove_files(&self) -> Result<(), LabError> {
         let nodes = self.folder.join("nodes");
-        if nodes.exists() {
+        if nodes.exists() && fs::remove_dir_all(&nodes).is_err() {
+            // The mount point of a disk is immutable.
+            let _ = super::command::short("chattr", &["-R", "-f", "-i", &nodes.to_string_lossy()]);
             at(fs::remove_dir_all(&nodes), "remove", &nodes)?;
         }
         let public = with_suffix(&self.key(), ".pub");

@@ -5,7 +5,7 @@
 
 pub mod bound;
 pub mod databases;
-pub mod declared;
+
 pub mod docker;
 pub mod kept;
 pub mod place;
@@ -14,6 +14,7 @@ pub mod rpc;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+pub use crate::resource::mount::declared;
 use bound::Bound;
 use databases::Database;
 use declared::Declared;

@@ -12,7 +12,7 @@ use crate::model::NodeName;
 impl Checker<'_> {
     /// Only the nodes that have any.
     pub(super) fn hardware(&mut self) -> BTreeMap<NodeName, Hardware> {
-        let (file, mut known) = (self.file, BTreeMap::new());
+        let (file, mut known) = (self.file, Vec::new());
         let mut all = BTreeMap::new();
         for (name, node) in file.nodes() {
             let devices = file.defaults.devices.iter().chain(node.devices.iter());
@@ -63,35 +63,31 @@ impl Checker<'_> {
         disks
     }
 
-    /// A compose file names a path and gets the nodes with its name, so each must stand for the other.
-    fn device(
-        &mut self,
-        name: &Spot<String>,
-        written: &Spot<String>,
-        known: &mut BTreeMap<String, PathBuf>,
-    ) -> PathBuf {
+    /// A path in a compose file must lead to one label.
+    fn device(&mut self, name: &Spot<String>, written: &Spot<String>, known: &mut Vec<PathBuf>) -> PathBuf {
         let help = "use 1 to 40 lower-case letters, digits, `-` and `_`";
         self.require(name, is_lower_name(name, "-_", 40), "cannot be the name of a device", help);
         let path = self.node_path(written, "device");
-        let overlaps = |other: &Path| other.starts_with(&path) || path.starts_with(other);
-        if !path.starts_with("/dev") || path == Path::new("/dev") {
+        let overlaps =
+            |other: &&PathBuf| **other != path && (other.starts_with(&path) || path.starts_with(other));
+        if !path.starts_with("/dev")
+            || path == Path::new("/dev")
+            || written.contains(['*', '?'])
+            || written.contains(":/")
+        {
             self.refuse(
                 written,
                 "is not a device",
                 "name one device below /dev, or a folder such as /dev/dri",
             );
-        } else if let Some((other, its)) = known
-            .iter()
-            .find(|(other, its)| if **other == name.value { **its != path } else { overlaps(its) })
-        {
-            let trouble = format!("does not fit `{other}: {}`", its.display());
+        } else if let Some(other) = known.iter().find(overlaps) {
             self.refuse(
                 written,
-                &trouble,
-                "give a path one name on all nodes, and each other path another name",
+                &format!("and `{}` overlap", other.display()),
+                "list the folder or the single devices, in the same way on all nodes",
             );
         }
-        known.entry(name.value.clone()).or_insert(path.clone());
+        known.push(path.clone());
         path
     }
 }

@@ -78,12 +78,12 @@ fn of_unknown(hosts: &str, unknown: &Unknown) -> String {
         Unknown::Silent { .. } => {
             format!("wait until it answers, or look at `journalctl -u docker` on {hosts}")
         }
-        Unknown::Unmounted(unmounted) => format!(
-            "mount the disk on {hosts} (`mount {}`), then run `systemctl restart docker` there; if the disk \
-             is gone for good, remove its line from {}",
-            unmounted.at.display(),
-            unmounted.by
-        ),
+        Unknown::Unmounted(unmounted) => {
+            let (mount, removal) = unmounted.advice();
+            format!(
+                "mount the disk on {hosts} (`{mount}`), then run `systemctl restart docker` there; if the disk is gone for good, {removal}"
+            )
+        }
         Unknown::LeftBehind(folder) => format!(
             "if you still need that swarm, let the engine of {hosts} use that data again (`data-root`); if \
              not, remove {}, or run `skep up --assume-new {hosts}`",

@@ -70,13 +70,16 @@ pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
                 Ok(Some(change @ Change::ContainerdRoot(containerd_root::Change { restart: true, .. }))) => {
                     draft.add(PhaseName::Engine, name, Action::Change(change));
                 }
-                Ok(Some(change)) => draft.add(PhaseName::Hardware, name, Action::Change(change)),
+                Ok(Some(change)) => {
+                    draft.plan.warn(taken_away(name, &change));
+                    draft.add(PhaseName::Hardware, name, Action::Change(change));
+                }
                 Err(Problem { message, mut help }) => {
                     if let Some(word) =
                         at.map(|at| word(name, at)).filter(|word| blank.iter().any(|it| it.0 == *word))
                     {
                         help = format!(
-                            "`skep up` without `--yes` asks whether to format it; `--format-disk {word}` is the answer for scripts"
+                            "to format it, answer the question of `skep up` with yes, or add `--format-disk {word}`; `--yes` is not enough"
                         );
                     }
                     // Files for a new disk would go to the card. A disk that has failed must not stop all other work.
@@ -89,6 +92,21 @@ pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
             }
         }
     }
+}
+
+fn taken_away(node: &NodeName, change: &Change) -> Option<Finding> {
+    let Change::Devices(change) = change else { return None };
+    let gone: Vec<_> =
+        change.before.iter().filter(|path| !change.after.contains(path)).map(|path| path.display()).collect();
+    let message =
+        format!("{node} does not list {} any more: tasks that have it stop there", crate::words::list(&gone));
+    (!gone.is_empty()).then(|| {
+        Finding::of(
+            node,
+            message,
+            "unless another node lists it, change their `devices`, and deploy their stacks",
+        )
+    })
 }
 
 fn resources(view: &View<'_>, node: &Node, host: &Host) -> Vec<Resource> {

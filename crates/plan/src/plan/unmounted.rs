@@ -54,14 +54,13 @@ fn is_connected(host: &Host, path: &Path) -> bool {
     })
 }
 
-fn refusal(node: &Node, what: &str, Unmounted { at, source, by }: &Unmounted) -> Finding {
+fn refusal(node: &Node, what: &str, unmounted: &Unmounted) -> Finding {
+    let (Unmounted { at, source, by }, (mount, removal)) = (unmounted, unmounted.advice());
     let (name, at) = (&node.name, at.display());
     Finding::of(
         name,
         format!("{name}: the disk for {what} is missing: {source} is not mounted at {at} ({by})"),
-        format!(
-            "connect it and run `mount {at}` on {name}; if it is gone for good, remove its line from {by}"
-        ),
+        format!("connect it and run `{mount}` on {name}; if it is gone for good, {removal}"),
     )
 }
 

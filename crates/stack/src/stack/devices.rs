@@ -12,7 +12,7 @@ use super::scalar;
 use super::tasks::name;
 use crate::cluster::Finding;
 use crate::docker::{self, EditSpec, Labels, Spec};
-use crate::inventory::hardware::{self, LABEL, is_exclusive};
+use crate::inventory::hardware::{self, is_exclusive};
 use crate::inventory::model::Inventory;
 use crate::inventory::yaml::{self, Yaml};
 use crate::inventory::{Diagnostic, Location};
@@ -23,6 +23,8 @@ pub struct Wanted {
     service: String,
     /// Its name in the inventory.
     name: String,
+    /// The label of the nodes that list it.
+    label: String,
     source: PathBuf,
     target: String,
     is_read_only: bool,
@@ -47,7 +49,8 @@ pub fn take(project: &mut Project, inventory: Option<&Inventory>) -> Vec<Wanted>
             let Some((source, target, permissions)) = parts(entry) else { return true };
             let nodes: Vec<_> =
                 listed.iter().filter(|(_, path)| Path::new(&source).starts_with(path)).collect();
-            all.extend(nodes.first().map(|(name, _)| Wanted {
+            all.extend(nodes.first().map(|(name, listed)| Wanted {
+                label: hardware::label(listed),
                 service: service.key.clone(),
                 name: (*name).clone(),
                 source: source.into(),
@@ -91,7 +94,7 @@ pub fn add(stack: &mut Stack, devices: &[Wanted]) -> Vec<Diagnostic> {
             continue;
         };
         let mut constraints: Vec<_> = Spec(&service.spec).constraints().map(str::to_owned).collect();
-        let own = format!("node.labels.{LABEL}{} == true", device.name);
+        let own = format!("node.labels.{} == true", device.label);
         constraints.extend(Some(own).filter(|own| !constraints.contains(own)));
         let mut spec = EditSpec(&mut service.spec);
         spec.set_constraints(constraints);

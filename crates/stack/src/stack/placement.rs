@@ -75,6 +75,10 @@ fn help(constraint: &Constraint, nodes: &[Value]) -> String {
         known.extend(node.labels().pairs().map(|(key, _)| format!("node.labels.{key}")));
         known.extend(node.engine_labels().pairs().map(|(key, _)| format!("engine.labels.{key}")));
     }
+    if !known.contains(attribute) && attribute.contains(crate::inventory::hardware::LABEL) {
+        return "no member has this device yet: list it under `devices` of its node, and run `skep up`"
+            .to_owned();
+    }
     if !known.contains(attribute) {
         // All labels begin alike, so only their own names are compared.
         let start = if attribute.starts_with("node.labels.") { "node.labels." } else { "" };

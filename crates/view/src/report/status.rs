@@ -276,9 +276,12 @@ impl From<Condition> for Tone {
     }
 }
 
-/// The labels of a node, without the one that repeats its name.
+/// The labels of a node, without those that repeat its name and its devices.
 fn labels(node: &NodeHealth) -> String {
-    let own = node.labels.iter().filter(|(key, _)| *key != NODE_LABEL);
+    let own = node
+        .labels
+        .iter()
+        .filter(|(key, _)| *key != NODE_LABEL && !key.starts_with(crate::inventory::hardware::LABEL));
     own.map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" ")
 }
 

@@ -73,8 +73,8 @@ fn inherited(view: &View<'_>, node: &Node, ghosts: &[&SwarmNode]) -> BTreeMap<St
     labels.extend(
         hardware::of(view.inventory, &node.name)
             .devices
-            .keys()
-            .map(|name| (format!("{}{name}", hardware::LABEL), "true".to_owned())),
+            .values()
+            .map(|path| (hardware::label(path), "true".to_owned())),
     );
     labels.extend(node.labels.clone());
     labels.insert(NODE_LABEL.to_owned(), node.name.0.clone());

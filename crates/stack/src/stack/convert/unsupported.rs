@@ -45,7 +45,7 @@ const IGNORED: &[Row] = &[
     ),
     (
         &["devices"],
-        "containers get no devices",
+        "containers get only the devices that the inventory lists",
         "list the device under `devices` of its node in the inventory, with the same path, and run `skep up`; `skep node hardware` proposes the line",
     ),
     (&["domainname"], "containers get no domain name", "use `hostname`"),

@@ -4,11 +4,10 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use crate::facts::read::names_in;
+use super::setting;
 use crate::host::Host;
 use crate::host::mounts::unescape;
 use crate::host::systemd::UNITS;
-use crate::resource::mount::setting;
 
 /// A mount that should be made at boot.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,7 +42,7 @@ impl std::fmt::Display for Declared {
 /// Reads the declared mounts. What cannot be read is left out.
 pub(crate) fn read(host: &Host) -> Vec<Declared> {
     let mut declared = fstab(&crate::host::text(host, "/etc/fstab"));
-    let names = names_in(host, UNITS);
+    let names = host.names(UNITS).unwrap_or_default();
     for name in names.iter().filter(|name| name.ends_with(".mount") || name.ends_with(".automount")) {
         let path = format!("{UNITS}/{name}");
         declared.extend(unit(&path, &crate::host::text(host, &path)));
