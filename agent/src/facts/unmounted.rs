@@ -29,7 +29,7 @@ impl Unmounted {
         match by.rsplit_once('/').filter(|_| by.ends_with(".mount")) {
             Some((_, unit)) => (
                 format!("systemctl start '{unit}'"),
-                format!("remove {by}, and its entry in `disks` if it has one"),
+                format!("remove {by} and its entry in `disks`, and run `chattr -i {at}`"),
             ),
             None => (format!("mount {at}"), format!("remove its line from {by}")),
         }
