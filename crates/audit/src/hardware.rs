@@ -23,7 +23,12 @@ fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
         let judge = |disk| {
             of_disk(name, disk).unwrap_or_else(|| Finding::ok(format!("{} is mounted", disk.at.display())))
         };
-        needed_disks(case.view, name, subject.host, &bound).into_iter().map(judge).collect::<Vec<_>>()
+        let needed = needed_disks(case.view, name, subject.host, &bound);
+        let none = needed.is_empty().then(|| Finding::ok("needs no data disk"));
+        let findings = needed.into_iter().map(judge).chain(none);
+        findings
+            .map(|finding| finding.seen("/etc/fstab, mount units", "compared with what is mounted"))
+            .collect::<Vec<_>>()
     });
     disks.into_iter().chain(of_devices(case.view)).collect()
 }
