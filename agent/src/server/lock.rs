@@ -6,8 +6,8 @@
 //! heard from its controller.
 
 use std::fs::{self, File};
-use std::io::{self, Read, Seek, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::io::{self, Read, Seek};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::Path;
 use std::process;
 use std::thread;
@@ -142,16 +142,18 @@ impl Lock {
         self.write()
     }
 
+    /// Overwrites the file at once, and fills the rest of a longer text with spaces. If the file were emptied first, a
+    /// second run would find no name while this agent waits for a processor or a disk.
     fn write(&mut self) -> io::Result<()> {
         let named = LockOwner { holder: Some(self.holder.clone()), ..self.owner.clone() };
-        let text = serde_json::to_vec(&named)?;
-        self.file.set_len(0)?;
-        self.file.rewind()?;
-        self.file.write_all(&text)
+        let mut text = serde_json::to_vec(&named)?;
+        let old_length = usize::try_from(self.file.metadata()?.len()).unwrap_or_default();
+        text.resize(text.len().max(old_length), b' ');
+        self.file.write_all_at(&text, 0)
     }
 }
 
-/// Reads who holds the lock. The file is empty for a moment while it is written, so a few attempts are made.
+/// Reads who holds the lock. A new file is empty for a moment, and a read can meet a write, so a few attempts are made.
 fn holder(mut file: File) -> LockOwner {
     for _ in 0..10 {
         if let Some(mut owner) = read(&mut file) {
@@ -221,6 +223,22 @@ mod tests {
         assert_eq!(theirs(&path), LockOwner { finishing: true, ..owner("x") });
         drop(lock);
         drop(ours(&path, "second", Claim::Free));
+    }
+
+    #[test]
+    fn the_file_is_never_empty_while_the_holder_writes_it() {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let path = directory.path().join("lock");
+        let mut lock = ours(&path, "first", Claim::Free);
+        let writer = thread::spawn(move || {
+            for length in 0..2000 {
+                lock.step(Some("x".repeat(length % 50))).expect("the file can be written");
+            }
+        });
+        while !writer.is_finished() {
+            assert_ne!(fs::metadata(&path).expect("a file").len(), 0);
+        }
+        writer.join().expect("it has written all");
     }
 
     #[test]
