@@ -6,6 +6,7 @@ use std::path::Path;
 use super::outline::{Outline, WrittenNode, outline};
 use super::{EditError, before, confirm, deeper_comments, indent_at, line_end_of, load, next_line};
 use crate::HostArg;
+use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::file::{File, FirstLogin};
 use crate::located_value::Spot;
 use crate::model::Role;
@@ -103,7 +104,27 @@ pub fn remove_node(path: &Path, text: &str, name: &str) -> Result<String, EditEr
     file.nodes.as_mut().expect("the node was found there").value.0.remove(place);
     let new = outline(text).and_then(|outline| without(text, &outline, place));
     let by_hand = || EditError::ByHand { name: name.to_owned(), change: "remove it".to_owned() };
-    confirm(path, new, &file, by_hand)
+    let kept = new.iter().flat_map(|new| new.bytes()).zip(text.bytes()).take_while(|(a, b)| a == b).count();
+    let cut = kept..kept + new.as_ref().map_or(0, |new| text.len().saturating_sub(new.len()));
+    confirm(path, new, &file, by_hand).map_err(|error| match error {
+        EditError::Invalid(found) => {
+            let found = found.iter().map(|one| before_removal(one.clone(), text, &cut, name)).collect();
+            EditError::Invalid(Diagnostics::in_file(path, text, found))
+        }
+        other => other,
+    })
+}
+
+/// Turns an error of the text without the bytes `cut` into one of `text`, which the user has and which has the node.
+fn before_removal(mut one: Diagnostic, text: &str, cut: &Range<usize>, name: &str) -> Diagnostic {
+    if one.span.start >= cut.start {
+        one.span = one.span.start + cut.len()..one.span.end + cut.len();
+    }
+    if text.get(one.span.clone()).is_some_and(|marked| marked.trim_matches(['"', '\'']) == name) {
+        one.message = format!("`{name}` is still needed here");
+        one.help = Some("first give its job to another node, or take it out here, and run `skep up`".into());
+    }
+    one
 }
 
 /// The file, and the place of a node in its `nodes`.

@@ -195,7 +195,15 @@ fn a_node_that_others_need_stays() {
     let remove = |text: &str| remove_node(Path::new("cluster.yml"), text, "n2");
     let nodes = "nodes:\n  n1: {address: a, role: manager}\n  n2: {address: b, role: worker}\n";
     let share = "shares:\n  data: {server: n2, path: /srv, clients: ['*']}\n";
-    assert!(matches!(remove(&format!("{nodes}{share}")), Err(EditError::Invalid(_))));
+    let address = "floating:\n  web: {address: 10.0.0.50, port: 80, on: [n1, 'n2']}\n";
+    for (text, place) in [
+        (format!("{nodes}{share}"), "5:18"),
+        (format!("{share}{nodes}"), "2:18"),
+        (format!("{nodes}{address}"), "5:48"),
+    ] {
+        let error = remove(&text).expect_err("refused").to_string();
+        assert!(error.contains(&format!("cluster.yml:{place}: error: `n2` is still needed here")), "{error}");
+    }
     assert!(matches!(remove("nodes: {n2: {address: a, role: manager}}"), Err(EditError::Invalid(_))));
     let kept = "nodes:\n  n1: {address: a, role: manager}\n";
     assert_eq!(remove(nodes).expect("removed"), kept);
