@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 use crate::cluster::quorum::quorum;
 use crate::event::Command;
 use crate::plan::shutdown;
-use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
 use crate::run::stack::{manager, spread};
 use crate::run::swarm_keys::unlock_managers;
 use crate::run::workflow::Workflow;
+use crate::run::{exit, floating};
 
 /// How long boards may take to boot after a power cut, unless the user names a time.
 const BOOT: Duration = Duration::from_secs(180);
@@ -42,11 +42,15 @@ pub(crate) async fn start(common: &Common) -> Result<u8, Failure> {
     }
     unlock_managers(&flow).await?;
     flow.await_leader().await;
-    if flow.make("Start the services?", shutdown::start).await
+    let is_started = flow.make("Start the services?", shutdown::start).await;
+    if is_started
         && !flow.accounts.is_empty()
         && let Some(manager) = manager::of(&flow.run, &flow.observation)
         && !spread::after_start(&flow, &manager).await?
     {
+        flow.code = Some(exit::FAILED);
+    }
+    if is_started && !floating::await_holders(&mut flow).await {
         flow.code = Some(exit::FAILED);
     }
     Ok(flow.end_for_all().await)

@@ -182,6 +182,15 @@ pub(super) fn failures() {
     bench.on(STRANGER, ": >/run/answers");
     bench.settles_to(STRANGER, "tail -n1 /run/answers | cut -d' ' -f2", holder);
     skep(bench, "up").exits(0).prints("Nothing to do");
+
+    skep(bench, "node rm n2").exits(2).says("`n2` is still needed here");
+    skep(bench, "shutdown").exits(0);
+    for node in names() {
+        bench.lab().start_node(node).unwrap();
+        bench.awake(&[node]);
+    }
+    skep(bench, "start").exits(0).says(&format!("{address} is on n"));
+    assert_eq!(holders(bench, &names(), address).len(), 1);
 }
 
 fn overlay_traffic_of_the_holder(bench: &Bench, holder: &str) {
