@@ -65,7 +65,17 @@ fn devices(bench: &Bench, stick: &str) {
 /// A file is the second drive. It is missing after a boot, until the test connects it.
 fn disk(bench: &Bench) {
     const CONNECT: &str = "modprobe loop; losetup /dev/loop5 /srv/image; udevadm settle";
+    const OWN: &str = "losetup /dev/loop6 /srv/own.image; udevadm settle";
     bench.on("n1", &format!("echo y | docker network rm ingress; truncate -s 1G /srv/image; {CONNECT}"));
+    // The user's own disk, with a folder that a container binds.
+    bench.on(
+        "n1",
+        &format!(
+            "set -e; truncate -s 64M /srv/own.image; mkfs.ext4 -q /srv/own.image; {OWN}; mkdir /srv/own
+            echo '/dev/loop6 /srv/own ext4 nofail 0 0' >>/etc/fstab; systemctl daemon-reload; mount /srv/own
+            docker create --name own --network none -v /usr:/usr:ro -v /srv/own/app:/app localhost/app touch /app/mark"
+        ),
+    );
     inventory(
         bench,
         "disks: {/srv/data: {id: /dev/loop5, format: ext4}}",
@@ -91,13 +101,24 @@ fn disk(bench: &Bench) {
     );
     bench.skep(&["status"]).exits(1).prints("the disk for /srv/data on n1 is not mounted");
     bench.on("n1", CONNECT);
+    bench.settles_within(BOOT, "n1", "systemctl list-jobs --no-legend | grep -c srv-own.mount; true", "1");
+    assert_eq!(
+        bench.on("n1", "systemctl is-active docker; mkdir /srv/own/app 2>/dev/null; ls -A /srv/own"),
+        "activating\n"
+    );
+    bench.on("n1", OWN);
     bench.settles_within(BOOT, "n1", "systemctl is-active docker; true", "active");
     bench.settles_within(BOOT, "n1", state, whole);
+    assert_eq!(
+        bench.on("n1", "docker start -a own; findmnt -no SOURCE -T /srv/own/app/mark"),
+        "/dev/loop6\n"
+    );
     assert!(bench.on("n1", "journalctl -b -u 'systemd-fsck@*'").contains("loop5"));
 
     inventory(bench, "", "engine: {options: {data-root: /srv/data/docker}}\n");
     bench.skep(&["up", "--yes"]).exits(0).prints("Nothing to do");
     bench.on("n1", "echo 1 >/sys/fs/ext4/loop5/trigger_fs_error; sleep 5");
+    bench.skep(&["plan"]).exits(0).prints("the disk for /srv/data on n1 is read-only, or has errors");
     bench
         .skep(&["audit", "--no-ports"])
         .exits(4)

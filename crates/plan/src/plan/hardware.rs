@@ -8,6 +8,7 @@ use super::engine::UNIT;
 use super::unmounted::data;
 use super::wait_for_shares::unit_word;
 use super::{Action, PhaseName};
+use crate::cluster::hardware::{needed_disks, of_devices, of_disk};
 use crate::cluster::{Finding, Host, View};
 use crate::facts::hardware::DiskState;
 use crate::inventory::hardware::{self, Disk};
@@ -92,6 +93,15 @@ pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
             }
         }
     }
+}
+
+/// Devices that tasks cannot use, and disks that take no writes. No step fixes either.
+pub(super) fn warnings(view: &View<'_>) -> Vec<Finding> {
+    let disks = view.hosts.iter().flat_map(|(node, host)| {
+        let needed = needed_disks(view, node, host, &[]).into_iter();
+        needed.filter(|disk| disk.state == DiskState::ReadOnly).filter_map(|disk| of_disk(node, disk))
+    });
+    disks.chain(of_devices(view)).collect()
 }
 
 fn taken_away(node: &NodeName, change: &Change) -> Option<Finding> {

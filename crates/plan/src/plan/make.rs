@@ -41,7 +41,7 @@ const WARNINGS: &[fn(&View<'_>) -> Vec<Finding>] = &[
     moved::warnings,
     shares::warnings,
     pools::warnings,
-    |view| crate::cluster::hardware::of_devices(view).collect(),
+    hardware::warnings,
     |view| Identity::HostKey.findings(view).collect(),
     clones::cut_short,
     kernel::warnings,
