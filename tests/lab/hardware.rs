@@ -3,14 +3,18 @@
 
 use std::fs;
 
+use crate::repository::Repository;
 use crate::support::{Bench, NEWEST, Run, Test};
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
         ("tasks_open_only_the_devices_that_their_node_lists", devices),
+        ("a_task_has_its_device_after_an_upgrade_of_the_engine", upgrades),
         ("a_disk_with_anything_on_it_is_not_formatted", refusals),
     ]
 }
+
+const NODES: [(&str, &str); 2] = [("n2", "manager"), ("n1", "worker")];
 
 const STACK: &str = r#"
 x-task: &task
@@ -42,16 +46,8 @@ fn opened(bench: &Bench, node: &str, service: &str, wanted: &str) {
     );
 }
 
-fn devices() {
-    const NODES: [(&str, &str); 2] = [("n2", "manager"), ("n1", "worker")];
-    let mut bench = Bench::with_engine("devices", 1);
-    bench.grow_to(skep::lab::Spec {
-        nodes: 2,
-        engine: true,
-        release: Some(NEWEST.to_owned()),
-        ..Default::default()
-    });
-    let bench = &bench;
+/// Gives the nodes an image and devices. Returns the inventory's line for the stack.
+fn plug_in(bench: &Bench) -> &'static str {
     for (node, _) in NODES {
         bench.on(node, "cd / && tar -c bin lib $(ls -d lib64) | docker import - localhost/app");
         bench.on(
@@ -60,7 +56,19 @@ fn devices() {
         );
     }
     fs::write(bench.file("web.yml"), STACK).unwrap();
-    let stacks = "stacks: {web: {files: [web.yml]}}\n";
+    "stacks: {web: {files: [web.yml]}}\n"
+}
+
+fn devices() {
+    let mut bench = Bench::with_engine("devices", 1);
+    bench.grow_to(skep::lab::Spec {
+        nodes: 2,
+        engine: true,
+        release: Some(NEWEST.to_owned()),
+        ..Default::default()
+    });
+    let bench = &bench;
+    let stacks = plug_in(bench);
     inventory(bench, &NODES, "", stacks);
     skep(bench, "up").exits(0).says("list the device under `devices` of its node");
     opened(bench, "n1", "app", "end");
@@ -96,11 +104,6 @@ fn devices() {
     opened(bench, "n1", "app", "/dev/stick end");
     skep(bench, "status").exits(0).never("old one");
 
-    bench.on(
-        "n1",
-        "apt-get update -q && apt-get install -qy --reinstall runc docker.io && systemctl restart docker",
-    );
-    opened(bench, "n1", "app", "/dev/stick end");
     let starts = "docker run --rm --network none -v /usr:/usr:ro localhost/app true";
     bench.on(
         "n1",
@@ -119,6 +122,39 @@ fn devices() {
     );
     assert!(!bench.on("n2", "docker node inspect n1").contains("skep.device"));
     opened(bench, "n1", "app", "end");
+}
+
+fn upgrades() {
+    let bench = &Bench::with_engine("upgrade", 2);
+    let (stacks, devices) = (plug_in(bench), "devices: {stick: /dev/stick}");
+    inventory(bench, &NODES, devices, stacks);
+    skep(bench, "up").exits(0);
+    let task = |node| bench.on(node, "docker ps -q -f name=web_app");
+    let before = ["n1", "n2"].map(task);
+
+    // The user takes engine, containerd and runc from the next release.
+    bench.on(
+        "n2",
+        "set -e; sed -i s/bookworm/trixie/g $(grep -rl bookworm /etc/apt/sources.list*); apt-get update -q
+         DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends docker.io docker-cli containerd runc
+         systemctl restart containerd docker",
+    );
+    bench.settles_to("n2", "docker version -f '{{.Server.Version}}' | cut -d. -f1", "26");
+    bench.settles_to("n2", "docker service ls --format '{{.Replicas}}' | xargs", "2/2 2/2");
+
+    // With Docker's packages, runc belongs to another package.
+    let Repository { url, fingerprint, .. } = Repository::serve(bench);
+    let engine =
+        format!("engine: {{source: docker, repository: {{url: '{url}', key_fingerprint: {fingerprint}}}}}");
+    inventory(bench, &NODES, devices, &format!("{stacks}{engine}\n"));
+    skep(bench, "up --replace-engine --limit n1").exits(0);
+    bench.on("n1", "dpkg -s containerd.io");
+
+    for (node, before) in ["n1", "n2"].into_iter().zip(before) {
+        opened(bench, node, "app", "/dev/stick end");
+        opened(bench, node, "spy", "end");
+        assert_ne!(task(node), before, "the new engine has started the task");
+    }
 }
 
 fn refusals() {
