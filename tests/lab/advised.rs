@@ -105,6 +105,10 @@ fn a_wrong_tag_is_no_lost_volume(bench: &Bench) {
     let db = |settings| service("db", IDLE, settings, "volumes: ['data:/db']") + VOLUMES;
     let constraint = "placement: {constraints: [node.labels.skep.volume.new_data == here]}";
     deploy(bench, "new", &db("").replace("sh:1", "sh:typo"), &[]).exits(1).prints(constraint);
+    // The swarm may have tried either node, or both.
+    for node in ["n1", "n2"] {
+        bench.on(node, "docker volume create new_data");
+    }
     deploy(bench, "new", &db(constraint), &[]).exits(0);
 }
 

@@ -182,6 +182,13 @@ impl<'a> Question<'a> {
                 .member(node)
                 .map(Answer::On)
                 .ok_or_else(|| self.missing(Some(node), &format!("{node} is not in the swarm"))),
+            // A task that cannot start leaves an empty volume on each node that tried it.
+            _ if used.is_empty()
+                && copies.iter().all(is_empty)
+                && self.check_backups(None, false).is_ok() =>
+            {
+                Ok(Answer::New)
+            }
             _ => Err(self.ask(copies.into_iter())),
         }
     }

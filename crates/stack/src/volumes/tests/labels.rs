@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use super::*;
 use crate::stack::convert::{Service, Stack};
+use crate::volumes::copies::Measure;
 use crate::volumes::left_behind::{Departure, warnings};
 use crate::volumes::listing::{RowState, rows};
-use crate::volumes::{Start, StartWatch, first_label};
+use crate::volumes::{Start, StartWatch, first_label, ties};
 
 /// The node that gets the label of `data`, or the problem.
 fn first(catalog: &Catalog) -> String {
@@ -36,6 +37,23 @@ fn a_first_deployment_finds_the_data_and_never_guesses() {
         first(&swarm().service("db", &["data"])),
         "a service uses the volume data, but no node has it"
     );
+}
+
+#[test]
+fn empty_copies_need_no_choice_unless_the_volume_has_had_data() {
+    let problems = |mut catalog: Catalog, files| {
+        for node in ["n1", "n3"] {
+            catalog = catalog.has(node, "data");
+            catalog.measures.insert((node.into(), "data".into()), Measure { files, ..Measure::default() });
+        }
+        let specs = [database().pinned().swarm.services[0]["Spec"].clone()];
+        let ties = ties::plan(&BTreeSet::from(["data".to_owned()]), &specs, &catalog, &[]);
+        assert_eq!(ties.labels.len() + ties.problems.len(), 1);
+        ties.problems.len()
+    };
+    assert_eq!(problems(swarm(), 0), 0);
+    assert_eq!(problems(swarm(), 1), 1);
+    assert_eq!(problems(swarm().backup("n2", "data", Presence::Gone), 0), 1);
 }
 
 #[test]
