@@ -142,6 +142,6 @@ pub(crate) fn choices(common: &Common, changing: &Changing) -> Choices {
         trust_inventory: changing.trust_inventory,
         no_restore: changing.no_restore,
         hosts_only: false,
-        format: changing.format_disk.iter().cloned().collect(),
+        format: changing.format_disk.iter().map(|word| word.trim_end_matches('/').to_owned()).collect(),
     }
 }

@@ -11,6 +11,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("tasks_open_only_the_devices_that_their_node_lists", devices),
         ("a_task_has_its_device_after_an_upgrade_of_the_engine", upgrades),
         ("a_disk_with_anything_on_it_is_not_formatted", refusals),
+        ("an_engine_depends_on_its_disk_until_its_data_have_left_it", there_and_back),
     ]
 }
 
@@ -157,18 +158,72 @@ fn upgrades() {
     }
 }
 
-fn refusals() {
-    let bench = &Bench::with_engine("disks", 1);
+/// Gives n1 a blank disk, and returns its path.
+fn attach(bench: &Bench, size: &str) -> String {
     bench.on("n1", "apt-get update -q && apt-get install -qy e2fsprogs fdisk lvm2");
-    let attach = "mknod /dev/loop-control c 10 237; for n in $(seq 0 63); do mknod /dev/loop$n b 7 $n; done
-        truncate -s 64M /srv/image && losetup --find --show /srv/image";
-    let device = bench.on("n1", attach);
-    let device = device.trim();
+    let attach = format!(
+        "mknod /dev/loop-control c 10 237; for n in $(seq 0 63); do mknod /dev/loop$n b 7 $n; done
+        truncate -s {size} /srv/image && losetup --find --show /srv/image"
+    );
+    let device = bench.on("n1", &attach).trim().to_owned();
     // The kernel detaches it when the node's last process ends.
     bench.on(
         "n1",
         &format!("systemd-run -p StandardInput=file:{device} sleep infinity; sleep 1; losetup -d {device}"),
     );
+    device
+}
+
+fn there_and_back() {
+    let bench = &Bench::with_engine("leave", 1);
+    let disks = format!("disks: {{/srv/data: {{id: {}, format: ext4}}}}", attach(bench, "2G"));
+    let root = |path: &str| {
+        inventory(
+            bench,
+            &[("n1", "manager")],
+            &disks,
+            &format!("engine: {{options: {{data-root: {path}}}}}\n"),
+        );
+    };
+    root("/srv/data/docker");
+    skep(bench, "up --format-disk n1:/srv/data/").exits(0);
+    bench.on("n1", "cd / && tar -c bin lib $(ls -d lib64) | docker import - localhost/app");
+    let deploy = |folder: &str| {
+        let service = format!(
+            "image: localhost/app, command: [sleep, infinity], stop_grace_period: 0s, volumes: ['/usr:/usr:ro', '{folder}:/data']"
+        );
+        fs::write(bench.file("web.yml"), format!("services: {{app: {{{service}}}}}\n")).unwrap();
+        skep(bench, &format!("stack deploy web -c {}", bench.file("web.yml").display())).exits(0)
+    };
+    deploy("/srv/data").prints("binds the mount point /srv/data");
+    bench.on("n1", "mkdir /srv/data/app");
+    deploy("/srv/data/app").never("mount point");
+
+    let depends = || bench.on("n1", "systemctl show -P RequiresMountsFor docker").contains("/srv/data");
+    root("/var/lib/docker");
+    bench.on("n1", "touch /var/lib/docker/mine");
+    skep(bench, "up").exits(1).says("it holds mine");
+    assert!(depends(), "the data are still on the disk");
+    bench.on("n1", "rm /var/lib/docker/mine");
+    let replicas = "docker service ls --format '{{.Replicas}}'";
+    bench.settles_to("n1", replicas, "1/1");
+    skep(bench, "up").exits(0);
+    assert_eq!(bench.on("n1", "docker info -f '{{.DockerRootDir}}'"), "/var/lib/docker\n");
+    assert!(!depends());
+    skep(bench, "plan --exit-code").exits(0);
+
+    // A rejected task waits for the delay of its restart, and has no successor in that time.
+    bench.settles_to("n1", replicas, "1/1");
+    bench.on("n1", "rmdir /srv/data/app; docker kill $(docker ps -q)");
+    bench.settles_to("n1", "docker service ps web_app | grep -c Rejected | tr 45 33", "3");
+    for _ in 0..3 {
+        skep(bench, "status").exits(1).prints("/srv/data/app");
+    }
+}
+
+fn refusals() {
+    let bench = &Bench::with_engine("disks", 1);
+    let device = &attach(bench, "64M");
     let up = |format: &str| {
         inventory(
             bench,

@@ -213,7 +213,10 @@ fn roll_back(change: &Change, host: &Host, fault: Fault) -> Fault {
     let Some(file) = change.file() else { return fault };
     let back = file.reversed().make(host).and_then(|()| engine::restart(host));
     let outcome = match back {
-        Ok(()) => "the previous options are back and docker runs with them".to_owned(),
+        Ok(()) => {
+            let copy = change.relocation.as_ref().map(|moved| moved.give_up(host)).unwrap_or_default();
+            format!("the previous options are back and docker runs with them{copy}")
+        }
         Err(second) => format!("putting the previous options back failed too: {}", second.cause),
     };
     Fault { cause: format!("{}\n{outcome}", fault.cause), ..fault }

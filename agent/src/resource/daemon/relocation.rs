@@ -33,6 +33,9 @@ pub const OLD: &str = "moved.old";
 /// What is ignored in a new place: a file system's own folder, and what an earlier move left.
 const IGNORE: &[&str] = &["lost+found", OLD, UNFINISHED];
 
+/// Engines write the files of their load balancers to `network/files` in the default place, whatever `data-root` says.
+const STRAY: &str = "network";
+
 /// How long one command may work on the data. Cards are slow, and volumes can be large.
 const TIME_LIMIT: Duration = Duration::from_secs(12 * 3600);
 
@@ -112,13 +115,31 @@ impl Relocation {
         remove_all(&old.join("swarm")).map_err(fault)
     }
 
+    /// Puts the copy aside if the engine runs with the old data again, so that the move can be repeated.
+    pub(super) fn give_up(&self, host: &Host) -> String {
+        match host.path(&self.from).is_dir() && self.reversed().put_aside(host).is_ok() {
+            true => format!("; the copy of its data in {} can be removed", self.to.join(OLD).display()),
+            false => String::new(),
+        }
+    }
+
     /// The same move back.
     pub(super) fn reversed(&self) -> Self {
         Self { from: self.to.clone(), to: self.from.clone() }
     }
 
     fn is_empty(&self, to: &Path) -> Result<(), Fault> {
-        match names(to).unwrap_or_default().iter().find(|name| !IGNORE.contains(&name.as_str())) {
+        let is_stray = |name: &str| {
+            let is_balancer = |name: &String| name.starts_with("lb_") || name == "ingress_sbox";
+            name == STRAY
+                && names(&to.join(STRAY)).is_ok_and(|names| names == ["files"])
+                && names(&to.join(STRAY).join("files")).is_ok_and(|names| names.iter().all(is_balancer))
+        };
+        match names(to)
+            .unwrap_or_default()
+            .iter()
+            .find(|name| !IGNORE.contains(&name.as_str()) && !is_stray(name))
+        {
             None => Ok(()),
             Some(first) => Err(Fault::new(self.to.display(), format!("is not empty: it holds {first}"))
                 .help(
@@ -154,6 +175,7 @@ impl Relocation {
     }
 
     fn put_in_place(&self, part: &Path, to: &Path) -> Result<(), Fault> {
+        remove_all(&to.join(STRAY)).map_err(|error| self.fault(error))?;
         for name in names(part).map_err(|error| self.fault(error))? {
             if name == OLD {
                 fs::remove_dir_all(part.join(name)).map_err(|error| self.fault(error))?;
@@ -255,7 +277,9 @@ mod tests {
         assert_eq!(names(&root.path().join("old")).expect("names"), [OLD]);
         assert_eq!(names(&root.path().join("old").join(OLD)).expect("names"), ["volumes"]);
         assert!(moved.reversed().is_empty(&root.path().join("old")).is_ok(), "the data can come back");
-        fs::write(root.path().join("old/mine"), "").expect("a file");
+        fs::create_dir_all(root.path().join("old/network/files/lb_web")).expect("a directory");
+        assert!(moved.reversed().is_empty(&root.path().join("old")).is_ok(), "the engine made it by itself");
+        fs::write(root.path().join("old/network/files/mine"), "").expect("a file");
         assert!(moved.reversed().is_empty(&root.path().join("old")).is_err());
     }
 }

@@ -28,7 +28,7 @@ pub(super) fn held_back_by(Step { node, action }: &Step) -> Vec<(Exclusion, Faul
             hold(&[Restart], format!("the reboot of {node} did not help, so this node keeps running"))
         }
         Action::Change(change) if engine_comes_back(change) => {
-            hold(&[Restart], keeps_running("did not come back from its restart"))
+            hold(&[Restart], keeps_running("could not finish a step that restarts its engine"))
         }
         Action::Swarm(Init { .. }) => hold(&[Managers, Swarm], format!("{node} did not make the swarm")),
         Action::Swarm(Drain { .. }) => hold(&[Restart], keeps_running("could not be drained")),

@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 use super::desire::{NFS_UNIT, systemd_value};
 use super::draft::Draft;
 use super::engine::UNIT;
+use super::in_turn::moves_data;
 use super::unmounted::data;
 use super::wait_for_shares::unit_word;
-use super::{Action, PhaseName};
+use super::{Action, PhaseName, Step};
 use crate::cluster::hardware::{needed_disks, of_devices, of_disk};
 use crate::cluster::{Finding, Host, View};
 use crate::facts::hardware::DiskState;
@@ -91,6 +92,31 @@ pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
                     findings.push(Finding::of(name, format!("{name}: {message}"), help));
                 }
             }
+        }
+    }
+}
+
+/// An engine depends on the disk that its data leave until they have left it: the move may fail, or have to wait.
+pub(super) fn release_after_move(view: &View<'_>, draft: &mut Draft) {
+    for (node, host) in view.seen() {
+        let (now, wanted) = (host.facts.swarm_files.data_directory(), data(view.inventory, host));
+        let mut disks =
+            host.facts.surroundings.hardware.disks.iter().filter(|disk| disk.state != DiskState::Missing);
+        let Some(left) = disks.find(|disk| now.starts_with(&disk.at) && !wanted.starts_with(&disk.at)) else {
+            continue;
+        };
+        let releases = |step: &mut Step| {
+            step.node == node.name
+                && matches!(&step.action, Action::Change(change) if match change.key() {
+                    Some(Key::Disk(key)) => key.at == left.at,
+                    key => matches!(key, Some(Key::Dropin(_))),
+                })
+        };
+        let later: Vec<_> = draft.phase(PhaseName::Hardware).extract_if(.., releases).collect();
+        let steps = draft.phase(PhaseName::Engine);
+        if let Some(moves) = steps.iter().position(|step| step.node == node.name && moves_data(step)) {
+            let rest = steps.split_off(moves + 1);
+            steps.extend(later.into_iter().chain(rest));
         }
     }
 }

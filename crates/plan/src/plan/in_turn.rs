@@ -128,7 +128,7 @@ fn replaces_engine(step: &Step) -> bool {
     matches!(&step.action, Action::Change(Change::Packages(change)) if change.service.is_some())
 }
 
-fn moves_data(step: &Step) -> bool {
+pub(super) fn moves_data(step: &Step) -> bool {
     matches!(&step.action, Action::Change(Change::Daemon(change)) if change.relocation.is_some())
 }
 

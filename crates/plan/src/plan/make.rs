@@ -26,6 +26,7 @@ const PASSES: &[fn(&View<'_>, &mut Draft)] = &[
     first_login::replace_preset_passwords,
     reboot::arrange,
     in_turn::arrange,
+    hardware::release_after_move,
     backup::arrange,
     warn,
     first_logins_or_swarm,
