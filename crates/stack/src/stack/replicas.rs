@@ -122,8 +122,10 @@ impl<'a> Replicas<'a> {
     fn replica(&self, tasks: &[Task<'a>]) -> Option<(Replica, Task<'a>)> {
         let Some(at) = tasks.iter().rposition(|task| task.should_run() && self.is_current(*task)) else {
             let last = tasks.last().copied().filter(|last| last.has_ended() && self.is_current(*last))?;
-            // For a moment, a failed task has no successor.
-            let goes_on = last.desired_state() == "running" && self.has_failed(last) && self.crashes(tasks);
+            // For a moment, a failed task has no successor. One that is rejected has none until its restart's delay is over.
+            let goes_on = ["ready", "running"].contains(&last.desired_state())
+                && self.has_failed(last)
+                && self.crashes(tasks);
             return if goes_on { Some((Replica::Crashes, last)) } else { self.ended(last) };
         };
         let (task, before) = (tasks[at], tasks[..at].last().copied());
