@@ -13,6 +13,8 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
+use crate::host::Host;
+
 pub(crate) use replug::stale;
 
 /// Where the wrapper is.
@@ -27,10 +29,11 @@ pub(crate) const REPLUG: &str = "skep-replug";
 /// Runs runc with these arguments. Whatever fails before that costs a container its devices, and nothing else.
 pub fn main(arguments: &[OsString]) -> ExitCode {
     let words: Vec<_> = arguments.iter().map(|word| word.to_str().unwrap_or_default()).collect();
-    let bundle = words.windows(2).find(|pair| pair[0] == "--bundle").map(|pair| Path::new(pair[1]));
-    match (&words[..], bundle) {
+    let path = |flag| words.windows(2).find(|pair| pair[0] == flag).map(|pair| Path::new(pair[1]));
+    match (&words[..], path("--bundle").or_else(|| path("--process"))) {
         ([REPLUG], _) => return replug::restart_stale(),
         ([.., id], Some(bundle)) if words.contains(&"create") => drop(prepare(bundle, id)),
+        ([.., id], Some(process)) if words.contains(&"exec") => drop(give_groups(process, id)),
         ([.., id], _) if words.contains(&"delete") => replug::forget(id),
         _ => {}
     }
@@ -42,16 +45,31 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
 fn prepare(bundle: &Path, id: &str) -> Option<()> {
     let listed = fs::read_to_string(LIST).ok()?;
     let listed: Vec<_> = listed.lines().map(PathBuf::from).collect();
-    let (file, new) = (bundle.join("config.json"), bundle.join("config.json.new"));
+    let file = bundle.join("config.json");
     let mut config = serde_json::from_slice(&fs::read(&file).ok()?).ok()?;
     let granted = grant::add(&mut config, &listed);
     if granted.is_empty() {
         return None;
     }
-    // It has the variables of the container.
-    fs::File::create(&new).and_then(|new| new.set_permissions(fs::metadata(&file)?.permissions())).ok()?;
-    fs::write(&new, config.to_string()).and_then(|()| fs::rename(&new, &file)).ok()?;
+    replace(&file, &config)?;
     replug::note(id, &granted)
+}
+
+/// A health check or a shell in the container needs the groups of the devices too.
+fn give_groups(file: &Path, id: &str) -> Option<()> {
+    let granted = replug::noted(&Host::real(), id)?;
+    let mut process = serde_json::from_slice(&fs::read(file).ok()?).ok()?;
+    for device in granted.iter().flat_map(|(_, devices)| devices) {
+        device.add_group(&mut process, "/user");
+    }
+    replace(file, &process)
+}
+
+fn replace(file: &Path, content: &serde_json::Value) -> Option<()> {
+    let new = file.with_extension("new");
+    // It has the variables of the container.
+    fs::File::create(&new).and_then(|new| new.set_permissions(fs::metadata(file)?.permissions())).ok()?;
+    fs::write(&new, content.to_string()).and_then(|()| fs::rename(&new, file)).ok()
 }
 
 fn real_runc() -> Option<PathBuf> {

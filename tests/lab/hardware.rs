@@ -83,6 +83,7 @@ fn devices() {
     for (node, _) in NODES {
         opened(bench, node, "app", "/dev/stick end");
         opened(bench, node, "spy", "end");
+        bench.on(node, "docker exec $(docker ps -q -f name=web_app) sh -c ': <>/dev/stick'");
         for unlisted in ["/dev/other", "/dev/real"] {
             let open = format!(
                 "docker run --rm --network none -v /usr:/usr:ro -v {unlisted}:/other localhost/app sh -c ': </other' 2>&1; true"

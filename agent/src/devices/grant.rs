@@ -17,6 +17,15 @@ pub(super) struct Device {
     group: u32,
 }
 
+impl Device {
+    /// Gives its group to the user at this pointer.
+    pub(super) fn add_group(&self, config: &mut Value, user: &str) {
+        if self.group != 0 {
+            push(config, user, "additionalGids", self.group.into());
+        }
+    }
+}
+
 /// The source of a bind, with the devices that it had at the start of the container.
 pub(super) type Granted = (PathBuf, Vec<Device>);
 
@@ -44,8 +53,8 @@ pub(super) fn add(config: &mut Value, listed: &[PathBuf]) -> Vec<Granted> {
             });
             push(config, "/linux/resources", "devices", rule);
             // With its own range of IDs, a container cannot have a group of the host.
-            if device.group != 0 && config.pointer("/linux/gidMappings").is_none() {
-                push(config, "/process/user", "additionalGids", device.group.into());
+            if config.pointer("/linux/gidMappings").is_none() {
+                device.add_group(config, "/process/user");
             }
         }
         granted.push((source.into(), devices));

@@ -19,6 +19,10 @@ pub(super) fn note(id: &str, granted: &[Granted]) -> Option<()> {
     fs::write(file(id)?, serde_json::to_vec(granted).ok()?).ok()
 }
 
+pub(super) fn noted(host: &Host, id: &str) -> Option<Vec<Granted>> {
+    serde_json::from_slice(&host.read(file(id)?).ok()??).ok()
+}
+
 pub(super) fn forget(id: &str) {
     let _ = file(id).map(fs::remove_file);
 }
@@ -26,7 +30,7 @@ pub(super) fn forget(id: &str) {
 /// Each such container, with the source of its bind.
 pub(crate) fn stale(host: &Host) -> Vec<(String, PathBuf)> {
     let one = |id: String| {
-        let granted: Vec<Granted> = serde_json::from_slice(&host.read(file(&id)?).ok()??).ok()?;
+        let granted = noted(host, &id)?;
         let has_new =
             |(source, then): &Granted| below(&host.path(source)).iter().any(|now| !then.contains(now));
         Some((id, granted.into_iter().find(has_new)?.0))
