@@ -91,8 +91,12 @@ fn devices() {
             assert!(bench.on(node, &open).contains("not permitted"), "{unlisted}");
         }
     }
+    inventory(bench, &NODES, "devices: {stick: /dev/stik}", stacks);
+    skep(bench, "plan").prints("the device /dev/stik of n1 is not connected");
     inventory(bench, &NODES, "devices: {renamed: /dev/stick}", stacks);
     skep(bench, "up").exits(0).prints("Nothing to do");
+
+    skep(bench, &format!("stack check -c {}", bench.file("web.yml").display())).exits(0).never("no effect");
 
     bench.on("n1", "rm /dev/stick");
     skep(bench, "status").prints("the device /dev/stick of n1 is not connected");

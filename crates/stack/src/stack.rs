@@ -11,6 +11,8 @@ pub mod converge;
 pub mod convert;
 #[doc(hidden)]
 pub mod devices;
+#[doc(hidden)]
+pub mod disks;
 pub mod health;
 pub mod hosts;
 pub mod image;

@@ -1,10 +1,13 @@
 //! `skep node hardware`: lists the disks and devices of the nodes, and proposes lines for the inventory.
 
+use std::path::Path;
+
 use serde::Serialize;
 
 use crate::event::Command;
 use crate::fleet::HostSession;
 use crate::host::Fault;
+use crate::inventory::hardware;
 use crate::report::{Table, error};
 use crate::resource::disk::probe::{Block, LSBLK};
 use crate::run::failure::Failure;
@@ -44,11 +47,16 @@ pub(super) async fn run(common: &Common) -> Result<u8, Failure> {
                     &serde_json::json!({"node": node, "disks": disks, "devices": devices}).to_string(),
                 );
             }
-            Ok((disks, devices)) => printer.result(&format!(
-                "{node}\n{}\n{}",
-                table(&disks).render(printer.stdout()),
-                proposal(&disks, &devices)
-            )),
+            Ok((disks, devices)) => {
+                let listed = &hardware::of(&inventory, &node).devices;
+                let (known, new): (Vec<_>, Vec<_>) = devices
+                    .into_iter()
+                    .partition(|path| listed.values().any(|own| Path::new(path).starts_with(own)));
+                let known: String =
+                    known.iter().map(|path| ["in the inventory: ", path, "\n"].concat()).collect();
+                let table = table(&disks).render(printer.stdout());
+                printer.result(&format!("{node}\n{table}\n{known}{}", proposal(&disks, &new)));
+            }
             Err(fault) => {
                 printer.error(&error(&fault.to_string(), fault.help.as_deref(), printer.stderr()));
                 code = exit::UNREACHABLE;

@@ -10,7 +10,7 @@ use crate::run::failure::Failure;
 use crate::run::inputs::{self, load_without_files};
 use crate::run::options::Common;
 use crate::run::stack::options::Sources;
-use crate::run::stack::project::{converted, request, told};
+use crate::run::stack::project::{request, told, with_devices};
 use crate::stack::config::config;
 use crate::stack::convert::convert;
 use crate::stack::load::load;
@@ -69,10 +69,11 @@ pub(super) fn print(common: &Common, arguments: &Config) -> Result<u8, Failure> 
 
 pub(super) fn check(common: &Common, files: &Check) -> Result<u8, Failure> {
     let (inventory, printer) = (files.inventory(common)?, common.printer());
-    let (mut project, stack) =
-        converted(&request(inventory.as_ref(), files.stack.as_deref(), &files.sources)?, inventory.as_ref());
-    let nearby = || inputs::read(&common.inventory).ok().map(|loaded| loaded.inventory);
-    let shares = inventory.or_else(nearby).map(|inventory| inventory.shares).unwrap_or_default();
+    let request = request(inventory.as_ref(), files.stack.as_deref(), &files.sources)?;
+    let nearby = inventory.is_none().then(|| inputs::read(&common.inventory).ok()).flatten();
+    let known = inventory.as_ref().or(nearby.as_ref().map(|loaded| &loaded.inventory));
+    let (mut project, stack) = with_devices(&request, inventory.as_ref(), known);
+    let shares = known.map(|inventory| inventory.shares.clone()).unwrap_or_default();
     project.problems.extend(writers::diagnostics(&project, &stack, &shares));
     if printer.json() {
         let found: Vec<_> =

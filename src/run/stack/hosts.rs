@@ -12,13 +12,14 @@ use crate::run::workflow::Workflow;
 use crate::stack::hosts::{HostAnswer, Question, findings, questions};
 use crate::stack::plan::{Folder, Planned};
 use crate::stack::volumes::folder;
-use crate::stack::{listeners, plugins, trial};
+use crate::stack::{disks, listeners, plugins, trial};
 
 /// The most that the trial of a node's volumes may print, in bytes.
 const MOST_PRINTED: u64 = 1 << 20;
 
 /// Adds to the plan what the nodes lack. Ignores nodes that do not answer.
 pub(crate) async fn check(flow: &Workflow<'_>, planned: &mut Planned, members: &[Value], detach: bool) {
+    planned.shown.warnings.extend(disks::warnings(&planned.work, members, flow.run.inventory));
     let questions = questions(&planned.work, members);
     if !flow.run.inventory.nodes.iter().any(|node| questions.contains_key(&node.name)) {
         return;

@@ -69,12 +69,21 @@ pub(crate) fn read(
 
 /// The stack, and its project with all problems that need no host to be found.
 pub(crate) fn converted(request: &Request, inventory: Option<&Inventory>) -> (Project, Stack) {
+    with_devices(request, inventory, inventory)
+}
+
+/// The same with the devices of `hardware`.
+pub(crate) fn with_devices(
+    request: &Request,
+    inventory: Option<&Inventory>,
+    hardware: Option<&Inventory>,
+) -> (Project, Stack) {
     let mut project = load_with(request, Some(content::decrypted));
     volumes::prepare(&mut project, inventory);
     if project.problems.iter().any(|problem| problem.severity == Severity::Error && !problem.of_swarm) {
         return (project, Stack::default());
     }
-    let devices = devices::take(&mut project, inventory);
+    let devices = devices::take(&mut project, hardware);
     let (mut stack, problems) = convert(&project, &project.name);
     project.problems.extend(problems);
     project.problems.extend(devices::add(&mut stack, &devices));

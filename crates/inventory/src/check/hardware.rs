@@ -49,7 +49,7 @@ impl Checker<'_> {
                     "can be another disk after each boot",
                     format!("use its name in /dev/disk/by-id; {LIST}"),
                 );
-            } else if disks.values().any(|other| other.id == id.value) {
+            } else if disks.values().any(|other| other.id == usual(id)) {
                 self.refuse(id, "has two mount points", "remove one of them");
             } else if disks.keys().any(|other| other.starts_with(&at) || at.starts_with(other)) {
                 self.refuse(
@@ -58,7 +58,7 @@ impl Checker<'_> {
                     "give each disk a folder of its own",
                 );
             }
-            disks.insert(at, Disk { id: id.value.clone(), format: keys.format });
+            disks.insert(at, Disk { id: usual(id), format: keys.format });
         }
         disks
     }
@@ -89,5 +89,25 @@ impl Checker<'_> {
         }
         known.push(path.clone());
         path
+    }
+}
+
+/// An ID as udev writes it. Only the short UUIDs of FAT and NTFS have capitals.
+fn usual(id: &str) -> String {
+    match id.split_once('=').filter(|(tag, _)| tag.eq_ignore_ascii_case("UUID")) {
+        Some((_, uuid)) if uuid.len() >= 36 => format!("UUID={}", uuid.to_lowercase()),
+        Some((_, uuid)) => format!("UUID={}", uuid.to_uppercase()),
+        None => id.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_uuid_means_the_same_in_any_letter_case() {
+        let ext4 = "UUID=0a1b2c3d-0000-4000-8000-00000000000f";
+        assert_eq!(super::usual(&ext4.to_uppercase()), ext4);
+        assert_eq!(super::usual("uuid=ab12-cd34"), "UUID=AB12-CD34");
+        assert_eq!(super::usual("usb-Samsung_T7"), "usb-Samsung_T7");
     }
 }

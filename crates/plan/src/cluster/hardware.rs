@@ -1,5 +1,6 @@
 //! Disks that are missing or read-only, and devices that tasks cannot use.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use super::{Finding, Host, View};
@@ -8,6 +9,7 @@ use crate::inventory::hardware;
 use crate::inventory::model::NodeName;
 use crate::inventory::sharing::served;
 use crate::resource::mount::unit_name;
+use crate::resource::{Key, Observed, directory};
 use crate::words::typed_word;
 
 /// The disks of a node that it needs: those of the inventory, of its engine, of its shares, and of the `bound` folders.
@@ -50,7 +52,14 @@ pub fn of_disk(node: &NodeName, disk: &DataDisk) -> Option<Finding> {
 pub fn of_devices<'v>(view: &'v View<'_>) -> impl Iterator<Item = Finding> + 'v {
     view.hosts.iter().flat_map(|(node, host)| {
         let hardware = &host.facts.surroundings.hardware;
-        let missing = hardware.missing.iter().map(move |path| {
+        // The node learns of a new device only by a run.
+        let is_absent = |path: &&PathBuf| {
+            let observed = host.observed.get(&Key::Directory((*path).clone()));
+            matches!(observed, Some(Ok(Observed::Directory(directory::Observed::Absent))))
+        };
+        let listed = hardware::of(view.inventory, node).devices.values();
+        let missing: BTreeSet<_> = listed.filter(is_absent).chain(&hardware.missing).collect();
+        let missing = missing.into_iter().map(move |path| {
             let help =
                 "connect it, and its task starts by itself; `skep node hardware` lists what is connected";
             Finding::warning_of(

@@ -26,7 +26,9 @@ pub(super) fn keys(inventory: &Inventory, node: &NodeName) -> Vec<Key> {
     let disks = hardware::of(inventory, node).disks.iter().map(|(at, disk)| Key::Disk(key(at, disk)));
     let dropins = [UNIT, CONTAINERD].map(|unit| waiting(unit, String::new()).key());
     let root = containerd_folder(inventory, node).map(|_| Key::ContainerdRoot(()));
-    disks.chain(dropins).chain(root).chain([Key::Devices(())]).collect()
+    // Only whether they exist counts.
+    let devices = hardware::of(inventory, node).devices.values().cloned().map(Key::Directory);
+    disks.chain(dropins).chain(root).chain(devices).chain([Key::Devices(())]).collect()
 }
 
 fn key(at: &Path, disk: &Disk) -> disk::Key {

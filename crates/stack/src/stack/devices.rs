@@ -46,7 +46,12 @@ pub fn take(project: &mut Project, inventory: Option<&Inventory>) -> Vec<Wanted>
         };
         let before = all.len();
         entries.retain(|entry| {
-            let Some((source, target, permissions)) = parts(entry) else { return true };
+            // The wrapper grants no path with `..`.
+            let Some((source, target, permissions)) =
+                parts(entry).filter(|(source, ..)| !source.contains(".."))
+            else {
+                return true;
+            };
             let nodes: Vec<_> =
                 listed.iter().filter(|(_, path)| Path::new(&source).starts_with(path)).collect();
             all.extend(nodes.first().map(|(name, listed)| Wanted {

@@ -91,11 +91,20 @@ pub fn findings(
             if without.is_empty() {
                 continue;
             }
-            let path = path.display();
-            let message =
-                format!("{service}: there is no {path} on {}, where its tasks may run", list(&without));
-            let help = "place it there with `files` in the inventory, or use a share; or name the nodes that \
-                        have it in `placement.constraints`";
+            let help = match path.starts_with("/dev") {
+                true => {
+                    "connect the device, or correct its path; `skep node hardware` lists what is connected"
+                }
+                false => {
+                    "create it there, place it with `files` in the inventory, or use a share; or name the nodes that \
+                        have it in `placement.constraints`"
+                }
+            };
+            let message = format!(
+                "{service}: there is no {} on {}, where its tasks may run",
+                path.display(),
+                list(&without)
+            );
             let of = if without.len() == all.len() { &mut errors } else { &mut warnings };
             of.push(advice(message, help));
         }

@@ -7,6 +7,7 @@ pub use crate::cluster::placement::eligible;
 use crate::cluster::placement::{ATTRIBUTES, Constraint, value_of};
 use crate::docker::Node;
 use crate::inventory::suggestion;
+use crate::words::list;
 
 /// The node label and the value that a constraint asks for. None for other constraints.
 pub(super) fn required_label(constraint: &str) -> Option<(String, String)> {
@@ -55,6 +56,23 @@ pub fn why_none(spec: &Value, nodes: &[Value]) -> Option<(String, String)> {
     }
     if let Some(conflict) = super::pins::conflict(spec, nodes) {
         return Some(conflict);
+    }
+    let all: Vec<_> =
+        constraints(spec).into_iter().filter_map(|text| Some((Constraint::read(&text)?, text))).collect();
+    if !nodes.iter().any(|node| all.iter().all(|(one, _)| one.is_met(node))) {
+        let fitting = |(one, text): &(Constraint, String)| {
+            format!(
+                "`{text}` fits {}",
+                list(&Vec::from_iter(
+                    nodes.iter().filter(|node| one.is_met(node)).map(|node| Node(node).name())
+                ))
+            )
+        };
+        let each = all.iter().map(fitting).collect::<Vec<_>>().join("; ");
+        return Some((
+            format!("no node meets all constraints: {each}"),
+            "change or remove one of them".to_owned(),
+        ));
     }
     let mut has: Vec<_> = nodes.iter().map(|node| Node(node).platform().architecture()).collect();
     has.sort_unstable();
@@ -165,5 +183,8 @@ mod tests {
             assert!(why.contains(message) && helps.contains(help), "{constraint}: {why}: {helps}");
         }
         assert_eq!(why_none(&spec("node.role == manager", ""), &nodes()), None);
+        let apart = serde_json::json!({"TaskTemplate": {"Placement": {"Constraints": ["node.hostname == n1", "node.hostname == n2"]}}});
+        let (why, _) = why_none(&apart, &nodes()).expect("no node is both");
+        assert!(why.ends_with("`node.hostname == n1` fits n1; `node.hostname == n2` fits n2"), "{why}");
     }
 }
