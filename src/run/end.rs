@@ -86,7 +86,8 @@ impl End<'_> {
     /// Why a node is not as planned. None if no finding names it.
     fn fault(&self, node: &NodeName) -> Option<Fault> {
         let finding = self.findings.iter().find(|finding| finding.nodes.contains(node))?;
-        Some(Fault::new(node, &finding.message).help(finding.help()))
+        let cause = finding.message.strip_prefix(&format!("{node}: ")).unwrap_or(&finding.message);
+        Some(Fault::new(node, cause).help(finding.help()))
     }
 }
 
