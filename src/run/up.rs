@@ -238,7 +238,5 @@ fn differences(flow: &Workflow<'_>) -> Differences {
     let health = health.into_iter().filter(|finding| !is_explained(finding));
     let passing = undone.chain(health).filter(|finding| !is_expected(finding));
     let lasting = lasting.chain(plan::passwords_owed(&view));
-    let aside =
-        open_hosts::findings(&view).into_iter().chain(crate::cluster::hardware::of_devices(&view)).collect();
-    Differences { lasting: lasting.collect(), passing: passing.collect(), aside }
+    Differences { lasting: lasting.collect(), passing: passing.collect(), aside: open_hosts::findings(&view) }
 }

@@ -93,6 +93,10 @@ fn devices() {
     }
     inventory(bench, &NODES, "devices: {stick: /dev/stik}", stacks);
     skep(bench, "plan").prints("the device /dev/stik of n1 is not connected");
+    inventory(bench, &NODES, "devices: {stick: /dev/stick, unplugged: /dev/dvb}", stacks);
+    skep(bench, "up").exits(0).prints("the device /dev/dvb of n1 is not connected");
+    inventory(bench, &NODES, "devices: {stick: /dev/stick}", stacks);
+    skep(bench, "up").exits(0);
     inventory(bench, &NODES, "devices: {renamed: /dev/stick}", stacks);
     skep(bench, "up").exits(0).prints("Nothing to do");
 
