@@ -21,7 +21,6 @@ pub(super) fn truth() {
     an_old_checkout_is_refused(house);
     what_git_lacks_is_not_deployed(house);
     only_needed_files_are_written(house);
-    stalled_clients_delay_no_webhook(house);
     inventory(house, &format!("{STACKS}\nnotify: ntfy+http://127.0.0.1:1/topic"), "files: [.env]");
     commit(house, "");
     house.skep("serve now").prints("notify");
@@ -29,6 +28,8 @@ pub(super) fn truth() {
     inventory(house, "{}", "files: [.env]");
     commit(house, "");
     house.skep("serve now").exits(0).prints("web_app still runs, but its stack has left the inventory");
+    // Last, because the look that follows a webhook would take the next commit.
+    stalled_clients_delay_no_webhook(house);
 }
 
 /// `SKEP_RANDOM_RUNS=10 SKEP_RANDOM_SEED=1 cargo test --test lab random_pushes -- --nocapture` tries ten series.
