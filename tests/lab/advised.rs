@@ -5,7 +5,7 @@ use std::fs;
 use super::advice::follow;
 use super::deploys::{IDLE, deploy, service, swarm as with_shell};
 use super::harmless::{ONE_MANAGER, swarm};
-use super::support::{Bench, NEWEST, Test};
+use super::support::{Bench, Test};
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
@@ -65,7 +65,7 @@ fn together() {
 }
 
 fn services() {
-    let bench = with_shell(NEWEST);
+    let bench = with_shell(None);
     two_writers(&bench);
     a_wrong_tag_is_no_lost_volume(&bench);
     secrets_of_a_crash(&bench);

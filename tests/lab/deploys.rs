@@ -18,8 +18,8 @@ pub(crate) fn trials() -> Vec<Test> {
 pub(crate) const IDLE: &str = "trap exit TERM; sleep 9999 & wait";
 
 /// The manager n1 and the worker n2, with an image that has a shell.
-pub(crate) fn swarm(release: &str) -> Bench {
-    let bench = Bench::with_registry("deploys", 2, Some(release));
+pub(crate) fn swarm(release: Option<&str>) -> Bench {
+    let bench = Bench::with_registry("deploys", 2, release);
     bench.inventory(&[("n1", "manager"), ("n2", "worker")], "");
     for node in ["n1", "n2"] {
         bench.on(
@@ -56,7 +56,7 @@ pub(crate) fn deploy(bench: &Bench, stack: &str, services: &str, more: &[&str]) 
 }
 
 fn truth(release: &str) {
-    let bench = swarm(release);
+    let bench = swarm(Some(release));
     std::thread::scope(|scope| {
         for case in [crash, stopped_update, slow_host_port, same_tasks, unhealthy] {
             let bench = &bench;
@@ -179,7 +179,7 @@ fn node_off(bench: &Bench) {
 }
 
 fn daily_use() {
-    let bench = swarm("bookworm");
+    let bench = swarm(None);
     moving_ports(&bench);
     let counts = "trap exit TERM; echo hello; while sleep 1; do echo tick; done";
     let on = |node: &str| format!("placement: {{constraints: [node.ip == {}/32]}}", bench.address(node));

@@ -18,7 +18,7 @@ pub(crate) fn trials() -> Vec<Test> {
     vec![
         ("freshly_flashed_boards_become_a_swarm", || boards(&Bench::with_engine("flash", 4))),
         ("freshly_flashed_boards_of_the_next_release_become_a_swarm", || {
-            boards(&Bench::with_newest_engine("flash", 4))
+            boards(&Bench::with_registry("flash", 4, Some(super::support::NEWEST)))
         }),
         ("no_console_of_a_new_board_stays_open_and_no_known_password_valid", consoles::consoles),
         ("presets_leave_nothing_open_and_nothing_cut_off_on_debian_12", || presets::at_random_moments("12")),

@@ -4,7 +4,7 @@
 use std::fs;
 
 use crate::repository::Repository;
-use crate::support::{Bench, NEWEST, Run, Test};
+use crate::support::{Bench, NEWEST, OLDER, Run, Test};
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
@@ -135,7 +135,7 @@ fn devices() {
 }
 
 fn upgrades() {
-    let bench = &Bench::with_engine("upgrade", 2);
+    let bench = &Bench::with_registry("upgrade", 2, Some(OLDER));
     let (stacks, devices) = (plug_in(bench), "devices: {stick: /dev/stick}");
     inventory(bench, &NODES, devices, stacks);
     skep(bench, "up").exits(0);

@@ -11,14 +11,15 @@ use std::sync::Mutex;
 use std::thread;
 
 use sha2::{Digest, Sha256};
+use skep::lab::Spec;
 
 use super::support::Bench;
 
 /// The versions that the repository offers, the newest last.
-pub(crate) const VERSIONS: [&str; 2] = ["5:28.4.0-1~debian.12~bookworm", "5:28.5.2-1~debian.12~bookworm"];
+pub(crate) const VERSIONS: [&str; 2] = ["5:28.4.0-1~debian.13~trixie", "5:28.5.2-1~debian.13~trixie"];
 
 /// Counts up when what is built below changes, so that an old repository is not taken for a new one.
-const RECIPE: u32 = 3;
+const RECIPE: u32 = 4;
 
 /// The served repository.
 pub(crate) struct Repository {
@@ -33,7 +34,7 @@ pub(crate) struct Repository {
 impl Repository {
     /// Builds it where that has not been done yet, and serves it to the nodes of a lab until the process ends.
     pub(crate) fn serve(bench: &Bench) -> Self {
-        let root = built();
+        let root = built(bench.on("n1", ". /etc/os-release; echo $VERSION_CODENAME").trim());
         let gateway =
             bench.on("n1", "ip -4 route show default").split_whitespace().nth(2).unwrap().to_owned();
         let listener = TcpListener::bind((gateway.as_str(), 0)).unwrap();
@@ -51,15 +52,15 @@ impl Repository {
 }
 
 /// The built repository; kept between runs.
-fn built() -> PathBuf {
+fn built(release: &str) -> PathBuf {
     static BUILDING: Mutex<()> = Mutex::new(());
     let _one = BUILDING.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
     let root =
-        Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("engine-repository-{RECIPE}-{}", codename()));
+        Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("engine-repository-{RECIPE}-{release}"));
     if !root.is_dir() {
         install_tools();
         let partial = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-        build(partial.path());
+        build(partial.path(), release);
         // Another process may have been faster.
         if fs::rename(partial.path(), &root).is_err() {
             assert!(root.is_dir());
@@ -78,12 +79,6 @@ fn install_tools() {
     );
 }
 
-fn codename() -> String {
-    let release = fs::read_to_string("/etc/os-release").unwrap();
-    let line = release.lines().find_map(|line| line.strip_prefix("VERSION_CODENAME=")).unwrap();
-    line.trim_matches('"').to_owned()
-}
-
 /// Runs a script in a folder; it has to succeed.
 fn sh(script: &str, folder: &Path) -> String {
     let output = Command::new("sh").args(["-ec", script]).current_dir(folder).output().unwrap();
@@ -92,38 +87,44 @@ fn sh(script: &str, folder: &Path) -> String {
     out.into_owned()
 }
 
-fn build(root: &Path) {
+fn build(root: &Path, release: &str) {
     let work = tempfile::tempdir_in(root).unwrap();
-    unpack(work.path());
+    unpack(work.path(), release);
     fs::create_dir(root.join("pool")).unwrap();
     for version in VERSIONS {
         engine(work.path(), version, root);
     }
     let runtime = "Conflicts: containerd, runc\nReplaces: containerd, runc\nProvides: containerd, runc\nDepends: libc6, libseccomp2\n";
-    pack(work.path(), "containerd", "containerd.io", "1.7.28-1~debian.12~bookworm", runtime, root);
+    pack(work.path(), "containerd", "containerd.io", "1.7.28-1~debian.13~trixie", runtime, root);
     for plugin in ["docker-buildx-plugin", "docker-compose-plugin"] {
         let folder = work.path().join(plugin).join("usr/share/doc").join(plugin);
         fs::create_dir_all(&folder).unwrap();
         fs::write(folder.join("README"), "stands in for the real one\n").unwrap();
         fs::create_dir(work.path().join(plugin).join("DEBIAN")).unwrap();
-        pack(work.path(), plugin, plugin, "0.29.1-1~debian.12~bookworm", "", root);
+        pack(work.path(), plugin, plugin, "0.29.1-1~debian.13~trixie", "", root);
     }
     drop(work);
-    index(root);
-    sign(root);
+    index(root, release);
+    sign(root, release);
     sh("tar -cf all.tar pool dists gpg", root);
 }
 
 /// Debian's packages, with the client apart from the engine, and what starts containers beside containerd.
-fn unpack(work: &Path) {
+fn unpack(work: &Path, release: &str) {
+    let node = Bench::up("packages", Spec { nodes: 1, release: Some(release.to_owned()), ..Spec::default() });
+    node.on(
+        "n1",
+        "cd /srv && apt-get -q update && apt-get -q download docker.io containerd runc $(apt-cache pkgnames docker-cli)",
+    );
+    sh(&format!("cp {}/*.deb .", node.path_on("n1", "/srv").display()), work);
     sh(
-        "apt-get -q download docker.io containerd runc
-         dpkg-deb -R docker.io_*.deb engine; dpkg-deb -R containerd_*.deb containerd; dpkg-deb -R runc_*.deb runc
+        "dpkg-deb -R docker.io_*.deb engine; dpkg-deb -R containerd_*.deb containerd; dpkg-deb -R runc_*.deb runc
          rm engine/DEBIAN/md5sums containerd/DEBIAN/md5sums
          # The distribution's own past is none of these packages'.
          sed -i /dpkg-maintscript-helper/d engine/DEBIAN/p*
          cp -a runc/usr containerd/
-         mkdir -p client/usr/bin client/DEBIAN; mv engine/usr/bin/docker client/usr/bin/",
+         mkdir -p client/usr/bin client/DEBIAN
+         if [ -f docker-cli_*.deb ]; then dpkg-deb -x docker-cli_*.deb client; else mv engine/usr/bin/docker client/usr/bin/; fi",
         work,
     );
 }
@@ -132,7 +133,7 @@ fn engine(work: &Path, version: &str, root: &Path) {
     let engine = "Pre-Depends: init-system-helpers\nDepends: libc6, libdevmapper1.02.1, libsystemd0, adduser, iptables, \
                   tini, containerd.io, docker-ce-cli\nConflicts: docker.io\nReplaces: docker.io\n";
     pack(work, "engine", "docker-ce", version, engine, root);
-    pack(work, "client", "docker-ce-cli", version, "Conflicts: docker.io\nReplaces: docker.io\n", root);
+    pack(work, "client", "docker-ce-cli", version, "Conflicts: docker.io, docker-cli\nReplaces: docker.io\n", root);
 }
 
 /// A package from a tree, with its own control file.
@@ -155,7 +156,7 @@ fn hash(bytes: &[u8]) -> String {
 }
 
 /// `Packages` and `Release`, as apt wants them.
-fn index(root: &Path) {
+fn index(root: &Path, release: &str) {
     let mut packages = String::new();
     for deb in fs::read_dir(root.join("pool")).unwrap().map(|entry| entry.unwrap().path()) {
         let control = sh(&format!("dpkg-deb -f '{}'", deb.display()), root);
@@ -166,12 +167,12 @@ fn index(root: &Path) {
     }
     let architecture = sh("dpkg --print-architecture", root);
     let path = format!("stable/binary-{}/Packages", architecture.trim());
-    let dist = root.join("dists").join(codename());
+    let dist = root.join("dists").join(release);
     fs::create_dir_all(dist.join(&path).parent().unwrap()).unwrap();
     fs::write(dist.join(&path), &packages).unwrap();
     let release = format!(
         "Origin: Docker\nSuite: {0}\nCodename: {0}\nArchitectures: {1}\nComponents: stable\nDate: {2}\nSHA256:\n {3} {4} {path}\n",
-        codename(),
+        release,
         architecture.trim(),
         sh("date -Ru", root).trim().replace("+0000", "UTC"),
         hash(packages.as_bytes()),
@@ -180,8 +181,8 @@ fn index(root: &Path) {
     fs::write(dist.join("Release"), release).unwrap();
 }
 
-fn sign(root: &Path) {
-    let release = root.join("dists").join(codename());
+fn sign(root: &Path, release: &str) {
+    let release = root.join("dists").join(release);
     sh(
         &format!(
             "export GNUPGHOME=$(mktemp -d)

@@ -47,7 +47,7 @@ fn lose_state(bench: &Bench) {
 }
 
 fn restored() {
-    let bench = swarm(Bench::with_newest_engine("restored", 2), &NODES);
+    let bench = swarm(Bench::with_engine("restored", 2), &NODES);
     let (older, first_keys) = (backup(&bench, "older.age"), bench.on("n1", KEYS));
     bench.skep(&["swarm", "rotate-ca", "--yes"]).exits(0);
     let (newer, keys) = (backup(&bench, "newer.age"), bench.on("n1", KEYS));

@@ -74,8 +74,7 @@ impl House {
 
     /// Copies a file with its mode to a node, without the cost of SSH.
     fn put(&self, from: &Path, node: &str, to: &str) {
-        let init = self.bench.lab().nodes().iter().find(|own| own.name == node).unwrap().pid.unwrap();
-        fs::copy(from, format!("/proc/{init}/root{to}")).unwrap();
+        fs::copy(from, self.bench.path_on(node, to)).unwrap();
     }
 
     /// Gives a node skep as `/usr/bin/skep`.

@@ -3,28 +3,27 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::support::{Bench, NEWEST, Test};
+use super::support::{Bench, NEWEST, OLDER, Test};
 
 const NODES: [(&str, &str); 3] = [("n1", "manager"), ("n2", "manager"), ("n3", "manager")];
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
-        ("a_stack_is_deployed_changed_and_taken_back", || deployed(Engine::Own)),
+        ("a_stack_is_deployed_changed_and_taken_back", || deployed(Engine::Usual)),
         ("a_stack_is_deployed_changed_and_taken_back_with_images_in_containerd", || {
             deployed(Engine::NewestWithSnapshotter)
         }),
-        ("compose_files_mean_the_same_to_docker", || same_as_docker(Engine::Own)),
+        ("compose_files_mean_the_same_to_docker", || same_as_docker(Engine::Usual)),
         ("compose_files_mean_the_same_to_the_newest_docker", || same_as_docker(Engine::Newest)),
-        ("compose_files_mean_the_same_to_docker_26", || same_as_docker(Engine::Trixie)),
+        ("compose_files_mean_the_same_to_docker_20", || same_as_docker(Engine::Older)),
         ("up_deploys_the_stacks_of_the_inventory", from_the_inventory),
     ]
 }
 
 #[derive(Clone, Copy, PartialEq)]
 enum Engine {
-    /// That of this computer's release.
-    Own,
-    Trixie,
+    Usual,
+    Older,
     Newest,
     /// With its images in containerd, as engine 29 has them.
     NewestWithSnapshotter,
@@ -34,8 +33,8 @@ enum Engine {
 /// once.
 fn swarm(test: &str, nodes: usize, engine: Engine, rest: &str) -> Bench {
     let release = match engine {
-        Engine::Own => None,
-        Engine::Trixie => Some("trixie"),
+        Engine::Usual => None,
+        Engine::Older => Some(OLDER),
         Engine::Newest | Engine::NewestWithSnapshotter => Some(NEWEST),
     };
     let bench = Bench::with_registry(test, nodes, release);

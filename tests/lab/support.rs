@@ -8,11 +8,17 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use skep::lab::{self, Arch, Lab, Spec};
+use skep::lab::{self, Arch, Lab, LabError, Spec};
 use tempfile::TempDir;
 
 /// Labs of tests are named after the test process, so that those of a killed one can be told.
 const PREFIX: &str = "test-";
+
+/// The release of the nodes, unless a test has a reason for another: Debian 13, which most boards run.
+const USUAL: &str = "trixie";
+
+/// Debian 12, with engine 20.10 and restic 0.14.
+pub(crate) const OLDER: &str = "bookworm";
 
 /// Debian's next release.
 pub(crate) const NEWEST: &str = "forky";
@@ -48,11 +54,6 @@ impl Bench {
         Self::boot(test, nodes, Vec::new(), true)
     }
 
-    /// Nodes of Debian's next release, with the newest engine that it has.
-    pub(crate) fn with_newest_engine(test: &str, nodes: usize) -> Self {
-        Self::with_registry(test, nodes, Some(NEWEST))
-    }
-
     /// Nodes with Docker, Python, and a registry that is not started.
     pub(crate) fn with_registry(test: &str, nodes: usize, release: Option<&str>) -> Self {
         Self::up(test, with_registry(nodes, release))
@@ -68,7 +69,7 @@ impl Bench {
         static LABS: AtomicUsize = AtomicUsize::new(1);
         let name = format!("{PREFIX}{}-{test}-{}", std::process::id(), LABS.fetch_add(1, Ordering::Relaxed));
         let spec = Spec { name, ..spec };
-        let lab = lab::up(&spec, &mut |_| {}).expect("the lab comes up");
+        let lab = start_lab(&spec).expect("the lab comes up");
         let bench = Self { lab: Some(lab), folder: TempDir::new().expect("a folder for the test") };
         // A lab is up when its nodes answer SSH. On a busy computer, their engines need longer.
         for number in (1..=spec.nodes).filter(|_| spec.engine) {
@@ -95,7 +96,7 @@ impl Bench {
     /// Adds the nodes that the lab lacks of `spec`.
     pub(crate) fn grow_to(&mut self, spec: Spec) {
         let spec = Spec { name: self.lab().name().to_owned(), ..spec };
-        self.lab = Some(lab::up(&spec, &mut |_| {}).expect("the lab grows"));
+        self.lab = Some(start_lab(&spec).expect("the lab grows"));
     }
 
     pub(crate) fn lab(&self) -> &Lab {
@@ -193,6 +194,12 @@ impl Bench {
         out.into_owned()
     }
 
+    /// The path under which this computer finds a file of a node that is not a machine.
+    pub(crate) fn path_on(&self, node: &str, path: &str) -> PathBuf {
+        let init = self.lab().nodes().iter().find(|own| own.name == node).and_then(|own| own.pid);
+        format!("/proc/{}/root{path}", init.expect("the node runs")).into()
+    }
+
     /// Copies a file of this computer to a node.
     pub(crate) fn copy(&self, from: &Path, node: &str, to: &str) {
         let mut words = self.lab().ssh_command(node).expect("the node is in the lab");
@@ -271,6 +278,18 @@ impl Bench {
             assert!(Instant::now() < deadline, "the members are {:?}", self.members(manager));
             thread::sleep(Duration::from_secs(1));
         }
+    }
+}
+
+/// Nodes without a release run the usual one. If this computer has no sources for it, they run its own.
+fn start_lab(spec: &Spec) -> Result<Lab, LabError> {
+    let release = spec.release.clone().or_else(|| Some(USUAL.to_owned()));
+    match lab::up(&Spec { release, ..spec.clone() }, &mut |_| {}) {
+        Err(error @ LabError::NotCarried { .. }) if spec.release.is_none() => {
+            eprintln!("the nodes run this computer's release: {error}");
+            lab::up(spec, &mut |_| {})
+        }
+        result => result,
     }
 }
 

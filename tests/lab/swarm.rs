@@ -18,7 +18,7 @@ pub(crate) fn trials() -> Vec<Test> {
 }
 
 fn one_manager() {
-    let bench = Bench::with_newest_engine("one", 2);
+    let bench = Bench::with_engine("one", 2);
     bench.inventory(&[("n1", "manager"), ("n2", "worker")], "");
     bench.skep(&["up", "--yes"]).exits(0);
     assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready"]);
@@ -27,7 +27,7 @@ fn one_manager() {
 }
 
 fn sudo() {
-    let bench = Bench::with_newest_engine("sudo", 2);
+    let bench = Bench::with_engine("sudo", 2);
     bench.inventory(&[("n1", "manager"), ("n2", "worker")], "");
     let text = std::fs::read_to_string(bench.inventory_path()).unwrap();
     std::fs::write(bench.inventory_path(), text.replace("user: root", "user: pi")).unwrap();
@@ -41,7 +41,7 @@ fn sudo() {
 }
 
 fn foreign() {
-    let bench = Bench::with_newest_engine("foreign", 2);
+    let bench = Bench::with_engine("foreign", 2);
     bench.inventory(&[("n1", "manager"), ("n2", "worker")], "");
     bench.on("n2", "docker swarm init");
     let id = bench.on("n2", "docker info -f '{{.Swarm.Cluster.ID}}'");
@@ -55,7 +55,7 @@ fn foreign() {
 }
 
 fn adopted() {
-    let bench = Bench::with_newest_engine("adopted", 2);
+    let bench = Bench::with_engine("adopted", 2);
     bench.inventory(&[("n1", "manager"), ("n2", "worker")], "");
     bench.on("n1", "docker swarm init");
     let id = bench.on("n1", "docker info -f '{{.Swarm.Cluster.ID}}'");
@@ -67,7 +67,7 @@ fn adopted() {
 }
 
 fn even() {
-    let bench = Bench::with_newest_engine("even", 2);
+    let bench = Bench::with_engine("even", 2);
     bench.inventory(&[("n1", "manager"), ("n2", "manager")], "");
     bench.skep(&["up", "--yes"]).exits(6).prints("2 managers");
     assert_eq!(bench.on("n1", "docker info -f '{{.Swarm.LocalNodeState}}'").trim(), "inactive");
@@ -79,7 +79,7 @@ fn even() {
 }
 
 fn limit() {
-    let bench = Bench::with_newest_engine("limit", 3);
+    let bench = Bench::with_engine("limit", 3);
     bench.inventory(&[("n1", "manager"), ("n2", "worker"), ("n3", "worker")], "");
     // An engine writes to /etc/docker until it answers for the first time.
     let look = "docker info >/dev/null; ls -la --time-style=full-iso /etc /etc/sysctl.d";
@@ -95,7 +95,7 @@ fn limit() {
 }
 
 fn roles() {
-    let bench = Bench::with_newest_engine("roles", 3);
+    let bench = Bench::with_engine("roles", 3);
     bench.inventory(&[("n1", "manager"), ("n2", "worker"), ("n3", "worker")], "");
     bench.skep(&["up", "--yes"]).exits(0);
     bench.inventory(&[("n1", "manager"), ("n2", "manager"), ("n3", "manager")], "");
@@ -107,7 +107,7 @@ fn roles() {
 }
 
 fn restarts() {
-    let bench = Bench::with_newest_engine("restarts", 3);
+    let bench = Bench::with_engine("restarts", 3);
     let managers = [("n1", "manager"), ("n2", "manager"), ("n3", "manager")];
     bench.inventory(&managers, "");
     bench.skep(&["up", "--yes"]).exits(0);
@@ -134,7 +134,7 @@ fn restarts() {
 }
 
 fn foreign_outside_the_limit() {
-    let bench = Bench::with_newest_engine("outside", 3);
+    let bench = Bench::with_engine("outside", 3);
     bench.inventory(&[("n1", "worker"), ("n2", "manager"), ("n3", "worker")], "");
     bench.skep(&["up", "--yes", "--limit", "n2"]).exits(0);
     bench.on("n1", "docker swarm init");

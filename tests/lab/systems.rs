@@ -3,20 +3,20 @@
 use std::path::PathBuf;
 use std::process::Command;
 
-use super::support::{Bench, NEWEST, Test};
+use super::support::{Bench, NEWEST, OLDER, Test};
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![("each_debian_release_becomes_a_manager_of_one_swarm", debian_releases)]
 }
 
-/// The releases that Debian's archive carries, each with the engine's packages on it. n1 is of this computer's own.
+/// The releases that Debian's archive carries, each with the engine's packages on it. n1 is of the usual one.
 const OTHERS: [(&str, &str); 3] =
-    [("trixie", "docker-cli, docker.io"), (NEWEST, "docker-cli, docker.io"), ("11", "install docker.io")];
+    [(OLDER, "install docker.io"), (NEWEST, "docker-cli, docker.io"), ("11", "install docker.io")];
 
 /// The last one only makes the number odd.
 const NODES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
 
-/// From bare to a manager, and nothing left to do: the oldest release that still has a mirror, this computer's own, and
+/// From bare to a manager, and nothing left to do: the oldest release that still has a mirror, those after it, and
 /// the newest, whose packages, service manager and engine are five years apart.
 fn debian_releases() {
     let own = std::fs::read_to_string("/etc/os-release").expect("this computer says what it runs");

@@ -134,7 +134,7 @@ fn stack() {
 }
 
 fn audit() {
-    let bench = Bench::with_newest_engine("sees", 1);
+    let bench = Bench::with_engine("sees", 1);
     bench.inventory(&ONE_MANAGER[..1], "");
     bench.skep(&["up", "--yes"]).exits(0);
     let audit = || bench.skep(&["audit", "--save", "--since", "last"]);

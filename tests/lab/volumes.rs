@@ -11,7 +11,7 @@ use std::fs;
 
 use serde_json::Value;
 
-use super::support::{Bench, NEWEST, Run, Test};
+use super::support::{Bench, NEWEST, OLDER, Run, Test};
 
 const PASSWORD: &str = "open barley 'now'";
 /// The node that is the NAS.
@@ -22,7 +22,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("volumes_of_databases_are_copied_whole_and_survive_kills", databases::run),
         ("volumes_come_back_after_the_loss_of_all_machines", house::run),
         ("no_service_starts_on_the_wrong_copy_of_a_volume", real_copy::run),
-        ("all_data_are_copied_and_damage_is_repaired_with_restic_0_14", || contents::run(None)),
+        ("all_data_are_copied_and_damage_is_repaired_with_restic_0_14", || contents::run(Some(OLDER))),
         ("all_data_are_copied_and_damage_is_repaired_with_the_newest_restic", || contents::run(Some(NEWEST))),
         ("a_service_keeps_its_data_through_a_random_life", life::run),
     ]

@@ -3,7 +3,7 @@
 
 use super::{OUTSIDE, Site};
 use crate::registry;
-use crate::support::NEWEST;
+use crate::support::{NEWEST, OLDER};
 
 const BOTH: [&str; 2] = ["n2", "n3"];
 const CONTAINERD: &str = "features: {containerd-snapshotter: true}";
@@ -35,7 +35,7 @@ pub(super) fn with_containerd() {
 }
 
 pub(super) fn run() {
-    let mut site = site("successors", None, "");
+    let mut site = site("successors", Some(OLDER), "");
     updates(&site, Store::Classic, "online");
     a_limit_at_the_manager_changes_no_name(&site);
     a_node_loses_its_line_after_the_deploy(&site);

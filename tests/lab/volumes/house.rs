@@ -5,7 +5,7 @@ use std::fs;
 use super::store::{self, RESTIC, flash_again, in_task, shows};
 use super::{NAS, PASSWORD, listed, skep, to_nas};
 use crate::advice::follow;
-use crate::support::{Bench, NEWEST};
+use crate::support::Bench;
 
 /// `notes` follows its volume by its file. skep ties `wiki` to a node. A task that finds no page notes that.
 const STACK: &str = r#"
@@ -27,7 +27,7 @@ volumes: {notes: , dumps: , cache: , wiki: }
 const RULES: &str = "  keep: {daily: 1, weekly: 0, monthly: 0}\n  volumes:\n    web_cache: cache\n    web_dumps: {before: cat /data/page >/dumps/all}\n";
 
 pub(super) fn run() {
-    let bench = store::lab("house", 5, Some(NEWEST));
+    let bench = store::lab("house", 5, None);
     set_up(&bench);
     nights(&bench);
     wrong_settings(&bench);
