@@ -28,7 +28,7 @@ pub(crate) use images::stack_and_key;
 
 use crate::inventory::model::NodeName;
 use crate::plan::serve::{
-    RUNTIME_FOLDER as RUNTIME, SETTINGS_FOLDER, SETTINGS_VERSION, STATE_FOLDER as STATE, Settings,
+    LOGIN_KEY, RUNTIME_FOLDER as RUNTIME, SETTINGS_FOLDER, SETTINGS_VERSION, STATE_FOLDER as STATE, Settings,
 };
 use crate::registry::http;
 use crate::run::failure::Failure;
@@ -64,4 +64,9 @@ impl Installation {
 /// The path of a file that `skep up` installs.
 fn installed(name: &str) -> PathBuf {
     Path::new(SETTINGS_FOLDER).join(name)
+}
+
+/// The keys for logins to the nodes. A node that was off during an upgrade of skep still accepts only the deploy key.
+fn login_keys() -> Vec<PathBuf> {
+    [LOGIN_KEY[0], "key"].map(installed).into()
 }

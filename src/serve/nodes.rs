@@ -194,8 +194,7 @@ struct NodeReader {
 impl NodeReader {
     fn new(KnownNode { name, address, port, .. }: &KnownNode, is_own: bool, options: ssh::Options) -> Self {
         let target = Target::new(&name.0, "root", address, *port, installed(&format!("{HOST_KEYS}{name}")));
-        let target =
-            Target { keys: vec![installed("key")], identities_only: true, keys_only: true, ..target };
+        let target = Target { keys: super::login_keys(), identities_only: true, keys_only: true, ..target };
         Self { target, options, is_own, agent: None, refusal: None, thread: None }
     }
 

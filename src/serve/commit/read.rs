@@ -167,7 +167,7 @@ fn use_own_logins(inventory: &mut Inventory) {
         node.login = Login {
             user: Some("root".to_owned()),
             port: node.login.port,
-            keys: vec![installed("key")],
+            keys: crate::serve::login_keys(),
             known_hosts: Some(installed(&format!("known_hosts.{}", node.name))),
             jump: Some(Jump::None),
             ..Login::default()

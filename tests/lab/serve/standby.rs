@@ -83,7 +83,7 @@ pub(super) fn standby() {
 fn the_login_only_reads(house: &House) {
     let ssh = format!(
         "setpriv --reuid skep-serve --regid skep-serve --clear-groups ssh -F /dev/null -o BatchMode=yes \
-         -i /etc/skep/serve/key -o UserKnownHostsFile=/etc/skep/serve/known_hosts.n3 root@{}",
+         -i /etc/skep/serve/login-key -o UserKnownHostsFile=/etc/skep/serve/known_hosts.n3 root@{}",
         house.bench.address("n3")
     );
     let ask = format!("printf 'touch /run/ran\\n\\n' | {ssh} 'touch /run/ran' | base64 -w0");

@@ -14,17 +14,18 @@ use super::script::{Script, filled};
 use crate::fleet::HostSession;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
-use crate::plan::serve::KEY_REFUSED;
 use crate::plan::serve::{
     AGENT, Content, GENERATED, HOST_KEYS, Installed, KnownNode, NEW_FOLDER, NODES_FILE, PLACES,
     SETTINGS_FOLDER, ServeAction, git_server, login_stays,
 };
+use crate::plan::serve::{KEY_REFUSED, LOGIN_KEY};
 
 /// The most that a script may print, in bytes.
 const MOST_PRINTED: u64 = 1 << 20;
 /// A command that prints a new secret for webhooks.
 pub const NEW_SECRET: &str = r"printf whsec_; od -An -N24 -tx1 /dev/urandom | tr -d ' \n'; echo";
-const AUTHORIZE: &str = include_str!("serve/authorize.sh");
+const AUTHORIZE: &str = concat!(include_str!("serve/own_lines.sh"), include_str!("serve/authorize.sh"));
+const MAKE_LOGIN_KEY: &str = include_str!("serve/login_key.sh");
 
 /// Reads what a node has of `skep serve`.
 ///
@@ -32,7 +33,7 @@ const AUTHORIZE: &str = include_str!("serve/authorize.sh");
 /// Fails if the connection is lost.
 pub async fn installed(session: &HostSession) -> Result<Installed, Fault> {
     let script = script_text(
-        include_str!("serve/look.sh"),
+        concat!(include_str!("serve/own_lines.sh"), include_str!("serve/look.sh")),
         &[("@NODES@", NODES_FILE), ("@KEY_REFUSED@", KEY_REFUSED)],
     );
     let printed = session.output_of(&script, MOST_PRINTED).await?;
@@ -46,6 +47,7 @@ pub async fn installed(session: &HostSession) -> Result<Installed, Fault> {
             ("interrupted", _) => installed.is_interrupted = true,
             ("runs", _) => installed.runs = true,
             ("public", key) => installed.public_key = key.to_owned(),
+            ("login", key) => installed.login_key = Some(key.to_owned()),
             ("refused", _) => installed.key_is_refused = true,
             ("nodes", nodes) => installed.nodes = serde_json::from_str(nodes).unwrap_or_default(),
             ("authorized", line) => installed.authorized.push(line.to_owned()),
@@ -74,7 +76,7 @@ impl Executor<'_> {
                 self.install(node, removed).await
             }
             ServeAction::Authorize { keys_of, rights } => {
-                let key = self.generated(keys_of, "key.pub").await?;
+                let key = self.generated(keys_of, LOGIN_KEY[1]).await?;
                 let line = rights.line(String::from_utf8_lossy(&key).trim());
                 self.serve_script(node, "authorize serve", AUTHORIZE, &[("@LINE@", &line)]).await
             }
@@ -115,18 +117,17 @@ impl Executor<'_> {
     }
 
     async fn copy_keys(&self, from: &NodeName, to: &NodeName) -> Result<(), Fault> {
-        for name in GENERATED {
+        for name in GENERATED.into_iter().chain(LOGIN_KEY) {
             let content = self.generated(from, name).await?;
             self.serving_session(to)?.send_file(&format!("{NEW_FOLDER}/{name}"), &content).await?;
         }
         Ok(())
     }
 
+    /// Reads a key or the secret. An installation of an older skep gets its login key first.
     async fn generated(&self, node: &NodeName, name: &str) -> Result<Vec<u8>, Fault> {
-        let read = self
-            .serving_session(node)?
-            .output_of(&format!("cat {SETTINGS_FOLDER}/{name}"), MOST_PRINTED)
-            .await;
+        let script = format!("{}cat {SETTINGS_FOLDER}/{name}", script_text(MAKE_LOGIN_KEY, &[]));
+        let read = self.serving_session(node)?.output_of(&script, MOST_PRINTED).await;
         read.map_err(|_| {
             Fault::new(node, "it has not made the keys of `skep serve` yet").help("run `skep up` again")
         })
@@ -138,6 +139,7 @@ impl Executor<'_> {
         let pinned = policy.and_then(|policy| policy.repository.as_ref()?.host_key.as_deref());
         let values = [
             ("@NEW_SECRET@", NEW_SECRET),
+            ("@MAKE_LOGIN_KEY@", &script_text(MAKE_LOGIN_KEY, &[])),
             ("@UNWANTED@", &removed.join(" ")),
             ("@GIT_HOST@", host),
             ("@GIT_PORT@", &port.to_string()),

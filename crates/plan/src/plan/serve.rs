@@ -16,7 +16,7 @@ pub use places::{
     PAGE_PROXY_SECRET, PLACES, RUNTIME_FOLDER, SETTINGS_FOLDER, STATE_FOLDER, UNIT, unit_text, with_places,
 };
 #[doc(hidden)]
-pub use places::{GIVEN_FILES, KEY_REFUSED};
+pub use places::{GIVEN_FILES, KEY_REFUSED, LOGIN_KEY};
 pub use settings::{KnownNode, SETTINGS_VERSION, Settings, needs_agents, watches};
 
 use super::{Action, PhaseName, Plan, Step};
@@ -63,7 +63,10 @@ pub struct Installed {
     pub is_interrupted: bool,
     /// Whether it runs with these files, and starts at boot.
     pub runs: bool,
-    /// Its public key.
+    /// The public part of its [`LOGIN_KEY`]. None if an older skep has installed it, which logs in with the deploy key.
+    #[doc(hidden)]
+    pub login_key: Option<String>,
+    /// The public part of its deploy key.
     pub public_key: String,
     /// Whether the repository refused that key at the last look.
     pub key_is_refused: bool,
@@ -77,6 +80,13 @@ pub struct Installed {
     pub agent: Option<String>,
     /// The node's own host keys, as a known_hosts file.
     pub host_keys: String,
+}
+
+impl Installed {
+    /// The line of `authorized_keys` that lets this installation log in.
+    fn login_line(&self, rights: Rights) -> String {
+        rights.line(self.login_key.as_ref().unwrap_or(&self.public_key))
+    }
 }
 
 /// What should happen to a file of a node that runs it.
@@ -121,10 +131,11 @@ pub fn plan(input: &ServeInput<'_>) -> Plan {
             None => serving.push((node, has, wanted)),
         }
     }
-    let with_keys = on.iter().chain(input.installed.keys()).find_map(|node| {
+    let with_keys = on.iter().chain(input.installed.keys()).filter_map(|node| {
         let has = input.installed.get(node)?;
         GENERATED.iter().all(|name| has.sums.contains_key(*name)).then_some((node, has))
     });
+    let with_keys = with_keys.min_by_key(|(_, has)| has.login_key.is_none());
     let keys = with_keys.or(serving.first().map(|(node, has, _)| (*node, *has)));
     let installs =
         serving.iter().filter_map(|(node, has, wanted)| Some((*node, install(has, wanted, keys?)?)));
@@ -169,7 +180,10 @@ fn install(has: &Installed, wanted: &WantedFiles, (keys_of, keys): Keys<'_>) -> 
         _ => None,
     });
     let sent: BTreeMap<_, _> = sent.collect();
-    let copied = GENERATED.into_iter().filter(|name| has.sums.get(*name) != keys.sums.get(*name));
+    let lacks = |name: &&str| {
+        has.sums.get(*name) != keys.sums.get(*name) || has.is_complete && !has.sums.contains_key(*name)
+    };
+    let copied = GENERATED.into_iter().chain(LOGIN_KEY).filter(lacks);
     let files: Vec<_> = sent.keys().cloned().chain(copied.map(str::to_owned)).collect();
     let is_unwanted = |name: &&String| {
         wanted.get(*name).map_or(name.starts_with(HOST_KEYS), |file| matches!(file, WantedFile::Absent))
@@ -190,7 +204,8 @@ fn login(
         return Vec::from_iter(has_login.then_some(ServeAction::Revoke));
     };
     let Some((keys_of, keys)) = keys else { return Vec::new() };
-    let is_authorized = has.has_login_note && has.authorized == [rights.line(&keys.public_key)];
+    let gets_new_key = keys.login_key.is_none() && !input.files.is_empty();
+    let is_authorized = has.has_login_note && has.authorized == [keys.login_line(rights)] && !gets_new_key;
     let authorize = (!is_authorized).then(|| ServeAction::Authorize { keys_of: keys_of.clone(), rights });
     let agent = match input.agents.get(node) {
         Some(agent) if has.agent.as_ref() != Some(&agent.sum) => {
@@ -208,7 +223,7 @@ fn former_nodes<'a>(input: &ServeInput<'a>) -> (Vec<(&'a NodeName, ServeAction)>
     let is_changed = |node: &NodeName| input.chosen.contains(node) || input.files.contains_key(node);
     for (node, has) in input.installed.iter().filter(|(node, _)| is_changed(node)) {
         for host in has.nodes.iter().filter(|host| has_left(input, has, host) && seen.insert(&host.name)) {
-            match input.chosen.contains(node) && has.authorized == [Rights::All.line(&has.public_key)] {
+            match input.chosen.contains(node) && has.authorized == [has.login_line(Rights::All)] {
                 true => steps.push((node, ServeAction::RevokeAt { host: host.clone() })),
                 false => warnings.push(login_stays(host)),
             }
@@ -233,7 +248,8 @@ fn has_left(input: &ServeInput<'_>, has: &Installed, host: &KnownNode) -> bool {
 pub fn login_stays(KnownNode { name, address, .. }: &KnownNode) -> Finding {
     let message =
         format!("{name} leaves the inventory, but the key of `skep serve` can still log in at {address}");
-    Finding::warning(message).remedy("as root there, run `sed -i '/ skep-serve$/d' ~/.ssh/authorized_keys`")
+    Finding::warning(message)
+        .remedy("as root there, run `sed -i '/^restrict.* skep-serve/d' ~/.ssh/authorized_keys`")
 }
 
 /// The SSH server of the repository: its host and its port.

@@ -12,7 +12,7 @@ file=$(readlink -f ~root/.ssh/authorized_keys)
 touch "$file"
 cp -p "$file" "$file.skep"
 {
-    grep -av '^restrict[ ,].* skep-serve$' "$file" || [ $? = 1 ]
+    grep -av "$own" "$file" || [ $? = 1 ]
     [ -z "$line" ] || echo "$line"
 } >"$file.skep"
 sync "$file.skep"

@@ -12,7 +12,7 @@ chmod 750 "$settings"
 cd "$new"
 
 if [ ! -f key ] && [ ! -f "$settings/key.pub" ]; then
-    ssh-keygen -q -t ed25519 -N '' -C skep-serve -f key
+    ssh-keygen -q -t ed25519 -N '' -C skep-deploy -f key
 fi
 if [ ! -f secret ] && [ ! -f "$settings/secret" ]; then
     (umask 077 && sh -c @NEW_SECRET@ >secret)
@@ -45,6 +45,7 @@ done
 for file in $unwanted; do rm -f "$settings/$file" "$programs/$file"; done
 cd /
 rm -r "$new"
+sh -c @MAKE_LOGIN_KEY@
 
 # This also makes systemd read the unit again.
 systemctl enable --quiet skep-serve

@@ -15,5 +15,6 @@ fi
 exec 2>/dev/null
 sed 's/^/public /' "$settings/key.pub"
 sed 's/^/nodes /' "$settings"/@NODES@
-sed -n 's/^restrict[ ,].* skep-serve$/authorized &/p' ~root/.ssh/authorized_keys
+[ ! -s "$settings/login-key" ] || sed 's/^/login /' "$settings/login-key.pub"
+grep -a "$own" ~root/.ssh/authorized_keys | sed 's/^/authorized /'
 cut -d' ' -f1,2 /etc/ssh/ssh_host_*_key.pub | sed 's/^/host /'

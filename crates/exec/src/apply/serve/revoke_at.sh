@@ -4,5 +4,5 @@ keys=@HOST_KEYS@
 # The host may be off for good. Without its keys, no later run tries again.
 trap 'rm -f "$keys"' EXIT
 printf %s @SCRIPT@ | timeout 60 setpriv --reuid skep-serve --regid skep-serve --clear-groups \
-    ssh -F /dev/null -i key -o IdentitiesOnly=yes -o BatchMode=yes -o ConnectTimeout=10 -o StrictHostKeyChecking=yes \
+    ssh -F /dev/null -i login-key -i key -o IdentitiesOnly=yes -o BatchMode=yes -o ConnectTimeout=10 -o StrictHostKeyChecking=yes \
     -o UserKnownHostsFile="$keys" -o UpdateHostKeys=no -l root -p @PORT@ -- @ADDRESS@ sh

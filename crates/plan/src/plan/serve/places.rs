@@ -28,7 +28,11 @@ pub const PLACES: [(&str, &str); 8] = [
     ("@LOGIN_NOTE@", LOGIN_NOTE),
 ];
 
-/// The files that a node makes once. All others get copies.
+/// The key with which it logs in to the nodes, and its public part. sshd obeys only the first line that has a key, and
+/// the repository may be on a node. So this is not the deploy key.
+#[doc(hidden)]
+pub const LOGIN_KEY: [&str; 2] = ["login-key", "login-key.pub"];
+/// The deploy key and the secret of webhooks. A node makes them once, and all others get copies.
 pub const GENERATED: [&str; 3] = ["key", "key.pub", "secret"];
 /// The file with the [`KnownNode`](super::KnownNode)s.
 pub const NODES_FILE: &str = "nodes.json";

@@ -15,7 +15,7 @@ fn sum(text: &str) -> String {
 fn serving(keys: &str) -> Installed {
     let sums = GENERATED.into_iter().map(|name| (name, keys)).chain([("skep", "new"), ("age-key", "own")]);
     let sums = sums.map(|(name, text)| (name.to_owned(), sum(text))).collect();
-    Installed { sums, runs: true, public_key: keys.to_owned(), ..Installed::default() }
+    Installed { sums, runs: true, login_key: Some(keys.to_owned()), ..Installed::default() }
 }
 
 fn with_login(has: Installed, rights: Rights, agent: Option<&str>) -> Installed {
@@ -105,6 +105,14 @@ fn a_login_with_another_key_or_without_its_note_is_written_again() {
     for has in [Installed { has_login_note: false, ..has }, other_key] {
         assert_eq!(steps("{on: n1, hosts: true}", &[has]), [format!("n1 {ALL}")]);
     }
+}
+
+#[test]
+fn a_login_with_the_deploy_key_gets_its_own_key_together_with_the_manager() {
+    let old = Installed { login_key: None, public_key: "a".to_owned(), is_complete: true, ..serving("a") };
+    let (serve, old) = ("{on: n1, hosts: true}", [with_login(old, Rights::All, None)]);
+    assert_eq!(steps(serve, &old), [&format!("n1 {ALL}"), r#"n1 ["login-key", "login-key.pub"] n1"#]);
+    assert_eq!(lines(&planned(serve, &old, |input| input.files.clear())), [""; 0], "it is outside `--limit`");
 }
 
 #[test]
