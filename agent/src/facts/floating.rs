@@ -13,6 +13,9 @@ pub const NAME: &str = "skep-floating";
 /// The file that lists the addresses, each with the port of its service.
 pub const LIST: &str = "/etc/skep-floating/addresses";
 
+/// The unit writes this file if the test of its configuration fails.
+const REFUSAL: &str = "/run/skep-floating.refused";
+
 /// The floating addresses of a host.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Floating {
@@ -20,6 +23,9 @@ pub struct Floating {
     pub offered: Vec<SocketAddrV4>,
     /// Those that it holds now.
     pub held: Vec<Ipv4Addr>,
+    /// Why keepalived does not accept its configuration, in its own words. It does not start then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refusal: Option<String>,
 }
 
 impl Floating {
@@ -27,9 +33,11 @@ impl Floating {
     pub(super) fn take(network: &mut Vec<Interface>, host: &Host) -> Self {
         let labelled = network.extract_if(.., |interface| interface.name == NAME);
         let v4 = |(address, _)| if let IpAddr::V4(address) = address { Some(address) } else { None };
+        let (list, refusal) = (text(host, LIST), text(host, REFUSAL));
         Self {
+            refusal: refusal.lines().next().filter(|_| !list.is_empty()).map(str::to_owned),
             held: labelled.flat_map(|interface| interface.addresses).filter_map(v4).collect(),
-            offered: text(host, LIST).lines().filter_map(|line| line.parse().ok()).collect(),
+            offered: list.lines().filter_map(|line| line.parse().ok()).collect(),
         }
     }
 

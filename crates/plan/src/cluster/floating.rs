@@ -26,9 +26,20 @@ fn holders_of(view: &View<'_>, address: Ipv4Addr) -> Vec<NodeName> {
     holders.map(|(name, _)| name.clone()).collect()
 }
 
-/// The addresses that have no holder, or several.
+/// What to do if keepalived does not accept a configuration that skep has written.
+pub(crate) const REFUSED_HELP: &str = "the interface must exist, and only root may write to bash and the folders above it \
+                                       (`namei -l $(which bash)`); then run `skep up`";
+
+/// The nodes whose keepalived does not start, and the addresses that have no holder, or several.
 pub fn findings(view: &View<'_>) -> Vec<Finding> {
-    sockets(view).into_iter().filter_map(|socket| finding(view, socket)).collect()
+    let refusals = view.hosts.iter().filter_map(|(node, host)| {
+        let cause = host.facts.surroundings.floating.refusal.as_ref()?;
+        let message = format!(
+            "{node} cannot hold a floating address, because keepalived refuses its settings: {cause}"
+        );
+        Some(Finding::of(node, message, REFUSED_HELP))
+    });
+    refusals.chain(sockets(view).into_iter().filter_map(|socket| finding(view, socket))).collect()
 }
 
 fn finding(view: &View<'_>, socket: SocketAddrV4) -> Option<Finding> {

@@ -87,10 +87,11 @@ fn rules(
     rules.push(format!("tcp dport {{ {PORT}, {GOSSIP} }} counter drop"));
     rules.push(format!("udp dport {{ $data_path, {GOSSIP} }} counter drop"));
     match host.text(floating::USERS_FILE).is_some_and(|text| !text.trim().is_empty()) {
-        // The user's own keepalived may have peers outside the swarm.
+        // The user's own keepalived may have peers outside the swarm. With `meta l4proto`, nftables up to 1.0.2 aborts
+        // when it lists this rule.
         true => rules.extend(
             floating::of_node(inventory, &node.name)
-                .map(|one| format!("meta l4proto 112 @th,8,8 {} counter drop # VRRP", one.router_id())),
+                .map(|one| format!("ip protocol 112 @th,8,8 {} counter drop # VRRP", one.router_id())),
         ),
         false => rules.push("meta l4proto 112 counter drop # VRRP".to_owned()),
     }

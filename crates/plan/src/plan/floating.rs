@@ -9,12 +9,14 @@ use serde_json::{Value, json};
 
 use super::templates::Texts;
 use super::{Phase, PhaseName, Step};
+use crate::cluster::floating::REFUSED_HELP;
 use crate::cluster::{Finding, Host, View, advertise};
 use crate::facts::Interface;
 use crate::facts::floating::{LIST, NAME};
 use crate::inventory::floating::{Floating, Probe};
 use crate::inventory::model::{Inventory, Node, NodeName};
 use crate::resource::{Problem, own_unit};
+use crate::words::shell_word;
 
 /// The configuration of the user's own keepalived.
 pub(super) const USERS_FILE: &str = "/etc/keepalived/keepalived.conf";
@@ -22,8 +24,16 @@ pub(super) const USERS_FILE: &str = "/etc/keepalived/keepalived.conf";
 /// The script that says whether a service answers, for bash.
 pub const ANSWERS: &str = include_str!("floating/answers.sh");
 
-const CHECK: &str = "keepalived --config-test --use-file keepalived.conf >&2 ||
-    { echo 'correct your template keepalived.conf.j2, if you have one'; exit 1; }";
+const TEMPLATE: &str = "keepalived.conf.j2";
+
+/// The script that tests a new configuration.
+fn check(is_users: bool) -> String {
+    let help = if is_users { "correct your template keepalived.conf.j2" } else { REFUSED_HELP };
+    format!(
+        "keepalived --config-test --use-file keepalived.conf >&2 || {{ echo {}; exit 1; }}",
+        shell_word(help)
+    )
+}
 
 /// The addresses that a node may hold.
 pub fn of_node<'i>(inventory: &'i Inventory, node: &NodeName) -> impl Iterator<Item = &'i Floating> {
@@ -79,14 +89,12 @@ pub(super) fn wanted(
     let (folder, list) = (own_unit::folder(NAME), of_node(inventory, &node.name));
     let files = [
         (own_unit::unit_file(NAME), include_str!("floating/unit.service").to_owned()),
-        (
-            folder.join("keepalived.conf"),
-            texts.render("keepalived.conf.j2", json!({ "addresses": addresses })),
-        ),
+        (folder.join("keepalived.conf"), texts.render(TEMPLATE, json!({ "addresses": addresses }))),
         (folder.join("answers.sh"), ANSWERS.to_owned()),
+        (folder.join("run.sh"), include_str!("floating/run.sh").to_owned()),
         (LIST.into(), list.map(|floating| format!("{}\n", floating.socket())).collect()),
     ];
-    Ok(own_unit::Desired { files: files.into(), check: CHECK.to_owned(), ..absent() })
+    Ok(own_unit::Desired { files: files.into(), check: check(texts.is_users(TEMPLATE)), ..absent() })
 }
 
 fn absent() -> own_unit::Desired {
@@ -98,7 +106,7 @@ pub(super) fn try_template(inventory: &Inventory, node: &Node, texts: &Texts<'_>
     let addresses: Vec<_> =
         of_node(inventory, &node.name).map(|one| variables(one, "eth0", one.address)).collect();
     if !addresses.is_empty() {
-        texts.render("keepalived.conf.j2", json!({ "addresses": addresses }));
+        texts.render(TEMPLATE, json!({ "addresses": addresses }));
     }
 }
 
@@ -110,7 +118,8 @@ fn variables(floating: &Floating, interface: &str, own: Ipv4Addr) -> Value {
         "id": floating.router_id(),
         // A high one takes over sooner. Nodes with the same one would do that at the same moment.
         "priority": 254 - own.octets()[3] % 64,
-        "check": format!("/bin/bash /etc/{NAME}/answers.sh {}", arguments(floating, own)),
+        // From 2.3 on, keepalived distrusts a path with a link in it, and `/bin` is one.
+        "check": format!("bash /etc/{NAME}/answers.sh {}", arguments(floating, own)),
     })
 }
 
@@ -164,9 +173,12 @@ pub fn outdated(view: &View<'_>) -> Option<Finding> {
         let wanted = wanted(view.inventory, node, host, &Texts::new(&view.inventory.templates, node));
         wanted.map_or(true, |it| super::own_units::step(view, &node.name, it).is_some())
     };
-    let nodes: Vec<_> = view.seen().filter(differs).map(|(node, _)| node.name.clone()).collect();
+    // One that refuses to start has a finding with the cause.
+    let may_start = |(_, host): &(&Node, &Host)| host.facts.surroundings.floating.refusal.is_none();
+    let nodes: Vec<_> =
+        view.seen().filter(may_start).filter(differs).map(|(node, _)| node.name.clone()).collect();
     let message = format!(
-        "skep's keepalived on {} is off, is not enabled, or has other addresses than the inventory",
+        "skep's keepalived on {} is off, is not enabled, or has outdated addresses or checks",
         crate::words::list(&nodes)
     );
     (!nodes.is_empty()).then(|| Finding::new(&nodes, message, "run `skep up`"))

@@ -170,6 +170,11 @@ impl<'a> Texts<'a> {
         text
     }
 
+    /// Whether the user has replaced this template.
+    pub(super) fn is_users(&self, name: &str) -> bool {
+        self.own.get(name).is_some()
+    }
+
     /// The errors that were found so far.
     pub(super) fn errors(self) -> Vec<TemplateError> {
         self.errors.into_inner()

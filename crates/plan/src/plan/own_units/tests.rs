@@ -179,7 +179,7 @@ fn a_bridge_of_the_user_is_not_taken_for_one_of_docker() {
 fn the_keepalived_of_the_user_keeps_its_peers() {
     assert!(rules(&world()).contains("meta l4proto 112 counter drop"));
     let world = with_own_keepalived(world(), "virtual_router_id 51 # not 192.168.2.50\n");
-    assert!(rules(&world).contains("meta l4proto 112 @th,8,8 50 counter drop"));
+    assert!(rules(&world).contains("ip protocol 112 @th,8,8 50 counter drop"));
     assert_eq!(make(&world.view()).refusals, []);
 }
 
