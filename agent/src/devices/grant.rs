@@ -41,7 +41,9 @@ pub(super) fn add(config: &mut Value, listed: &[PathBuf]) -> Vec<Granted> {
         if source.contains("..") || !listed.iter().any(|one| Path::new(source).starts_with(one)) {
             continue;
         }
-        let is_read_only = mount["options"].as_array().is_some_and(|all| all.contains(&json!("ro")));
+        // From engine 25 on, the option is `rro`.
+        let is_read_only =
+            mount["options"].as_array().into_iter().flatten().any(|it| it == "ro" || it == "rro");
         let devices = below(Path::new(source));
         for device in &devices {
             let rule = json!({
@@ -101,6 +103,7 @@ mod tests {
         let null = |access| json!([{"allow": true, "type": "c", "major": 1, "minor": 3, "access": access}]);
         assert_eq!(rules("/dev/null", &["rbind"]), null("rw"));
         assert_eq!(rules("/dev/null", &["rbind", "ro"]), null("r"));
+        assert_eq!(rules("/dev/null", &["rbind", "rro"]), null("r"));
         for other in ["/", "/dev", "/dev/", "/dev/zero", "/dev/null/..", "tmpfs"] {
             assert_eq!(rules(other, &["rbind"]), json!([]), "{other}");
         }
