@@ -13,6 +13,8 @@ use crate::host::http::{self, SOCKET};
 
 /// The first word of the command.
 pub(super) const COMMAND: &str = "remove-images";
+/// What stands before the digits of the digest in a [`local_tag`].
+pub const LOCAL: &str = "skep-";
 /// A board needs minutes to remove a large image from its card.
 const LIMIT: Duration = Duration::from_secs(300);
 
@@ -46,14 +48,29 @@ impl OldImages {
         Self { replaced: parts.next().unwrap_or_default(), needed: parts.next().unwrap_or_default() }
     }
 
-    /// An image with a plain tag stays: the user has pulled or built it.
+    /// An image with a plain tag of the user stays: the user has pulled or built it.
     fn has(&self, image: StoredImage<'_>) -> bool {
-        let digests: Option<Vec<_>> = image.names().chain([image.id()]).map(Self::digits).collect();
+        let names = image.names().filter(|name| !is_delivered_as(image, name));
+        let digests: Option<Vec<_>> = names.chain([image.id()]).map(Self::digits).collect();
         digests.is_some_and(|digests| {
             digests.iter().any(|one| self.replaced.contains(*one))
                 && !digests.iter().any(|one| self.needed.contains(*one))
         })
     }
+}
+
+/// Whether skep has given the image this plain tag. It adds a local name to each such tag.
+fn is_delivered_as(image: StoredImage<'_>, name: &str) -> bool {
+    let Some((repository, tag)) = name.rsplit_once(':') else { return false };
+    let start = format!("{repository}:{}", local_tag(Some(tag), ""));
+    image.names().any(|other| {
+        OldImages::digits(other).is_some_and(|digits| other.strip_suffix(digits) == Some(&start))
+    })
+}
+
+/// The tag of a local name: as much of the written tag as fits, and the digits of the digest.
+pub fn local_tag(written: Option<&str>, digits: &str) -> String {
+    format!("{}{LOCAL}{digits}", written.map(|tag| format!("{tag:.58}-")).unwrap_or_default())
 }
 
 /// A task that has ended. One with an anonymous volume is left to the swarm, which removes both in its own time.
@@ -104,6 +121,10 @@ mod tests {
             (&id, vec![by_digest(&old)], true),
             (&id, vec![format!("app:1-skep-{old}")], true),
             (&old, vec![], true),
+            // Engine 29 lists a delivered and a pulled image like this.
+            (&old, vec!["r/t:1".to_owned(), format!("r/t:1-skep-{old}"), format!("r/t@sha256:{old}")], true),
+            (&old, vec![format!("r/t:1@sha256:{old}")], true),
+            (&old, vec!["r/t:1".to_owned(), "r/t:mine".to_owned(), format!("r/t:1-skep-{old}")], false),
             (&id, vec![by_digest(&old), by_digest(&other)], true),
             (&id, vec![by_digest(&old), by_digest(&new)], false),
             (&id, vec!["app:1".to_owned(), by_digest(&old)], false),

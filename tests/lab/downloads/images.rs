@@ -40,7 +40,19 @@ pub(super) fn once_for_all() {
     nodes_without_a_line_update_and_roll_back(&site);
     own_images_need_no_registry(&site);
     unused_images_are_removed(&site);
+    delivered_images_go_when_their_tag_changes(&site);
     packages::upgrades(&site);
+}
+
+fn delivered_images_go_when_their_tag_changes(site: &Site) {
+    for version in ["5", "6", "7"] {
+        registry::publish(&site.bench, OUTSIDE, &format!("tagged/{version}"), &format!("tagged-{version}"));
+        site.stack(&format!("{}/tagged:{version}", site.registry));
+        site.skep("stack deploy web -c web.yml --yes").exits(0);
+    }
+    let tags =
+        format!("docker images --format '{{{{.Tag}}}}' {}/tagged | cut -c1 | sort -u | xargs", site.registry);
+    assert_eq!(BOTH.map(|node| site.bench.on(node, &tags)), ["6 7\n"; 2]);
 }
 
 fn publish(site: &Site, version: &str) {

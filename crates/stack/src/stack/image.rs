@@ -1,5 +1,7 @@
 //! Names of images, as Docker reads and writes them.
 
+use skep_agent::server::old_images::{LOCAL, local_tag};
+
 /// The parts of an image's name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Image {
@@ -15,9 +17,6 @@ pub struct Image {
 
 /// The registry of images whose name has none.
 pub const HUB: &str = "docker.io";
-
-/// What stands before the digits of the digest in a [local name](Image::local).
-const LOCAL: &str = "skep-";
 
 impl Image {
     /// Reads a name such as `nginx`, `ghcr.io/me/app:1` or `nginx:1@sha256:…`.
@@ -97,8 +96,7 @@ impl Image {
     #[must_use]
     pub fn local(&self, digest: &str) -> Self {
         let written = self.written_tag().or(self.exact_digest().is_none().then_some("latest"));
-        let start = written.map(|tag| format!("{tag:.58}-")).unwrap_or_default();
-        let tag = format!("{start}{LOCAL}{}", digest.trim_start_matches("sha256:"));
+        let tag = local_tag(written, digest.trim_start_matches("sha256:"));
         Self { tag: Some(tag), digest: None, ..self.clone() }
     }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use skep_agent::server::old_images::OldImages;
 
+use super::image::{Image, without_digest};
 use super::observed::Observed;
 use super::pushed;
 use super::tasks::name;
@@ -18,11 +19,15 @@ pub fn find(updated: &[&str], before: &Observed, after: &Observed) -> OldImages 
     let services = || before.services.iter().filter(|service| updated.contains(&name(service)));
     let tasks = services().flat_map(|service| before.tasks_of(service));
     let earlier = services().flat_map(|service| versions(Service(service)));
-    let earlier = digests(earlier.chain(tasks.map(|task| Task(task).template().image())).collect());
+    let earlier: Vec<_> = earlier.chain(tasks.map(|task| Task(task).template().image())).collect();
     let pushed: Vec<_> = pushed::all(after).iter().map(pushed::Pushed::local_name).collect();
     let current = after.services.iter().flat_map(|service| versions(Service(service)));
-    let needed = digests(current.chain(pushed.iter().map(String::as_str)).collect());
-    OldImages { replaced: &earlier - &needed, needed }
+    let mut needed: Vec<_> = current.chain(pushed.iter().map(String::as_str)).collect();
+    // A service without a digest takes the image that has its tag.
+    let names: BTreeSet<_> = needed.iter().map(|image| Image::read(image).familiar()).collect();
+    needed.extend(earlier.iter().filter(|image| names.contains(&without_digest(image))));
+    let needed = digests(needed);
+    OldImages { replaced: &digests(earlier) - &needed, needed }
 }
 
 fn versions(service: Service<'_>) -> impl Iterator<Item = &str> {
@@ -55,5 +60,8 @@ mod tests {
         let services = vec![service("app", "5", "4"), service("other", "9", "2")];
         let found = find(&["app"], &before, &Observed { services, ..Observed::default() });
         assert_eq!(found.replaced, ["1", "3"].map(|digit| digit.repeat(64)).into());
+        let by_tag = json!({ "Spec": { "TaskTemplate": { "ContainerSpec": { "Image": "app:1" } } } });
+        let found = find(&["app"], &before, &Observed { services: vec![by_tag], ..Observed::default() });
+        assert_eq!(found.replaced, BTreeSet::new());
     }
 }
