@@ -22,7 +22,7 @@ fn run() {
         machines: vec![Arch::Amd64],
         nodes: 0,
         engine: true,
-        packages: &["e2fsprogs"],
+        packages: &["e2fsprogs", "lvm2", "cryptsetup-bin"],
         ..Spec::default()
     };
     let bench = &Bench::up("kernel-hardware", spec);
@@ -35,6 +35,26 @@ fn run() {
     bench.skep(&["node", "hardware"]).exits(0).prints("scsi_debug").prints("format: ext4");
     devices(bench, stick.trim());
     disk(bench);
+    mapped_volumes(bench);
+    errors(bench);
+}
+
+/// udev and lsblk have different names for a volume of LVM or LUKS.
+fn mapped_volumes(bench: &Bench) {
+    bench.on(
+        "n1",
+        "set -e; truncate -s 128M /srv/lvm; vgcreate -q vg $(losetup --find --show /srv/lvm)
+        lvcreate -q -L 32M -n plain vg; lvcreate -q -L 64M -n closed vg; echo barley >/run/key
+        cryptsetup -q luksFormat --pbkdf pbkdf2 --pbkdf-force-iterations 1000 /dev/vg/closed /run/key
+        cryptsetup open -d /run/key /dev/vg/closed open; mkfs.ext4 -q /dev/mapper/open; udevadm settle",
+    );
+    bench.skep(&["node", "hardware"]).exits(0).prints(r#"{id: "/dev/mapper/vg-plain", format: ext4}"#);
+    let disks = "disks: {/srv/plain: {id: /dev/vg/plain, format: ext4}, /srv/open: {id: dm-name-open}}";
+    inventory(bench, disks, "engine: {options: {data-root: /srv/data/docker}}\n");
+    bench.skep(&["up", "--yes", "--format-disk", "n1:/srv/plain"]).exits(0);
+    let sources = bench.on("n1", "findmnt -no SOURCE /srv/plain; findmnt -no SOURCE /srv/open");
+    assert_eq!(sources, "/dev/mapper/vg-plain\n/dev/mapper/open\n");
+    bench.skep(&["plan", "--exit-code"]).exits(0);
 }
 
 fn devices(bench: &Bench, stick: &str) {
@@ -117,6 +137,9 @@ fn disk(bench: &Bench) {
 
     inventory(bench, "", "engine: {options: {data-root: /srv/data/docker}}\n");
     bench.skep(&["up", "--yes"]).exits(0).prints("Nothing to do");
+}
+
+fn errors(bench: &Bench) {
     bench.on("n1", "echo 1 >/sys/fs/ext4/loop5/trigger_fs_error; sleep 5");
     bench.skep(&["plan"]).exits(0).prints("the disk for /srv/data on n1 is read-only, or has errors");
     bench

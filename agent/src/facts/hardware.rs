@@ -1,6 +1,6 @@
 //! The state of a host's data disks and listed devices.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
@@ -31,6 +31,9 @@ pub struct DataDisk {
     pub is_own: bool,
     /// Its state.
     pub state: DiskState,
+    /// The mount point of the mergerfs pool that has files on it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pool: Option<PathBuf>,
 }
 
 /// The state of a disk.
@@ -49,7 +52,10 @@ impl Hardware {
     pub(super) fn read(host: &Host) -> Self {
         let declared: Vec<_> = declared::read(host).into_iter().filter(is_data_disk).collect();
         let table = if declared.is_empty() { Vec::new() } else { mount_table(host, "self") };
-        let disk = |declared: Declared| {
+        let pool_of = |disk: &Declared| {
+            declared.iter().find(|pool| has_branch_on(pool, &disk.at)).map(|pool| pool.at.clone())
+        };
+        let disk = |declared: &Declared| {
             let at = std::fs::canonicalize(host.path(&declared.at)).unwrap_or(declared.at.clone());
             let is_stopped = |option: &String| {
                 ["emergency_ro", "shutdown"].contains(&option.as_str())
@@ -62,10 +68,15 @@ impl Hardware {
                 }
                 Some(_) => DiskState::Mounted,
             };
-            DataDisk { is_own: text(host, &declared.by).starts_with(OURS), at: declared.at, state }
+            DataDisk {
+                is_own: text(host, &declared.by).starts_with(OURS),
+                at: declared.at.clone(),
+                state,
+                pool: pool_of(declared),
+            }
         };
         Self {
-            disks: declared.into_iter().map(disk).collect(),
+            disks: declared.iter().map(disk).collect(),
             missing: text(host, LIST)
                 .lines()
                 .filter(|path| !host.path(path).exists())
@@ -90,11 +101,49 @@ fn has_errors(row: &Row, host: &Host) -> bool {
     count.trim().parse::<u64>().is_ok_and(|count| count > 0)
 }
 
+fn is_pool(declared: &Declared) -> bool {
+    declared.fstype.ends_with("mergerfs") || declared.source.starts_with("mergerfs#")
+}
+
+/// The source of a pool is like `/mnt/disk*:/mnt/ssd/media=NC`.
+fn has_branch_on(pool: &Declared, disk: &Path) -> bool {
+    let is_on_disk = |branch: &str| {
+        let mut parts = branch.split('=').next().unwrap_or_default().split('/');
+        disk.to_string_lossy().split('/').all(|name| {
+            parts.next().is_some_and(|part| {
+                part.split_once(['*', '?', '[']).map_or(part == name, |(start, _)| name.starts_with(start))
+            })
+        })
+    };
+    is_pool(pool) && pool.at != disk && pool.source.trim_start_matches("mergerfs#").split(':').any(is_on_disk)
+}
+
 fn is_data_disk(declared: &Declared) -> bool {
     let is_disk = ["/dev/", "UUID=", "LABEL=", "PARTUUID=", "PARTLABEL="]
         .iter()
         .any(|start| declared.source.starts_with(start));
     let is_systems = declared.at.parent().is_none()
         || ["/boot", "/efi", "/media/boot"].iter().any(|top| declared.at.starts_with(top));
-    is_disk && !is_systems && !declared.has("noauto") && !declared.has("x-systemd.automount")
+    (is_disk || is_pool(declared) || declared.fstype == "zfs")
+        && !is_systems
+        && !declared.has("noauto")
+        && !declared.has("x-systemd.automount")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pools_and_datasets_are_data_disks() {
+        let fstab = "UUID=1 /mnt/disk1 ext4 nofail\nUUID=2 /mnt/ssd ext4 nofail\nUUID=3 /mnt/parity ext4 nofail\n\
+                     /mnt/disk*:/mnt/ssd/media=NC /srv/pool fuse.mergerfs nofail\ntank/a /srv/a zfs nofail\ntmpfs /tmp tmpfs\n";
+        let (_root, host) = crate::host::tests::host(&[("/etc/fstab", fstab)]);
+        let line =
+            |disk: DataDisk| format!("{}:{}", disk.at.display(), disk.pool.unwrap_or_default().display());
+        assert_eq!(
+            Vec::from_iter(Hardware::read(&host).disks.into_iter().map(line)),
+            ["/mnt/disk1:/srv/pool", "/mnt/ssd:/srv/pool", "/mnt/parity:", "/srv/pool:", "/srv/a:"]
+        );
+    }
 }

@@ -153,11 +153,12 @@ impl Kind for Disk {
                 .expect_success(&unit)?;
         }
         systemd::daemon_reload(host)?;
-        let help = |fault: Fault| {
-            match fault.cause.contains("already mounted") {
-true => fault.help("a container still has the disk from before: stop the services that bind it, or reboot the node"),
-false => fault,
-}
+        let help = |fault: Fault| match fault.cause.contains("already mounted") {
+            true => fault.help(
+                "a container still has the disk from before: stop the services that bind it, or reboot \
+                 the node",
+            ),
+            false => fault,
         };
         systemd::turn(host, "start", &unit).map(|()| change.clone()).map_err(help)
     }
@@ -222,6 +223,11 @@ fn obstacle(Key { at, .. }: &Key, observed: &Observed) -> Option<(String, String
     };
     let (at, is_mounted) = (at.display(), observed.mounted.as_ref() == Some(&block.path));
     Some(match (twin, &observed.mounted, &observed.declared) {
+        // libblkid calls this a file system, but only its pool can be mounted.
+        _ if block.content == "zfs_member" => (
+            "is a part of a ZFS pool, which skep does not mount".to_owned(),
+            "take it out of `disks`; the engine waits for a dataset that has `mountpoint=legacy` and a line in /etc/fstab".to_owned(),
+        ),
         (Some(twin), ..) => (
             format!("is not unique: {} and {twin} have the same UUID or serial number", block.path),
             "disconnect one of them; if only the serial numbers are the same, write `id: UUID=…`".to_owned(),
@@ -255,29 +261,26 @@ fn obstacle(Key { at, .. }: &Key, observed: &Observed) -> Option<(String, String
         }
         _ => (
             format!("has no file system to mount, and is not blank: it has {}", signs.join(", ")),
-            format!("name one of its partitions; {LIST}. skep formats only a disk on which it finds nothing"),
+            format!("name one of its partitions, or a volume of LVM or LUKS on it; {LIST}. skep formats only a disk on which it finds nothing"),
         ),
     })
 }
 
 fn look(Key { at, id }: &Key, host: &Host) -> Result<Observed, Fault> {
     let found = probe::find(id, at, host)?;
-    let real = |source: &str| {
-        fs::canonicalize(host.path(probe::path_of(source))).map(|path| path.display().to_string())
-    };
+    let named =
+        |source: &str| found.as_ref().map(|found| &found.block).filter(|it| it.is_named_by(source, host));
     let unit = host.read_text(unit_file(at))?.filter(|text| text.starts_with(OURS));
     let mut users = declared::read(host)
         .into_iter()
         .filter(|it| it.at == *at && !(unit.is_some() && it.by == unit_file(at)));
     let declared = users.next().map(|it| UsersMount {
-        is_same: found
-            .as_ref()
-            .is_some_and(|found| real(&it.source).is_ok_and(|path| path == found.block.path)),
+        is_same: named(&it.source).is_some(),
         is_safe: it.has("nofail") && !it.has("noauto"),
         by: it.by,
     });
     let mounted = mounts::at(&text(host, "/proc/self/mountinfo"), at)
-        .map(|info| real(&info.source).unwrap_or(info.source));
+        .map(|info| named(&info.source).map_or(info.source, |block| block.path.clone()));
     Ok(Observed {
         is_enabled: host
             .metadata(format!("{}/local-fs.target.wants/{}", systemd::UNITS, unit_name(at)))?

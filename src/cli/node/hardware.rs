@@ -18,6 +18,7 @@ use crate::run::{Run, exit};
 
 /// Prints each link of a disk with its target, then the usual devices.
 const LINKS: &str = r#"for link in /dev/disk/by-id/*; do [ -e "$link" ] && echo "$(readlink -f "$link") ${link##*/}"; done
+    for link in /dev/mapper/*; do [ -b "$link" ] && echo "$link $link"; done
     for device in /dev/serial/by-id/* /dev/dri /dev/snd /dev/v4l/by-id/* /dev/dvb /dev/apex_* /dev/gpiochip*; do
         [ -e "$device" ] && echo "device $device"
     done; true"#;
@@ -116,6 +117,11 @@ fn proposal(disks: &[Disk], devices: &[String]) -> String {
             && !block.path.contains("boot")
             && !block.content.contains(['_'])
             && block.content != "swap"
+            && !block.mounted.starts_with("/boot")
+            && disks
+                .iter()
+                .find(|other| other.block.path == block.path || block.shares_btrfs_with(&other.block))
+                .is_some_and(|first| first.block == *block)
             && disks.iter().all(|other| other.block.parent != block.path)
     };
     let disks = disks

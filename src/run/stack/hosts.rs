@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use crate::facts::Support;
+use crate::facts::hardware::DataDisk;
 use crate::fleet::HostSession;
 use crate::inventory::model::Inventory;
 use crate::resource::{Key, Observed, directory};
@@ -19,14 +20,18 @@ const MOST_PRINTED: u64 = 1 << 20;
 
 /// Adds to the plan what the nodes lack. Ignores nodes that do not answer.
 pub(crate) async fn check(flow: &Workflow<'_>, planned: &mut Planned, members: &[Value], detach: bool) {
-    planned.shown.warnings.extend(disks::warnings(&planned.work, members, flow.run.inventory));
     let questions = questions(&planned.work, members);
     if !flow.run.inventory.nodes.iter().any(|node| questions.contains_key(&node.name)) {
         return;
     }
     let ask = async |session: &HostSession| Ok(look(session, questions[session.node()].clone()).await);
-    let seen = flow.on_nodes(|node| questions.contains_key(node), ask).await.into_iter();
-    let mut seen: BTreeMap<_, _> = seen.filter_map(|(node, seen)| Some((node, seen.ok()??))).collect();
+    let (mut seen, mut mounted) = (BTreeMap::new(), Vec::new());
+    for (node, answer) in flow.on_nodes(|node| questions.contains_key(node), ask).await {
+        let Ok(Some((answer, disks))) = answer else { continue };
+        mounted.extend(disks.into_iter().map(|disk| (node.clone(), disk.at)));
+        seen.insert(node, answer);
+    }
+    planned.shown.warnings.extend(disks::warnings(&planned.work, members, flow.run.inventory, &mounted));
     for seen in seen.values_mut() {
         planned.shown.folders.extend(take_folders(flow.run.inventory, seen));
         // `up` installs these before it deploys.
@@ -45,7 +50,7 @@ pub(crate) async fn check(flow: &Workflow<'_>, planned: &mut Planned, members: &
 }
 
 /// Looks for the paths on a node, and tries the volumes.
-async fn look(session: &HostSession, question: Question) -> Option<HostAnswer> {
+async fn look(session: &HostSession, question: Question) -> Option<(HostAnswer, Vec<DataDisk>)> {
     let Question { paths, volumes } = question;
     let survey = session.survey(paths.into_iter().map(Key::Directory).collect());
     let script = [listeners::SCRIPT, plugins::SCRIPT].join("\n");
@@ -68,7 +73,10 @@ async fn look(session: &HostSession, question: Question) -> Option<HostAnswer> {
     let support = survey.facts.kernel.options.get("IP_VS").copied();
     let lacks_ip_vs = matches!(support, Some(Support::Missing | Support::ModuleMissing));
     let plugins = printed.as_deref().map(plugins::programs);
-    Some(HostAnswer { missing, lacks_ip_vs, listeners, plugins, volumes })
+    Some((
+        HostAnswer { missing, lacks_ip_vs, listeners, plugins, volumes },
+        survey.facts.surroundings.hardware.disks,
+    ))
 }
 
 /// The missing directories that are folders of shares. skep creates them, so they are no longer faults.

@@ -1,7 +1,7 @@
 //! Finds a disk by its ID, and reads what is on it.
 
 use std::fs;
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{FileTypeExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -10,8 +10,13 @@ use serde_json::Value;
 use crate::host::{Fault, Host};
 
 /// The arguments of lsblk for [`Block::read`].
-pub const LSBLK: [&str; 5] =
-    ["--json", "--list", "--bytes", "--output", "PATH,PKNAME,TYPE,SIZE,MODEL,SERIAL,FSTYPE,UUID,MOUNTPOINT"];
+pub const LSBLK: [&str; 5] = [
+    "--json",
+    "--list",
+    "--bytes",
+    "--output",
+    "PATH,KNAME,PKNAME,TYPE,SIZE,MODEL,SERIAL,FSTYPE,UUID,MOUNTPOINT",
+];
 
 /// A disk or a partition.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,11 +43,17 @@ impl Block {
     /// Reads the output of lsblk.
     pub fn read(output: &str) -> Vec<Self> {
         let listed: Value = serde_json::from_str(output).unwrap_or_default();
+        let rows = || listed["blockdevices"].as_array().into_iter().flatten();
+        // The path of `dm-0` is `/dev/mapper/NAME`.
+        let path_of = |name: &str| {
+            let path = rows().find(|row| row["kname"] == name).and_then(|row| row["path"].as_str());
+            path.map_or_else(|| format!("/dev/{name}"), str::to_owned)
+        };
         let one = |row: &Value| {
             let text = |key: &str| row[key].as_str().unwrap_or_default().trim().to_owned();
             Self {
                 path: text("path"),
-                parent: row["pkname"].as_str().map(|name| format!("/dev/{name}")).unwrap_or_default(),
+                parent: row["pkname"].as_str().map(path_of).unwrap_or_default(),
                 size: row["size"].as_u64().or(text("size").parse().ok()).unwrap_or_default(),
                 model: text("model"),
                 serial: text("serial"),
@@ -51,14 +62,34 @@ impl Block {
                 mounted: text("mountpoint"),
             }
         };
-        let mut all: Vec<Self> = listed["blockdevices"].as_array().into_iter().flatten().map(one).collect();
+        let mut all: Vec<Self> = rows().map(one).collect();
         let disks = all.clone();
         for part in &mut all {
             if let Some(disk) = disks.iter().find(|disk| disk.path == part.parent) {
                 (part.model, part.serial) = (disk.model.clone(), disk.serial.clone());
             }
+            if let Some(member) =
+                disks.iter().find(|other| part.shares_btrfs_with(other) && !other.mounted.is_empty())
+            {
+                part.mounted.clone_from(&member.mounted);
+            }
         }
         all
+    }
+
+    /// Whether both are disks of one btrfs. The kernel names only one of them as mounted.
+    pub fn shares_btrfs_with(&self, other: &Self) -> bool {
+        self.content == "btrfs" && !self.uuid.is_empty() && self.uuid == other.uuid
+    }
+
+    /// Whether a source of fstab or of the mount table means the file system on this device.
+    pub(super) fn is_named_by(&self, source: &str, host: &Host) -> bool {
+        let is_member = || {
+            let uuid = host
+                .run("blkid", &["--probe", "-o", "value", "-s", "UUID", &path_of(source).to_string_lossy()]);
+            uuid.is_ok_and(|uuid| uuid.stdout.trim() == self.uuid)
+        };
+        is_same_device(source, &self.path, host) || self.content == "btrfs" && is_member()
     }
 
     /// For people: `Samsung T7, 1000.2 GB, serial number S5T4`.
@@ -88,7 +119,7 @@ pub struct Found {
 }
 
 /// The path for an ID of the inventory, or for a source in fstab.
-pub(super) fn path_of(id: &str) -> PathBuf {
+fn path_of(id: &str) -> PathBuf {
     match id.split_once('=') {
         Some((tag @ ("UUID" | "LABEL" | "PARTUUID" | "PARTLABEL"), value)) => {
             format!("/dev/disk/by-{}/{}", tag.to_lowercase(), value.trim_matches('"')).into()
@@ -97,11 +128,22 @@ pub(super) fn path_of(id: &str) -> PathBuf {
     }
 }
 
+/// Compares the numbers of the devices, because those of LVM and LUKS have several paths.
+fn is_same_device(one: &str, other: &str, host: &Host) -> bool {
+    let number = |id| {
+        let file = fs::metadata(host.path(path_of(id))).ok()?;
+        file.file_type().is_block_device().then(|| file.rdev())
+    };
+    number(one).is_some_and(|one| Some(one) == number(other))
+}
+
 /// None if it is not connected. One that is mounted at `at` is not read, so it may sleep.
 pub(super) fn find(id: &str, at: &Path, host: &Host) -> Result<Option<Found>, Fault> {
-    let Ok(real) = fs::canonicalize(host.path(path_of(id))) else { return Ok(None) };
+    if !host.path(path_of(id)).exists() {
+        return Ok(None);
+    }
     let all = Block::read(&host.run("lsblk", &LSBLK)?.expect_success("lsblk")?);
-    let Some(mut block) = all.iter().find(|block| real == Path::new(&block.path)).cloned() else {
+    let Some(mut block) = all.iter().find(|block| is_same_device(id, &block.path, host)).cloned() else {
         return Ok(None);
     };
     let (mut has_file_system, mut signs) = (true, Vec::new());
@@ -123,6 +165,7 @@ pub(super) fn find(id: &str, at: &Path, host: &Host) -> Result<Option<Found>, Fa
             && (same_uuid
                 || same_serial
                     && !id.contains('=')
+                    && !block.path.starts_with("/dev/mapper/")
                     && other.parent.is_empty()
                     && other.path != *whole
                     && !other.path.contains("boot"))

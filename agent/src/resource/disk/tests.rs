@@ -57,3 +57,20 @@ fn a_partition_has_the_model_of_its_disk() {
     let titles: Vec<_> = Block::read(listed).iter().map(Block::title).collect();
     assert_eq!(titles, ["model T7, 1000.2 GB, serial number S5", "model T7, 512 MB, serial number S5"]);
 }
+
+#[test]
+fn a_disk_of_a_zfs_pool_gets_no_unit() {
+    let mut zfs = disk("zfs_member", &["zfs_member"]);
+    zfs.found.as_mut().unwrap().has_file_system = true;
+    assert!(outcome(&zfs).contains("is a part of a ZFS pool"));
+}
+
+#[test]
+fn volumes_know_their_parent_and_all_disks_of_a_btrfs_its_mount_point() {
+    let all = Block::read(
+        r#"{"blockdevices": [{"path": "/dev/mapper/open", "kname": "dm-0"},
+        {"path": "/dev/mapper/vg-data", "kname": "dm-1", "pkname": "dm-0", "fstype": "btrfs", "uuid": "1"},
+        {"path": "/dev/sdb", "fstype": "btrfs", "uuid": "1", "mountpoint": "/srv"}]}"#,
+    );
+    assert_eq!((&*all[1].parent, &*all[1].mounted, &*all[0].mounted), ("/dev/mapper/open", "/srv", ""));
+}

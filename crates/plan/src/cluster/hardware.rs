@@ -24,7 +24,8 @@ pub fn needed_disks<'h>(
     let paths: Vec<&Path> =
         shares.chain(bound.iter().chain(listed.keys()).map(PathBuf::as_path)).chain([root]).collect();
     let disks = host.facts.surroundings.hardware.disks.iter();
-    disks.filter(|disk| disk.is_own || paths.iter().any(|path| path.starts_with(&disk.at))).collect()
+    let is_used = |at: &PathBuf| paths.iter().any(|path| path.starts_with(at));
+    disks.filter(|disk| disk.is_own || is_used(&disk.at) || disk.pool.iter().any(is_used)).collect()
 }
 
 /// None if the disk works.

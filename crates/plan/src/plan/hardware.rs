@@ -188,7 +188,10 @@ fn resources(view: &View<'_>, node: &Node, host: &Host) -> Vec<Resource> {
         listed.disks.contains_key(*at) || !is_missing || has_it
     };
     let requires: String = engines.into_iter().filter(is_required).map(requirement).collect();
-    let waits = wait_for_others(&root, &others, |at| listed.disks.contains_key(at));
+    // A pool is mounted also without its disks, and no container names them.
+    let is_pooled =
+        |at: &Path| host.facts.surroundings.hardware.disks.iter().any(|it| it.at == at && it.pool.is_some());
+    let waits = wait_for_others(&root, &others, |at| listed.disks.contains_key(at) || is_pooled(at));
     let mut all: Vec<_> = listed.disks.iter().map(disk).collect();
     all.extend([waiting(UNIT, format!("{requires}{waits}")), waiting(CONTAINERD, requires)]);
     let can_be_mounted = |to: &PathBuf| {

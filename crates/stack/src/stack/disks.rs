@@ -1,6 +1,6 @@
 //! Warns of binds that may miss the data disk that they are meant for.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
@@ -9,11 +9,16 @@ use super::plan::{ServiceChange, advice};
 use super::tasks::inventory_name;
 use crate::cluster::{Finding, NODE_LABEL};
 use crate::docker::Spec;
-use crate::inventory::model::Inventory;
+use crate::inventory::model::{Inventory, NodeName};
 use crate::words::list;
 
-/// The warnings about these services.
-pub fn warnings(work: &[ServiceChange], members: &[Value], inventory: &Inventory) -> Vec<Finding> {
+/// The warnings about these services. `mounted` has the mount points of data disks that nodes have reported.
+pub fn warnings(
+    work: &[ServiceChange],
+    members: &[Value],
+    inventory: &Inventory,
+    mounted: &[(NodeName, PathBuf)],
+) -> Vec<Finding> {
     let mut found = Vec::new();
     for work in work {
         let (service, spec) = (work.name(), Spec(&work.spec));
@@ -27,7 +32,8 @@ pub fn warnings(work: &[ServiceChange], members: &[Value], inventory: &Inventory
             let mut others: Vec<_> =
                 eligible(spec.0, members).into_iter().filter_map(inventory_name).collect();
             let shown = path.display();
-            if points.iter().any(|at| *at == path) {
+            let reported = mounted.iter().filter(|(node, _)| others.contains(&&*node.0)).map(|(_, at)| at);
+            if points.into_iter().chain(reported).any(|at| at == path) {
                 let message = format!(
                     "{service} binds the mount point {shown}: without the disk, it runs with an empty folder"
                 );
@@ -71,12 +77,20 @@ mod tests {
                 "ContainerSpec": {"Mounts": [{"Type": "bind", "Source": source}]},
                 "Placement": {"Constraints": constraints},
             }});
-            let found = warnings(&[ServiceChange { spec, ..ServiceChange::default() }], &members, &inventory);
+            let found = warnings(
+                &[ServiceChange { spec, ..ServiceChange::default() }],
+                &members,
+                &inventory,
+                &[("n1".into(), "/srv/own".into())],
+            );
             found.iter().map(|it| it.help().to_owned()).collect::<String>()
         };
         let stays = "node.labels.skep.node == n2";
         assert!(helps("/srv/data/app", &[]).contains(stays));
         assert_eq!(helps("/srv/data/app", &[stays]), "");
+        assert!(
+            helps("/srv/own", &[]).starts_with("bind a folder") && helps("/srv/own", &[stays]).is_empty()
+        );
         assert_eq!(helps("/srv/database", &[]), "");
         assert!(helps("/srv/data/", &[stays]).starts_with("bind a folder"));
     }
