@@ -110,6 +110,7 @@ impl<'a> Workflow<'a> {
             plan.warn(interruption::warnings(&plan, &services));
         }
         Box::pin(engines::check_stores(self, &mut plan)).await;
+        Box::pin(engines::check_networks(self, &mut plan)).await;
         if let Some((nodes, departure)) = self.departure().filter(|_| !plan.is_empty()) {
             plan.warn(Box::pin(volume::left_behind(self, &nodes, departure)).await);
         }

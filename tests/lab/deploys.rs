@@ -58,7 +58,7 @@ pub(crate) fn deploy(bench: &Bench, stack: &str, services: &str, more: &[&str]) 
 fn truth(release: &str) {
     let bench = swarm(Some(release));
     std::thread::scope(|scope| {
-        for case in [crash, stopped_update, slow_host_port, same_tasks, unhealthy] {
+        for case in [crash, stopped_update, slow_host_port, same_tasks, unhealthy, unallocated] {
             let bench = &bench;
             scope.spawn(move || case(bench));
         }
@@ -79,6 +79,31 @@ fn crash(bench: &Bench) {
     bench.skep(&["status"]).exits(1).prints("crash_db: 0/1 running: non-zero exit (3)");
     bench.skep(&["stack", "ls"]).exits(0).prints("crash_db: non-zero exit (3)");
     bench.skep(&["stack", "rm", "crash", "-y"]).exits(0);
+}
+
+fn unallocated(bench: &Bench) {
+    bench.on("n1", "docker network create -d overlay --subnet 10.99.0.0/24 first");
+    let with = |network: &str| {
+        deploy(
+            bench,
+            "net",
+            &format!("{}networks: {{own: {network}}}\n", service("app", IDLE, "", "networks: [own]")),
+            &[],
+        )
+    };
+    with("{ipam: {config: [{subnet: 10.99.0.0/16}]}}").exits(1).says("overlaps 10.99.0.0/24 of `first`");
+    with("{ipam: {config: [{subnet: 10.98.0.0/24}]}}").exits(0);
+    bench.on(
+        "n1",
+        "docker network create -d overlay --subnet 10.99.0.0/16 second
+        docker service create -d --no-resolve-image --name stuck --network second localhost:1/sh:1",
+    );
+    with("{external: true, name: second}").exits(1).prints("cannot allocate the network `second`");
+    bench
+        .skep(&["status"])
+        .exits(1)
+        .prints("stuck: 0/1 running: the swarm cannot allocate the network `second`");
+    bench.on("n1", "docker service rm stuck net_app");
 }
 
 fn unhealthy(bench: &Bench) {

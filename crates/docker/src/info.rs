@@ -38,7 +38,12 @@ impl<'a> Info<'a> {
 
     /// Whether containerd stores its images. The version does not show it: an upgraded engine keeps its store.
     pub fn has_containerd_store(self) -> bool {
-        self.storage().any(|(_, value)| value.contains("containerd.snapshotter"))
+        self.storage().any(|(_, value)| Self::names_containerd_store(value))
+    }
+
+    /// Whether a value of [`Info::storage`] shows that.
+    pub fn names_containerd_store(value: &str) -> bool {
+        value.contains("containerd.snapshotter")
     }
 
     /// Whether live-restore is on.

@@ -8,13 +8,28 @@ impl Api {
     /// Lists the services, tasks and nodes. The engine must be a manager.
     #[doc(hidden)]
     pub async fn running(&self) -> Result<Observed, Error> {
-        Ok(Observed {
+        let mut observed = Observed {
             services: self.list("list the services", "/services").await?,
             tasks: self.list("list the tasks", "/tasks").await?,
             nodes: self.list("list the nodes", "/nodes").await?,
             at: jiff::Timestamp::now(),
             ..Observed::default()
-        })
+        };
+        // Only the networks show why a task gets no addresses.
+        if observed.tasks.iter().any(|task| crate::docker::Task(task).is_unallocated()) {
+            observed.networks = self.networks().await?;
+        }
+        Ok(observed)
+    }
+
+    /// The networks of the swarm.
+    #[doc(hidden)]
+    pub async fn networks(&self) -> Result<Vec<serde_json::Value>, Error> {
+        self.list(
+            "list the networks",
+            &format!("/networks?filters={}", super::query(r#"{"scope":["swarm"]}"#)),
+        )
+        .await
     }
 }
 

@@ -21,6 +21,8 @@ mod hooks;
 mod host;
 mod in_turn;
 mod make;
+#[doc(hidden)]
+pub mod next_engine;
 mod own_units;
 pub mod placed;
 mod reboot;

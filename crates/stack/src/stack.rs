@@ -23,6 +23,8 @@ pub mod listeners;
 pub mod load;
 pub mod local_files;
 pub mod login;
+#[doc(hidden)]
+pub mod networks;
 pub mod pins;
 pub mod placed;
 pub mod placement;

@@ -53,7 +53,7 @@ pub(super) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
         let tone = match (state, desired) {
             _ if is_lost => Tone::Bad,
             ("running" | "complete", _) => Tone::Good,
-            ("failed" | "rejected", _) => Tone::Bad,
+            ("failed" | "rejected", _) if !Task(task).is_evicted() => Tone::Bad,
             (_, "shutdown" | "remove") => Tone::Dim,
             _ => Tone::Warn,
         };

@@ -9,14 +9,13 @@ use super::resolve::registries;
 use super::{ask_engines, reach};
 use crate::apply::stack::Manager;
 use crate::cluster::Finding;
-use crate::docker::Service;
+use crate::docker::{Network, Service};
 use crate::download::Mode;
 use crate::event::Command;
 use crate::host::{Fault, locked};
 use crate::inventory::model::NodeName;
 use crate::plan::swarm::SwarmAction;
-use crate::plan::{Action, Plan};
-use crate::resource::Change;
+use crate::plan::{Plan, next_engine};
 use crate::run::failure::Failure;
 use crate::run::stack::manager;
 use crate::run::workflow::Workflow;
@@ -24,6 +23,7 @@ use crate::stack::image::Image;
 use crate::stack::image_needs::{Need, Needs, nodes_of};
 use crate::stack::image_store::Store;
 use crate::stack::login::Logins;
+use crate::stack::networks;
 use crate::stack::plan::Observed;
 use crate::stack::tasks::name;
 use crate::words::list;
@@ -116,8 +116,11 @@ pub(crate) async fn supply_newcomers(flow: &Workflow<'_>) {
 
 /// Adds a warning to a plan that changes the store of engines. Refuses it if a task could not start again.
 pub(crate) async fn check_stores(flow: &Workflow<'_>, plan: &mut Plan) {
-    let changes: Vec<_> =
-        plan.steps().filter_map(|(_, step)| Some((step.node.clone(), new_store(&step.action)?))).collect();
+    let new_store = |(node, host): (&NodeName, _)| {
+        let is_containerd = next_engine::changes_to_containerd(plan, node, host)?;
+        Some((node.clone(), if is_containerd { Store::Containerd } else { Store::Classic }))
+    };
+    let changes: Vec<_> = flow.observation.hosts.iter().filter_map(new_store).collect();
     if changes.is_empty() {
         return;
     }
@@ -152,13 +155,11 @@ fn stopping(plan: &Plan) -> BTreeSet<NodeName> {
         .collect()
 }
 
-/// The store that a running engine gets, if that is another one.
-fn new_store(action: &Action) -> Option<Store> {
-    let Action::Change(Change::Daemon(change)) = action else { return None };
-    let wants_containerd = |text: &Option<String>| {
-        let options: Value = serde_json::from_str(text.as_deref().unwrap_or_default()).unwrap_or_default();
-        options["features"]["containerd-snapshotter"] == true
-    };
-    let (before, after) = (wants_containerd(&change.before), wants_containerd(&change.after));
-    (change.restart && before != after).then_some(if after { Store::Containerd } else { Store::Classic })
+/// Warns of the networks that the next engines cannot allocate.
+pub(crate) async fn check_networks(flow: &Workflow<'_>, plan: &mut Plan) {
+    if next_engine::breaks_ipv6_subnets(&flow.view(), plan)
+        && let Some(restarts) = Restarts::read(flow).await
+    {
+        plan.warn(restarts.swarm.networks.iter().filter_map(|it| networks::ipv6_warning(Network(it))));
+    }
 }

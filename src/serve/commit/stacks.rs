@@ -127,7 +127,7 @@ impl Deployment<'_> {
         {
             if !observed.networks.iter().any(|there| Network(there).name() == network.name) {
                 let spec = request::overlay_network(&network.name);
-                manager.api().post("make a network", "/networks/create", &spec, None).await?;
+                manager.make_network(&spec).await?;
                 self.reconciler.say(&format!("made the external network {}", network.name));
                 observed = manager.observe().await?;
             }

@@ -13,6 +13,9 @@ use crate::host::{Host, engine_data, text};
 use crate::resource::file::sha256;
 
 const USUAL_ROOT: &str = "/var/lib/docker";
+/// The storage drivers of the classic image store.
+#[doc(hidden)]
+pub const CLASSIC_DRIVERS: [&str; 5] = ["overlay2", "fuse-overlayfs", "btrfs", "zfs", "vfs"];
 const ROOT_CERTIFICATE: &str = "certificates/swarm-root-ca.crt";
 
 /// What an engine's files say about its membership in a swarm.
@@ -37,6 +40,10 @@ pub struct SwarmFiles {
     pub log: Option<LogEnd>,
     /// The state of a swarm in a directory that the engine does not use.
     pub left_behind: Option<PathBuf>,
+    /// Whether the data directory has files of a classic storage driver. They make engine 29 choose the classic store.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_classic_store: bool,
 }
 
 impl SwarmFiles {
@@ -56,13 +63,25 @@ impl SwarmFiles {
             Some(running) if !running.settings.root.is_empty() => Some(running.settings.root.clone().into()),
             _ => engine_data::roots(host).and_then(|roots| roots.last().cloned()),
         };
-        let free = free(host, root.as_deref().unwrap_or(USUAL_ROOT.as_ref()));
+        let data = root.as_deref().unwrap_or(USUAL_ROOT.as_ref());
+        let has_files = |driver| {
+            std::fs::read_dir(host.path(data.join(driver))).is_ok_and(|mut all| all.next().is_some())
+        };
+        // The engine does not count the files of vfs.
+        let has_classic_store = CLASSIC_DRIVERS.into_iter().filter(|driver| *driver != "vfs").any(has_files);
+        let free = free(host, data);
         let own = root.iter().map(|root| root.join("swarm")).find(|place| places.contains(place));
         let is_out = running.is_some_and(|running| running.swarm.state == SwarmState::Inactive);
         let left_behind =
             (own.is_none() || is_out).then(|| places.into_iter().find(|place| Some(place) != own.as_ref()));
         let Some(state) = own.filter(|_| !is_out) else {
-            return Self { root, free, left_behind: left_behind.flatten(), ..Self::default() };
+            return Self {
+                root,
+                free,
+                has_classic_store,
+                left_behind: left_behind.flatten(),
+                ..Self::default()
+            };
         };
         let key = text(host, &inside(&state, "certificates/swarm-node.key"));
         let own: Value =
@@ -73,6 +92,7 @@ impl SwarmFiles {
         Self {
             root,
             free,
+            has_classic_store,
             trusts: host
                 .read(state.join(ROOT_CERTIFICATE))
                 .ok()

@@ -1,4 +1,4 @@
-//! How an engine runs, according to itself. No plan depends on this, but an audit checks it.
+//! How an engine runs, according to itself.
 
 use std::collections::BTreeMap;
 
@@ -24,6 +24,14 @@ pub struct Settings {
     pub warnings: Vec<String>,
     /// Registries and networks that it uses without verified TLS, except those of the host itself.
     pub insecure_registries: Vec<String>,
+}
+
+impl Settings {
+    /// Whether it keeps its images in containerd.
+    #[doc(hidden)]
+    pub fn has_containerd_store(&self) -> bool {
+        self.storage.values().any(|value| Info::names_containerd_store(value))
+    }
 }
 
 /// The host itself. Every engine lists these networks as insecure registries.

@@ -246,7 +246,14 @@ impl Apt<'_> {
             let Some(version) = offered.iter().find(|version| version::fits(pattern, version)) else {
                 let have = newest(&offered);
                 let cause = format!("no version matches `{pattern}`; the host's package sources have {have}");
-                return Ok(Err(Fault::new(name, cause).help("correct `engine.version` in the inventory")));
+                let help = match name.starts_with("docker-ce") {
+                    true => "correct `engine.version` in the inventory",
+                    false => {
+                        "correct `engine.version` in the inventory; for other versions than the distribution's, add \
+                              `source: docker`, and run `skep up --replace-engine`"
+                    }
+                };
+                return Ok(Err(Fault::new(name, cause).help(help)));
             };
             wanted.insert(name.clone(), Some(version.clone()));
         }

@@ -4,6 +4,7 @@ use super::INFO;
 use crate::inventory::model::{EngineSource, NodeName};
 use crate::packages::STATUS;
 use crate::plan::package_problem;
+use crate::plan::upgrade::known::pin;
 use crate::resource::packages::version::{fits, is_older};
 use crate::rules::{distribution, grouped, joined_or};
 use crate::{Check, CheckInput, Family, Finding, InspectedHost};
@@ -68,7 +69,7 @@ fn version(subject: &InspectedHost<'_>) -> Option<Finding> {
         Some((29, 0..=2)) => Finding::note(format!(
             "Docker {version} refuses clients below API version 1.44, such as older dashboards and proxies"
         ))
-        .remedy("29.3 accepts them again: write `engine: {version: \"29.3.*\"}`"),
+        .remedy(format!("29.3 and newer accept them again: {}", pin("29.7.*", [subject.host]))),
         Some(_) => Finding::ok(format!("Docker {version}")),
     }))
 }
@@ -101,16 +102,19 @@ fn versions(case: &CheckInput<'_>) -> Vec<Finding> {
     }
     let mut minors: Vec<_> = groups.keys().map(|version| numbers(version)).collect();
     minors.dedup();
+    // Docker builds nothing older for Debian 13.
+    let (major, minor) = minors.iter().flatten().copied().fold((28, 5), Ord::max);
+    let newest = format!("{major}.{minor}");
     let listed: Vec<String> =
         groups.iter().map(|(version, nodes)| format!("{version} on {}", joined_or(nodes, ""))).collect();
     let listed = listed.join("; ");
     let finding = match (minors.len(), groups.len()) {
         (_, 1) => Finding::ok("all nodes have the same engine"),
         (1, _) => Finding::note(format!("the engines have slightly different versions: {listed}")),
-        _ => Finding::warning(format!("the engines have different versions: {listed}")).remedy(
-            "write the version that all nodes should have, such as `engine: {version: \"28.*\"}`; `skep \
-                 up` changes one node after another",
-        ),
+        _ => Finding::warning(format!("the engines have different versions: {listed}")).remedy(format!(
+            "for one version on all nodes, {}",
+            pin(&format!("{newest}.*"), case.view.hosts.values())
+        )),
     };
     vec![finding.seen(INFO, listed).about(nodes)]
 }

@@ -135,12 +135,18 @@ fn releases_with_known_faults() {
         |version| healthy().facts("n1", |facts| facts.engine = engine(version)).said(&FAULTS).join("\n");
     assert_eq!(said("28.5.2"), "");
     assert!(said("29.4.2").contains("32-bit") && !said("29.4.3").contains("32-bit"));
-    assert!(said("29.6.2").contains("names of services"));
-    for (version, notes) in [("1.7.28-1", 0), ("2.1.5-1~debian.13~trixie", 1)] {
+    assert!(said("29.7.2").contains("names of services"));
+    assert!(said("29.6.2").contains("rejects a task") && !said("29.7.0").contains("rejects a task"));
+    for (name, version, notes) in [
+        ("containerd.io", "1.7.28-1", 0),
+        ("containerd.io", "2.1.5-1~debian.13~trixie", 1),
+        ("containerd", "1.7.24~ds1-6", 0),
+        ("containerd", "2.1.4~ds2-5", 1),
+    ] {
         let audited = healthy().host("n1", |host| {
             for observed in host.observed.values_mut() {
                 if let Ok(Observed::Packages(packages)) = observed {
-                    packages.installed.insert("containerd.io".to_owned(), version.to_owned());
+                    packages.installed.insert(name.to_owned(), version.to_owned());
                 }
             }
         });

@@ -4,6 +4,7 @@
 //! specifications first.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 use serde_json::{Map, Value, json};
 
@@ -108,6 +109,10 @@ fn reduced(parent: &str, value: &Value) -> Option<Value> {
                 items.dedup();
             }
             (!items.is_empty()).then_some(Value::Array(items))
+        }
+        // Engine 29 returns `FD00::53` as `fd00::53`, and older ones as it was sent.
+        Value::String(text) if parent == "Nameservers" => {
+            Some(text.parse::<IpAddr>().map_or_else(|_| text.clone(), |address| address.to_string()).into())
         }
         value => Some(value.clone()),
     }

@@ -31,6 +31,16 @@ impl<'a> Network<'a> {
         self.0["Options"].get("encrypted").is_some()
     }
 
+    /// Whether it has the driver `overlay`.
+    pub fn is_overlay(self) -> bool {
+        self.0["Driver"] == "overlay"
+    }
+
+    /// Whether the swarm has accepted it, but has given it no addresses. Its tasks stay `new`.
+    pub fn is_unallocated(self) -> bool {
+        self.0["Scope"] == "swarm" && self.0["Driver"] == ""
+    }
+
     /// Its subnets.
     pub fn subnets(self) -> Vec<&'a str> {
         items(&self.0["IPAM"]["Config"]).filter_map(|pool| filled(&pool["Subnet"])).collect()

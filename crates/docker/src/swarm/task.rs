@@ -88,6 +88,16 @@ impl<'a> Task<'a> {
         self.state() == "pending" && self.error().is_some()
     }
 
+    /// Whether it waits for its addresses.
+    pub fn is_unallocated(self) -> bool {
+        self.state() == "new" && self.should_run()
+    }
+
+    /// Whether the swarm has ended it because its node has lost a label, as in the move of a volume.
+    pub fn is_evicted(self) -> bool {
+        self.state() == "rejected" && self.error() == Some("assigned node no longer meets constraints")
+    }
+
     /// What went wrong.
     pub fn error(self) -> Option<&'a str> {
         filled(&self.0["Status"]["Err"])

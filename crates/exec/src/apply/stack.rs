@@ -3,6 +3,7 @@
 mod deploy;
 mod images;
 mod logs;
+mod networks;
 mod remove;
 mod rollback;
 mod send;
@@ -63,9 +64,8 @@ impl Manager {
     /// # Errors
     /// If the engine does not answer, or is not a manager.
     pub async fn observe(&self) -> Result<Observed, Error> {
-        let networks = format!("/networks?filters={}", query(r#"{"scope":["swarm"]}"#));
         let mut observed = Observed {
-            networks: self.api.list("list the networks", &networks).await?,
+            networks: self.api.networks().await?,
             configs: self.api.list("list the configs", "/configs").await?,
             secrets: self.api.list("list the secrets", "/secrets").await?,
             ..self.running().await?

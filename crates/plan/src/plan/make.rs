@@ -32,6 +32,7 @@ const PASSES: &[fn(&View<'_>, &mut Draft)] = &[
     first_logins_or_swarm,
     obstacles::arrange,
     keep_to_limit,
+    super::next_engine::warn_of_mixed_swarm,
     own_units::arrange,
     add_hooks,
     doubt_old_inventory,

@@ -169,7 +169,7 @@ fn judge_engines(
         let (Some(from), Some(to)) = (release(&update.from), release(&update.to)) else { continue };
         let driver =
             view.hosts.get(name).and_then(Host::engine).map_or("", |running| &running.storage_driver);
-        for finding in judge(from, to, &Uses { encrypted, drivers: &[driver] }) {
+        for finding in judge(from, to, &Uses { encrypted, drivers: &[driver], host: view.hosts.get(name) }) {
             finding.about([name.clone()]).merge_into(&mut found);
         }
     }

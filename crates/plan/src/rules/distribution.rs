@@ -122,6 +122,11 @@ fn base(system: &System) -> Option<(&'static Built, &str)> {
     })
 }
 
+/// The major and minor version of the distribution's engine, if they are known.
+pub(crate) fn engine_version(system: &System) -> Option<(u32, u32)> {
+    packaging(base(system)?.1).version
+}
+
 /// The suite of a repository that is not Docker's own.
 pub(crate) fn suite(system: &System) -> Option<String> {
     base(system).map(|(_, codename)| codename.to_owned()).filter(|codename| !codename.is_empty())

@@ -9,6 +9,8 @@ pub(crate) struct Packaging {
     pub(crate) is_old: bool,
     /// Whether it is known to have `dockerd` in `/usr/sbin`.
     pub(crate) is_in_sbin: bool,
+    /// Its major and minor version, if they are known.
+    pub(crate) version: Option<(u32, u32)>,
 }
 
 /// A release.
@@ -24,10 +26,10 @@ pub struct Release {
     pub(crate) built_for: &'static [&'static str],
 }
 
-const OLD: Packaging = Packaging { is_old: true, is_in_sbin: true };
-const NEW: Packaging = Packaging { is_old: false, is_in_sbin: true };
+const OLD: Packaging = Packaging { is_old: true, is_in_sbin: true, version: Some((20, 10)) };
+const NEW: Packaging = Packaging { is_old: false, is_in_sbin: true, version: Some((26, 1)) };
 /// Ubuntu updates the package in each release.
-const OTHER: Packaging = Packaging { is_old: false, is_in_sbin: false };
+const OTHER: Packaging = Packaging { is_old: false, is_in_sbin: false, version: None };
 
 const fn release(
     name: &'static str,
@@ -40,14 +42,14 @@ const fn release(
 
 pub(crate) const RELEASES: &[Release] = &[
     release("stretch", date(2022, 6, 30), OTHER, &[]),
-    release("buster", date(2024, 6, 30), Packaging { is_in_sbin: false, ..OLD }, &[]),
+    release("buster", date(2024, 6, 30), Packaging { is_in_sbin: false, version: None, ..OLD }, &[]),
     release("bullseye", date(2026, 8, 31), OLD, &["debian", "raspbian"]),
     release("bookworm", date(2028, 6, 30), OLD, &["debian", "raspbian"]),
     release("trixie", date(2030, 6, 30), NEW, &["debian"]),
     release("bionic", date(2023, 5, 31), OTHER, &[]),
     release("focal", date(2025, 5, 29), OTHER, &[]),
     release("jammy", date(2027, 6, 1), OTHER, &["ubuntu"]),
-    release("noble", date(2029, 5, 31), OTHER, &["ubuntu"]),
+    release("noble", date(2029, 5, 31), Packaging { version: Some((29, 1)), ..OTHER }, &["ubuntu"]),
     release("oracular", date(2025, 7, 10), OTHER, &[]),
     release("plucky", date(2026, 1, 15), OTHER, &[]),
     release("questing", date(2026, 7, 9), OTHER, &["ubuntu"]),

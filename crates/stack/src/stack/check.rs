@@ -7,7 +7,7 @@ use super::image::Image;
 use super::local_files::{local_volumes, moves_between};
 use super::plan::{Observed, Planned, ServiceChange, StackPlan, advice};
 use super::tasks::{name, node_name, takes_tasks};
-use super::{placement, plugins};
+use super::{networks, placement, plugins};
 use crate::cluster::Finding;
 use crate::docker::{self, Labels, Node, Port, Service, Spec};
 use crate::words::list;
@@ -17,7 +17,13 @@ use crate::words::list;
 pub(super) fn networks(stack: &Stack, observed: &Observed, plan: &mut StackPlan) {
     for network in &stack.networks {
         let there = observed.networks.iter().map(docker::Network).find(|there| there.name() == network.name);
+        let wanted = network.spec.as_ref().map(docker::Network);
+        plan.warnings.extend(there.or(wanted).into_iter().flat_map(|it| networks::warnings(it, observed)));
         match (there, &network.spec) {
+            (Some(there), _) if there.is_unallocated() => {
+                let help = "engines cannot change a network: use one with another name, and with a free IPv4 subnet or none";
+                plan.problems.push(advice(networks::unallocated(wanted.unwrap_or(there), observed), help));
+            }
             (None, Some(_)) => plan.networks.push(network.name.clone()),
             (None, None) if !network.is_of_the_node() => {
                 let message = format!("the external network `{}` does not exist in the swarm", network.name);
@@ -56,9 +62,9 @@ fn other_options(
         }
     }
     other.extend(there.other_options(wanted).iter().map(|name| format!("`{name}` is missing or different")));
-    let (has, wants) = (there.subnets(), wanted.subnets());
-    if !wants.is_empty() && has != wants {
-        other.push(format!("its subnet is {}", has.join(", ")));
+    let has = networks::subnets(there);
+    if !networks::subnets(wanted).iter().all(|subnet| has.contains(subnet)) {
+        other.push(format!("its subnet is {}", there.subnets().join(", ")));
     }
     (!other.is_empty()).then(|| {
         let message = format!(

@@ -142,7 +142,10 @@ impl Replicas<'_> {
             *state == Replica::Runs && self.age(*task).is_some_and(|age| age < MONITOR)
         };
         match states.first() {
-            Some((Replica::Unplaced, task)) => (Condition::Failed, cause(task.0) + &self.about_idle_nodes()),
+            Some((Replica::Unplaced, task)) => (
+                Condition::Failed,
+                self.lacks_network(*task).unwrap_or_else(|| cause(task.0) + &self.about_idle_nodes()),
+            ),
             Some((Replica::GivenUp | Replica::Crashes, task)) => (Condition::Failed, cause(task.0)),
             Some((Replica::Starts, task)) if task.has_ended() => starting(&cause(task.0)),
             _ if self.old() > 0 => starting("old tasks are being replaced"),

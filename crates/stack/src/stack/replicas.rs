@@ -23,7 +23,7 @@ pub(super) enum Replica {
     GivenUp,
     /// Its tasks fail again and again.
     Crashes,
-    /// The scheduler finds no node.
+    /// The scheduler finds no node, or a network has no addresses.
     Unplaced,
     Starts,
     Runs,
@@ -132,6 +132,7 @@ impl<'a> Replicas<'a> {
         let before = before.filter(|before| self.is_current(*before));
         Some(match () {
             () if task.is_unplaced() && !self.observed.has_stopping_tasks() => (Replica::Unplaced, task),
+            () if self.lacks_network(task).is_some() => (Replica::Unplaced, task),
             () if self.crashes(&tasks[..=at]) => (Replica::Crashes, before?),
             () if self.observed.runs(task.0) => (Replica::Runs, task),
             () if self.is_periodic() && before.is_some_and(|before| self.has_succeeded(before)) => {
@@ -185,7 +186,14 @@ impl<'a> Replicas<'a> {
     }
 
     pub(super) fn has_failed(&self, task: Task<'_>) -> bool {
-        ["failed", "rejected", "complete"].contains(&task.state()) && !self.has_succeeded(task)
+        ["failed", "rejected", "complete"].contains(&task.state())
+            && !self.has_succeeded(task)
+            && !task.is_evicted()
+    }
+
+    /// Why a task gets no addresses. None unless one of its networks has none.
+    pub(super) fn lacks_network(&self, task: Task<'_>) -> Option<String> {
+        task.is_unallocated().then(|| super::networks::unallocated_of(self.service.spec(), self.observed))?
     }
 
     /// How many tasks of an earlier specification run.

@@ -80,8 +80,7 @@ pub fn cause(task: &Value) -> String {
 /// What to do about a message of an engine or a program, if skep knows it.
 pub fn hint(message: &str) -> Option<&'static str> {
     const NO_NFS: &str = "the node's kernel lacks this file system; `skep audit` names the module";
-    const HINTS: [(&str, &str); 4] = [
-        ("No such image", "check its name, and that the nodes can pull it"),
+    const HINTS: [(&str, &str); 3] = [
         ("unknown filesystem type", NO_NFS),
         (": no such device", NO_NFS),
         (
@@ -94,7 +93,19 @@ pub fn hint(message: &str) -> Option<&'static str> {
         cause @ (Cause::NoTls | Cause::Compression) => cause.help(Asker::Engine),
         _ => None,
     };
-    HINTS.iter().find(|(part, _)| message.contains(part)).map(|(_, hint)| *hint).or_else(of_registry)
+    // From 29.7 on, an engine reports the failed pull in place of "No such image".
+    const NO_IMAGE: [&str; 4] =
+        ["No such image", "failed to resolve reference", "pull access denied", "manifest unknown"];
+    let no_image = NO_IMAGE
+        .iter()
+        .any(|part| message.contains(part))
+        .then_some("check its name, and that the nodes can pull it");
+    HINTS
+        .iter()
+        .find(|(part, _)| message.contains(part))
+        .map(|(_, hint)| *hint)
+        .or_else(of_registry)
+        .or(no_image)
 }
 
 /// Replaces the values after `password=`, `passwd=` and `pass=` with `***`.
@@ -124,6 +135,7 @@ mod tests {
                 "failed to mount local volume: mount :/x:/y, data: addr=10.0.0.1: no such device",
                 "the node's kernel",
             ),
+            ("failed to resolve reference \"r/t:9\": r/t:9: not found", "check its name"),
             ("unknown filesystem type 'nfs4'", "the node's kernel"),
             ("task: non-zero exit (137): dockerexec: unhealthy container", "its health check failed"),
         ] {

@@ -1,10 +1,9 @@
 //! Carries out the plan of a stack: makes networks, configs and secrets, then changes the services.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use serde_json::Value;
-use tokio::time::sleep;
 
 use super::wait::{Waiting, Watch};
 use super::{Contents, Manager};
@@ -17,9 +16,6 @@ use crate::stack::image::Image;
 use crate::stack::login::Logins;
 use crate::stack::plan::{Planned, ServiceChange, Versions};
 use crate::stack::tasks::name;
-
-/// How often a network is tried whose name is still in use.
-const TRIES: usize = 5;
 
 /// What [`deploy`] needs in addition to the manager.
 pub struct Deploy<'a> {
@@ -64,21 +60,6 @@ pub async fn deploy(manager: &Manager, deploy: &Deploy<'_>) -> Result<bool, Erro
         manager.delete_service(service).await?;
     }
     Ok(went_well)
-}
-
-impl Manager {
-    /// Makes a network. Tries again if the engine refuses, because it may still be removing the network of an earlier
-    /// stack with the same name.
-    async fn make_network(&self, spec: &Value) -> Result<(), Error> {
-        const DOING: &str = "make a network";
-        for _ in 0..TRIES {
-            match self.api.post(DOING, "/networks/create", spec, None).await {
-                Err(Error::Refused { status: 409, .. }) => sleep(Duration::from_secs(1)).await,
-                other => return other.map(drop),
-            }
-        }
-        self.api.post(DOING, "/networks/create", spec, None).await.map(drop)
-    }
 }
 
 /// The services of a plan that is being carried out.

@@ -1,10 +1,18 @@
 //! Releases of Docker that are known to break something. The sources are Docker's release notes and the issues named
 //! here.
 
-use crate::cluster::Finding;
+use std::collections::BTreeMap;
+
+use crate::cluster::{Finding, Host};
+use crate::resource::packages::version::is_older;
+use crate::rules::distribution::DOCKER_ENGINE;
+use crate::words::list;
 
 /// Major, minor and patch version.
 pub(crate) type Release = (u32, u32, u32);
+
+/// The newest release that this file knows.
+pub(crate) const NEWEST: Release = (29, 7, 2);
 
 /// What a swarm has that a release may break.
 #[derive(Debug, Clone, Copy, Default)]
@@ -13,6 +21,8 @@ pub(super) struct Uses<'a> {
     pub(super) encrypted: &'a [String],
     /// The storage drivers of the engines.
     pub(super) drivers: &'a [&'a str],
+    /// The host that gets the release.
+    pub(super) host: Option<&'a Host>,
 }
 
 /// Reads `5:28.5.2-1~debian.12~bookworm` or `20.10.24`.
@@ -32,7 +42,7 @@ pub(super) fn judge(from: Release, to: Release, uses: &Uses<'_>) -> Vec<Finding>
             "Docker {new} carries no traffic of encrypted networks to other versions (moby issue 51798), and this \
              swarm has {networks}"
         );
-        let help = "upgrade to 29.2.1 or newer: set `engine.version` in the inventory";
+        let help = format!("29.2.1 and newer do: {}", pin("29.7.*", uses.host));
         found.push(Finding::error(message).remedy(help));
     }
     for (driver, gone) in [("aufs", (24, 0, 0)), ("overlay", (24, 0, 0)), ("devicemapper", (25, 0, 0))] {
@@ -53,28 +63,61 @@ pub(super) fn judge(from: Release, to: Release, uses: &Uses<'_>) -> Vec<Finding>
                        and similar tools lose their connection";
         found.push(Finding::warning(message).remedy("update these services first"));
     }
-    let added = faults(to).filter(|fault| !faults(from).any(|old| old == *fault));
+    let added = faults(to, uses.host).filter(|fault| !faults(from, uses.host).any(|old| old == *fault));
     found.extend(added.map(|(fault, help)| Finding::warning(format!("Docker {new} {fault}")).remedy(help)));
     found
 }
 
 /// What is wrong with a release in any swarm, and what to do.
-pub fn faults(release: Release) -> impl Iterator<Item = (&'static str, &'static str)> {
+pub fn faults(release: Release, host: Option<&Host>) -> impl Iterator<Item = (&'static str, String)> {
     let all = [
+        ((29, 4, 2)..=(29, 4, 2), "breaks the network of 32-bit programs in containers", pin("29.7.*", host)),
         (
-            (29, 4, 2)..=(29, 4, 2),
-            "breaks the network of 32-bit programs in containers",
-            "choose another version with `engine.version`",
+            (29, 6, 0)..=(29, 6, 2),
+            "rejects a task if the registry refuses its login, although the node has the image",
+            pin("29.7.*", host),
         ),
         (
-            (29, 0, 0)..=(29, 6, 2),
+            (29, 0, 0)..=NEWEST,
             "may lose the names of services after a short disconnection of a node (moby issue 53141)",
-            "`docker service update --force SERVICE` brings a name back; Docker 28 does not have this fault",
+            "`docker service update --force SERVICE` brings a name back; Docker 28 does not have this fault"
+                .to_owned(),
         ),
     ];
     all.into_iter()
         .filter(move |(releases, ..)| releases.contains(&release))
         .map(|(_, fault, help)| (fault, help))
+}
+
+/// The advice that gives these hosts a version. A distribution offers only one.
+pub fn pin<'h>(version: &str, hosts: impl IntoIterator<Item = &'h Host>) -> String {
+    let installed: Option<Vec<_>> = hosts.into_iter().map(|host| host.installed(DOCKER_ENGINE)).collect();
+    let (source, flag) = match installed.filter(|all| !all.is_empty()) {
+        None => ("source: docker, ", " --replace-engine"),
+        Some(all) if all.iter().any(|has| is_older(version, has)) => ("", " --replace-engine"),
+        Some(_) => ("", ""),
+    };
+    format!("write `engine: {{{source}version: \"{version}\"}}`, and run `skep up{flag}`")
+}
+
+/// Whether a manager with this release can allocate an overlay network with an IPv6 subnet (moby issue 52469).
+pub fn allocates_ipv6((major, ..): Release) -> bool {
+    major != 29
+}
+
+/// Whether encrypted networks carry no traffic between some of these nodes.
+pub fn parts_encrypted_networks(engines: &[(Release, &str)]) -> bool {
+    engines.iter().any(|(release, _)| is_deaf(*release) != is_deaf(engines[0].0))
+}
+
+/// `26.1 on n1 and n2, 29.1 on n3`.
+pub fn listed(engines: &[(Release, &str)]) -> String {
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
+    for &((major, minor, _), node) in engines {
+        let version = if minor == u32::MAX { major.to_string() } else { format!("{major}.{minor}") };
+        groups.entry(version).or_default().push(node);
+    }
+    Vec::from_iter(groups.iter().map(|(version, nodes)| format!("{version} on {}", list(nodes)))).join(", ")
 }
 
 /// Whether encrypted networks of this release carry no traffic to and from other releases.
@@ -107,7 +150,7 @@ mod tests {
     #[test]
     fn what_breaks_is_named() {
         let encrypted = ["secure".to_owned()];
-        let uses = Uses { encrypted: &encrypted, drivers: &["overlay2"] };
+        let uses = Uses { encrypted: &encrypted, drivers: &["overlay2"], host: None };
         let judged = |from, to, uses: &Uses<'_>| {
             let found = judge(from, to, uses);
             let errors =

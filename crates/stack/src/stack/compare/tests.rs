@@ -163,3 +163,10 @@ fn secrets_of_log_drivers_are_hidden() {
         ("logging.Options.splunk-token", Some("***"))
     );
 }
+
+#[test]
+fn another_spelling_of_an_address_is_no_change() {
+    let with = |server| spec(&json!({"ContainerSpec": {"DNSConfig": {"Nameservers": [server]}}}), &json!({}));
+    assert_eq!(compare(&with("fd00::53"), &with("FD00:0::0053")), Difference::default());
+    assert!(compare(&with("fd00::53"), &with("FD00::54")).restarts);
+}

@@ -242,3 +242,24 @@ fn a_rollback_without_a_failure_is_seen_unless_somebody_asked_for_it() {
         assert_eq!(troubles.rolled_back.map(|(_, why)| why).as_deref(), why);
     }
 }
+
+#[test]
+fn tasks_that_a_move_has_ended_are_no_crashes() {
+    let status = json!({"State": "rejected", "Err": "assigned node no longer meets constraints"});
+    let moved = |second| with(task(second, 1, "failed"), "Status", status.clone());
+    let seen = swarm(1, "", &[moved(970), moved(980), moved(990), task(999, 1, "starting")]);
+    assert_eq!(health(&seen), (Condition::Starting, "0/1 running: starting".to_owned()));
+    assert_eq!(watched(Sent::Nothing, &[(0, &swarm(1, "", &[])), (1, &seen)]), "underway");
+}
+
+#[test]
+fn a_task_in_an_unallocated_network_has_failed() {
+    let mut seen = swarm(1, "", &[task(999, 1, "new")]);
+    seen.tasks[0]["Spec"] = json!({"Networks": [{"Target": "n"}]});
+    seen.services[0]["Spec"]["TaskTemplate"] = seen.tasks[0]["Spec"].clone();
+    assert_eq!(health(&seen).0, Condition::Starting);
+    seen.networks.push(json!({"Id": "n", "Name": "six", "Scope": "swarm", "Driver": "", "IPAM": {"Driver": "", "Config": null}}));
+    assert_eq!(health(&seen).0, Condition::Failed);
+    let end = watched(Sent::NewTasks, &[(0, &seen), (10, &seen)]);
+    assert!(end.starts_with("failed: the swarm cannot allocate the network `six`"), "{end}");
+}

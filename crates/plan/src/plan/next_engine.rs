@@ -1,0 +1,110 @@
+//! The engine that a node has after a plan: its release, and the store of its images.
+
+use serde_json::Value;
+
+use super::draft::Draft;
+use super::swarm::SwarmAction;
+use super::upgrade::known::{self, NEWEST, Release, release};
+use super::{Action, Plan, Step};
+use crate::cluster::{Finding, Host, View};
+use crate::facts::engine::files::CLASSIC_DRIVERS;
+use crate::inventory::model::NodeName;
+use crate::resource::packages::version::plain;
+use crate::resource::{Change, Key, Observed};
+use crate::rules::distribution::{self, DOCKER_ENGINE, ENGINE};
+use crate::rules::engine_options;
+
+fn changes<'p>(steps: impl Iterator<Item = &'p Step>, node: &NodeName) -> Vec<&'p Change> {
+    let own = steps.filter(|step| step.node == *node);
+    own.filter_map(|step| if let Action::Change(change) = &step.action { Some(change) } else { None })
+        .collect()
+}
+
+fn running_release(host: &Host) -> Option<Release> {
+    release(&host.engine()?.version)
+}
+
+/// None if it is not known.
+fn next_release(host: &Host, changes: &[&Change]) -> Option<Release> {
+    let installed = changes.iter().find_map(|change| {
+        let Change::Packages(change) = change else { return None };
+        let name = [DOCKER_ENGINE, ENGINE].into_iter().find(|name| change.install.contains(*name))?;
+        Some((name, change.versions.get(name)))
+    });
+    let Some((name, wanted)) = installed else { return running_release(host) };
+    let offered = match name {
+        DOCKER_ENGINE => Some(NEWEST),
+        _ => distribution::engine_version(&host.facts.system).map(|(major, minor)| (major, minor, 0)),
+    };
+    let numbers =
+        wanted.iter().flat_map(|it| plain(it).split(['.', '~', '*']).map_while(|part| part.parse().ok()));
+    // A pattern stands for the newest release that fits it.
+    match Vec::from_iter(numbers)[..] {
+        [] => offered,
+        [major] => offered.filter(|it| it.0 == major).or(Some((major, u32::MAX, u32::MAX))),
+        [major, minor] => Some((major, minor, u32::MAX)),
+        [major, minor, patch, ..] => Some((major, minor, patch)),
+    }
+}
+
+/// The rule of moby's `daemon/image_store_choice.go`.
+fn chooses_containerd((major, ..): Release, options: &Value, host: &Host) -> bool {
+    let names_classic = CLASSIC_DRIVERS.iter().any(|driver| options["storage-driver"] == *driver);
+    match options["features"]["containerd-snapshotter"].as_bool() {
+        Some(is_wanted) => is_wanted && major >= 24,
+        None => major >= 29 && !names_classic && !host.facts.swarm_files.has_classic_store,
+    }
+}
+
+/// Whether the running engine of a node has the containerd store after the plan. None if it keeps its store.
+pub fn changes_to_containerd(plan: &Plan, node: &NodeName, host: &Host) -> Option<bool> {
+    let steps = || plan.steps().map(|(_, step)| step);
+    steps().find(|step| step.node == *node && step.action.effect().stops_engine())?;
+    let (changes, options) = (changes(steps(), node), Value::from(engine_options::in_file(host)));
+    let written = changes.iter().find_map(|change| {
+        let Change::Daemon(change) = change else { return None };
+        Some(serde_json::from_str::<Value>(change.after.as_deref().unwrap_or_default()).unwrap_or_default())
+    });
+    let (now, has) = (running_release(host)?, host.engine()?.settings.has_containerd_store());
+    let gets = chooses_containerd(
+        next_release(host, &changes).unwrap_or(now),
+        written.as_ref().unwrap_or(&options),
+        host,
+    );
+    let is_unread =
+        matches!(host.observed.get(&Key::Daemon(())), Some(Ok(Observed::Daemon(file))) if file.stale);
+    // If the file does not explain the store of the running engine, a flag has chosen it, and chooses it again.
+    (gets != has && (is_unread || chooses_containerd(now, &options, host) == has)).then_some(gets)
+}
+
+/// Whether the plan gives a running engine a release that allocates no overlay network with an IPv6 subnet.
+pub fn breaks_ipv6_subnets(view: &View<'_>, plan: &Plan) -> bool {
+    view.hosts.iter().any(|(node, host)| {
+        let next = next_release(host, &changes(plan.steps().map(|(_, step)| step), node));
+        running_release(host).is_some_and(known::allocates_ipv6) && !next.is_none_or(known::allocates_ipv6)
+    })
+}
+
+/// Warns if nodes join a swarm whose engines do not fit together.
+pub(super) fn warn_of_mixed_swarm(view: &View<'_>, draft: &mut Draft) {
+    let steps = || draft.phases.values().flatten();
+    if !steps().any(|step| matches!(step.action.of_swarm(), Some(SwarmAction::Join { .. }))) {
+        return;
+    }
+    let each = view
+        .hosts
+        .iter()
+        .filter_map(|(node, host)| Some((next_release(host, &changes(steps(), node))?, &*node.0)));
+    let engines: Vec<_> = each.collect();
+    let effect = match known::parts_encrypted_networks(&engines) {
+        true => "; encrypted networks carry no traffic between them",
+        false if engines.iter().any(|(release, _)| release.0 != engines[0].0.0) => "",
+        false => return,
+    };
+    let message = format!("the swarm has engines of different versions: {}{effect}", known::listed(&engines));
+    let help = format!("for one version on all nodes, {}", known::pin("28.*", view.hosts.values()));
+    draft.plan.warn([Finding::new(&[], message, help)]);
+}
+
+#[cfg(test)]
+mod tests;
