@@ -11,6 +11,7 @@ pub(crate) fn trials() -> Vec<Test> {
     vec![
         ("a_floating_address_follows_its_service_behind_the_firewall", floating::usual),
         ("a_floating_address_survives_nodes_engines_and_a_parted_network", floating::failures),
+        ("keepalived_follows_a_new_interface_and_never_runs_without_its_check", floating::odd_hosts),
         ("the_firewall_holds_against_a_stranger", firewall::run),
     ]
 }

@@ -10,6 +10,7 @@ pub(crate) fn trials() -> Vec<Test> {
     vec![
         ("tasks_open_only_the_devices_that_their_node_lists", devices),
         ("a_task_has_its_device_after_an_upgrade_of_the_engine", upgrades),
+        ("an_engine_waits_for_a_pool_on_a_btrfs_of_two_disks", pools),
         ("a_disk_with_anything_on_it_is_not_formatted", refusals),
         ("an_engine_depends_on_its_disk_until_its_data_have_left_it", there_and_back),
     ]
@@ -167,25 +168,57 @@ fn upgrades() {
     }
 }
 
-/// Gives n1 a blank disk, and returns its path.
-fn attach(bench: &Bench, size: &str) -> String {
-    bench.on("n1", "apt-get update -q && apt-get install -qy e2fsprogs fdisk lvm2");
+/// Gives a node a blank disk and these packages. Returns the path of the disk.
+pub(crate) fn attach(bench: &Bench, node: &str, size: &str, packages: &str) -> String {
+    let install = format!("apt-get update -q && apt-get install -qy --no-install-recommends {packages}");
+    bench.on(node, &format!("dpkg -s {packages} || {{ {install}; }}"));
     let attach = format!(
         "mknod /dev/loop-control c 10 237; for n in $(seq 0 63); do mknod /dev/loop$n b 7 $n; done
-        truncate -s {size} /srv/image && losetup --find --show /srv/image"
+        image=$(mktemp -p /srv) && truncate -s {size} $image && losetup --find --show $image"
     );
-    let device = bench.on("n1", &attach).trim().to_owned();
+    let device = bench.on(node, &attach).trim().to_owned();
     // The kernel detaches it when the node's last process ends.
     bench.on(
-        "n1",
+        node,
         &format!("systemd-run -p StandardInput=file:{device} sleep infinity; sleep 1; losetup -d {device}"),
     );
     device
 }
 
+/// A btrfs on two disks, below a pool of mergerfs.
+fn pools() {
+    let bench = &Bench::with_engine("pools", 1);
+    let [one, other] = [(); 2].map(|()| attach(bench, "n1", "256M", "e2fsprogs btrfs-progs mergerfs"));
+    bench.on(
+        "n1",
+        &format!(
+            "mknod /dev/fuse c 10 229; mknod /dev/btrfs-control c 10 234; set -e; mkfs.btrfs -q {one} {other}; mkdir /mnt/disk1 /srv/pool
+            printf '{one} /mnt/disk1 btrfs nofail 0 0\\n/mnt/disk* /srv/pool fuse.mergerfs nofail,minfreespace=1M 0 0\\n' >/etc/fstab
+            systemctl daemon-reload; mount -a; cd /; tar -c bin lib $(ls -d lib64) | docker import - localhost/app"
+        ),
+    );
+    for disk in [&one, &other] {
+        inventory(bench, &[("n1", "manager")], &format!("disks: {{/mnt/disk1: {{id: {disk}}}}}"), "");
+        skep(bench, "up").exits(0);
+    }
+    let service = "image: localhost/app, command: [sh, -c, 'echo >>/pool/starts; exec sleep infinity'], stop_grace_period: 0s, \
+                   volumes: ['/usr:/usr:ro', '/srv/pool:/pool']";
+    fs::write(bench.file("web.yml"), format!("services: {{app: {{{service}}}}}\n")).unwrap();
+    inventory(bench, &[("n1", "manager")], "", "stacks: {web: {files: [web.yml]}}\n");
+    skep(bench, "up").exits(0).prints("binds the mount point /srv/pool");
+    bench.on(
+        "n1",
+        "set -e; systemctl stop docker docker.socket; umount /srv/pool /mnt/disk1; systemctl start docker",
+    );
+    bench.settles_to("n1", "cat /mnt/disk1/starts | wc -l", "2");
+    bench.on("n1", "umount -l /mnt/disk1");
+    skep(bench, "status").exits(1).prints("the disk for /mnt/disk1 on n1 is not mounted");
+}
+
 fn there_and_back() {
     let bench = &Bench::with_engine("leave", 1);
-    let disks = format!("disks: {{/srv/data: {{id: {}, format: ext4}}}}", attach(bench, "2G"));
+    let disks =
+        format!("disks: {{/srv/data: {{id: {}, format: ext4}}}}", attach(bench, "n1", "2G", "e2fsprogs"));
     let root = |path: &str| {
         inventory(
             bench,
@@ -232,7 +265,7 @@ fn there_and_back() {
 
 fn refusals() {
     let bench = &Bench::with_engine("disks", 1);
-    let device = &attach(bench, "64M");
+    let device = &attach(bench, "n1", "64M", "e2fsprogs fdisk lvm2");
     let up = |format: &str| {
         inventory(
             bench,

@@ -51,7 +51,11 @@ pub(crate) fn run(suite: Suite) -> ExitCode {
             return ExitCode::FAILURE;
         }
     }
-    let total = if needs_nodes && left_out.is_none() { tests.len() } else { 0 };
+    let total = if needs_nodes && left_out.is_none() {
+        tests.iter().filter(|(name, _)| has_sources(name)).count()
+    } else {
+        0
+    };
     let timing = Arc::new(Timing::begin(total, suite.usual));
     let admission = Arc::new(Admission::new(2 * processors()));
     let trial = |(name, test): Test| {
@@ -60,7 +64,10 @@ pub(crate) fn run(suite: Suite) -> ExitCode {
             admission.run(|| timing.measure(name, test));
             Ok(())
         };
-        Trial::test(name, run).with_ignored_flag(left_out.is_some())
+        if needs_nodes && !has_sources(name) {
+            eprintln!("left out: {name}: this computer has no apt sources for that release; see docs/lab.md");
+        }
+        Trial::test(name, run).with_ignored_flag(left_out.is_some() || !has_sources(name))
     };
     let conclusion = libtest_mimic::run(&arguments, tests.into_iter().map(trial).collect());
     timing.end();
@@ -68,6 +75,14 @@ pub(crate) fn run(suite: Suite) -> ExitCode {
         eprintln!("{}\n", about_the_tests::not_run());
     }
     conclusion.exit_code()
+}
+
+/// Few computers have the sources of two distributions. So a test on Ubuntu may be left out, also with `SKEP_REQUIRE`.
+fn has_sources(test: &str) -> bool {
+    test.split_once("_on_ubuntu_").is_none_or(|(_, release)| {
+        let search = ["-rqsw", release, "/etc/apt/sources.list", "/etc/apt/sources.list.d"];
+        std::process::Command::new("grep").args(search).status().is_ok_and(|status| status.success())
+    })
 }
 
 /// Installs what is missing, and removes the labs of killed tests. Fails if this computer cannot have a lab.

@@ -25,6 +25,7 @@ mod first_login;
 mod hardware;
 mod harmless;
 mod harness;
+mod home;
 mod hooks;
 mod interrupted;
 mod journey;
@@ -63,6 +64,7 @@ fn main() -> ExitCode {
     // The long tests come first, and those that wait take turns with those that install packages.
     let rooms = [
         random::trials(),
+        home::trials(),
         volumes::trials(),
         downloads::trials(),
         edge::trials(),

@@ -55,8 +55,7 @@ impl Repository {
 fn built(release: &str) -> PathBuf {
     static BUILDING: Mutex<()> = Mutex::new(());
     let _one = BUILDING.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-    let root =
-        Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("engine-repository-{RECIPE}-{release}"));
+    let root = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("engine-repository-{RECIPE}-{release}"));
     if !root.is_dir() {
         install_tools();
         let partial = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
@@ -133,7 +132,14 @@ fn engine(work: &Path, version: &str, root: &Path) {
     let engine = "Pre-Depends: init-system-helpers\nDepends: libc6, libdevmapper1.02.1, libsystemd0, adduser, iptables, \
                   tini, containerd.io, docker-ce-cli\nConflicts: docker.io\nReplaces: docker.io\n";
     pack(work, "engine", "docker-ce", version, engine, root);
-    pack(work, "client", "docker-ce-cli", version, "Conflicts: docker.io, docker-cli\nReplaces: docker.io\n", root);
+    pack(
+        work,
+        "client",
+        "docker-ce-cli",
+        version,
+        "Conflicts: docker.io, docker-cli\nReplaces: docker.io\n",
+        root,
+    );
 }
 
 /// A package from a tree, with its own control file.

@@ -9,7 +9,8 @@ use crate::support::Run;
 
 pub(super) fn run() {
     let mut site = Site::new("causes");
-    site.bench.grow(2, true);
+    // Newer engines unpack zstd.
+    site.bench.grow_with_registry(2, Some(crate::support::OLDER));
     let options = format!("engine: {{options: {{insecure-registries: ['{}']}}}}\n", site.registry);
     site.bench.inventory(&[("n2", "manager")], &options);
     site.skep("up --yes").exits(0);

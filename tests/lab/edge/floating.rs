@@ -201,3 +201,25 @@ fn overlay_traffic_of_the_holder(bench: &Bench, holder: &str) {
     bench.settles_to(holder, &format!("{run} localhost/app python3 -c \"{ask}\" 2>&1; true"), "200");
     bench.on("n1", "docker kill far");
 }
+
+/// The keepalived of Debian 12 misses a new interface. A link in a second network stands for a USB adapter.
+pub(super) fn odd_hosts() {
+    const PLUG_IN: &str = "ip link add usb0 type veth peer usb1; ip link set usb1 up; ip link set usb0 up; ip address add 198.18.0.1/24 dev usb0";
+    let (bench, address) = (&Bench::with_registry("odd", 1, Some(crate::support::OLDER)), "198.18.0.50");
+    bench.on("n1", PLUG_IN);
+    bench.inventory(&NODES[..1], &format!("floating: {{ssh: {{address: {address}, port: 22}}}}\n"));
+    skep(bench, "up").exits(0);
+    bench.on("n1", &format!("ip link delete usb0; sleep 3; {PLUG_IN}"));
+    held(bench, &["n1"], address, 1);
+
+    bench.on("n1", "chmod o+w /usr/bin/bash; systemctl restart skep-floating; sleep 10");
+    assert_eq!(holders(bench, &["n1"], address), [""; 0]);
+    skep(bench, "status")
+        .exits(1)
+        .prints("keepalived refuses its settings")
+        .prints("only root may write to bash");
+    skep(bench, "up").exits(1).never("template");
+    bench.on("n1", "chmod o-w /usr/bin/bash");
+    skep(bench, "up").exits(0);
+    skep(bench, "status").exits(0).prints(&format!("{address} is on n1"));
+}
