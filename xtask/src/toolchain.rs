@@ -1,9 +1,9 @@
 //! Chooses the compiler, target and linker for a program from what this computer has.
 //!
-//! An agent contains no C code, so there are three ways to build it. The smallest result comes first:
+//! An agent contains no C code, so there are three ways to build it. The first one that works is taken:
 //!
-//! 1. the source of the standard library, with Debian's musl and cross compiler,
-//! 2. rustup's musl target, with the linker that comes with Rust,
+//! 1. rustup's musl target, with the linker that comes with Rust, as in releases and in CI,
+//! 2. the source of the standard library, with Debian's musl and cross compiler,
 //! 3. a standard library for glibc, with Debian's cross compiler.
 //!
 //! A controller for other computers needs a standard library for its target, and [zig](crate::zig).
@@ -120,14 +120,9 @@ impl Machine {
         })
     }
 
-    /// The toolchain for an agent for `arch`. The one that builds the smallest agent is preferred. None if there is
-    /// none.
+    /// The toolchain for an agent for `arch`. None if there is none.
     pub(crate) fn agent(&self, arch: &'static Arch) -> Option<Toolchain> {
         let target = arch.musl;
-        if self.source && [arch.gcc, arch.musl_gcc].iter().all(|gcc| self.compilers.contains(gcc)) {
-            let (rustc, linker) = (Some(CROSS_RUSTC.as_str()), Linker::Program(arch.musl_gcc));
-            return Some(Toolchain { target, rustc, linker, with_std: true });
-        }
         if self.targets.contains(&target) {
             return Some(Toolchain {
                 target,
@@ -135,6 +130,10 @@ impl Machine {
                 linker: Linker::Program("rust-lld"),
                 with_std: false,
             });
+        }
+        if self.source && [arch.gcc, arch.musl_gcc].iter().all(|gcc| self.compilers.contains(gcc)) {
+            let (rustc, linker) = (Some(CROSS_RUSTC.as_str()), Linker::Program(arch.musl_gcc));
+            return Some(Toolchain { target, rustc, linker, with_std: true });
         }
         if arch == self.host && self.targets.contains(&arch.gnu) && cfg!(target_os = "linux") {
             return Some(self.own());
@@ -261,8 +260,8 @@ mod tests {
     }
 
     #[test]
-    fn the_standard_librarys_source_makes_the_smallest_agent_where_musls_compiler_is_too() {
-        let machine = machine(&[AARCH64.musl], &[AARCH64.gnu], &[AARCH64.gcc, AARCH64.musl_gcc]);
+    fn the_standard_librarys_source_and_musls_compiler_replace_rustups_target() {
+        let machine = machine(&[], &[AARCH64.gnu], &[AARCH64.gcc, AARCH64.musl_gcc]);
         let machine = Machine { source: true, ..machine };
         let agent = Toolchain {
             target: AARCH64.musl,
@@ -272,10 +271,9 @@ mod tests {
         };
         assert_eq!(machine.agent(&AARCH64), Some(agent));
         assert_eq!(machine.portable(AARCH64.gnu).map(|controller| controller.target), Some(AARCH64.gnu));
-        // musl's compiler calls the other one.
-        let lacking = Machine { compilers: vec![AARCH64.musl_gcc], ..machine };
-        assert_eq!(lacking.agent(&AARCH64).map(|agent| agent.with_std), Some(false));
-        let lacking = Machine { source: false, ..lacking };
+        let with_rustup = Machine { targets: vec![AARCH64.musl], ..machine };
+        assert_eq!(with_rustup.agent(&AARCH64).map(|agent| agent.with_std), Some(false));
+        let lacking = Machine { targets: Vec::new(), compilers: vec![AARCH64.gcc], ..with_rustup };
         assert_eq!(lacking.agent(&AARCH64).map(|agent| agent.with_std), Some(false));
     }
 
