@@ -207,7 +207,8 @@ fn resources(view: &View<'_>, node: &Node, host: &Host) -> Vec<Resource> {
 }
 
 /// Before the engine starts, each empty mount point is closed to writes. The engine waits only for disks that are listed or
-/// that a container has used: a disk for backups may be away on purpose. A manager keeps its vote without them.
+/// that a container or a task has named: a disk for backups may be away on purpose. A manager keeps its vote without them.
+/// Engines from 26 on remove the containers of tasks when they stop.
 fn wait_for_others(root: &Path, points: &[&PathBuf], is_listed: impl Fn(&Path) -> bool) -> String {
     if points.is_empty() {
         return String::new();
