@@ -8,13 +8,15 @@ use crate::engine::Engine;
 use crate::event::Command;
 use crate::inventory::model::NodeName;
 use crate::lab::{self, Lab, Spec};
+use crate::plan::swarm::rescue;
+use crate::resource::packages::version::is_older;
 use crate::run::backup::file::Backup;
-use crate::run::backup::{agree, start};
+use crate::run::backup::start;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
-use crate::run::workflow::Workflow;
+use crate::run::workflow::{DO_THIS, Workflow};
 
 /// Gives the node the address at which the swarm looks for its manager. The node's network is its own, so no other
 /// host sees that.
@@ -30,7 +32,11 @@ pub(super) async fn run(common: &Common, backup: &Backup) -> Result<u8, Failure>
             .help("`skep lab up` installs them; `skep lab down` removes its nodes"));
     }
     let name = format!("trial-{}", std::process::id());
-    let spec = Spec { name, nodes: 1, engine: true, ..Spec::default() };
+    let release = [("28", "forky"), ("21", "trixie")]
+        .into_iter()
+        .find(|(from, _)| !is_older(&backup.manifest.engine, from));
+    let spec =
+        Spec { name, nodes: 1, engine: true, release: release.map(|it| it.1.to_owned()), ..Spec::default() };
     common.printer().note("starting a throwaway node");
     let address = backup.manifest.address.clone();
     let booted = tokio::task::spawn_blocking(move || boot(&spec, &address));
@@ -42,7 +48,9 @@ pub(super) async fn run(common: &Common, backup: &Backup) -> Result<u8, Failure>
 }
 
 fn boot(spec: &Spec, address: &str) -> Result<Lab, Failure> {
-    let lab = lab::up(spec, &mut |_| {})?;
+    // This computer may have no sources for the release with the closest engine.
+    let lab = lab::up(spec, &mut |_| {})
+        .or_else(|_| lab::up(&Spec { release: None, ..spec.clone() }, &mut |_| {}))?;
     let added = lab.enter("n1", &["sh", "-c", ADDRESS, "sh", address])?;
     if added.status.success() {
         return Ok(lab);
@@ -59,7 +67,11 @@ async fn restore(common: &Common, inventory: PathBuf, backup: &Backup) -> Result
     inventory.name.clone_from(name);
     let node = NodeName::from("n1");
     let mut flow = Workflow::begin(common, &inventory, Command::SwarmRestore, &[]).await?;
-    if let Some(plan) = agree(&mut flow, backup, &node).await {
+    // An older engine may fail to read the state, but here that does no harm.
+    let (any_engine, locked) =
+        (Manifest { engine: "0".to_owned(), ..backup.manifest.clone() }, backup.unlock_key.is_some());
+    if let Some(plan) = flow.propose(DO_THIS, |view| rescue::restore(view, &any_engine, locked, &node)).await
+    {
         start(&mut flow, &plan, backup, &node).await?;
     }
     let found = match flow.is_well() {
