@@ -112,7 +112,8 @@ fn there_and_back() {
         repository.fingerprint
     );
     bench.inventory(&[("n1", "manager")], &section);
-    bench.skep(&["up", "--yes", "--replace-engine"]).exits(0);
+    let replaced = bench.skep(&["up", "--yes", "--replace-engine"]).exits(0);
+    assert!(!replaced.stdout.contains("ExecStart"), "the unit goes with its package: {}", replaced.stdout);
     assert_eq!(version(&bench, "n1", "docker-ce"), VERSIONS[1]);
     assert_eq!(id(), before, "swarm, node and data are the same");
     bench.skep(&["plan", "--exit-code"]).exits(0);

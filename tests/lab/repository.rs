@@ -19,7 +19,7 @@ use super::support::Bench;
 pub(crate) const VERSIONS: [&str; 2] = ["5:28.4.0-1~debian.13~trixie", "5:28.5.2-1~debian.13~trixie"];
 
 /// Counts up when what is built below changes, so that an old repository is not taken for a new one.
-const RECIPE: u32 = 4;
+const RECIPE: u32 = 5;
 
 /// The served repository.
 pub(crate) struct Repository {
@@ -129,9 +129,12 @@ fn unpack(work: &Path, release: &str) {
 }
 
 fn engine(work: &Path, version: &str, root: &Path) {
-    let engine = "Pre-Depends: init-system-helpers\nDepends: libc6, libdevmapper1.02.1, libsystemd0, adduser, iptables, \
-                  tini, containerd.io, docker-ce-cli\nConflicts: docker.io\nReplaces: docker.io\n";
-    pack(work, "engine", "docker-ce", version, engine, root);
+    let libraries = sh("dpkg-deb -f docker.io_*.deb Depends | tr , '\\n' | grep '^ *lib' | tr '\\n' ,", work);
+    let engine = format!(
+        "Pre-Depends: init-system-helpers\nDepends: {libraries} adduser, iptables, tini, containerd.io, docker-ce-cli\n\
+         Conflicts: docker.io\nReplaces: docker.io\n"
+    );
+    pack(work, "engine", "docker-ce", version, &engine, root);
     pack(
         work,
         "client",

@@ -135,6 +135,10 @@ fn program(command: &Command, coming: Option<&str>) -> Option<Problem> {
     let Command { file, program, exists, .. } = command;
     let packaged = [distribution::DOCKERS_PROGRAM, distribution::DEBIANS_PROGRAM].map(Path::new);
     let will_be = match coming.map(Path::new) {
+        // The next package brings its own unit.
+        Some(_) if file.ends_with("lib/systemd/system/docker.service") && !file.starts_with("/usr/local") => {
+            true
+        }
         Some(coming) if packaged.contains(&program.as_path()) => program == coming,
         _ => *exists,
     };
