@@ -64,7 +64,10 @@ fn errors(run: &Run) -> Vec<String> {
 }
 
 fn no_network() {
-    let bench = Bench::with_engine("no-network", 2);
+    // Only its engine has no overlay networks over IPv6.
+    let release = Some(crate::support::OLDER.to_owned());
+    let bench =
+        Bench::up("no-network", skep::lab::Spec { nodes: 2, engine: true, release, ..Default::default() });
     let nodes = [("n1", "manager"), ("n2", "worker")];
     bench.inventory(&nodes, "");
     bench.on(
