@@ -9,6 +9,7 @@ use skep_agent::mask;
 use skep_base::{atomic, duration, encoding, user_file, words};
 use skep_docker as docker;
 use skep_registry as registry;
+use skep_stack::{deployment, gate};
 
 #[cfg(test)]
 #[expect(dead_code, reason = "the tests of other crates use the rest")]

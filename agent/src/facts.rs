@@ -114,6 +114,7 @@ impl Facts {
             let surroundings = Surroundings {
                 floating: floating::Floating::take(&mut network, host),
                 hardware: hardware::Hardware::read(host),
+                firewall_is_off: crate::resource::own_unit::is_off("skep-firewall", host),
                 ..audit.map_or_else(|| Surroundings::read(host), |_| Surroundings::default())
             };
             let clock = match clock {

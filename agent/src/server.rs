@@ -5,6 +5,8 @@
 pub mod dial;
 mod eviction;
 mod exercise;
+#[doc(hidden)]
+pub mod hand_over;
 pub mod lock;
 pub mod look;
 #[doc(hidden)]
@@ -15,6 +17,8 @@ pub mod pull;
 mod reach;
 pub mod serve;
 mod streams;
+#[doc(hidden)]
+pub mod task_files;
 
 use std::ffi::OsString;
 use std::io;
@@ -41,11 +45,14 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
         ["look"] => {
             // sshd forces this command, and passes on the one that `skep serve` has asked for.
             let asked = std::env::var("SSH_ORIGINAL_COMMAND").unwrap_or_default();
-            about_images(&asked.split(' ').skip(1).collect::<Vec<_>>()).unwrap_or_else(look::look)
+            limited(&asked.split(' ').skip(1).collect::<Vec<_>>()).unwrap_or_else(look::look)
         }
         ["backup", ref words @ ..] => return crate::backup::main(words),
+        ["hand-over", verb, address] => {
+            address.parse().map_err(io::Error::other).and_then(|it| hand_over::run(verb, it))
+        }
         ["dial", path] => dial::dial(Path::new(path)),
-        _ => match about_images(&words) {
+        _ => match limited(&words) {
             Some(done) => done,
             None => {
                 // The only message for a person: somebody ran the agent by hand.
@@ -66,9 +73,11 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
 }
 
 /// The commands that the limited login of `skep serve` has besides `look`. None for any other.
-fn about_images(words: &[&str]) -> Option<io::Result<()>> {
+fn limited(words: &[&str]) -> Option<io::Result<()>> {
     Some(match *words {
         [old_images::COMMAND, ref digests @ ..] => old_images::run(digests),
+        [task_files::COMMAND, ref services @ ..] => task_files::run(services),
+        ["hand-over", verb @ ("guard" | "end"), address] => hand_over::run(verb, address.parse().ok()?),
         [pull::GET, name] => pull::run(name, None),
         [pull::ASK, name, other] => pull::run(name, Some(other)),
         _ => return None,

@@ -6,8 +6,9 @@ use crate::event::Command;
 use crate::report::{Cell, Table, Tone, error};
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
+use crate::run::manager;
 use crate::run::options::Common;
-use crate::run::stack::{manager, outdated};
+use crate::run::stack::outdated;
 use crate::run::{Run, exit};
 
 #[derive(Debug, Args)]

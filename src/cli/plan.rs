@@ -35,8 +35,9 @@ pub(super) async fn run(common: &Common, arguments: Plan) -> Result<u8, Failure>
     let mut flow = Workflow::open(run, false).await?;
     stack::served::refuse_old_checkout(&mut flow).await;
     fresh_boards::offer(&mut flow, &changed).await;
-    let mut plan = flow.name_interrupted(plan::make(&flow.view())).await;
+    let mut plan = plan::make(&flow.view());
     crate::run::floating::check(&flow, &stacks, &mut plan).await;
+    let plan = flow.check(plan).await;
     flow.show(&plan);
     let plugins = plugins::plan(&flow).await.inspect(|plugins| flow.show(plugins));
     let pending = stacks.plan(&flow).await? || !plan.is_empty() || plugins.is_some();

@@ -11,10 +11,10 @@ use crate::inventory::model::NodeName;
 use crate::plan::Plan;
 use crate::plan::swarm::secrets::{new_root, new_tokens};
 use crate::run::failure::Failure;
+use crate::run::gate::one_plan;
 use crate::run::inputs::load_without_files;
 use crate::run::options::{Common, node_name};
 use crate::run::swarm_keys::{self, Lock};
-use crate::run::workflow::one_plan;
 use crate::run::{backup, candidates, members};
 
 #[derive(Debug, Subcommand)]

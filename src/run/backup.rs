@@ -2,7 +2,6 @@
 
 mod file;
 mod node_key;
-pub(super) mod notes;
 mod trial;
 
 use std::path::{Path, PathBuf};
@@ -10,6 +9,7 @@ use std::time::Duration;
 
 use secrecy::{ExposeSecret, SecretString};
 
+use crate::apply::backup_notes as notes;
 use crate::apply::{self, ARCHIVE, NODE_KEY};
 use crate::atomic;
 use crate::backup::places::SETTINGS;
@@ -18,6 +18,7 @@ use crate::cluster::membership;
 use crate::cluster::{BACKUP_LABEL, Choices};
 use crate::engine::Engine;
 use crate::event::Command;
+use crate::gate::Checked;
 use crate::host::Fault;
 use crate::inventory::model::{Inventory, NodeName};
 use crate::plan::Plan;
@@ -217,7 +218,7 @@ async fn stored(
 }
 
 /// Plans a restore, and asks.
-async fn agree(flow: &mut Workflow<'_>, backup: &Backup, node: &NodeName) -> Option<Plan> {
+async fn agree(flow: &mut Workflow<'_>, backup: &Backup, node: &NodeName) -> Option<Checked<Plan>> {
     let locked = backup.unlock_key.is_some();
     flow.propose(DO_THIS, |view| rescue::restore(view, &backup.manifest, locked, node)).await
 }
@@ -225,7 +226,7 @@ async fn agree(flow: &mut Workflow<'_>, backup: &Backup, node: &NodeName) -> Opt
 /// Sends the state to the node, and starts the swarm there.
 async fn start(
     flow: &mut Workflow<'_>,
-    plan: &Plan,
+    plan: &Checked<Plan>,
     backup: &Backup,
     node: &NodeName,
 ) -> Result<(), Failure> {

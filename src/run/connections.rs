@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use futures_util::future::{join, join_all, ready};
+use futures_util::future::{LocalBoxFuture, join, join_all, ready};
 
+use crate::fleet::agent_commands::{AgentCommands, Answers};
 use crate::fleet::{self, HostSession, NoSession};
 use crate::host::{Fault, locked};
 use crate::inventory::model::{Node, NodeName};
@@ -70,6 +71,22 @@ impl Workflow<'_> {
                 Fault::new(name, "`skep serve` has no login there, so this waits for `skep up`")
             }
             None => Fault::new(name, "it was not tried"),
+        }
+    }
+}
+
+impl AgentCommands for Workflow<'_> {
+    fn run<'a>(
+        &'a self,
+        which: &'a dyn Fn(&NodeName) -> bool,
+        words: &'a str,
+        input: &'a str,
+    ) -> LocalBoxFuture<'a, Answers> {
+        match &self.limited {
+            Some(login) => login.run(which, words, input),
+            None => Box::pin(
+                self.on_nodes(which, async move |session| session.output_of_agent(words, input).await),
+            ),
         }
     }
 }

@@ -17,7 +17,7 @@ use crate::run::{Observation, Run, exit};
 /// the host and leaves it out of the rest of the run. The user has already `agreed` to those of some
 /// nodes. Returns whether the run continues.
 pub(super) async fn take_in(flow: &mut Workflow<'_>, agreed: &[NodeName]) -> bool {
-    let plan = plan::first_logins(&flow.view());
+    let plan = flow.check(plan::first_logins(&flow.view())).await;
     if plan.is_empty() {
         return true;
     }

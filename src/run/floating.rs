@@ -8,10 +8,11 @@ use futures_util::future::join_all;
 use crate::cluster::{Finding, floating};
 use crate::docker::{Port, Service};
 use crate::fleet::HostSession;
-use crate::inventory::floating::Floating;
+use crate::inventory::floating::{Floating, Probe};
 use crate::plan::floating::{ANSWERS, arguments, link, place};
 use crate::plan::{PhaseName, Plan};
-use crate::run::stack::{Stacks, manager};
+use crate::run::manager;
+use crate::run::stack::Stacks;
 use crate::run::workflow::Workflow;
 use crate::words::shell_word;
 
@@ -24,6 +25,9 @@ pub(crate) async fn check(flow: &Workflow<'_>, stacks: &Stacks, plan: &mut Plan)
         return;
     }
     let inventory = flow.run.inventory;
+    for floating in &inventory.swarm.floating {
+        plan.refusals.extend(unknown_name(flow, floating).await);
+    }
     let offered =
         || flow.observation.hosts.values().flat_map(|host| &host.facts.surroundings.floating.offered);
     for floating in inventory.swarm.floating.iter().filter(|it| offered().all(|known| *known != it.socket()))
@@ -51,6 +55,19 @@ pub(crate) async fn check(flow: &Workflow<'_>, stacks: &Stacks, plan: &mut Plan)
             plan.refusals.push(Finding::new(&[], message, help));
         }
     }
+}
+
+/// With a name that the running servers do not know, all nodes would give up an address that works.
+async fn unknown_name(flow: &Workflow<'_>, floating: &Floating) -> Option<Finding> {
+    let Floating { probe: Probe::Dns(name), address, .. } = floating else { return None };
+    let holders = floating::holders(&flow.view()).remove(address).filter(|holders| !holders.is_empty())?;
+    let asked = Floating { on: [holders, floating.on.clone()].concat(), ..floating.clone() };
+    let message = format!(
+        "{}: no DNS server knows `{name}`, so no node would hold {address}",
+        place(flow.run.inventory, floating)
+    );
+    let help = "correct the name; or give it to the server first, with `skep stack deploy`";
+    (!answers(floating, &candidates(flow, &asked)).await).then(|| Finding::new(&[], message, help))
 }
 
 /// The nodes that may hold an address, each with its own one in that network.
@@ -93,6 +110,10 @@ async fn is_served(
     {
         return true;
     }
+    answers(floating, candidates).await
+}
+
+async fn answers(floating: &Floating, candidates: &[(&HostSession, Ipv4Addr)]) -> bool {
     let answers = async |(session, own): &(&HostSession, Ipv4Addr)| {
         let script =
             format!("timeout 2 bash -c {} answers {}", shell_word(ANSWERS), arguments(floating, *own));

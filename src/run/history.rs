@@ -14,7 +14,7 @@ use crate::inventory::model::Inventory;
 use crate::plan::swarm::{SwarmAction, old_inventory, outsiders};
 use crate::plan::undo::PastAction;
 use crate::resource::file::sha256;
-use crate::run::{Observation, Run, backup};
+use crate::run::{Observation, Run};
 
 impl Run<'_> {
     /// Reads the parts of the history that matter for these hosts. A healthy swarm needs no journal.
@@ -23,7 +23,7 @@ impl Run<'_> {
         let view = self.view(observation);
         let membership = view.membership();
         match &membership.ours {
-            None => history.backup = backup::notes::newest(self.inventory),
+            None => history.backup = apply::backup_notes::newest(self.inventory),
             Some(roster)
                 if roster.old_name(self.inventory).is_some()
                     || outsiders::strangers(membership, roster).next().is_some() => {}

@@ -1,8 +1,7 @@
 //! Brings images to nodes, for stacks and for `skep image`.
 
-pub(crate) mod engines;
 pub(crate) mod ensure;
-pub(crate) mod limited;
+pub(crate) mod obtainable;
 pub(crate) mod pull;
 pub(crate) mod push;
 pub(crate) mod reach;

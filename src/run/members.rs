@@ -9,11 +9,12 @@ use crate::inventory::model::{Inventory, NodeName};
 use crate::plan::swarm::removal::{availability, removal};
 use crate::plan::{Plan, backup, firewall, floating};
 use crate::run::failure::Failure;
+use crate::run::gate::one_plan;
 use crate::run::inputs::load;
 use crate::run::inventory_change::InventoryChange;
 use crate::run::options::Common;
 use crate::run::undo::purge;
-use crate::run::workflow::{DO_THIS, Workflow, one_plan};
+use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{Run, exit, serve_setup};
 use crate::words::count;
 
@@ -37,8 +38,10 @@ pub(crate) async fn remove(common: &Common, nodes: &[NodeName], remains: Remains
     let whole = |view: &View<'_>| {
         let mut plan = removal(view, nodes);
         if plan.refusals.is_empty() {
-            plan.phases.splice(..0, Plan::new(vec![floating::before_removal(view, nodes)]).phases);
-            plan.phases.extend(Plan::new(vec![firewall::after_removal(view, nodes)]).phases);
+            plan.phases.extend(
+                Plan::new(vec![floating::after_removal(view, nodes), firewall::after_removal(view, nodes)])
+                    .phases,
+            );
             plan.phases.extend(backup::removal(view, nodes).phases);
             plan.phases.extend(serve.phases);
             plan.warnings.extend(serve.warnings);

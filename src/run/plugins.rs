@@ -22,7 +22,7 @@ use crate::stack::program;
 const MOST_PRINTED: u64 = 1 << 20;
 
 /// Compares the plugins of the inventory with those of the nodes, and plans what is missing. None if nothing is.
-pub(crate) async fn plan(flow: &Workflow<'_>) -> Option<Plan> {
+pub(crate) async fn plan(flow: &Workflow<'_>) -> Option<crate::gate::Checked<Plan>> {
     let Workflow { run, observation, .. } = flow;
     if run.inventory.plugins.is_empty() {
         return None;
@@ -51,7 +51,7 @@ pub(crate) async fn plan(flow: &Workflow<'_>) -> Option<Plan> {
         add_rights(session, &mut changes, &mut plan).await;
     }
     plan.phases = volumes::plugins(&flow.view(), changes).phases;
-    let plan = flow.name_interrupted(plan).await;
+    let plan = flow.check(plan).await;
     (!plan.is_empty() || !plan.problems.is_empty()).then_some(plan)
 }
 

@@ -55,8 +55,8 @@ async fn libraries(flow: &Workflow<'_>, inventory: &Inventory) -> Vec<(NodeName,
 /// Installs what is missing. Returns whether all is as the inventory wants it.
 pub(super) async fn set_up(flow: &mut Workflow<'_>) -> bool {
     let setup = Setup::for_up(flow).await;
-    let (plan, before) = (&setup.plan, flow.accounts.clone());
-    let went_well = *plan == Plan::default()
+    let (plan, before) = (&flow.check(setup.plan.clone()).await, flow.accounts.clone());
+    let went_well = setup.plan == Plan::default()
         || (flow.agree(DO_THIS, plan) && flow.execute(plan).await && plan.problems.is_empty());
     // Also after a failure or Ctrl-C, because the next run no longer takes an installation for new.
     setup.advise(flow, &installs_done(plan, &before, &flow.accounts)).await;

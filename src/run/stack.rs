@@ -6,7 +6,6 @@ mod folders;
 mod hosts;
 mod labels;
 pub(crate) mod logs;
-pub(crate) mod manager;
 pub(crate) mod merged_logs;
 pub(crate) mod options;
 pub(crate) mod outdated;
@@ -20,18 +19,10 @@ pub(crate) mod spread;
 pub(crate) mod volumes;
 mod wanted;
 
-use std::time::Duration;
-
-use super::Run;
 use super::failure::Failure;
 pub(crate) use crate::apply::stack::START_LIMIT;
-use crate::apply::stack::Waiting;
 
 pub(crate) use wanted::{Stacks, read as read_wanted};
-
-fn waiting<'r>(run: &'r Run<'_>, limit: Duration) -> Waiting<'r> {
-    Waiting { limit, sink: &run.sink, stop: &run.stop }
-}
 
 fn unknown_stack(stack: &str) -> Failure {
     Failure::usage(format!("the swarm has no stack `{stack}`")).help("`skep stack ls` lists the stacks")

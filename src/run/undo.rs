@@ -34,7 +34,7 @@ pub(crate) async fn undo(common: &Common, sought_run: &str, plan_only: bool) -> 
 /// Plans, asks, puts back and verifies. With `plan_only`, only shows the plan.
 async fn carry_out(flow: &mut Workflow<'_>, past_run: &PastRun, plan_only: bool) -> Result<(), Failure> {
     let held = if past_run.made_a_swarm() { flow.ask_manager(Engine::holdings).await? } else { None };
-    let plan = undo::make(past_run, &flow.view(), held.unwrap_or_default());
+    let plan = flow.check(undo::make(past_run, &flow.view(), held.unwrap_or_default())).await;
     if plan_only {
         flow.show(&plan);
         flow.code.get_or_insert(if flow.observation.unreachable.is_empty() {

@@ -20,8 +20,7 @@ use crate::run::settle::Differences;
 use crate::run::stack::{self, Stacks};
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{
-    Run, ask, backup, exit, first_login, floating, fresh_boards, image, joined, managers, plugins, ssh_key,
-    volume,
+    Run, ask, exit, first_login, floating, fresh_boards, image, joined, managers, plugins, ssh_key, volume,
 };
 
 /// Does everything: connects, observes, plans, asks, applies and verifies. `edit` is written when the changes begin.
@@ -50,7 +49,7 @@ pub(crate) async fn bring_up(
         flow.run.choices.format.extend(agreed);
         if let Some(last_hooks) = converge(&mut flow, &stacks).await {
             if flow.is_well() {
-                Box::pin(image::engines::supply_newcomers(&flow)).await;
+                Box::pin(image::ensure::supply_newcomers(&flow)).await;
             }
             if !flow.run.choices.hosts_only {
                 complete(&mut flow, &stacks).await;
@@ -106,8 +105,8 @@ async fn converge(flow: &mut Workflow<'_>, stacks: &Stacks) -> Option<Vec<Phase<
         plan.warn(serve_setup::missing_programs(flow).await);
     }
     loop {
-        let mut done = flow.name_interrupted(plan).await;
-        Box::pin(floating::check(flow, stacks, &mut done)).await;
+        Box::pin(floating::check(flow, stacks, &mut plan)).await;
+        let mut done = flow.check(plan).await;
         if !flow.agree(DO_THIS, &done) || keeps_inventory(flow, &done) || !flow.write_edit() {
             return None;
         }
@@ -160,7 +159,7 @@ async fn complete(flow: &mut Workflow<'_>, stacks: &Stacks) {
         return;
     }
     if let Some(swarm) = membership::ours(&flow.view()) {
-        backup::notes::end_restore(&swarm);
+        apply::backup_notes::end_restore(&swarm);
     }
     if !volume::follow_restored(flow).await
         || !plugins::set_up(flow).await
@@ -186,15 +185,14 @@ async fn run_last_hooks(flow: &mut Workflow<'_>, mut hooks: Vec<Phase<Vec<Step>>
     }
     let plan = Plan::new(hooks);
     if !plan.is_empty() && !flow.run.stop.is_asked() {
-        flow.show(&plan);
-        flow.execute(&plan).await;
+        flow.make_unasked(plan).await;
     }
 }
 
 /// Gives hosts that were copied from one card new IDs and names, if the user asked for it. This comes first, because
 /// skep can only plan for hosts that it can distinguish. Returns whether the run continues.
 async fn repair_clones(flow: &mut Workflow<'_>) -> bool {
-    let plan = plan::repairs(&flow.view());
+    let plan = flow.check(plan::repairs(&flow.view())).await;
     if plan.is_empty() {
         return true;
     }

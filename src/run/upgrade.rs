@@ -20,7 +20,7 @@ pub(crate) async fn run(common: &Common, scope: Scope, plan_only: bool) -> Resul
     let mut flow = Workflow::begin(common, &inventory, command, &[]).await?;
     let found = look(&flow).await;
     if plan_only {
-        let plan = flow.name_interrupted(upgrade(&flow.view(), &found, scope)).await;
+        let plan = flow.check(upgrade(&flow.view(), &found, scope)).await;
         flow.show(&plan);
         return Ok(flow.end_for_all().await);
     }

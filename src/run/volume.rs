@@ -24,14 +24,9 @@ use crate::inventory::model::{Inventory, NodeName};
 use crate::plan::Plan;
 use crate::run::exit;
 use crate::run::failure::Failure;
-use crate::run::image::ensure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
-use crate::run::stack::manager;
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::stack::local_files::data_of;
-use crate::stack::plan::Observed;
-use crate::volumes::left_behind::{self, Departure};
 use crate::volumes::moves::{self, Move};
 
 use crate::volumes::{ADD_BACKUP, NO_BACKUP, copy, folders};
@@ -71,10 +66,11 @@ pub(crate) async fn back_up(
     if purpose == Purpose::Forced {
         make(&mut flow, plan).await;
     } else {
+        let plan = flow.check(plan).await;
         flow.show(&plan);
         if flow.is_well() {
             flow.execute(&plan).await;
-            flow.findings = plan.problems;
+            flow.findings.clone_from(&plan.problems);
             warn_of_shrunk(&mut flow).await;
         }
     }
@@ -132,31 +128,17 @@ pub(crate) async fn move_volume(common: &Common, wanted: &Move, words: Vec<Strin
     let names = std::slice::from_ref(&wanted.volume);
     let catalog = catalog::read_for(&flow, &Wanted { names, sizes: Sizes::Yes, ..Wanted::default() }).await;
     let wanted = &Move { volume: catalog.data_name(&wanted.volume), ..wanted.clone() };
-    let plan = moves::plan(&catalog, wanted);
-    let has_problems = !plan.problems.is_empty();
-    if let Some(plan) = flow.propose(DO_THIS, |_| plan).await {
-        let has_images = plan.is_empty() || has_images(&flow, &catalog.swarm, wanted).await;
-        if !has_images || (flow.execute(&plan).await && has_problems) {
-            flow.code = Some(exit::FAILED);
-        }
-    }
-    if !flow.is_well() && flow.code.is_none() && !flow.run.stop.is_asked() {
+    if !make(&mut flow, moves::plan(&catalog, wanted)).await
+        && flow.code.is_none()
+        && !flow.run.stop.is_asked()
+    {
         flow.look_again().await;
         let plan = moves::give_up(&catalog::read(&flow, &[], Sizes::No).await, wanted);
         if !plan.is_empty() {
-            flow.show(&plan);
-            flow.execute(&plan).await;
+            flow.make_unasked(plan).await;
         }
     }
     Ok(flow.end().await)
-}
-
-/// Gives the new node the images of the services that move with a volume.
-async fn has_images(flow: &Workflow<'_>, swarm: &Observed, Move { volume, to, .. }: &Move) -> bool {
-    let Some(manager) = manager::of(&flow.run, &flow.observation) else { return true };
-    let users =
-        swarm.services.iter().filter(|service| data_of(Service(service).spec().0).any(|own| own == *volume));
-    ensure::is_ensured(flow, &manager, ensure::moved(users, to, swarm)).await
 }
 
 /// Shows a plan, asks and executes it. Returns whether everything was done.
@@ -175,17 +157,4 @@ pub(crate) fn with_backups(common: &Common) -> Result<Inventory, Failure> {
         Some(_) => Ok(inventory),
         None => Err(Failure::usage(NO_BACKUP).help(ADD_BACKUP)),
     }
-}
-
-/// Warnings about the volumes that stay on these nodes.
-pub(super) async fn left_behind(
-    flow: &Workflow<'_>,
-    nodes: &[NodeName],
-    departure: Departure,
-) -> Vec<Finding> {
-    let mut catalog = catalog::read(flow, nodes, Sizes::No).await;
-    if departure == Departure::Replacement {
-        catalog.volumes.retain(|node, _| !nodes.contains(node));
-    }
-    left_behind::warnings(&catalog, nodes, departure)
 }

@@ -9,7 +9,7 @@ pub(crate) mod terminal;
 use std::time::{Duration, Instant};
 
 use crate::run::failure::Failure;
-use crate::run::stack::manager;
+use crate::run::manager;
 use crate::run::{Observation, Run};
 use monitor::{HostAnswers, Judgement, Monitor};
 

@@ -1,26 +1,27 @@
-//! What all commands that change hosts or services do: connect, read, plan, ask, apply, sum up.
+//! What all commands that change hosts or services do: connect, read, ask, sum up.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Mutex;
 
 use crate::apply::stack::Manager;
-use crate::apply::{self, Accounts, ExecuteOptions};
-use crate::cluster::{Finding, View, membership};
+use crate::apply::{self, Accounts};
+use crate::cluster::{Finding, View};
 use crate::engine::{Engine, Error};
 use crate::event::{Command, Event, Summary};
+use crate::fleet::agent_commands::AgentCommands;
+use crate::gate::Checked;
 use crate::host::Fault;
 use crate::inventory::model::{Inventory, NodeName};
 use crate::plan::Plan;
-use crate::plan::swarm::interruption;
 use crate::run::connections::LaterSessions;
 use crate::run::end::End;
 use crate::run::failure::Failure;
-use crate::run::image::engines::{self, Restarts};
-use crate::run::image::reach::Reach;
 use crate::run::inputs::{choices, known_nodes};
-use crate::run::limited_login::LimitedLogin;
+use crate::run::manager;
 use crate::run::options::Common;
-use crate::run::stack::manager;
-use crate::run::{Observation, Run, ask, exit, volume};
+use crate::run::{Observation, Run, ask, exit};
 use crate::stack::plan::{Observed, StackPlan};
-use crate::volumes::left_behind::Departure;
 
 /// The usual question before a plan is executed.
 pub(crate) const DO_THIS: &str = "Do this?";
@@ -37,8 +38,9 @@ pub(crate) struct Workflow<'a> {
     /// The nodes that it has connected to later, when it needed them.
     pub(super) later: LaterSessions,
     /// The way to the nodes if `skep serve` may not change hosts.
-    pub(crate) limited: Option<Box<dyn LimitedLogin>>,
-    pub(super) reach: Reach,
+    pub(crate) limited: Option<Rc<dyn AgentCommands>>,
+    /// Whether a node reaches a registry. Each is asked once in a run.
+    pub(super) reach: Mutex<BTreeMap<(NodeName, String), bool>>,
 }
 
 impl<'a> Workflow<'a> {
@@ -101,35 +103,6 @@ impl<'a> Workflow<'a> {
         apply::ask_engine(&self.observation.sessions, &manager, request).await.map(Some)
     }
 
-    /// Adds warnings that name the services that a plan interrupts, and the volumes that stay behind. Asks for the
-    /// services only if it drains a node.
-    pub(crate) async fn name_interrupted(&self, mut plan: Plan) -> Plan {
-        if !interruption::drained(&plan).is_empty()
-            && let Ok(Some(services)) = self.ask_manager(Engine::services).await
-        {
-            plan.warn(interruption::warnings(&plan, &services));
-        }
-        Box::pin(engines::check_stores(self, &mut plan)).await;
-        Box::pin(engines::check_networks(self, &mut plan)).await;
-        if let Some((nodes, departure)) = self.departure().filter(|_| !plan.is_empty()) {
-            plan.warn(Box::pin(volume::left_behind(self, &nodes, departure)).await);
-        }
-        plan
-    }
-
-    /// The nodes whose volumes this command takes out of use.
-    fn departure(&self) -> Option<(Vec<NodeName>, Departure)> {
-        let named = || self.run.words.iter().map(|word| NodeName::from(&**word)).collect();
-        let chosen = || self.view().chosen().map(|node| node.name.clone()).collect();
-        Some(match self.run.command {
-            Command::NodeDrain => (named(), Departure::Drain),
-            Command::NodeRm | Command::SwarmLeave => (named(), Departure::Removal),
-            Command::NodeReplace => (chosen(), Departure::Replacement),
-            Command::Shutdown => (chosen(), Departure::Shutdown),
-            _ => return None,
-        })
-    }
-
     /// Shows a plan. If it is refused, so is the run.
     pub(crate) fn show(&mut self, plan: &Plan) {
         (self.run.sink)(Event::Planned { plan: plan.clone() });
@@ -139,8 +112,10 @@ impl<'a> Workflow<'a> {
     }
 
     /// Shows a plan and asks. Returns whether it may be executed.
-    pub(crate) fn agree(&mut self, question: &str, plan: &Plan) -> bool {
+    pub(crate) fn agree(&mut self, question: &str, plan: &Checked<Plan>) -> bool {
         self.show(plan);
+        // A missing image has one exit code, whether the plan finds that or the pull.
+        self.code = plan.verdict().lacks_image.then_some(exit::FAILED).or(self.code);
         let may = || self.may_go_on(question, plan.is_empty());
         self.code = self.code.or_else(|| (!may()).then_some(exit::FAILED));
         self.code.is_none()
@@ -166,60 +141,6 @@ impl<'a> Workflow<'a> {
         let declined =
             if self.accounts.is_empty() { "nothing was changed" } else { "nothing more was changed" };
         !self.run.stop.is_asked() && (changes_nothing || ask::go_ahead(&self.run, question, declined))
-    }
-
-    /// Makes a plan if all is well so far, shows it and asks. Returns the plan if it may be executed.
-    pub(crate) async fn propose(
-        &mut self,
-        question: &str,
-        plan: impl FnOnce(&View<'_>) -> Plan,
-    ) -> Option<Plan> {
-        let plan = self.is_well().then(|| plan(&self.view()))?;
-        let plan = self.name_interrupted(plan).await;
-        self.agree(question, &plan).then_some(plan)
-    }
-
-    /// Proposes a plan and executes it. Returns whether everything was done, in earlier plans too.
-    pub(crate) async fn make(&mut self, question: &str, plan: impl FnOnce(&View<'_>) -> Plan) -> bool {
-        if let Some(plan) = self.propose(question, plan).await {
-            self.execute(&plan).await;
-        }
-        self.is_well()
-    }
-
-    /// Executes a plan. Returns whether none of its steps failed.
-    pub(crate) async fn execute(&mut self, plan: &Plan) -> bool {
-        let restarts = match Box::pin(Restarts::prepare(self, plan)).await {
-            Ok(restarts) => restarts,
-            Err(failure) => {
-                self.print_failure(&failure);
-                self.code = Some(exit::FAILED);
-                return false;
-            }
-        };
-        let (run, view) = (&self.run, self.view());
-        let options = ExecuteOptions {
-            sessions: &self.observation.sessions,
-            swarm: membership::ours(&view),
-            managers: membership::managers(&view),
-            inventory: run.inventory,
-            run: run.id(),
-            forks: usize::from(run.common.forks),
-            sink: &run.sink,
-            stop: &run.stop,
-            downloads: &run.downloads,
-        };
-        let (ask, mut asked) = tokio::sync::mpsc::unbounded_channel::<apply::Restarted>();
-        let refill = async {
-            while let Some(((node, answer), restarts)) = asked.recv().await.zip(restarts.as_ref()) {
-                let _ = answer.send(Box::pin(restarts.refill(self, &node)).await);
-            }
-        };
-        let execute = apply::execute_and_ask(plan, options, restarts.is_some().then_some(ask));
-        let (accounts, ()) = tokio::join!(execute, refill);
-        let went_well = !apply::any_failed(&accounts);
-        apply::add(&mut self.accounts, accounts);
-        went_well
     }
 
     /// Prints a failure above the live lines.
@@ -265,17 +186,4 @@ impl<'a> Workflow<'a> {
         (self.run.sink)(Event::Finished { summary });
         exit_code
     }
-}
-
-/// Runs a command that has one plan and nothing else.
-pub(crate) async fn one_plan(
-    common: &Common,
-    inventory: &Inventory,
-    command: Command,
-    nodes: &[NodeName],
-    plan: impl FnOnce(&View<'_>) -> Plan,
-) -> Result<u8, Failure> {
-    let mut flow = Workflow::begin(common, inventory, command, nodes).await?;
-    flow.make(DO_THIS, plan).await;
-    Ok(flow.end().await)
 }

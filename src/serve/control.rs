@@ -17,7 +17,7 @@ use crate::inventory::serve::ServePolicy;
 use crate::notify::Delivery;
 use crate::plan::serve::NOTIFY_FILE;
 use crate::plan::serve::{SETTINGS_FOLDER, with_places};
-use crate::run::stack::manager;
+use crate::run::manager;
 use crate::run::{Run, exit};
 
 /// The most that a node may print, in bytes.

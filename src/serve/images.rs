@@ -6,28 +6,28 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use super::lease;
-use super::nodes::Nodes;
 use super::reconcile::Reconciler;
 use crate::apply::Stop;
+use crate::apply::stack::change::{StackExecutor, task_files};
 use crate::apply::stack::{self, Waiting};
 use crate::docker::{EditSpec, Labels, Service, Spec, UpdateState, id};
 use crate::event::Sink;
-use crate::run::limited_login::LimitedLogin;
+use crate::fleet::agent_commands::AgentCommands;
+use crate::gate::{self, Checked, GateInput, StackChange, Subject};
 
 use crate::inventory::serve::{ImageRule, ServePolicy};
 use crate::report;
 use crate::run::exit;
 use crate::run::failure::Failure;
-use crate::run::image::{limited, replaced};
+use crate::run::image::replaced;
 use crate::run::shared_reporter::SharedReporter;
 use crate::run::stack::START_LIMIT;
 use crate::run::stack::outdated::{self, followed_tag};
-use crate::stack::image_needs::Need;
 use crate::stack::ledger::{ImageRecord, ImageState, Ledger};
 use crate::stack::plan::Observed;
 use crate::stack::replaced_images;
 
-use crate::download::versions;
+use crate::download::{limited, versions};
 use crate::registry::{FetchError, Repository};
 use crate::run::image::resolve::complete_platforms;
 use crate::stack::image::Image;
@@ -117,11 +117,8 @@ async fn remove_replaced(
     let (ledger, after) = (reconciler.ledger().await?, reconciler.manager.observe().await?);
     tried.retain(|name| ledger.images.get(*name).is_some_and(|record| record.state == ImageState::Deployed));
     let old = replaced_images::find(&tried, before, &after);
-    if !old.replaced.is_empty()
-        && !reconciler.installation.settings.keep_images
-        && let Some(login) = Nodes::if_installed(&reconciler.installation)?
-    {
-        let answers = login.run(&|node| replaced::is_on(&after, node), &old.arguments(), "").await;
+    if !old.replaced.is_empty() && !reconciler.installation.settings.keep_images {
+        let answers = reconciler.nodes.run(&|node| replaced::is_on(&after, node), &old.arguments(), "").await;
         replaced::report(&reconciler.common, &answers);
     }
     Ok(())
@@ -224,9 +221,17 @@ async fn update_all(
         };
         let Ok(found) = ready.map_err(&mut delay) else { continue };
         reconciler.say(&format!("{}: updating to {} ({:.19})", name(service), record.image, record.digest));
-        let updated = match with_image(service, &pinned, &found.platforms, &swarm.nodes) {
-            Ok(spec) => match pull(reconciler, service, &spec, swarm, &logins).await? {
-                Ok(()) => update(reconciler, service, &spec, &logins).await,
+        let change = match with_image(service, &pinned, &found.platforms, &swarm.nodes) {
+            Ok(spec) => Ok(check(reconciler, service, spec).await?),
+            Err(why) => Err(why),
+        };
+        if let Some(refusal) = change.iter().find_map(|it| it.planned.shown.problems.first()) {
+            delay(format!("{}; {}", refusal.message, refusal.help()));
+            continue;
+        }
+        let updated = match change {
+            Ok(change) => match pull(reconciler, &change, &logins).await {
+                Ok(()) => update(reconciler, &change, logins.to(&Image::read(&pinned).registry)).await,
                 Err(why) if why.cause.may_pass() => {
                     delay(format!("{why}; {}", limited::help(&why)));
                     continue;
@@ -246,17 +251,37 @@ async fn update_all(
     Ok(code)
 }
 
-/// Lets the nodes pull the image of `spec`, while the tasks of `service` still run.
-async fn pull(
+/// Lets the gate judge an update, and logs its warnings.
+async fn check(
     reconciler: &Reconciler,
     service: &Value,
-    spec: &Value,
-    swarm: &Observed,
+    spec: Value,
+) -> Result<Checked<StackChange>, Failure> {
+    let (swarm, hosts) = (reconciler.manager.observe().await?, BTreeMap::new());
+    let change = StackChange::replace([(service, spec)], &swarm);
+    let mut input =
+        GateInput::new(&swarm, reconciler.installation.settings.layout.clone().unwrap_or_default(), &hosts);
+    input.files = task_files(&*reconciler.nodes, change.forecast(&input, &[]).stopping()).await;
+    let change = gate::check(&change, &input);
+    change
+        .planned
+        .shown
+        .warnings
+        .iter()
+        .for_each(|it| reconciler.say(&format!("{}; {}", it.message, it.help())));
+    Ok(change)
+}
+
+/// Lets the nodes pull the new image, while the old tasks still run.
+async fn pull(
+    reconciler: &Reconciler,
+    change: &Checked<StackChange>,
     logins: &Logins,
-) -> Result<Result<(), FetchError>, Failure> {
-    let Some(nodes) = Nodes::if_installed(&reconciler.installation)? else { return Ok(Ok(())) };
-    let need = Need::of(spec, swarm).instead_of(Some(service), swarm);
-    Ok(limited::ensure(&nodes, Spec(spec).image(), &need, logins).await)
+) -> Result<(), FetchError> {
+    for (image, need) in &change.verdict().needs {
+        limited::ensure(&*reconciler.nodes, image, need, logins).await?;
+    }
+    Ok(())
 }
 
 /// Fails if the service has changed since the look began.
@@ -282,15 +307,14 @@ fn with_image(service: &Value, pinned: &str, platforms: &[Value], nodes: &[Value
 
 async fn update(
     reconciler: &Reconciler,
-    service: &Value,
-    spec: &Value,
-    logins: &Logins,
+    change: &Checked<StackChange>,
+    login: Option<secrecy::SecretString>,
 ) -> Result<(), String> {
     let reporter = SharedReporter::new(report::reporter(&reconciler.common.printer()));
     let sink: Sink = Arc::new(move |event| reporter.event(event));
     let waiting = Waiting { limit: START_LIMIT, sink: &sink, stop: &Stop::default() };
-    let login = logins.to(&Image::read(Spec(spec).image()).registry);
-    let runs = stack::replace(&reconciler.manager, service, spec, login.as_ref(), waiting).await;
+    let executor = StackExecutor { manager: &reconciler.manager, nodes: &*reconciler.nodes, change, waiting };
+    let runs = executor.replace(login.as_ref()).await.map_err(|error| error.to_string())?;
     if runs { Ok(()) } else { Err("its update failed".to_owned()) }
 }
 

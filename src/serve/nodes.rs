@@ -5,10 +5,10 @@ use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::FutureExt;
 use futures_util::future::{LocalBoxFuture, join_all};
 use jiff::Timestamp;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt};
+use tokio::sync::{Mutex, RwLock};
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, timeout_at};
 
@@ -16,12 +16,12 @@ use super::{Installation, installed};
 use crate::cluster::revisions::Revisions;
 use crate::cluster::{self, SWARM_LABEL};
 use crate::facts::{Engine, Facts};
+use crate::fleet::agent_commands::{AgentCommands, Answers};
 use crate::fleet::frames;
 use crate::host::{Fault, Host, unix_ms};
 use crate::inventory::model::{self, EngineSource, Inventory, Login, Node, NodeName};
 use crate::plan::serve::{AGENT, HOST_KEYS, KnownNode, NODES_FILE, Settings};
 use crate::run::failure::Failure;
-use crate::run::limited_login::{Answers, LimitedLogin};
 use crate::ssh::{self, ConnectError, ConnectFailure, Exec, Identities, Target, Unreachable};
 use crate::wire::{self, Answer, Reply};
 use crate::words::shortened;
@@ -41,11 +41,6 @@ pub(super) struct Nodes {
 }
 
 impl Nodes {
-    /// None if `skep up` has given this manager no login.
-    pub(super) fn if_installed(installation: &Installation) -> Result<Option<Self>, Failure> {
-        installed(NODES_FILE).exists().then(|| Self::open(installation)).transpose()
-    }
-
     pub(super) fn open(installation: &Installation) -> Result<Self, Failure> {
         let path = installed(NODES_FILE);
         let read = || -> Result<(Vec<KnownNode>, Timestamp), Box<dyn std::error::Error>> {
@@ -100,16 +95,38 @@ impl Nodes {
     }
 }
 
-impl LimitedLogin for Nodes {
+/// The nodes for all parts of one look at commit and images. None if `skep up` has given this manager no login.
+pub(super) struct SharedNodes(Option<RwLock<Nodes>>);
+
+impl SharedNodes {
+    pub(super) fn open(installation: &Installation) -> Result<Self, Failure> {
+        installed(NODES_FILE)
+            .exists()
+            .then(|| Nodes::open(installation).map(RwLock::new))
+            .transpose()
+            .map(Self)
+    }
+
+    pub(super) async fn look(&self) -> BTreeMap<NodeName, cluster::Host> {
+        let Some(nodes) = &self.0 else { return BTreeMap::new() };
+        nodes.write().await.look(Duration::from_secs(20)).await.0
+    }
+}
+
+impl AgentCommands for SharedNodes {
     fn run<'a>(
         &'a self,
         which: &'a dyn Fn(&NodeName) -> bool,
         arguments: &'a str,
         input: &'a str,
     ) -> LocalBoxFuture<'a, Answers> {
-        let chosen = self.readers.iter().filter(|(name, _)| which(name));
-        join_all(chosen.map(async |(name, reader)| (name.clone(), reader.run(arguments, input).await)))
-            .boxed_local()
+        Box::pin(async move {
+            let Some(nodes) = &self.0 else { return Vec::new() };
+            let nodes = nodes.read().await;
+            let chosen = nodes.readers.iter().filter(|(name, _)| which(name));
+            join_all(chosen.map(async |(name, reader)| (name.clone(), reader.run(arguments, input).await)))
+                .await
+        })
     }
 }
 
@@ -186,6 +203,8 @@ struct NodeReader {
     /// Whether this process runs on the node.
     is_own: bool,
     agent: Option<RunningAgent>,
+    /// The connection of the last command.
+    session: Mutex<Option<Arc<ssh::Session>>>,
     refusal: Option<Refusal>,
     /// The thread that reads the own node without a login, until it has ended.
     thread: Option<JoinHandle<Facts>>,
@@ -195,7 +214,7 @@ impl NodeReader {
     fn new(KnownNode { name, address, port, .. }: &KnownNode, is_own: bool, options: ssh::Options) -> Self {
         let target = Target::new(&name.0, "root", address, *port, installed(&format!("{HOST_KEYS}{name}")));
         let target = Target { keys: super::login_keys(), identities_only: true, keys_only: true, ..target };
-        Self { target, options, is_own, agent: None, refusal: None, thread: None }
+        Self { target, options, is_own, agent: None, session: Mutex::default(), refusal: None, thread: None }
     }
 
     async fn read(&mut self, limit: Duration) -> Result<Facts, Fault> {
@@ -230,9 +249,12 @@ impl NodeReader {
 
     /// Runs another agent. That of an older skep reports on its node for each line, so `input` must have no line end.
     async fn run(&self, arguments: &str, input: &str) -> Result<String, Fault> {
-        let started = RunningAgent::start(&self.target, &self.options, arguments).await;
-        let RunningAgent { mut exec, _session } =
+        let mut kept = self.session.lock().await;
+        let open = kept.take().or_else(|| Some(Arc::clone(&self.agent.as_ref()?.session)));
+        let started = RunningAgent::start(&self.target, &self.options, open, arguments).await;
+        let RunningAgent { mut exec, session } =
             started.map_err(|(Missed::NoAnswer(fault) | Missed::NoLogin(fault))| fault)?;
+        *kept = Some(session);
         let _ = exec.stdin.write_all(input.as_bytes()).await;
         let _ = exec.stdin.shutdown().await;
         drop(exec.stdin);
@@ -249,7 +271,7 @@ impl NodeReader {
             self.agent = Some(agent);
             return Ok(facts);
         }
-        let mut agent = RunningAgent::start(&self.target, &self.options, "look").await?;
+        let mut agent = RunningAgent::start(&self.target, &self.options, None, "look").await?;
         let facts = agent.facts().await.ok_or_else(|| lost(&self.target))?;
         self.agent = Some(agent);
         Ok(facts)
@@ -267,12 +289,20 @@ impl NodeReader {
 /// The agent on a node.
 struct RunningAgent {
     exec: Exec,
-    _session: ssh::Session,
+    session: Arc<ssh::Session>,
 }
 
 impl RunningAgent {
-    async fn start(target: &Target, options: &ssh::Options, arguments: &str) -> Result<Self, Missed> {
-        let session = ssh::connect(target, options).await.map_err(|error| missed(&error))?;
+    async fn start(
+        target: &Target,
+        options: &ssh::Options,
+        open: Option<Arc<ssh::Session>>,
+        arguments: &str,
+    ) -> Result<Self, Missed> {
+        let session = match open.filter(|session| !session.is_closed()) {
+            Some(session) => session,
+            None => Arc::new(ssh::connect(target, options).await.map_err(|error| missed(&error))?),
+        };
         let mut exec = session.exec(&format!("{AGENT} {arguments}")).await.map_err(|_| lost(target))?;
         let mut lines = (&mut exec.stdout).take(NOISE).split(b'\n');
         let mut last = String::new();
@@ -283,7 +313,7 @@ impl RunningAgent {
             }
         }
         let cause = match wire::parse_hello(&last) {
-            Some((wire::PROTOCOL, _)) => return Ok(Self { exec, _session: session }),
+            Some((wire::PROTOCOL, _)) => return Ok(Self { exec, session }),
             Some((_, version)) => format!("its agent is from another version of skep, {version}"),
             None => {
                 drop(exec.stdin);

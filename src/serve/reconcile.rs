@@ -1,7 +1,10 @@
 //! One look: compares the head of the branch and the tags of images with the swarm, and deploys what is new.
 
+use std::rc::Rc;
+
 use clap::{Args, ValueEnum};
 
+use super::nodes::SharedNodes;
 use super::{Installation, commit, git, images, lease};
 use crate::apply::ledger;
 use crate::apply::stack::Manager;
@@ -48,6 +51,7 @@ pub(super) struct Reconciler {
     pub(super) common: Common,
     pub(super) installation: Installation,
     pub(super) manager: Manager,
+    pub(super) nodes: Rc<SharedNodes>,
     pub(super) scope: Scope,
 }
 
@@ -74,7 +78,8 @@ impl Reconciler {
             if installation.settings.policy.hosts { Caller::ServeWithHosts } else { Caller::ServeAlone };
         // A cache of all images could fill the card of this manager.
         let common = Common { yes: true, caller, download: Mode::Direct, ..common.clone() };
-        Ok(Self { common, installation, manager: Manager::local(), scope })
+        let nodes = Rc::new(SharedNodes::open(&installation)?);
+        Ok(Self { common, installation, nodes, manager: Manager::local(), scope })
     }
 
     pub(super) async fn ledger(&self) -> Result<Ledger, Failure> {

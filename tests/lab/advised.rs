@@ -89,11 +89,7 @@ fn two_writers(bench: &Bench) {
         .prints(fault);
     follow(bench, &["status"], fault);
 
-    bench
-        .skep(&["node", "drain", "n2"])
-        .exits(1)
-        .prints("stop while their only node is drained")
-        .never("scale");
+    bench.skep(&["node", "drain", "n2"]).exits(1).prints("waits until n2 is back").never("scale");
     let follows = db("").replace("skep.node == n2", "skep.volume.shop_data == here");
     deploy(bench, "shop", &follows, &[]).exits(0);
     let moved = bench.skep(&["volume", "move", "shop_data", "n1", "--yes"]);

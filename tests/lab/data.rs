@@ -28,14 +28,16 @@ fn moved() {
         "db 1/1 web 3/3",
     );
     let before = bench.on("n1", state);
+    let home = bench.on("n1", "docker service ps --format '{{.Node}}' db");
+    bench.on(home.trim(), "echo row >/var/lib/docker/volumes/data/_data/rows");
 
     bench.inventory(&MANAGERS, SSD);
     bench
         .skep(&["plan"])
         .exits(0)
         .prints("move the engine's data from /var/lib/docker to /srv/ssd/docker")
-        .prints("services that stop while their only node is drained: db")
-        .prints("may start on another without them: db");
+        .prints("db has files in data on n")
+        .prints("waits until n");
     bench.skep(&["up", "--yes"]).exits(0);
     assert_eq!(bench.on("n1", state), before);
     for (node, _) in MANAGERS {

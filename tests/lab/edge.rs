@@ -12,6 +12,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_floating_address_follows_its_service_behind_the_firewall", floating::usual),
         ("a_floating_address_survives_nodes_engines_and_a_parted_network", floating::failures),
         ("keepalived_follows_a_new_interface_and_never_runs_without_its_check", floating::odd_hosts),
+        ("an_address_is_handed_over_only_to_a_node_that_answers", floating::hand_overs),
         ("the_firewall_holds_against_a_stranger", firewall::run),
     ]
 }

@@ -22,6 +22,7 @@ mod engine;
 mod faults;
 mod first_hour;
 mod first_login;
+mod gate;
 mod hardware;
 mod harmless;
 mod harness;
@@ -69,6 +70,7 @@ fn main() -> ExitCode {
         downloads::trials(),
         edge::trials(),
         hardware::trials(),
+        gate::trials(),
         systems::trials(),
         watch::trials(),
         serve::trials(),

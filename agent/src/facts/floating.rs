@@ -26,6 +26,9 @@ pub struct Floating {
     /// Why keepalived does not accept its configuration, in its own words. It does not start then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refusal: Option<String>,
+    /// Whether its keepalived does not run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_off: bool,
 }
 
 impl Floating {
@@ -35,6 +38,7 @@ impl Floating {
         let v4 = |(address, _)| if let IpAddr::V4(address) = address { Some(address) } else { None };
         let (list, refusal) = (text(host, LIST), text(host, REFUSAL));
         Self {
+            is_off: crate::resource::own_unit::is_off(NAME, host),
             refusal: refusal.lines().next().filter(|_| !list.is_empty()).map(str::to_owned),
             held: labelled.flat_map(|interface| interface.addresses).filter_map(v4).collect(),
             offered: list.lines().filter_map(|line| line.parse().ok()).collect(),

@@ -26,6 +26,10 @@ pub struct Surroundings {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "Hardware::is_empty")]
     pub hardware: Hardware,
+    /// Whether it has skep's firewall, and that does not run.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub firewall_is_off: bool,
 }
 
 impl Surroundings {

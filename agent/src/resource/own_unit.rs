@@ -56,6 +56,11 @@ pub fn folder(name: &str) -> PathBuf {
     format!("/etc/{name}").into()
 }
 
+/// Whether a unit exists and does not run. systemd removes its folder in `/run` when it stops.
+pub(crate) fn is_off(name: &str, host: &Host) -> bool {
+    host.path(unit_file(name)).exists() && !host.path(format!("/run/{name}")).exists()
+}
+
 /// This file exists while the unit may run with other files than those on the disk. A reboot ends both.
 fn mark(name: &str) -> String {
     format!("/run/{name}.unread")

@@ -57,6 +57,31 @@ impl<'a> Node<'a> {
         node["Spec"]["Labels"][key] = value.into();
     }
 
+    /// Takes a label from a node of a list.
+    pub fn remove_label(node: &mut Value, key: &str) {
+        node["Spec"]["Labels"].as_object_mut().map(|labels| labels.remove(key));
+    }
+
+    /// Sets the role of a node of a list.
+    pub fn set_role(node: &mut Value, role: &str) {
+        node["Spec"]["Role"] = role.into();
+    }
+
+    /// Sets the availability of a node of a list.
+    pub fn set_availability(node: &mut Value, availability: &str) {
+        node["Spec"]["Availability"] = availability.into();
+    }
+
+    /// The item of a node that is going to join, and has the platform of this one.
+    pub fn newcomer(self, name: &str, role: &str) -> Value {
+        serde_json::json!({
+            "ID": name,
+            "Spec": {"Role": role, "Availability": "active", "Labels": {NODE_LABEL: name}},
+            "Status": {"State": "ready"},
+            "Description": {"Hostname": name, "Platform": self.platform().0},
+        })
+    }
+
     /// `manager` or `worker`, as specified.
     pub fn role(self) -> &'a str {
         text(&self.0["Spec"]["Role"])

@@ -7,6 +7,8 @@
 
 mod ask;
 pub mod backup;
+#[doc(hidden)]
+pub mod backup_notes;
 mod clones;
 mod hand_over;
 mod history;
@@ -55,6 +57,7 @@ pub use stop::Stop;
 use crate::download::Downloads;
 use crate::event::{Event, Sink};
 use crate::fleet::HostSession;
+use crate::gate::{Checked, HandOver};
 use crate::host::Fault;
 use crate::inventory::model::{Inventory, NodeName, When};
 use crate::plan::swarm::SwarmReceipt;
@@ -118,9 +121,10 @@ pub struct ExecuteOptions<'a> {
     pub downloads: &'a Downloads,
 }
 
-/// Executes a plan.
+/// Executes a plan as it is, without the safeguards for running services.
+#[deprecated = "skep's own commands execute only plans that have passed its gate"]
 pub async fn execute(plan: &Plan, means: ExecuteOptions<'_>) -> Accounts {
-    execute_and_ask(plan, means, None).await
+    execute_steps(plan, &[], means, None).await
 }
 
 /// A member whose engine has restarted, and where to say whether it is fit for tasks.
@@ -129,8 +133,17 @@ pub type Restarted = (NodeName, oneshot::Sender<Result<(), Fault>>);
 
 /// Executes a plan. The step that restarts the engine of a member waits for the answer of `restarted`.
 #[doc(hidden)]
-pub async fn execute_and_ask(
+pub async fn execute_checked(
+    plan: &Checked<Plan>,
+    means: ExecuteOptions<'_>,
+    restarted: mpsc::UnboundedSender<Restarted>,
+) -> Accounts {
+    execute_steps(plan, &plan.verdict().hand_overs, means, Some(restarted)).await
+}
+
+async fn execute_steps(
     plan: &Plan,
+    hand_overs: &[HandOver],
     means: ExecuteOptions<'_>,
     restarted: Option<mpsc::UnboundedSender<Restarted>>,
 ) -> Accounts {
@@ -144,6 +157,7 @@ pub async fn execute_and_ask(
         downloads,
         forks: Semaphore::new(forks),
         restarted,
+        hand_overs,
         accounts: Mutex::default(),
         held_back: Mutex::default(),
         swarm: swarm::SwarmExecutor::new(sessions, swarm, managers),
@@ -166,6 +180,7 @@ struct Executor<'a> {
     downloads: &'a Downloads,
     forks: Semaphore,
     restarted: Option<mpsc::UnboundedSender<Restarted>>,
+    hand_overs: &'a [HandOver],
     accounts: Mutex<Accounts>,
     /// The sorts of steps that are no longer done on any node, each with the reason.
     held_back: Mutex<Vec<(Exclusion, Fault)>>,
@@ -217,7 +232,11 @@ impl Executor<'_> {
         let begun = Instant::now();
         let result = match self.held_back(step) {
             Some(fault) => Err(fault),
-            None => self.act(step).instrument(tracing::debug_span!("step", node = %node, title)).await,
+            None => {
+                self.hand_over_and_act(step)
+                    .instrument(tracing::debug_span!("step", node = %node, title))
+                    .await
+            }
         };
         let time = begun.elapsed();
         self.account(&node, |account| account.time += time);

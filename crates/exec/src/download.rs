@@ -14,6 +14,8 @@ mod delivery;
 mod faster_route;
 mod images;
 #[doc(hidden)]
+pub mod limited;
+#[doc(hidden)]
 pub mod manifest;
 mod method;
 mod packages;

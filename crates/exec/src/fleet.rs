@@ -3,6 +3,8 @@
 //!
 //! No other module knows how an agent gets onto its host.
 
+#[doc(hidden)]
+pub mod agent_commands;
 mod agents;
 pub mod aliases;
 mod bootstrap;

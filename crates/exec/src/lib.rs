@@ -3,7 +3,7 @@
 #![cfg_attr(not(test), warn(unused_crate_dependencies))]
 
 use skep_agent::{backup, facts, host, mask, resource, wire};
-use skep_base::{encoding, user_file, words};
+use skep_base::{atomic, encoding, user_file, words};
 use skep_docker as docker;
 use skep_engine as engine;
 use skep_inventory as inventory;
@@ -11,7 +11,7 @@ use skep_plan::{cluster, plan};
 use skep_registry as registry;
 use skep_ssh as ssh;
 use skep_ssh::scan;
-use skep_stack::{event, stack, volumes};
+use skep_stack::{event, gate, stack, volumes};
 
 #[cfg(test)]
 #[expect(dead_code, reason = "the tests of other crates use the rest")]

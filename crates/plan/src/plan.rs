@@ -20,6 +20,8 @@ pub mod hardware;
 mod hooks;
 mod host;
 mod in_turn;
+#[doc(hidden)]
+pub mod layout;
 mod make;
 #[doc(hidden)]
 pub mod next_engine;
@@ -35,6 +37,8 @@ pub mod storage;
 pub mod swarm;
 #[cfg(test)]
 mod systems;
+#[doc(hidden)]
+pub mod task_effect;
 pub mod templates;
 #[cfg(test)]
 mod tests;
@@ -94,12 +98,16 @@ pub struct Plan {
     /// The template lines of the texts that the plan writes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub origins: Vec<Origin>,
+    /// What happens to the services whose tasks stop. The gate adds it.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub interruptions: Vec<task_effect::Interruption>,
 }
 
 impl Default for Plan {
     fn default() -> Self {
-        let (phases, refusals, problems, warnings, origins) = Default::default();
-        Self { version: VERSION, phases, refusals, problems, warnings, origins }
+        let (phases, refusals, problems, warnings, origins, interruptions) = Default::default();
+        Self { version: VERSION, phases, refusals, problems, warnings, origins, interruptions }
     }
 }
 

@@ -14,7 +14,9 @@ use skep_registry as registry;
 #[path = "../../../tests/support/world.rs"]
 mod world;
 
+pub mod deployment;
 pub mod event;
+pub mod gate;
 pub mod stack;
 pub mod volumes;
 pub mod watch;

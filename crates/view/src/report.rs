@@ -8,6 +8,7 @@ mod audits;
 mod diff;
 mod errors;
 mod html;
+mod interruptions;
 mod json;
 mod live_lines;
 pub mod live_page;

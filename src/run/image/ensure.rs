@@ -1,15 +1,15 @@
 //! The step before tasks stop outside a deploy: every node that may run a service has its image, or can get it.
 
-use serde_json::Value;
-
 use super::{pull, transfer};
 use crate::apply::stack::Manager;
 use crate::docker::Service;
+use crate::host::{Fault, locked};
 use crate::inventory::model::NodeName;
 use crate::report::{Level, finding};
 use crate::run::failure::Failure;
+use crate::run::manager;
 use crate::run::workflow::Workflow;
-use crate::stack::image_needs::{Need, Needs};
+use crate::stack::image_needs::{Need, Needs, nodes_of};
 use crate::stack::login::Logins;
 use crate::stack::plan::{Observed, StackPlan};
 
@@ -33,46 +33,37 @@ pub(crate) async fn ensure(flow: &Workflow<'_>, manager: &Manager, needs: Needs)
     Box::pin(pull::carry_out(flow, &transfers, true)).await
 }
 
-/// The same, and prints a failure. Returns whether the tasks may stop.
-pub(crate) async fn is_ensured(flow: &Workflow<'_>, manager: &Manager, needs: Needs) -> bool {
-    ensure(flow, manager, needs).await.inspect_err(|failure| flow.print_failure(failure)).is_ok()
+/// Gives a node whose engine is back the images that it has lost. `swarm` is from before the restart.
+pub(crate) async fn refill(
+    flow: &Workflow<'_>,
+    manager: &Manager,
+    swarm: &Observed,
+    node: &NodeName,
+) -> Result<(), Fault> {
+    locked(&flow.reach).retain(|(own, _), _| own != node);
+    ensure(flow, manager, needs_of(swarm, |own| own == node))
+        .await
+        .map_err(|failure| Fault::new(node, failure.text()))
 }
 
-/// For services whose tasks are replaced by those of the specification that `next` chooses.
-pub(crate) fn replaced<'s>(
-    services: &[&'s Value],
-    observed: &Observed,
-    next: impl Fn(Service<'s>) -> &'s Value,
-) -> Needs {
-    let mut needs = Needs::new();
-    for service in services {
-        let spec = next(Service(service));
-        Need::of(spec, observed).instead_of(Some(service), observed).add_to(&mut needs, spec);
+/// Gives the nodes that have joined the images that they cannot pull.
+pub(crate) async fn supply_newcomers(flow: &Workflow<'_>) {
+    let joined = &flow.observation.joined;
+    if let Some(manager) = manager::of(&flow.run, &flow.observation).filter(|_| !joined.is_empty())
+        && let Ok(swarm) = manager.observe().await
+        && let Err(failure) = ensure(flow, &manager, needs_of(&swarm, |node| joined.contains(node))).await
+    {
+        flow.print_failure(&failure);
     }
-    needs
 }
 
-/// For services whose tasks move to other nodes than those that have them now.
-pub(crate) fn spread(services: &[&Value], observed: &Observed) -> Needs {
+fn needs_of(swarm: &Observed, which: impl Fn(&NodeName) -> bool) -> Needs {
     let mut needs = Needs::new();
-    for service in services {
+    for service in &swarm.services {
         let spec = Service(service).spec().0;
-        let need = Need::of(spec, observed).instead_of(Some(service), observed);
-        Need { replacing: need.candidates.clone(), ..need }.add_to(&mut needs, spec);
-    }
-    needs
-}
-
-/// For services that move to one node.
-pub(crate) fn moved<'s>(
-    services: impl Iterator<Item = &'s Value>,
-    to: &NodeName,
-    observed: &Observed,
-) -> Needs {
-    let mut needs = Needs::new();
-    for spec in services.map(|service| Service(service).spec().0) {
-        let (allowed, replacing) = ([to.clone()].into(), [to.clone()].into());
-        Need { allowed, replacing, ..Need::of(spec, observed) }.add_to(&mut needs, spec);
+        let mut need = Need::of(spec, swarm);
+        need.allowed.retain(&which);
+        Need { candidates: &need.allowed & &nodes_of(service, swarm), ..need }.add_to(&mut needs, spec);
     }
     needs
 }

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use super::free;
 use super::transfer::Transfer;
-use super::{free, limited};
 use crate::apply::millis;
 use crate::docker::engine_architecture;
-use crate::download::Delivery;
+use crate::download::{Delivery, limited};
 use crate::engine::{Api, SOCKET};
 use crate::event::Event;
 use crate::fleet::HostSession;

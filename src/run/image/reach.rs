@@ -1,13 +1,13 @@
 //! Finds the nodes whose engines cannot reach a registry.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use secrecy::SecretString;
 
 use super::{ask_engines, info};
 use crate::docker::Info;
+use crate::download::limited::absent;
 use crate::engine::{Api, Error};
 use crate::host::locked;
 use crate::inventory::model::NodeName;
@@ -17,9 +17,6 @@ use crate::stack::image::{HUB, Image};
 
 /// How long an engine may take. Behind a router that drops its packets, it would try for a minute.
 const LIMIT: Duration = Duration::from_secs(12);
-
-/// Whether a node reaches a registry. Each is asked once in a run.
-pub(crate) type Reach = Mutex<BTreeMap<(NodeName, String), bool>>;
 
 /// Those of these nodes that cannot pull an image. A node that does not answer is not among them.
 pub(super) async fn far(
@@ -47,9 +44,4 @@ async fn reaches(api: &Api, image: &Image, login: Option<&SecretString>) -> Resu
         Ok(answer) => answer.map(|_| true),
         Err(_) => Ok(false),
     }
-}
-
-/// A name in the repository of an image that no registry has.
-pub(super) fn absent(image: &Image) -> String {
-    format!("{}:skep-probe", image.repository())
 }

@@ -1,5 +1,6 @@
 //! Removes the images that an update has replaced from all nodes.
 
+use crate::fleet::agent_commands::AgentCommands;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::run::options::Common;
@@ -16,12 +17,7 @@ pub(crate) async fn remove(flow: &Workflow<'_>, updated: &[&str], before: &Obser
     if old.replaced.is_empty() || flow.run.inventory.swarm.keep_images {
         return;
     }
-    let is_on = |node: &NodeName| is_on(after, node);
-    let answers = match &flow.limited {
-        Some(login) => login.run(&is_on, &old.arguments(), "").await,
-        None => flow.on_nodes(is_on, async |session| session.output_of_agent(&old.arguments()).await).await,
-    };
-    report(flow.run.common, &answers);
+    report(flow.run.common, &flow.run(&|node| is_on(after, node), &old.arguments(), "").await);
 }
 
 /// A node that is down would only make the deploy wait.

@@ -1,41 +1,40 @@
 //! `skep stack deploy` and `skep stack diff`: load, compare, show; then ask, deploy, wait.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use crate::apply::stack::change::task_files;
 use crate::apply::stack::{self, Contents, Manager, Resolve};
-use serde_json::Value;
-
-use crate::docker::{EditSpec, Labels};
-use crate::engine::Error;
+use crate::deployment::{Deployment, DeploymentFacts};
 use crate::event::{Command, Event};
+use crate::gate::{Checked, StackChange, Subject, anonymous};
+use crate::report::{Level, finding};
 use crate::run::failure::Failure;
 use crate::run::image::transfer::Transfer;
 use crate::run::inputs::load;
 use crate::run::options::Common;
 use crate::run::stack::options::{Deploy, Diff, Files};
-use crate::run::stack::{folders, hosts, labels, plugins, project, remove, served, waiting};
+use crate::run::stack::{folders, hosts, labels, plugins, project, served};
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{Run, exit, image};
 use crate::stack::convert::{Service, Stack};
+use crate::stack::image_needs::nodes_of;
 use crate::stack::load::Project;
 use crate::stack::login::Logins;
-use crate::stack::plan::{Images, Observed, Options, Planned, Versions, advice, of_stack, plan};
-use crate::stack::writers::Writers;
-use crate::stack::{addresses, devices, image_needs, share_users, tasks};
-use crate::volumes::ties::{self, Ties};
-use crate::volumes::{folders as unchosen, help_for_waiting, may_have_backup, renames, rules};
+use crate::stack::plan::{Observed, Options, Planned, StackPlan, Versions, of_stack};
+use crate::stack::plugins::{Plugin, missing};
+use crate::stack::{addresses, tasks};
 
 /// What a deployment needs.
 pub(crate) struct Prepared<'a> {
     wanted: &'a Stack,
-    pub(crate) planned: Planned,
-    pub(crate) versions: Versions,
-    pub(crate) contents: Contents,
-    pub(crate) logins: Logins,
+    change: Checked<StackChange>,
+    /// The plan of `change`, with the ways that its images take.
+    pub(crate) shown: StackPlan,
+    versions: Versions,
+    contents: Contents,
+    logins: Logins,
     transfers: Vec<Transfer>,
-    /// The earlier names under which the stack still runs.
-    predecessors: BTreeSet<String>,
     /// The swarm that the plan was made for.
     before: Observed,
 }
@@ -49,6 +48,7 @@ impl<'a> Prepared<'a> {
         read @ (project, wanted): &'a (Project, Stack),
         resolve: Resolve,
         options: &Options,
+        commit: Option<&str>,
     ) -> Result<Self, Failure> {
         let known: Vec<_> = wanted.services.iter().map(|service| service.key.as_str()).collect();
         if let Some(unknown) = options.only.iter().find(|only| !known.contains(&only.as_str())) {
@@ -66,89 +66,44 @@ impl<'a> Prepared<'a> {
                 Default::default()
             }
         };
-        let (inventory, specs) = (flow.run.inventory, chosen_specs(wanted, &images, options));
-        let Ties { labels, problems, warnings } = labels::plan(flow, wanted, &specs, observed).await;
-        let predecessors = renames::predecessors(wanted, observed, inventory);
-        let mut observed = labels::with(observed, &labels);
-        let is_replaced = |service: &mut Value| {
-            Labels::of(service).stack().is_some_and(|stack| predecessors.contains(stack))
+        let if_changed = served::is_served(&flow.run, &wanted.name).then(served::about_change);
+        let notes = logins.warnings().into_iter().chain(served::about_untracked(&flow.run, read)).collect();
+        let facts = DeploymentFacts { images, versions, notes, if_changed, ..DeploymentFacts::default() };
+        let mut deployment = Deployment {
+            stack: wanted,
+            swarm: observed,
+            inventory: flow.run.inventory,
+            options,
+            commit,
+            facts,
         };
-        let replaced: Vec<_> = observed.services.extract_if(.., is_replaced).collect();
-        let (observed, options) =
-            (&observed, &Options { caches: ties::caches(specs.iter(), inventory), ..options.clone() });
-        let mut planned = plan(wanted, observed, &images, &versions, options);
-        planned.shown.services.splice(..0, replaced.iter().map(remove::shown));
-        planned.shown.labels = labels;
-        if !problems.is_empty() {
-            // Whatever else is wrong with the placement follows from these.
-            planned.shown.warnings.clear();
-            planned.shown.problems = problems;
+        deployment.facts.ties = labels::plan(flow, wanted, &deployment.specs(), observed).await;
+        let (first, before) = (deployment.plan(), deployment.labelled());
+        if !first.is_refused() {
+            hosts::ask(flow, &first.planned.work, &before.nodes, &mut deployment.facts).await;
+            for name in
+                missing(&first.planned.work, &before.nodes).into_keys().filter(|it| Plugin::is_managed(it))
+            {
+                deployment.facts.rights.insert(name.clone(), plugins::rights(manager, &name, &logins).await);
+            }
         }
-        planned.shown.warnings.extend(warnings.into_iter().chain(unchosen::warning(specs.iter(), inventory)));
-        planned.shown.warnings.extend(rules::warnings(&specs, observed, inventory));
-        for health in &planned.shown.unsettled {
-            let service = observed.service(&health.service);
-            let waits = service.and_then(|service| {
-                help_for_waiting(service, observed, |_, volume| may_have_backup(inventory, volume))
-            });
-            planned
-                .shown
-                .warnings
-                .extend(waits.map(|(cause, help)| advice(format!("{}: {cause}", health.service), help)));
-        }
-        planned.shown.warnings.extend(share_users::warnings(
-            &planned.work,
-            &observed.nodes,
-            &flow.run.inventory.shares,
-        ));
-        let writers =
-            planned.work.iter().filter_map(|work| Writers::of(&work.spec, &flow.run.inventory.shares));
-        planned.shown.warnings.extend(writers.map(|writers| writers.planned()));
-        planned.shown.problems.extend(devices::taken(wanted, observed, inventory));
-        if planned.shown.problems.is_empty() {
-            hosts::check(flow, &mut planned, &observed.nodes, options.detach).await;
-            plugins::check(manager, &mut planned, &observed.nodes, &logins).await;
-        }
-        let mut transfers = Vec::new();
-        if planned.shown.problems.is_empty() {
-            let needs = image_needs::needs(&planned, observed, &images, options.detach);
-            transfers = image::transfer::plan(flow, manager, needs, &logins, &mut planned.shown).await;
-        }
-        planned.shown.warnings.extend(about_names.filter(|_| !planned.shown.images.is_empty()));
-        planned.shown.warnings.extend(logins.warnings());
-        planned.shown.warnings.extend(served::about_untracked(&flow.run, read));
-        let runs = of_stack(&observed.services, &wanted.name).next().is_some();
-        if runs && !planned.shown.is_empty() && served::is_served(&flow.run, &wanted.name) {
-            planned.shown.warnings.push(served::about_change());
-        }
-        planned.shown.join_findings();
+        let change = Box::pin(flow.check_on(manager, observed, &deployment.plan())).await;
+        let mut shown = change.planned.shown.clone();
+        let transfers =
+            image::transfer::plan(flow, manager, change.verdict().needs.clone(), &logins, &mut shown).await;
+        shown.warnings.extend(about_names.filter(|_| !shown.images.is_empty()));
+        shown.join_findings();
         Ok(Self {
             wanted,
-            planned,
-            versions,
+            change,
+            shown,
+            versions: deployment.facts.versions,
             contents,
             logins,
             transfers,
-            predecessors,
-            before: observed.clone(),
+            before,
         })
     }
-}
-
-/// The services that a deployment is about, with the platforms of their images.
-fn chosen_specs(stack: &Stack, images: &Images, options: &Options) -> Vec<Value> {
-    let is_chosen = |service: &&Service| {
-        (options.only.is_empty() || options.only.contains(&service.key))
-            && !options.kept.contains(&service.name)
-    };
-    let spec = |service: &Service| {
-        let mut spec = service.spec.clone();
-        if let Some(Ok(found)) = images.get(&service.image) {
-            EditSpec(&mut spec).set_image(&service.image, found.platforms.clone().into());
-        }
-        spec
-    };
-    stack.services.iter().filter(is_chosen).map(spec).collect()
 }
 
 pub(crate) async fn diff(common: &Common, Diff { files, exit_code }: &Diff) -> Result<u8, Failure> {
@@ -158,7 +113,7 @@ pub(crate) async fn diff(common: &Common, Diff { files, exit_code }: &Diff) -> R
     let (flow, manager, observed) = Workflow::on_swarm(run).await?;
     let options = files.options(&read.1, false);
     let shown =
-        Prepared::make(&flow, &manager, &observed, &read, files.resolve_image, &options).await?.planned.shown;
+        Prepared::make(&flow, &manager, &observed, &read, files.resolve_image, &options, None).await?.shown;
     let code = match () {
         () if !shown.problems.is_empty() => exit::FAILED,
         () if *exit_code && !shown.is_empty() => exit::PENDING,
@@ -181,12 +136,10 @@ pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failu
         return Err(Failure::new(exit::REFUSED, &refusal.message).help(refusal.help()));
     }
     let options = files.options(&read.1, detach);
-    let prepared = Prepared::make(&flow, &manager, &observed, &read, files.resolve_image, &options).await?;
-    let how = DeployMode {
-        sends_logins: arguments.with_registry_auth.unwrap_or(true),
-        detach,
-        limit: arguments.timeout,
-    };
+    let prepared =
+        Prepared::make(&flow, &manager, &observed, &read, files.resolve_image, &options, None).await?;
+    let how =
+        DeployMode { sends_logins: arguments.with_registry_auth.unwrap_or(true), limit: arguments.timeout };
     let code = match carry_out(&flow, &manager, &prepared, how).await {
         Ok(went_well) => exit::of(went_well),
         Err(failure) => {
@@ -194,7 +147,7 @@ pub(crate) async fn run(common: &Common, arguments: &Deploy) -> Result<u8, Failu
             return Ok(flow.end_on_swarm(failure.code, None).await);
         }
     };
-    let has_failed = code != exit::OK && prepared.planned.shown.problems.is_empty();
+    let has_failed = code != exit::OK && prepared.shown.problems.is_empty();
     Ok(flow.end_on_swarm(code, has_failed.then(|| format!("stack ps {}", read.1.name))).await)
 }
 
@@ -218,7 +171,6 @@ impl Files {
 #[derive(Clone, Copy)]
 pub(crate) struct DeployMode {
     pub(crate) sends_logins: bool,
-    pub(crate) detach: bool,
     pub(crate) limit: Duration,
 }
 
@@ -229,8 +181,8 @@ pub(crate) async fn carry_out(
     prepared: &Prepared<'_>,
     how: DeployMode,
 ) -> Result<bool, Failure> {
-    let Prepared { wanted, planned, versions, contents, logins, transfers, predecessors, before } = prepared;
-    let shown = &planned.shown;
+    let Prepared { wanted, change, shown, versions, contents, logins, transfers, before } = prepared;
+    let (planned, detach) = (&change.planned, change.detach);
     if !flow.agree_on_stack(DO_THIS, shown) {
         return Ok(false);
     }
@@ -238,21 +190,10 @@ pub(crate) async fn carry_out(
         return Ok(true);
     }
     image::pull::carry_out(flow, transfers, how.sends_logins).await?;
-    labels::set(manager, &shown.labels).await?;
     folders::make(flow, &shown.folders).await?;
-    for earlier in predecessors {
-        match stack::remove(manager, earlier, &manager.observe().await?, &flow.run.sink).await {
-            // Another stack may still use a network of the old one.
-            Err(Error::Refused { .. })
-                if of_stack(&manager.running().await?.services, earlier).next().is_none() => {}
-            removed => removed?,
-        }
-    }
     plugins::install(flow, manager, planned, logins).await?;
-    let (logins, detach, waiting) =
-        (how.sends_logins.then_some(logins), how.detach, waiting(&flow.run, how.limit));
-    let deploy = stack::Deploy { stack: wanted, planned, versions, contents, logins, detach, waiting };
-    let went_well = stack::deploy(manager, &deploy).await?;
+    let executor = flow.executor(manager, change, how.limit);
+    let went_well = executor.deploy(wanted, versions, contents, how.sends_logins.then_some(logins)).await?;
     if went_well {
         let observed = manager.observe().await?;
         // A deploy that only waits has not asked, so it removes nothing.
@@ -261,14 +202,26 @@ pub(crate) async fn carry_out(
         }
         let updated: Vec<_> = planned.work.iter().filter(|_| !detach).map(|work| work.name()).collect();
         image::replaced::remove(flow, &updated, before, &observed).await;
+        warn_of_anonymous(flow, planned, &observed).await;
         let floating = flow.run.inventory.swarm.floating.iter().map(|one| one.socket()).collect();
         let each = of_stack(&observed.services, &wanted.name).map(|service| {
             (tasks::name(service).to_owned(), addresses::with_floating(service, &observed, &floating))
         });
         let addresses: BTreeMap<_, _> = each.filter(|(_, addresses)| !addresses.is_empty()).collect();
-        if !addresses.is_empty() && !how.detach {
+        if !addresses.is_empty() && !detach {
             (flow.run.sink)(Event::StackReachable { addresses });
         }
     }
     Ok(went_well)
+}
+
+/// Images declare most anonymous volumes, so those of a new service are only known when it runs.
+async fn warn_of_anonymous(flow: &Workflow<'_>, planned: &Planned, swarm: &Observed) {
+    let new: Vec<_> =
+        planned.work.iter().filter(|work| work.running.is_none()).map(|work| work.name()).collect();
+    let nodes = new.iter().filter_map(|name| nodes_of(swarm.service(name)?, swarm).pop_first()).collect();
+    let found = task_files(flow, (new, nodes)).await.into_values().flat_map(|files| files.anonymous);
+    let lines =
+        found.map(|it| finding(Level::Warning, &anonymous::of_new(&it), flow.run.common.printer().stderr()));
+    std::collections::BTreeSet::from_iter(lines).iter().for_each(|line| flow.run.note(line));
 }

@@ -1,20 +1,14 @@
-//! Labels a node for each volume that a stack follows, if no node has that label yet.
+//! Chooses a node for each volume that a stack follows, if no node has that label yet.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use crate::apply::stack::Manager;
 use serde_json::Value;
 
-use crate::backup::folders::{is_folder, label_key};
-use crate::cluster::volume_labels::Place;
-use crate::docker::Node;
-use crate::engine::{Engine, Error};
+use crate::backup::folders::is_folder;
 use crate::run::options::Caller;
 use crate::run::volume::catalog;
 
 use crate::run::workflow::Workflow;
 use crate::stack::convert::Stack;
-use crate::stack::pins::{self, NewLabel};
+use crate::stack::pins;
 use crate::stack::plan::Observed;
 use crate::volumes::renames;
 use crate::volumes::ties::{self, Ties};
@@ -48,23 +42,4 @@ pub(super) async fn plan(flow: &Workflow<'_>, stack: &Stack, specs: &[Value], ob
     let new: Vec<_> = ties.labels.iter().map(|label| &*label.volume).filter(is_new).collect();
     ties.warnings.extend(renames::leftover(stack, &new, observed, inventory));
     ties
-}
-
-/// The swarm as it will be with these labels.
-pub(super) fn with(observed: &Observed, labels: &[NewLabel]) -> Observed {
-    let mut observed = observed.clone();
-    for NewLabel { volume, node_id, .. } in labels {
-        for node in observed.nodes.iter_mut().filter(|node| Node(node).id() == node_id) {
-            Node::set_label(node, &label_key(volume), &Place::Here.to_string());
-        }
-    }
-    observed
-}
-
-pub(super) async fn set(manager: &Manager, labels: &[NewLabel]) -> Result<(), Error> {
-    for NewLabel { volume, node_id, .. } in labels {
-        let label = BTreeMap::from([(label_key(volume), Place::Here.to_string())]);
-        Engine::connect(manager.api().apart()).await?.set_labels(node_id, &label, &BTreeSet::new()).await?;
-    }
-    Ok(())
 }

@@ -10,41 +10,19 @@ use crate::engine;
 use crate::fleet::HostSession;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
-use crate::registry::engine_help;
 use crate::run::failure::Failure;
 use crate::run::workflow::Workflow;
 use crate::stack::image::Image;
 use crate::stack::login::Logins;
-use crate::stack::plan::{Planned, advice};
+use crate::stack::plan::Planned;
 use crate::stack::plugins::{Plugin, missing};
-use crate::words::{list, shell_word};
+use crate::words::shell_word;
 
 /// How long managers may take to hear of new plugins. Nodes report theirs every 20 seconds.
 const KNOWN: Duration = Duration::from_secs(45);
 
 /// The most that the first use of a plugin may print, in bytes.
 const MOST_PRINTED: u64 = 64 << 10;
-
-/// Adds the missing plugins to the plan, with the rights that they want.
-pub(crate) async fn check(manager: &Manager, planned: &mut Planned, members: &[Value], logins: &Logins) {
-    for (name, nodes) in missing(&planned.work, members) {
-        let nodes = nodes.into_iter().collect();
-        let rights = match Plugin::is_managed(&name) {
-            true => rights(manager, &name, logins).await,
-            false => Ok(Value::Null),
-        };
-        match rights {
-            Ok(rights) => planned.shown.plugins.push(Plugin { name, nodes, rights }),
-            Err(error) => planned.shown.problems.push(advice(
-                format!(
-                    "{} lack the volume plugin `{name}`, and it cannot be installed: {error}",
-                    list(&nodes)
-                ),
-                engine_help(&error),
-            )),
-        }
-    }
-}
 
 pub(in crate::run) async fn rights(manager: &Manager, name: &str, logins: &Logins) -> Result<Value, String> {
     let login = logins.to(&Image::read(name).registry);

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::{START_LIMIT, unknown_stack, waiting};
-use crate::apply::stack::{Manager, restart};
+use super::{START_LIMIT, unknown_stack};
+use crate::apply::stack::Manager;
 use crate::docker::{Task, id};
 use crate::event::Command;
+use crate::gate::{StackChange, Subject};
 use crate::run::exit;
 use crate::run::failure::Failure;
-use crate::run::image::ensure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
 use crate::run::workflow::DO_THIS;
@@ -70,13 +70,17 @@ async fn spread(
         flow.run.note("no task has to move");
         return true;
     }
+    let mut change = StackChange::restart(&Vec::from_iter(moving.iter().map(|one| one.service)), observed);
     let services = moving.iter().map(|one| shown(one, &observed.nodes)).collect();
-    flow.show_stack(&StackPlan { services, ..StackPlan::of(stack.unwrap_or("*")) });
-    let services: Vec<&Value> = moving.iter().map(|one| one.service).collect();
+    (change.planned.shown, change.spreads) =
+        (StackPlan { services, ..StackPlan::of(stack.unwrap_or("*")) }, true);
+    let change = flow.check_on(manager, observed, &change).await;
+    flow.show_stack(&change.planned.shown);
+    let executor = flow.executor(manager, &change, START_LIMIT);
     !flow.run.stop.is_asked()
+        && !change.is_refused()
         && agrees()
-        && ensure::is_ensured(flow, manager, ensure::spread(&services, observed)).await
-        && restart(manager, &services, waiting(&flow.run, START_LIMIT)).await
+        && flow.with_images(&executor, executor.replace(None)).await
 }
 
 fn shown(one: &Uneven<'_>, nodes: &[Value]) -> ServicePlan {

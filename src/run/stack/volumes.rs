@@ -26,7 +26,7 @@ pub(crate) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
     let mut flow = Workflow::begin(common, &inventory, Command::StackRecreateVolumes, &[]).await?;
     flow.run.words = vec![stack.to_owned()];
-    let old = match super::manager::of(&flow.run, &flow.observation) {
+    let old = match crate::run::manager::of(&flow.run, &flow.observation) {
         Some(manager) => {
             let observed = manager.observe().await?;
             if of_stack(&observed.services, stack).next().is_none() {

@@ -9,10 +9,11 @@ use crate::apply::stack::{Manager, Resolve};
 use crate::docker::Spec;
 use crate::inventory::Inventory;
 use crate::run::failure::Failure;
+use crate::run::manager;
 use crate::run::options::Common;
 use crate::run::stack::deploy::{DeployMode, Prepared, carry_out};
 use crate::run::stack::options::Sources;
-use crate::run::stack::{START_LIMIT, manager, project, served};
+use crate::run::stack::{START_LIMIT, project, served};
 use crate::run::workflow::Workflow;
 use crate::stack::convert::Stack;
 use crate::stack::load::Project;
@@ -39,8 +40,8 @@ impl Stacks {
         if let Some(manager) = self.manager(flow) {
             for read in &self.0 {
                 let prepared = prepare(flow, &manager, read).await?;
-                pending |= !prepared.planned.shown.is_empty();
-                flow.show_stack(&prepared.planned.shown);
+                pending |= !prepared.shown.is_empty();
+                flow.show_stack(&prepared.shown);
             }
         }
         Ok(pending)
@@ -104,10 +105,10 @@ async fn prepare<'a>(
 ) -> Result<Prepared<'a>, Failure> {
     let options = Options { prune: true, ..Options::default() };
     let observed = manager.observe().await?;
-    Prepared::make(flow, manager, &observed, read, Resolve::Always, &options).await
+    Prepared::make(flow, manager, &observed, read, Resolve::Always, &options, None).await
 }
 
 async fn one(flow: &Workflow<'_>, manager: &Manager, read: &(Project, Stack)) -> Result<bool, Failure> {
-    let how = DeployMode { sends_logins: true, detach: false, limit: START_LIMIT };
+    let how = DeployMode { sends_logins: true, limit: START_LIMIT };
     carry_out(flow, manager, &prepare(flow, manager, read).await?, how).await
 }

@@ -18,7 +18,7 @@ use crate::host::Fault;
 use crate::inventory::model::{Inventory, NodeName};
 use crate::inventory::sharing::served;
 use crate::plan::backup::has_target;
-use crate::run::stack::manager;
+use crate::run::manager;
 use crate::run::workflow::Workflow;
 use crate::stack::local_files::data_of;
 use crate::stack::plan::Observed;
@@ -83,6 +83,7 @@ async fn of_nodes(flow: &Workflow<'_>, is_asked: impl Fn(&NodeName) -> bool, wan
     let mut catalog = Catalog {
         now: jiff::Timestamp::now().as_second().unsigned_abs(),
         is_unwanted: inventory.backup.is_none(),
+        layout: crate::plan::layout::Layout::of(inventory),
         rules: inventory.backup.as_ref().map(|backup| backup.volumes.clone()).unwrap_or_default(),
         ..Catalog::default()
     };
@@ -139,7 +140,8 @@ async fn complete(flow: &Workflow<'_>, mut catalog: Catalog, wanted: &Wanted<'_>
     {
         let Ok(measures) = measures else { continue };
         for (name, ..) in paths[&node].iter().filter(|(name, ..)| is_folder(name)) {
-            let (found, is_copied) = (measures.get(&(node.clone(), name.clone())), catalog.is_copied(name));
+            let (found, is_copied) =
+                (measures.get(&(node.clone(), name.clone())), is_followed(&catalog, name, wanted));
             let is_new = catalog
                 .states
                 .get(&node)
@@ -195,7 +197,7 @@ fn to_measure(catalog: &Catalog, node: &NodeName, wanted: &Wanted<'_>) -> Vec<(S
         .flat_map(data_of)
         .chain(noted)
         .chain(names.clone())
-        .filter(|name| is_folder(name) && catalog.is_copied(name))
+        .filter(|name| is_folder(name) && is_followed(catalog, name, wanted))
         .collect();
     let depth = if wanted.sizes == Sizes::Yes { Depth::All } else { Depth::FirstFile };
     let mut paths: Vec<_> = folders.iter().map(|name| (name.clone(), name.clone(), depth)).collect();
@@ -212,6 +214,11 @@ fn to_measure(catalog: &Catalog, node: &NodeName, wanted: &Wanted<'_>) -> Vec<(S
         }
     }
     paths
+}
+
+/// A folder without backups may have a service that is tied to it.
+fn is_followed(catalog: &Catalog, folder: &str, wanted: &Wanted<'_>) -> bool {
+    catalog.is_copied(folder) || wanted.names.iter().any(|name| catalog.data_name(name) == folder)
 }
 
 /// The nodes of the inventory that do not answer.

@@ -73,7 +73,7 @@ pub(crate) async fn restore(
     if flow.propose(DO_THIS, |_| plan).await.is_some() {
         for part in &parts {
             if !flow.run.stop.is_asked() {
-                flow.execute(part).await;
+                flow.execute(&flow.check(part.clone()).await).await;
             }
         }
         if is_idle {
@@ -91,8 +91,9 @@ pub(crate) async fn restore(
             };
             flow.findings = left.filter(is_about).collect();
         }
-        flow.code =
-            (has_problems || !flow.findings.is_empty()).then_some(exit::FAILED).filter(|_| flow.is_well());
+        if (has_problems || !flow.findings.is_empty()) && flow.is_well() {
+            flow.code = Some(exit::FAILED);
+        }
     }
     Ok(flow.end().await)
 }

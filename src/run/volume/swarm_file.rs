@@ -29,9 +29,7 @@ pub(in crate::run) async fn keep(
     }
     flow.observation.sessions[node].send_file(&format!("{JOBS}/{SWARM_FILE}"), content).await?;
     let step = Step { node: node.clone(), action: Action::Backup(BackupAction::KeepSwarm) };
-    let plan = Plan::of(PhaseName::Backup, vec![step]);
-    flow.show(&plan);
-    flow.execute(&plan).await;
+    flow.make_unasked(Plan::of(PhaseName::Backup, vec![step])).await;
     Ok(())
 }
 

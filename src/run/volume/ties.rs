@@ -8,8 +8,8 @@ use crate::cluster::volume_backups::after_restore;
 use crate::cluster::volume_labels::{Place, all_places};
 use crate::docker::{Service, Spec};
 use crate::plan::Plan;
+use crate::run::manager;
 use crate::run::options::Caller;
-use crate::run::stack::manager;
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::stack::local_files::data_of;
 use crate::stack::pins;
@@ -31,15 +31,12 @@ pub(in crate::run) async fn follow_restored(flow: &mut Workflow<'_>) -> bool {
     let Some(via) = flow.view().manager().filter(|_| is_open) else { return true };
     let plan = restored::plan(&catalog::read(flow, &catalog::silent(flow), Sizes::No).await, &via);
     // The user has agreed to the restore. Without these steps, the services could start with empty volumes.
-    plan.is_empty() || {
-        flow.show(&plan);
-        flow.execute(&plan).await
-    }
+    plan.is_empty() || flow.make_unasked(plan).await
 }
 
 /// Names the stacks that run and are not in the inventory. With backups, returns the plan that ties their services, if
 /// there is something to do or to ask.
-pub(crate) async fn plan_for_others(flow: &Workflow<'_>) -> Option<Plan> {
+pub(crate) async fn plan_for_others(flow: &Workflow<'_>) -> Option<crate::gate::Checked<Plan>> {
     let (inventory, common) = (flow.run.inventory, flow.run.common);
     if common.caller != Caller::User
         || !common.limit.is_empty()
@@ -66,7 +63,8 @@ pub(crate) async fn plan_for_others(flow: &Workflow<'_>) -> Option<Plan> {
     volumes.retain(|volume| inventory.backup.is_some() && !is_tied(volume));
     let via = flow.view().manager().filter(|_| !volumes.is_empty())?;
     let catalog = catalog::for_deployment(flow, &swarm, &Vec::from_iter(volumes.clone()), &[]).await;
-    Some(ties::of_running(&volumes, &catalog, &via)).filter(|plan| *plan != Plan::default())
+    Some(flow.check(ties::of_running(&volumes, &catalog, &via)).await)
+        .filter(|plan| **plan != Plan::default())
 }
 
 /// Shows that plan, asks and executes it. Returns whether that is done.

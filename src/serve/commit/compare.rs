@@ -1,7 +1,6 @@
 //! Compares the stacks of a commit with the swarm, as `skep stack diff` does.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use ring::hmac::Key;
 
@@ -14,7 +13,6 @@ use crate::run::failure::Failure;
 use crate::run::inputs::choices;
 use crate::run::stack::deploy::Prepared;
 use crate::run::workflow::Workflow;
-use crate::serve::nodes::Nodes;
 use crate::serve::reconcile::Reconciler;
 use crate::serve::sources;
 use crate::stack::convert::Stack;
@@ -25,17 +23,15 @@ use crate::stack::plan::{Observed, Options, ServiceAction, ServicePlan, StackPla
 
 /// Begins a run about the stacks. With backups, the facts of the nodes say which of them has which volume, if
 /// `skep serve` has a login to them.
-pub(super) async fn workflow<'r>(reconciler: &Reconciler, run: Run<'r>) -> Result<Workflow<'r>, Failure> {
+pub(super) async fn workflow<'r>(reconciler: &Reconciler, run: Run<'r>) -> Workflow<'r> {
     let mut flow = Workflow::without_hosts(run);
-    if let Some(mut nodes) = Nodes::if_installed(&reconciler.installation)? {
-        if flow.run.inventory.backup.is_some() {
-            flow.observation.hosts = nodes.look(Duration::from_secs(20)).await.0;
-        }
-        if !reconciler.installation.settings.policy.hosts {
-            flow.limited = Some(Box::new(nodes));
-        }
+    if flow.run.inventory.backup.is_some() {
+        flow.observation.hosts = reconciler.nodes.look().await;
     }
-    Ok(flow)
+    if !reconciler.installation.settings.policy.hosts {
+        flow.limited = Some(reconciler.nodes.clone());
+    }
+    flow
 }
 
 /// What would make a stack as the commit says. Only `serve.images` decides when a tag gets another image.
@@ -46,11 +42,11 @@ pub(super) async fn plan(
     observed: &Observed,
 ) -> Result<StackPlan, Failure> {
     let run = Run::quietly(common, inventory, choices(common, &Default::default()), Command::StackDiff)?;
-    let (flow, options) = (workflow(reconciler, run).await?, Options { prune: true, ..Options::default() });
+    let (flow, options) = (workflow(reconciler, run).await, Options { prune: true, ..Options::default() });
     let prepared =
-        Prepared::make(&flow, &reconciler.manager, observed, read, Resolve::Changed, &options).await;
+        Prepared::make(&flow, &reconciler.manager, observed, read, Resolve::Changed, &options, None).await;
     flow.leave().await;
-    Ok(prepared?.planned.shown)
+    Ok(prepared?.shown)
 }
 
 /// Compares all stacks. A service that is as the commit says counts as deployed from then on, whoever has made it so.

@@ -8,7 +8,7 @@ use ring::hmac::Key;
 use super::read::{CommitFiles, binds};
 use super::{Findings, compare};
 use crate::apply::stack::Resolve;
-use crate::docker::{EditSpec, Network, request};
+use crate::docker::{Network, request};
 use crate::event::{Command, Event};
 use crate::host::locked;
 use crate::plan::serve::files_key;
@@ -20,7 +20,6 @@ use crate::run::{Run, exit};
 
 use crate::serve::reconcile::Reconciler;
 use crate::serve::sources;
-use crate::stack::compare::COMMIT;
 use crate::stack::convert::{Service, Stack};
 use crate::stack::ledger::Ledger;
 use crate::stack::load::Project;
@@ -95,23 +94,16 @@ impl Deployment<'_> {
         let mut run =
             Run::about_services(&self.files.common, &self.files.inventory, Command::StackDeploy, true)?;
         let causes = note_failures(&mut run);
-        let flow = compare::workflow(self.reconciler, run).await?;
+        let flow = compare::workflow(self.reconciler, run).await;
         // Only `serve.images` decides when a tag gets another image.
-        let mut prepared =
-            Prepared::make(&flow, manager, &observed, read, Resolve::Changed, &options).await?;
-        prepared.planned.shown.services.retain(|service| !options.kept.contains(&service.name));
-        for work in &mut prepared.planned.work {
-            EditSpec(&mut work.spec).set_label(COMMIT, self.commit);
-        }
-        let how = DeployMode { sends_logins: true, detach: false, limit: START_LIMIT };
+        let prepared =
+            Prepared::make(&flow, manager, &observed, read, Resolve::Changed, &options, Some(self.commit))
+                .await?;
+        let how = DeployMode { sends_logins: true, limit: START_LIMIT };
         let went_well = carry_out(&flow, manager, &prepared, how).await?;
         flow.end_on_swarm(exit::of(went_well), None).await;
-        let problem = prepared
-            .planned
-            .shown
-            .problems
-            .first()
-            .map(|problem| format!("{}; {}", problem.message, problem.help()));
+        let problem =
+            prepared.shown.problems.first().map(|problem| format!("{}; {}", problem.message, problem.help()));
         let problem = problem.or_else(|| locked(&causes).first().cloned()).map(|cause| format!(": {cause}"));
         let failure =
             Failure::usage(format!("the stack {} failed{}", stack.name, problem.unwrap_or_default()));

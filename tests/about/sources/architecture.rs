@@ -162,3 +162,19 @@ fn only_the_views_and_the_conversion_name_the_fields_of_dockers_api() {
     assert!(inside.len() > 300, "only {} fields were recognised", inside.len());
     assert_eq!(outside, OTHERS);
 }
+
+#[test]
+fn the_base_of_the_workflows_uses_no_feature() {
+    const BASE: &str = "ask booting concurrent_runs connections end exit failure history inputs manager observation \
+                        read_hosts settle workflow";
+    const FEATURES: &str = "backup bundle floating gate image plugins serve_setup stack undo up volume watch";
+    let is_base =
+        |file: &str| file == "src/run.rs" || BASE.split(' ').any(|name| file == format!("src/run/{name}.rs"));
+    let base: Vec<_> = code().into_iter().filter(|(file, _)| is_base(file)).collect();
+    assert_eq!(base.len(), BASE.split(' ').count() + 1);
+    for (file, code) in base {
+        let code =
+            code.replace("crate::run::", "super::").replace("crate::", "").replace("super::", "crate::");
+        assert_eq!(FEATURES.split(' ').find(|name| used(&code).contains(name)), None, "{file}");
+    }
+}

@@ -57,15 +57,21 @@ fn moves(
 ) -> &'static str {
     let holder = held(bench, &names(), address, 1)[0];
     bench.settles_to(STRANGER, "tail -n1 /run/answers | cut -d' ' -f2", holder);
+    gap(bench, what, most, || {
+        act(holder);
+        bench.settles_to(STRANGER, &format!("tail -n20 /run/answers | grep -vc {holder}; true"), "20");
+    });
+    holder
+}
+
+fn gap(bench: &Bench, what: &str, most: f64, act: impl FnOnce()) {
     bench.on(STRANGER, ": >/run/answers; while [ ! -s /run/answers ]; do sleep 0.1; done");
-    act(holder);
-    bench.settles_to(STRANGER, &format!("tail -n20 /run/answers | grep -vc {holder}; true"), "20");
+    act();
     let answers = bench.on(STRANGER, "cut -d' ' -f1 /run/answers");
     let times: Vec<f64> = answers.lines().map(|time| time.parse().unwrap()).collect();
     let gap = times.windows(2).map(|pair| pair[1] - pair[0]).fold(0.0, f64::max);
     println!("gap after {what}: {gap:.1} s");
     assert!(gap <= most || std::env::var_os("SKEP_TIMED").is_none(), "{what}");
-    holder
 }
 
 /// The drain hands the address over: its holder has let it go while its own task still answered.
@@ -74,12 +80,68 @@ fn drain(bench: &Bench, address: &str) {
         bench.on(holder, "journalctl --rotate --vacuum-time=1us 2>/dev/null");
         skep(bench, &format!("node drain {holder}")).exits(0);
     });
-    let log = bench.on(drained, "journalctl -o cat -u skep-floating");
+    has_yielded(bench, drained);
+    skep(bench, &format!("node activate {drained}")).exits(0);
+}
+
+/// The node has given its address up before keepalived's own check has failed.
+#[track_caller]
+fn has_yielded(bench: &Bench, node: &str) {
+    let log = bench.on(node, "journalctl -o cat -u skep-floating");
     assert!(
-        log.find("Stopping").is_some_and(|stop| log.find("FAULT").is_none_or(|fault| stop < fault)),
+        log.find("Entering FAULT").is_some_and(|fault| !log[..fault].contains("_answers) failed")),
         "{log}"
     );
-    skep(bench, &format!("node activate {drained}")).exits(0);
+}
+
+pub(super) fn hand_overs() {
+    let bench = &lab("hand-over");
+    let address = &free(bench, 53);
+    let floating = format!("dns: {{address: {address}, dns: ten-letter.router.lan, on: [n2, n3]}}");
+    // The example's DNS server has this delay.
+    let stack = super::STACK.replace("{monitor: 1s}", "{monitor: 1s, delay: 10s}");
+    let write = |text: &str| fs::write(bench.file("web.yml"), text).unwrap();
+    write(&stack);
+    inventory(bench, &floating);
+    skep(bench, "up").exits(0);
+    start_client(bench, address);
+    let holder = || {
+        let holder = held(bench, &names(), address, 1)[0];
+        bench.on(holder, "sleep 8; journalctl --rotate --vacuum-time=1us 2>/dev/null");
+        holder
+    };
+    let rolls = |what: &str, command: &str| {
+        let holder = holder();
+        gap(bench, what, 1.0, || {
+            skep(bench, command).exits(0);
+            sleep(Duration::from_secs(8));
+        });
+        has_yielded(bench, holder);
+    };
+    inventory(bench, &format!("{floating}}}\nengine: {{options: {{log-level: warn}}"));
+    rolls("a rolling restart", "up");
+    write(&stack.replace("{NODE:", "{NEW: '1', NODE:"));
+    rolls("a deployment", "stack deploy web");
+
+    let warning = format!("the address {address} goes away");
+    write(&stack.replace("published: 53", "published: 54"));
+    for command in [&["stack", "rm", "web"][..], &["swarm", "leave", "n2", "n3"], &["stack", "diff", "web"]] {
+        bench.skep(command).prints(&warning);
+    }
+    // The task ignores its signal, so it serves until the end of its grace period.
+    write(
+        &super::STACK
+            .replace("period: 0s", "period: 60s")
+            .replace("mode: global", "placement: {constraints: [node.hostname == n2]}"),
+    );
+    skep(bench, "stack deploy web").exits(0);
+    held(bench, &["n2"], address, 1);
+    assert_eq!(holder(), "n2");
+    gap(bench, "a drain of the only task", 0.3, || {
+        skep(bench, "node drain n2").exits(0).prints(&warning);
+        sleep(Duration::from_secs(6));
+    });
+    assert_eq!(bench.on("n2", "journalctl -o cat -u skep-floating | grep Entering; true"), "");
 }
 
 pub(super) fn usual() {
@@ -114,7 +176,10 @@ pub(super) fn usual() {
     drain(bench, web);
 
     inventory(bench, &both("unknown.lan"));
-    skep(bench, "up --limit n2,n3").exits(0);
+    skep(bench, "up").exits(6).prints("no DNS server knows `unknown.lan`");
+    assert_eq!(holders(bench, &names(), dns).len(), 1);
+    inventory(bench, &both("ten-letter.router.lan"));
+    skep(bench, "node drain n2 n3").exits(0).prints(&format!("the address {dns} goes away"));
     held(bench, &names(), dns, 0);
     skep(bench, "status").exits(1).prints(&format!("no node holds the address {dns}"));
 

@@ -45,7 +45,8 @@ fn an_untied_service_is_tied_where_it_runs(bench: &Bench) {
         .prints("n2 as the node of the volume web_db, so that its services run only there");
     assert_eq!(bench.on("n2", "docker ps -q"), task, "the tie has replaced the task");
     skep(bench, "plan --exit-code").exits(0);
-    bench.skep(&["stack", "rollback", "web"]).prints("web_db loses its tie");
+    skep(bench, "stack rollback web").exits(0);
+    skep(bench, "plan --exit-code").exits(0);
     store::inventory(bench, &NODES, WEB, "  volumes: {db: skip}\n");
     skep(bench, "plan").prints("did you mean `web_db`?");
     store::inventory(bench, &NODES, WEB, "");

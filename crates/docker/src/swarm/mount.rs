@@ -37,6 +37,11 @@ impl<'a> Mount<'a> {
         filled(&self.0["Source"])
     }
 
+    /// Its path in the container.
+    pub fn target(self) -> &'a str {
+        crate::json::text(&self.0["Target"]).trim_end_matches('/')
+    }
+
     /// The path of the node, if it binds one.
     pub fn bound_path(self) -> Option<&'a str> {
         self.source().filter(|_| self.kind() == MountKind::Bind)

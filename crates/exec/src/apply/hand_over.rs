@@ -1,30 +1,38 @@
 //! Moves floating addresses away from a node before its tasks stop.
 
-use super::Executor;
-use crate::inventory::model::NodeName;
-use crate::plan::floating;
-use crate::plan::swarm::SwarmAction;
+use futures_util::StreamExt;
+use futures_util::future::{join_all, ready};
+use futures_util::stream::FuturesUnordered;
 
-/// A keepalived that stops tells the others to take over, and it takes nothing back after its start. So no state
-/// remains if skep is killed.
-const SCRIPT: &str = r#"[ -z "$(ip -o -4 address show label skep-floating)" ] || { systemctl try-restart skep-floating && sleep 0.5; }"#;
+use super::{Done, Executor};
+use crate::gate::HandOver;
+use crate::host::Fault;
+use crate::inventory::model::NodeName;
+use crate::plan::Step;
 
 impl Executor<'_> {
-    /// If this fails, the addresses still move when their services stop answering. Before a restart of the engine or a
-    /// reboot, systemd does the same.
-    pub(super) async fn hand_over_before(&self, node: &NodeName, action: &SwarmAction) {
-        let node = match action {
-            SwarmAction::Drain { .. } | SwarmAction::Leave { .. } => node.clone(),
-            SwarmAction::SetAvailability { name, availability, .. } if availability == "drain" => {
-                NodeName(name.clone())
-            }
-            _ => return,
-        };
-        if floating::of_node(self.inventory, &node).any(|floating| floating.on.len() > 1)
-            && let Some(session) = self.sessions.get(&node)
-            && let Err(fault) = session.output_of(SCRIPT, 1024).await
-        {
-            tracing::debug!(%node, "no address was handed over: {fault}");
+    /// Does a step with the hand-overs that the gate wants. If one fails, its address still moves when its service stops
+    /// answering.
+    pub(super) async fn hand_over_and_act(&self, step: &Step) -> Result<Done, Fault> {
+        let own = || self.hand_overs.iter().filter(|it| it.step == *step);
+        join_all(own().map(|it| self.hand_over(it))).await;
+        let done = Box::pin(self.act(step)).await;
+        join_all(own().map(|it| self.tell_holder(&it.from, "end", it))).await;
+        done
+    }
+
+    async fn hand_over(&self, it: &HandOver) {
+        let others: FuturesUnordered<_> =
+            it.to.iter().map(|node| self.tell_holder(node, "ready", it)).collect();
+        if others.any(ready).await {
+            self.tell_holder(&it.from, "yield", it).await;
         }
+    }
+
+    async fn tell_holder(&self, node: &NodeName, verb: &str, HandOver { address, .. }: &HandOver) -> bool {
+        let Some(session) = self.sessions.get(node) else { return false };
+        let answer = session.output_of_agent(&format!("hand-over {verb} {address}"), "").await;
+        tracing::debug!(%node, %address, verb, ?answer, "hand-over");
+        answer.is_ok_and(|printed| printed == "true")
     }
 }

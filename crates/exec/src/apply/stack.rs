@@ -1,12 +1,15 @@
 //! Reads and changes stacks through the engine of a manager.
 
+#[doc(hidden)]
+pub mod change;
 mod deploy;
 mod images;
 mod logs;
 mod networks;
 mod remove;
-mod rollback;
 mod send;
+mod ties;
+mod unchecked;
 mod versions;
 mod wait;
 
@@ -19,11 +22,12 @@ use crate::engine::{Api, Error, SOCKET, query};
 use crate::fleet::HostSession;
 use crate::stack::plan::Observed;
 
-pub use deploy::{Deploy, deploy};
+pub use deploy::Deploy;
 pub use images::{Resolve, image, images, platform, to_resolve};
 pub use logs::{Line, LogRange, Logs, logs};
-pub use remove::{clean, remove};
-pub use rollback::{replace, restart, rollback};
+pub use remove::clean;
+#[expect(deprecated, reason = "programs that use the library keep them")]
+pub use unchecked::{deploy, remove, replace, restart, rollback};
 pub use versions::{Contents, versions};
 pub use wait::Waiting;
 

@@ -24,12 +24,14 @@ impl HostSession {
     /// # Errors
     /// Fails if the connection is lost, or if the agent fails.
     #[doc(hidden)]
-    pub async fn output_of_agent(&self, arguments: &str) -> Result<String, Fault> {
+    pub async fn output_of_agent(&self, arguments: &str, text: &str) -> Result<String, Fault> {
         let started = self.shared.link().launcher.start(Program::Agent(arguments), &mut |_, _| ()).await;
-        let Channel { input: _input, output, exit } =
-            started.map_err(|error| Fault::new(self.node(), error))?;
+        let Channel { mut input, output, exit } = started.map_err(|error| Fault::new(self.node(), error))?;
+        let _ = input.write_all(text.as_bytes()).await;
+        let _ = input.shutdown().await;
+        drop(input);
         let mut printed = String::new();
-        let _ = output.take(4096).read_to_string(&mut printed).await;
+        let _ = output.take(1 << 20).read_to_string(&mut printed).await;
         self.success(exit).await.map(|()| printed)
     }
 

@@ -64,15 +64,14 @@ fn finding(view: &View<'_>, socket: SocketAddrV4) -> Option<Finding> {
     {
         return None;
     }
-    let is_stopped =
-        |host: &super::Host| host.own_unit(crate::facts::floating::NAME).is_some_and(|unit| !unit.runs);
+    let is_stopped = |host: &super::Host| host.facts.surroundings.floating.is_off;
     let is_set_up =
         |host: &super::Host| host.facts.surroundings.floating.offered.contains(&socket) && !is_stopped(host);
     let help = match wanted {
         _ if !view.hosts.values().any(is_set_up) => {
             "no node that answers runs a keepalived with this address: run `skep up`".to_owned()
         }
-        Some(floating) if is_drained(view, floating, &[]) => {
+        Some(floating) if is_drained(view, floating) => {
             "all of its nodes are drained: run `skep node activate` for one".to_owned()
         }
         _ => format!(
@@ -85,28 +84,10 @@ fn finding(view: &View<'_>, socket: SocketAddrV4) -> Option<Finding> {
     Some(Finding::new(&[], format!("no node holds the address {address}"), help))
 }
 
-/// Whether none of its nodes runs tasks, once these are drained too.
-fn is_drained(view: &View<'_>, floating: &Floating, more: &[NodeName]) -> bool {
+/// Whether none of its nodes runs tasks.
+fn is_drained(view: &View<'_>, floating: &Floating) -> bool {
     let runs_tasks = |name: &NodeName| {
         view.membership().named(name).is_some_and(|it| it.availability != "drain" && it.state != "down")
     };
-    view.manager().is_some() && floating.on.iter().all(|name| more.contains(name) || !runs_tasks(name))
-}
-
-/// Warns of the addresses that may lose their last node in a drain.
-pub(crate) fn lost_by_drain(view: &View<'_>, nodes: &[NodeName]) -> Vec<Finding> {
-    let lost = view
-        .inventory
-        .swarm
-        .floating
-        .iter()
-        .filter(|it| !is_drained(view, it, &[]) && is_drained(view, it, nodes));
-    let warning = |floating: &Floating| {
-        let message = format!(
-            "afterwards no node that may hold {} runs tasks; with ports of the host, the address goes away",
-            floating.address
-        );
-        Finding::new(&[], message, "first activate another of its nodes, or add one to its `on`")
-    };
-    lost.map(warning).collect()
+    view.manager().is_some() && !floating.on.iter().any(runs_tasks)
 }

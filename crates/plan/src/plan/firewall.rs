@@ -188,6 +188,12 @@ pub fn after_removal(view: &View<'_>, leaving: &[NodeName]) -> Phase<Vec<Step>> 
     Phase { name: PhaseName::Firewall, steps: steps.collect() }
 }
 
+/// None unless a node has the firewall, and that does not run. This needs no inventory.
+pub fn stopped(node: &NodeName, host: &Host) -> Option<Finding> {
+    let message = format!("the firewall of {node} is off, so its ports are open to the whole network");
+    host.facts.surroundings.firewall_is_off.then(|| Finding::of(node, message, "run `skep up`"))
+}
+
 /// The nodes that do not have the firewall of the inventory now. None if there are none.
 pub fn outdated(view: &View<'_>) -> Option<Finding> {
     view.inventory.swarm.firewall.as_ref()?;
@@ -196,7 +202,13 @@ pub fn outdated(view: &View<'_>) -> Option<Finding> {
         wanted(view.inventory, node, host, &members)
             .map_or(true, |it| own_units::step(view, &node.name, it).is_some())
     };
-    let nodes: Vec<_> = view.seen().filter(differs).map(|(node, _)| node.name.clone()).collect();
+    // One that is off has a finding of its own.
+    let nodes: Vec<_> = view
+        .seen()
+        .filter(|(_, host)| !host.facts.surroundings.firewall_is_off)
+        .filter(differs)
+        .map(|(node, _)| node.name.clone())
+        .collect();
     let message = format!(
         "the firewall of {} is off, is not enabled, or has other rules than the inventory",
         list(&nodes)

@@ -6,6 +6,7 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use ipnet::{IpNet, Ipv4Net};
 use serde_json::{Value, json};
+use skep_agent::server::hand_over::SCRIPT as HAND_OVER;
 
 use super::templates::Texts;
 use super::{Phase, PhaseName, Step};
@@ -80,9 +81,12 @@ pub(super) fn wanted(
                 format!("it cannot hold {} ({}): {cause}", floating.address, place(inventory, floating));
             Problem::new(message, help)
         })?;
-        Ok(variables(floating, interface, own))
+        Ok((
+            variables(floating, interface, own),
+            format!("{} {}\n", floating.address, arguments(floating, own)),
+        ))
     });
-    let addresses = each.collect::<Result<Vec<_>, Problem>>()?;
+    let (addresses, probes) = each.collect::<Result<(Vec<_>, String), Problem>>()?;
     if addresses.is_empty() {
         return Ok(absent());
     }
@@ -92,6 +96,8 @@ pub(super) fn wanted(
         (folder.join("keepalived.conf"), texts.render(TEMPLATE, json!({ "addresses": addresses }))),
         (folder.join("answers.sh"), ANSWERS.to_owned()),
         (folder.join("run.sh"), include_str!("floating/run.sh").to_owned()),
+        (HAND_OVER.into(), include_str!("floating/hand-over.sh").to_owned()),
+        (folder.join("probes"), probes),
         (LIST.into(), list.map(|floating| format!("{}\n", floating.socket())).collect()),
     ];
     Ok(own_unit::Desired { files: files.into(), check: check(texts.is_users(TEMPLATE)), ..absent() })
@@ -119,7 +125,8 @@ fn variables(floating: &Floating, interface: &str, own: Ipv4Addr) -> Value {
         // A high one takes over sooner. Nodes with the same one would do that at the same moment.
         "priority": 254 - own.octets()[3] % 64,
         // From 2.3 on, keepalived distrusts a path with a link in it, and `/bin` is one.
-        "check": format!("bash /etc/{NAME}/answers.sh {}", arguments(floating, own)),
+        "check": format!("bash {HAND_OVER} check {}", floating.address),
+        "away": format!("/run/{NAME}.away-{}", floating.address),
     })
 }
 
@@ -161,8 +168,8 @@ fn fitting_link<'h>(
     Ok((interface, own.addr()))
 }
 
-/// The steps before nodes leave the inventory.
-pub fn before_removal(view: &View<'_>, leaving: &[NodeName]) -> Phase<Vec<Step>> {
+/// The steps after nodes have left the swarm for good.
+pub fn after_removal(view: &View<'_>, leaving: &[NodeName]) -> Phase<Vec<Step>> {
     let steps = leaving.iter().filter_map(|node| super::own_units::step(view, node, absent()));
     Phase { name: PhaseName::Floating, steps: steps.collect() }
 }
@@ -171,7 +178,8 @@ pub fn before_removal(view: &View<'_>, leaving: &[NodeName]) -> Phase<Vec<Step>>
 pub fn outdated(view: &View<'_>) -> Option<Finding> {
     let differs = |(node, host): &(&Node, &Host)| {
         let wanted = wanted(view.inventory, node, host, &Texts::new(&view.inventory.templates, node));
-        wanted.map_or(true, |it| super::own_units::step(view, &node.name, it).is_some())
+        host.facts.surroundings.floating.is_off
+            || wanted.map_or(true, |it| super::own_units::step(view, &node.name, it).is_some())
     };
     // One that refuses to start has a finding with the cause.
     let may_start = |(_, host): &(&Node, &Host)| host.facts.surroundings.floating.refusal.is_none();

@@ -78,8 +78,8 @@ pub fn changes_to_containerd(plan: &Plan, node: &NodeName, host: &Host) -> Optio
 }
 
 /// Whether the plan gives a running engine a release that allocates no overlay network with an IPv6 subnet.
-pub fn breaks_ipv6_subnets(view: &View<'_>, plan: &Plan) -> bool {
-    view.hosts.iter().any(|(node, host)| {
+pub fn breaks_ipv6_subnets(hosts: &std::collections::BTreeMap<NodeName, Host>, plan: &Plan) -> bool {
+    hosts.iter().any(|(node, host)| {
         let next = next_release(host, &changes(plan.steps().map(|(_, step)| step), node));
         running_release(host).is_some_and(known::allocates_ipv6) && !next.is_none_or(known::allocates_ipv6)
     })

@@ -4,7 +4,6 @@ use serde_json::Value;
 
 use super::convert::{Network, Stack};
 use super::image::Image;
-use super::local_files::{local_volumes, moves_between};
 use super::plan::{Observed, Planned, ServiceChange, StackPlan, advice};
 use super::tasks::{name, node_name, takes_tasks};
 use super::{networks, placement, plugins};
@@ -183,30 +182,6 @@ fn fills(old: Spec<'_>, new: Spec<'_>, nodes: usize) -> bool {
     let Some(each) = new.ports().any(is_held).then_some(1).or(limit) else { return false };
     let tasks = |spec: Spec<'_>| spec.replicas().unwrap_or(nodes as u64);
     nodes > 0 && tasks(old).min(tasks(new)) >= each * nodes as u64
-}
-
-/// Warns about new services whose data stay behind when a task moves to another node.
-pub(super) fn data_on_one_node(
-    created: &[&ServiceChange],
-    nodes: &[Value],
-    caches: &[String],
-    plan: &mut StackPlan,
-) {
-    for work in created.iter().filter(|work| !moves_between(&work.spec, nodes).is_empty()) {
-        let matters = |volume: &&str| {
-            !super::pins::runs_anywhere(&work.spec) && caches.iter().all(|cache| cache != volume)
-        };
-        let Some(volume) = local_volumes(&work.spec).find(matters) else { continue };
-        let service = work.name();
-        let message = format!(
-            "{service}: the files in `{volume}` stay on their node, so a task that moves starts without them"
-        );
-        let help = format!(
-            "put the files on a share (`share: NAME/FOLDER`), or keep it with them: `placement: {{constraints: [{}]}}`",
-            super::pins::constraint(volume)
-        );
-        plan.warnings.push(advice(message, help));
-    }
 }
 
 /// Warns about new services that may cause trouble later: images without a fixed version, and updates that stop

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::local_files::data_of;
+use super::observed::Observed;
 use super::placement::{constraints, eligible, required_label};
 use crate::backup::folders::{label_key, labelled_volume};
 use crate::docker::{EditSpec, Node, Service, Spec};
@@ -25,6 +26,17 @@ pub struct NewLabel {
     pub node: String,
     /// Its ID in the swarm.
     pub node_id: String,
+}
+
+/// The swarm as it will be with these labels.
+pub(crate) fn with_labels(swarm: &Observed, labels: &[NewLabel]) -> Observed {
+    let mut swarm = swarm.clone();
+    for NewLabel { volume, node_id, .. } in labels {
+        for node in swarm.nodes.iter_mut().filter(|node| Node(node).id() == node_id) {
+            Node::set_label(node, &label_key(volume), &Place::Here.to_string());
+        }
+    }
+    swarm
 }
 
 /// The constraint for a volume.

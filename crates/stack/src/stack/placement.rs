@@ -10,7 +10,7 @@ use crate::inventory::suggestion;
 use crate::words::list;
 
 /// The node label and the value that a constraint asks for. None for other constraints.
-pub(super) fn required_label(constraint: &str) -> Option<(String, String)> {
+pub(crate) fn required_label(constraint: &str) -> Option<(String, String)> {
     let Constraint { attribute, equal, value } = Constraint::read(constraint)?;
     Some((attribute.strip_prefix("node.labels.").filter(|_| equal)?.to_owned(), value))
 }

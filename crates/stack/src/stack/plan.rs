@@ -74,6 +74,12 @@ pub struct Options {
     pub caches: Vec<String>,
 }
 
+impl Options {
+    pub(crate) fn includes(&self, service: &Service) -> bool {
+        (self.only.is_empty() || self.only.contains(&service.key)) && !self.kept.contains(&service.name)
+    }
+}
+
 /// Creates an error or warning for the plan, with a message and a way to fix it.
 #[doc(hidden)]
 pub fn advice(message: impl Into<String>, help: impl Into<String>) -> Finding {
@@ -139,11 +145,7 @@ pub fn plan(
     check::networks(stack, observed, &mut shown);
     check::names(stack, observed, &mut shown);
     let mut planned = Planned { shown, ..Planned::default() };
-    let wanted = |service: &&Service| {
-        (options.only.is_empty() || options.only.contains(&service.key))
-            && !options.kept.contains(&service.name)
-    };
-    for service in in_order(&stack.services).into_iter().filter(wanted) {
+    for service in in_order(&stack.services).into_iter().filter(|service| options.includes(service)) {
         let running = observed.service(&service.name);
         let mut spec = specification(service, running, images, versions, &mut planned.shown.warnings);
         pins::follow(&mut spec, running, &observed.nodes, &options.caches);
@@ -160,7 +162,6 @@ pub fn plan(
     }
     let created: Vec<&ServiceChange> = planned.work.iter().filter(|work| work.running.is_none()).collect();
     check::risky_settings(&created, &mut planned.shown);
-    check::data_on_one_node(&created, &observed.nodes, &options.caches, &mut planned.shown);
     planned.remove = services_not_in_files(stack, observed, options, &mut planned.shown);
     check::ports(observed, &mut planned);
     planned

@@ -30,6 +30,9 @@ pub const ADD_BACKUP: &str =
 /// The volumes of all nodes, their backups, and the services that use them.
 #[derive(Debug, Clone, Default)]
 pub struct Catalog {
+    /// The disks of the nodes.
+    #[doc(hidden)]
+    pub layout: crate::plan::layout::Layout,
     /// The volumes and shares of each node whose engine has answered.
     pub volumes: BTreeMap<NodeName, Vec<Volume>>,
     /// The sizes of their volumes in bytes, if these were measured.

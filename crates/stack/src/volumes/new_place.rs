@@ -69,6 +69,7 @@ pub(super) fn choose<'c>(
         let lacks_others = others.iter().filter(|other| !has(member, other)).count();
         (
             lacks_others,
+            others.iter().any(|folder| catalog.layout.missing_disk(folder, node_name(member)).is_some()),
             !takes_tasks(member),
             obstacles(member),
             volumes,

@@ -60,7 +60,16 @@ pub fn wanted(specs: &[Value], swarm: &Observed, inventory: &Inventory) -> BTree
     };
     let data =
         specs.iter().flat_map(|spec| local_volumes(spec).map(str::to_owned).chain(written_folders(spec)));
-    data.filter(is_tied).chain(specs.iter().flat_map(pins::of)).collect()
+    // A node that has left the swarm and joined again has its files, but not their label.
+    let followed = specs.iter().filter(|spec| !pins::runs_anywhere(spec)).flat_map(|spec| {
+        let running =
+            swarm.service(Spec(spec).name()).map(|it| pins::of(Service(it).spec().0)).unwrap_or_default();
+        data_of(spec).filter(move |name| running.contains(name))
+    });
+    let followed = followed.filter(|name| {
+        inventory.backup.is_none() && swarm.nodes.iter().all(|it| pins::place(it, name).is_none())
+    });
+    data.filter(is_tied).chain(followed).chain(specs.iter().flat_map(pins::of)).collect()
 }
 
 /// Whether the services of a volume run on its labelled node, and nowhere else. No node has to be asked then.

@@ -45,7 +45,7 @@ pub fn help_for_waiting(
             ),
         };
         Some(match holder {
-            None => (format!("it waits for {volume}, whose node has left the swarm"), start_on("", other)),
+            None => (format!("it waits for {volume}, whose node has left the swarm"), format!("if that node is lost, {}; if it has joined again, name it: `skep volume use {word} NODE`", start_on("", other))),
             Some((node, _)) if node.is_down() => (
                 format!("it waits for {}, which is down and has {volume}", node.name()),
                 format!("switch {} on; if it is lost, {}", node.name(), start_on(node.name(), other)),
@@ -57,6 +57,10 @@ pub fn help_for_waiting(
             Some((node, Place::Here)) if !node.takes_tasks() => (
                 format!("it waits for {}, which has {volume} and takes no tasks", node.name()),
                 format!("run `skep node activate {}`, or `skep volume move {word} {other}`", node.name()),
+            ),
+            Some((node, Place::Here)) if free.is_some() && !eligible(&pins::without(spec, &volumes), &swarm.nodes).contains(&node.0) => (
+                format!("it waits for {volume}, which is on {}, but a device or a constraint needs {other}", node.name()),
+                format!("run `skep volume move {word} {other}`"),
             ),
             Some(_) => return None,
         })

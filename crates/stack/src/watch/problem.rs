@@ -38,6 +38,8 @@ pub enum ProblemKind {
     RolledBack,
     /// No node holds a floating address, or several do.
     FloatingAddress,
+    /// The firewall of a node does not run.
+    FirewallOff,
     /// A service has no running task.
     NoTask,
     /// One task of a service has failed three times in ten minutes.

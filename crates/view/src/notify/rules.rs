@@ -28,7 +28,7 @@ pub(super) fn rule(kind: ProblemKind) -> Option<(i64, Level)> {
         NothingAnswers | NodeDown | NoSpareManager => (5 * MINUTE, Level::High),
         NoTask | FloatingAddress => (3 * MINUTE, Level::High),
         DeployFailed | UpdateFailed | RolledBack => (COLLECT, Level::High),
-        DiskFailed => (3 * MINUTE, Level::High),
+        DiskFailed | FirewallOff => (3 * MINUTE, Level::High),
         DiskFull => (10 * MINUTE, Level::High),
         DiskNearlyFull => (10 * MINUTE, Level::Warning),
         FewTasks | NotAsCommitted => (15 * MINUTE, Level::Warning),
@@ -74,7 +74,7 @@ pub(super) fn is_unknown(kind: ProblemKind, subject: &Subject, is_listed: bool, 
         FloatingAddress | NoSpareManager | UpdateFailed | RolledBack | NoTask | Crashes | FewTasks
         | NotAsCommitted => !look.is_complete,
         DiskFailed | DiskFull | DiskNearlyFull | UnderVoltage | OutOfMemory | Certificate | BackupFailed
-        | OldBackup => {
+        | OldBackup | FirewallOff => {
             matches!(subject, Subject::Node(node) if look.unread.contains(node))
                 || look.problems.iter().any(|problem| problem.kind == NothingAnswers)
         }

@@ -135,6 +135,7 @@ fn phrases(kind: ProblemKind, first: &Subject) -> (&'static str, &'static str) {
             ("the update of {} has failed", "{} is|are steady after the failed update")
         }
         ProblemKind::RolledBack => ("the update of {} was rolled back", ""),
+        ProblemKind::FirewallOff => ("the firewall of {} is off", "the firewall of {} is on again"),
         ProblemKind::FloatingAddress => {
             ("a floating address does not have one holder", "each floating address has its holder again")
         }

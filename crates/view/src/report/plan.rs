@@ -90,6 +90,9 @@ fn render(sections: &[Section], plan: &Plan, nodes: &Nodes, surface: &Surface) -
         }
         blocks.push(lines.join("\n"));
     }
+    blocks.extend(
+        super::interruptions::table(&plan.interruptions, surface).filter(|_| plan.refusals.is_empty()),
+    );
     blocks.extend(findings(Level::Warning, &plan.warnings, surface));
     let (following, problems): (Vec<_>, Vec<_>) =
         plan.problems.iter().cloned().partition(|problem| nodes.follows_from_obstacles(problem));

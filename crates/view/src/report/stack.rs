@@ -36,6 +36,9 @@ pub(super) fn plan(plan: &StackPlan, surface: &Surface) -> String {
         lines.insert(0, surface.paint(Tone::Strong, &clean(&format!("stack {}", plan.stack))));
         blocks.push(lines.join("\n"));
     }
+    blocks.extend(
+        super::interruptions::table(&plan.interruptions, surface).filter(|_| plan.problems.is_empty()),
+    );
     blocks.extend(findings(Level::Warning, &plan.warnings, surface));
     blocks.extend(problems(plan, surface));
     blocks.push(verdict(plan));
@@ -233,6 +236,7 @@ mod tests {
         let digest = |digit: &str| format!("nginx:1@sha256:{}", digit.repeat(64));
         let (before, after) = (digest("a"), digest("b"));
         let plan = StackPlan {
+            interruptions: Vec::new(),
             images: vec![crate::stack::plan::NewImage {
                 image: format!("nginx:1@sha256:{}", "4c".repeat(32)),
                 nodes: vec!["n1".into(), "n2".into()],

@@ -9,7 +9,6 @@ use crate::apply::Executor;
 use crate::apply::engine_steps::StepError;
 use crate::apply::stack::{Manager, START_LIMIT};
 use crate::backup::folders::label_key;
-use crate::docker::Service;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::resource::Progress;
@@ -36,15 +35,11 @@ impl Executor<'_> {
 
     pub(super) async fn pin(&self, node: &NodeName, service: &str, volumes: &[String]) -> Result<(), Fault> {
         let pin = async |again| {
-            let manager = self.stack_manager(node, again).await?;
-            let running = manager.service(service).await?;
-            let mut spec = Service(&running).spec().0.clone();
-            if pins::add(&mut spec, volumes) {
-                manager.send(Some(&running), spec, None).await?;
-                // The swarm must see that the tasks are right as they are, before a label changes.
-                sleep(Duration::from_secs(1)).await;
-            }
-            Ok(())
+            Ok(self
+                .stack_manager(node, again)
+                .await?
+                .pin(service, |spec| _ = pins::add(spec, volumes))
+                .await?)
         };
         Box::pin(self.through(node, pin)).await
     }

@@ -8,7 +8,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tokio::io::{AsyncWriteExt, BufReader, DuplexStream, duplex, split};
 
-use crate::apply::{Account, ExecuteOptions, Sessions, Stop, execute};
+use crate::apply::{Account, ExecuteOptions, Sessions, Stop, execute_steps};
 use crate::download::{Downloads, Mode};
 use crate::event::{Event, Sink};
 use crate::facts::Facts;
@@ -198,7 +198,7 @@ async fn run(script: Vec<Turn>, steps: usize, stop: &Stop) -> Ran {
         stop,
         downloads: &Downloads::new(Mode::Direct, None).unwrap(),
     };
-    let account = execute(&plan, means).await.remove(&"n1".into()).unwrap();
+    let account = execute_steps(&plan, &[], means, None).await.remove(&"n1".into()).unwrap();
     assert!(host.0.lock().unwrap().is_empty(), "not asked: {:?}", host.0.lock().unwrap());
     drop(sessions);
     let events = events.lock().unwrap().clone();

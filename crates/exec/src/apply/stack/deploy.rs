@@ -1,6 +1,6 @@
 //! Carries out the plan of a stack: makes networks, configs and secrets, then changes the services.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use serde_json::Value;
@@ -17,7 +17,7 @@ use crate::stack::login::Logins;
 use crate::stack::plan::{Planned, ServiceChange, Versions};
 use crate::stack::tasks::name;
 
-/// What [`deploy`] needs in addition to the manager.
+/// What a deployment needs in addition to the manager.
 pub struct Deploy<'a> {
     /// The stack.
     pub stack: &'a Stack,
@@ -40,7 +40,11 @@ pub struct Deploy<'a> {
 /// # Errors
 /// Fails if the engine refuses to make a network, config or secret, or to remove a service. If it refuses to change a
 /// service, only that service fails.
-pub async fn deploy(manager: &Manager, deploy: &Deploy<'_>) -> Result<bool, Error> {
+pub(super) async fn deploy(
+    manager: &Manager,
+    deploy: &Deploy<'_>,
+    stop_first: &BTreeSet<String>,
+) -> Result<bool, Error> {
     let new = deploy.stack.networks.iter().filter(|one| deploy.planned.shown.networks.contains(&one.name));
     for spec in new.filter_map(|network| network.spec.as_ref()) {
         manager.make_network(spec).await?;
@@ -48,10 +52,15 @@ pub async fn deploy(manager: &Manager, deploy: &Deploy<'_>) -> Result<bool, Erro
     let ids = manager.make(deploy.versions, deploy.contents).await?;
     let Planned { work, remove, .. } = deploy.planned;
 
-    let (first, last): (Vec<_>, Vec<_>) =
-        remove.iter().partition(|old| work.iter().any(|work| work.needs_a_port_of(old)));
-    for service in first {
+    let (mut first, last): (Vec<_>, Vec<_>) = remove
+        .iter()
+        .partition(|old| stop_first.contains(name(old)) || work.iter().any(|work| work.needs_a_port_of(old)));
+    for service in &first {
         manager.delete_service(service).await?;
+    }
+    first.retain(|old| stop_first.contains(name(old)));
+    if !first.is_empty() {
+        manager.await_no_tasks(&first).await?;
     }
     let watch = Watch::new(manager, deploy.waiting).hiding(deploy.contents.secrets());
     let rollout = Rollout { manager, deploy, ids, unsent: work.clone(), watch };

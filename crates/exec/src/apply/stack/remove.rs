@@ -17,10 +17,12 @@ use crate::stack::tasks::name;
 const STOPPING: Duration = Duration::from_secs(120);
 
 /// Removes a stack: its services, and when their tasks are gone, its configs, secrets and networks. Volumes stay.
-///
-/// # Errors
-/// If the engine refuses.
-pub async fn remove(manager: &Manager, stack: &str, observed: &Observed, sink: &Sink) -> Result<(), Error> {
+pub(super) async fn remove(
+    manager: &Manager,
+    stack: &str,
+    observed: &Observed,
+    sink: &Sink,
+) -> Result<(), Error> {
     let begun = Instant::now();
     let services: Vec<_> = of_stack(&observed.services, stack).collect();
     for service in &services {

@@ -7,8 +7,10 @@ use serde_json::Value;
 use tokio::time::sleep;
 
 use super::Manager;
+use super::wait::{Waiting, Watch};
 use crate::docker::{EditSpec, Service, id};
 use crate::engine::Error;
+use crate::stack::converge::Sent;
 
 /// How often a request is sent that is refused for a passing reason.
 const TRIES: usize = 20;
@@ -43,6 +45,23 @@ impl Manager {
         }
     }
 
+    /// Sends a request for each service, and waits until each one runs or has failed. Returns whether all run.
+    pub(super) async fn send_each(
+        &self,
+        requests: impl IntoIterator<Item = (&Value, impl Future<Output = Result<Value, Error>>)>,
+        waiting: Waiting<'_>,
+    ) -> bool {
+        let mut watch = Watch::new(self, waiting);
+        for (service, request) in requests {
+            watch.announce(Service(service).name());
+            match request.await {
+                Ok(stored) => _ = watch.follow(stored, Sent::NewTasks),
+                Err(error) => watch.fail(Service(service).name(), error),
+            }
+        }
+        watch.finish().await
+    }
+
     /// Lets a service go back to its previous specification.
     pub(super) async fn send_back(&self, service: &Value) -> Result<Value, Error> {
         if let Some(previous) = Service(service).previous().filter(|previous| !previous.has_placement()) {
@@ -70,7 +89,7 @@ impl Manager {
     }
 
     /// The service with its newest version number. Fails if its specification has changed.
-    async fn unchanged(&self, service: &Value) -> Result<Value, Error> {
+    pub(super) async fn unchanged(&self, service: &Value) -> Result<Value, Error> {
         let now = self.read_service(service).await?;
         if Service(&now).spec() == Service(service).spec() {
             return Ok(now);

@@ -15,7 +15,6 @@ type Done = Result<Option<SwarmReceipt>, Fault>;
 impl Executor<'_> {
     /// Does a step. A new manager has to vote before the step counts as done.
     pub(in crate::apply) async fn change_swarm(&self, node: &NodeName, action: &SwarmAction) -> Done {
-        Box::pin(self.hand_over_before(node, action)).await;
         let receipt = Box::pin(self.perform(node, action)).await?;
         if action.adds_manager() {
             self.through(node, async |again| self.swarm.await_vote(node, again).await).await?;

@@ -4,7 +4,7 @@
 if [ $# = 2 ]; then
     exec 3<>"/dev/tcp/$1/$2" || exit 1
     # Docker's proxy accepts a connection also if its container refuses it, and then closes it at once.
-    read -r -n 1 -t 0.2 <&3
+    read -r -n 1 -t "${PATIENCE:-0.2}" <&3
     [ $? != 1 ]
     exit
 fi

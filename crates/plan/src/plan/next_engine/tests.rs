@@ -68,7 +68,7 @@ fn only_the_step_to_29_breaks_ipv6_subnets() {
         [("26.1.5", "29.*", true), ("26.1.5", "28.*", false), ("29.3.0", "29.7.2", false)]
     {
         let world = World::new("home").manager("n1").engine("n1", engine(version, false));
-        assert_eq!(breaks_ipv6_subnets(&world.view(), &plan(next)), expected, "{version} {next}");
+        assert_eq!(breaks_ipv6_subnets(&world.hosts, &plan(next)), expected, "{version} {next}");
     }
 }
 

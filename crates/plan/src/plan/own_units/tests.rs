@@ -6,9 +6,8 @@ use crate::cluster::floating::findings;
 use crate::facts::Support;
 use crate::inventory::firewall::{Firewall, Limit};
 use crate::inventory::floating::{Floating, Probe};
+use crate::inventory::model::Position;
 use crate::inventory::model::Role::{Manager, Worker};
-use crate::inventory::model::{NodeName, Position};
-use crate::plan::swarm::removal::availability;
 use crate::plan::tests::{on_settled_hosts, share};
 use crate::plan::{Action, PhaseName, Plan, firewall, floating, make};
 use crate::resource::{Change, Key, Observed, file, own_unit};
@@ -110,11 +109,9 @@ fn addresses_that_may_move_to_another_machine_are_not_admitted() {
 }
 
 #[test]
-fn old_addresses_and_the_drain_of_the_last_node_are_named() {
+fn old_addresses_are_named() {
     let mut world = applied(world());
     assert_eq!(floating::outdated(&world.view()), None);
-    let warnings = |nodes: &[NodeName]| availability(&world.view(), nodes, "drain").warnings.len();
-    assert_eq!([warnings(&["n1".into()]), warnings(&["n1".into(), "n2".into()])], [0, 1]);
     world.inventory.swarm.floating[0].address = Ipv4Addr::new(192, 168, 2, 52);
     assert_eq!(floating::outdated(&world.view()).unwrap().nodes.len(), 2);
     assert!(

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{ONLY_BY_UP, host_sums};
 use crate::inventory::model::{Inventory, NodeName, Proxy, Role};
 use crate::inventory::serve::ServePolicy;
+use crate::plan::layout::Layout;
 
 /// Version of [`Settings`].
 pub const SETTINGS_VERSION: u32 = 1;
@@ -45,6 +46,10 @@ pub struct Settings {
     /// The proxy of the engines, which `skep serve` uses too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proxy: Option<Proxy>,
+    /// What the gate needs for updates of images. None if there are none.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub layout: Option<Layout>,
 }
 
 impl Settings {
@@ -59,6 +64,7 @@ impl Settings {
             policy: policy.clone(),
             host_sums,
             watches: watches(inventory),
+            layout: (!policy.images.is_empty()).then(|| Layout::of(inventory)),
             keep_images: inventory.swarm.keep_images,
             proxy: Some(inventory.engine.proxy.clone())
                 .filter(|proxy| proxy.http.is_some() || proxy.https.is_some()),

@@ -1,6 +1,6 @@
 //! The operations on a swarm: their data, their titles, what they do to others, and how they are undone.
 //!
-//! These matches and the one in `apply` that executes an operation name every operation, so a new one does not compile
+//! The matches for its title, its undo, its [`TaskEffect`] and its execution name every operation, so a new one does not compile
 //! until it has all four arms.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +14,7 @@ use super::SwarmReceipt;
 use super::undo::{SwarmUndo, Undone};
 use crate::inventory::model::{NodeName, Role};
 use crate::plan::Exclusion;
+use crate::plan::task_effect::{Absence, TaskEffect};
 use crate::resource::Effect;
 
 /// A change of the swarm. `advertise` is the address at which the others reach the node, and `root` is the data
@@ -224,24 +225,19 @@ impl SwarmAction {
 
     /// What the action does to the containers of its node, and to the steps of other nodes.
     pub fn impact(&self) -> (Effect, Exclusion) {
-        let others = if self.adds_manager() { Exclusion::Managers } else { Exclusion::Swarm };
-        match self {
-            Drain { .. } | Undrain { .. } => (Effect::None, Exclusion::Restart),
-            Forget { manager: true, .. } | Demote { .. } | Remove { .. } => {
-                (Effect::None, Exclusion::Managers)
-            }
-            Leave { .. } | Rejoin { .. } => (Effect::MovesTasks, others),
-            RestartEngine { .. } | SaveState { .. } | SetAside { .. } | Revive { .. } => {
-                (Effect::RestartsEngine, others)
-            }
-            Init { .. } | Join { .. } | AwaitJoin | FinishJoin { .. } | Promote { .. } => {
-                (Effect::None, others)
-            }
-            Recover { .. } | Dissolve { .. } | Forget { .. } | Label { .. } => (Effect::None, others),
-            SetAvailability { .. } | PauseTasks | ResumeTasks { .. } => (Effect::None, others),
-            ReplaceTokens | ReplaceRoot | SetLock { .. } | ReplaceUnlockKey => (Effect::None, others),
-            Adopt { .. } | Rename { .. } | Release { .. } | Configure { .. } => (Effect::None, others),
-        }
+        let effect = match self.on_tasks() {
+            TaskEffect::StopsEngine(_) => Effect::RestartsEngine,
+            // The titles of the other drains say this themselves.
+            TaskEffect::Drains(..) if matches!(self, Leave { .. } | Rejoin { .. }) => Effect::MovesTasks,
+            _ => Effect::None,
+        };
+        let exclusion = match self {
+            Drain { .. } | Undrain { .. } => Exclusion::Restart,
+            Forget { manager: true, .. } | Demote { .. } | Remove { .. } => Exclusion::Managers,
+            _ if self.adds_manager() => Exclusion::Managers,
+            _ => Exclusion::Swarm,
+        };
+        (effect, exclusion)
     }
 
     /// Plans the undo of the action on this node. None if it has nothing that an undo could restore.
@@ -295,11 +291,8 @@ impl SwarmAction {
 
     /// The ID of the member whose tasks move to other nodes.
     pub fn drains(&self) -> Option<&String> {
-        match self {
-            Drain { node_id } | Rejoin { node_id, .. } | Remove { node_id, .. } | Leave { node_id, .. } => {
-                Some(node_id)
-            }
-            SetAvailability { node_id, availability, .. } if availability == "drain" => Some(node_id),
+        match self.on_tasks() {
+            TaskEffect::Drains(node_id, absence) if absence != Absence::Replaced => Some(node_id),
             _ => None,
         }
     }

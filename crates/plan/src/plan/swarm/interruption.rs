@@ -1,4 +1,4 @@
-//! Finds the services that are interrupted when members are stopped one after another.
+//! A rough forecast of drains, for programs that use the library. skep's own plans get theirs from the gate.
 
 use std::collections::BTreeSet;
 

@@ -4,7 +4,7 @@ use crate::cluster::membership::{Membership, NodeStanding, Unknown, is_manager, 
 use crate::cluster::obstacle::{self, why_unread};
 use crate::cluster::quorum::{Managers, Shift};
 use crate::cluster::remedy::remedy;
-use crate::cluster::{Finding, View, floating, is_labelled};
+use crate::cluster::{Finding, View, is_labelled};
 use crate::facts::SwarmNode;
 use crate::inventory::model::NodeName;
 use crate::plan::swarm::SwarmAction;
@@ -21,7 +21,7 @@ pub fn removal(view: &View<'_>, nodes: &[NodeName]) -> Plan {
 
 /// The plan after which `nodes` have this availability: `active` or `drain`.
 pub fn availability(view: &View<'_>, nodes: &[NodeName], wanted: &str) -> Plan {
-    let mut plan = all_or_nothing(nodes.iter().map(|name| {
+    all_or_nothing(nodes.iter().map(|name| {
         let Some((record, via)) = record(view.membership(), name).zip(view.manager()) else {
             let message = format!("{name} is not in the swarm, or no manager answers");
             return Err(Finding::of(
@@ -33,11 +33,7 @@ pub fn availability(view: &View<'_>, nodes: &[NodeName], wanted: &str) -> Plan {
         let (node_id, availability) = (record.id.clone(), wanted.to_owned());
         let action = SwarmAction::SetAvailability { node_id, name: name.0.clone(), availability };
         Ok((record.availability != wanted).then(|| Step::swarm(&via, action)))
-    }));
-    if wanted == "drain" {
-        plan.warn(floating::lost_by_drain(view, nodes));
-    }
-    plan
+    }))
 }
 
 /// A plan with these steps, or without any if one of the nodes is refused.

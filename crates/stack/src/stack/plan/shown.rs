@@ -42,6 +42,10 @@ pub struct StackPlan {
     /// Services without changes whose tasks are not as they should be. A deploy waits for them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unsettled: Vec<ServiceHealth>,
+    /// What happens to the services whose tasks stop. The gate adds it.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub interruptions: Vec<crate::plan::task_effect::Interruption>,
     /// Warnings, which do not prevent the deployment.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Finding>,

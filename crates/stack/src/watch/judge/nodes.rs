@@ -20,6 +20,12 @@ pub(super) fn problems(input: &LookInput<'_>, name: &NodeName) -> Vec<Problem> {
     let now = input.at.as_second().unsigned_abs();
     let found = [
         frozen(input, name).map(|finding| (ProblemKind::NodeDown, finding)),
+        input
+            .view
+            .hosts
+            .get(name)
+            .and_then(|host| crate::plan::firewall::stopped(name, host))
+            .map(|finding| (ProblemKind::FirewallOff, finding)),
         failed_disk(input, name).map(|finding| (ProblemKind::DiskFailed, finding)),
         usage.and_then(|usage| full_disk(input.view, usage, name)),
         input

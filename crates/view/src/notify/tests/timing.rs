@@ -37,6 +37,7 @@ fn each_kind_has_its_wait_and_its_level() {
         (UpdateFailed, 30, true),
         (NoTask, 180, true),
         (FloatingAddress, 180, true),
+        (FirewallOff, 180, true),
         (Crashes, 30, false),
         (FewTasks, 900, false),
         (NotAsCommitted, 900, false),

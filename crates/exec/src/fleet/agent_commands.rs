@@ -1,4 +1,4 @@
-//! The login of `skep serve` to the nodes. It runs a few commands of the agent, and nothing else.
+//! The few commands of the agent that the limited login of `skep serve` may run too.
 
 use futures_util::future::LocalBoxFuture;
 
@@ -6,9 +6,9 @@ use crate::host::Fault;
 use crate::inventory::model::NodeName;
 
 /// What the agent of each node has printed after its greeting.
-pub(crate) type Answers = Vec<(NodeName, Result<String, Fault>)>;
+pub type Answers = Vec<(NodeName, Result<String, Fault>)>;
 
-pub(crate) trait LimitedLogin {
+pub trait AgentCommands {
     /// Runs the agent with these plain words on some nodes at once.
     fn run<'a>(
         &'a self,

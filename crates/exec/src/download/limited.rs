@@ -4,18 +4,17 @@ use futures_util::future::join;
 use secrecy::ExposeSecret;
 use skep_agent::server::pull::{ASK, GET, REFUSED};
 
-use super::reach::absent;
+use crate::fleet::agent_commands::AgentCommands;
 use crate::inventory::model::NodeName;
 use crate::registry::{Cause, FetchError};
-use crate::run::limited_login::LimitedLogin;
 use crate::stack::image::Image;
 use crate::stack::image_needs::Need;
 use crate::stack::login::Logins;
 
 /// The nodes that stop a task pull the image. The others that may get one must have it, or reach its registry. A node
 /// that refuses the login does not count: otherwise nothing could be updated.
-pub(crate) async fn ensure(
-    nodes: &dyn LimitedLogin,
+pub async fn ensure(
+    nodes: &dyn AgentCommands,
     name: &str,
     need: &Need,
     logins: &Logins,
@@ -46,10 +45,15 @@ pub(crate) async fn ensure(
 }
 
 /// What helps the user with a failure of [`ensure`].
-pub(crate) fn help(error: &FetchError) -> String {
+pub fn help(error: &FetchError) -> String {
     let help = error.cause.help(crate::registry::Asker::Engine).unwrap_or_default();
     match error.cause {
         Cause::NoAnswer => format!("{help}; `skep up` gives images to nodes without a line"),
         _ => help.to_owned(),
     }
+}
+
+/// A name in the repository of an image that no registry has.
+pub fn absent(image: &Image) -> String {
+    format!("{}:skep-probe", image.repository())
 }

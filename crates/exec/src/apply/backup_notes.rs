@@ -22,14 +22,14 @@ fn write(path: &Path, text: &str) {
     let _ = atomic::write(path, text, 0o600);
 }
 
-pub(super) fn saved(swarm: &str, backup: &Path) {
+pub fn saved(swarm: &str, backup: &Path) {
     if let Ok(backup) = fs::canonicalize(backup) {
         write(&note("newest", swarm), &backup.to_string_lossy());
     }
 }
 
 /// The name of a backup if the user gives none.
-pub(super) fn default_name(swarm: &str) -> PathBuf {
+pub fn default_name(swarm: &str) -> PathBuf {
     PathBuf::from(format!("swarm-{swarm}-{}.age", jiff::Zoned::now().date()))
 }
 
@@ -41,7 +41,7 @@ fn has_default_name(path: &Path, swarm: &str) -> bool {
 }
 
 /// The newest backup that still exists: the noted one, or one with the default name here or beside the inventory.
-pub(in crate::run) fn newest(inventory: &Inventory) -> Option<(Timestamp, PathBuf)> {
+pub fn newest(inventory: &Inventory) -> Option<(Timestamp, PathBuf)> {
     let names = former_names(&state_dir(), &inventory.name);
     let noted =
         names.iter().filter_map(|name| fs::read_to_string(note("newest", name)).ok()).map(PathBuf::from);
@@ -54,16 +54,16 @@ pub(in crate::run) fn newest(inventory: &Inventory) -> Option<(Timestamp, PathBu
         .max()
 }
 
-pub(super) fn begin_restore(backup: &Manifest) {
+pub fn begin_restore(backup: &Manifest) {
     write(&note("restoring", &backup.swarm), &backup.made);
 }
 
 /// Whether a restore of this very backup has begun, and not finished.
-pub(super) fn is_restoring(backup: &Manifest) -> bool {
+pub fn is_restoring(backup: &Manifest) -> bool {
     fs::read_to_string(note("restoring", &backup.swarm)).is_ok_and(|made| made == backup.made)
 }
 
 /// Notes that the swarm with this ID is whole.
-pub(in crate::run) fn end_restore(swarm: &str) {
+pub fn end_restore(swarm: &str) {
     let _ = fs::remove_file(note("restoring", swarm));
 }

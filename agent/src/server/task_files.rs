@@ -1,0 +1,124 @@
+//! `skep-agent task-files SERVICE…`: reports what the running tasks of these services have stored on this node.
+//!
+//! The limited login of `skep serve` may run it too. So it takes no path, and reports no name or content of a file.
+
+use std::fs;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::Streams;
+use crate::backup::folders::{folder_name, is_remote};
+use crate::backup::volume::{Volume, VolumeKind};
+use crate::docker::Container;
+use crate::host::http::{self, SOCKET};
+use crate::host::mounts::{self, Row};
+
+/// The first word of the command.
+pub const COMMAND: &str = "task-files";
+const LIMIT: Duration = Duration::from_secs(25);
+/// A larger volume is only counted in part.
+const MOST_FILES: u64 = 100_000;
+
+/// The answer of a node.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TaskFiles {
+    /// The named volumes, and the folders that the tasks write to, which have files on this node itself.
+    pub filled: Vec<String>,
+    /// The anonymous volumes of the tasks.
+    pub anonymous: Vec<Anonymous>,
+}
+
+/// A volume that the engine removes together with its task.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Anonymous {
+    /// The service of the task.
+    pub service: String,
+    /// Its ID.
+    pub name: String,
+    /// Its path in the container.
+    pub target: String,
+    /// The number of its files.
+    pub files: u64,
+    /// Their size.
+    pub bytes: u64,
+}
+
+pub(super) fn run(services: &[&str]) -> io::Result<()> {
+    let mut streams = Streams::take()?;
+    streams.hello()?;
+    streams.output.write_all(&serde_json::to_vec(&read(services)?)?)?;
+    streams.output.flush()
+}
+
+fn read(services: &[&str]) -> io::Result<TaskFiles> {
+    let get = |path: &str| http::get(Path::new(SOCKET), path, LIMIT).map_err(io::Error::other);
+    let containers = get("/containers/json")?;
+    let volumes = Volume::all(&get("/volumes")?, &containers);
+    let table: Vec<_> = mounts::rows(&String::from_utf8_lossy(&fs::read("/proc/self/mountinfo")?)).collect();
+    let named = volumes.iter().filter(|volume| volume.kind == VolumeKind::Local);
+    let mut paths: Vec<_> = named.map(|volume| (volume.name.clone(), volume.path.clone())).collect();
+    let mut anonymous = Vec::new();
+    for container in Container::all(&containers) {
+        let Some(service) = container.service().filter(|service| services.contains(service)) else {
+            continue;
+        };
+        for mount in container.mounts().filter(|mount| mount.is_writable()) {
+            let volume = volumes.iter().find(|volume| Some(&*volume.name) == mount.volume());
+            let folder = volume.map_or_else(|| folder_name(mount.source()?), |volume| volume.binds.clone());
+            paths.extend(folder.map(|folder| (folder.clone(), folder.into())));
+            if let Some(Volume { name, path, kind: VolumeKind::Anonymous, .. }) = volume {
+                let (files, bytes) = count(path, MOST_FILES, &table);
+                let target = mount.destination().unwrap_or_default().to_owned();
+                anonymous.push(Anonymous {
+                    service: service.to_owned(),
+                    name: name.clone(),
+                    target,
+                    files,
+                    bytes,
+                });
+            }
+        }
+    }
+    paths.retain(|(_, path)| count(path, 1, &table).0 > 0);
+    Ok(TaskFiles { filled: paths.into_iter().map(|(name, _)| name).collect(), anonymous })
+}
+
+/// The number and the size of the files at a path. It does not enter the mounts of file servers, which may hang.
+fn count(path: &Path, most: u64, table: &[Row]) -> (u64, u64) {
+    let is_local =
+        |path: &PathBuf| !mounts::covering(table, path).is_some_and(|row| is_remote(&row.info.fstype));
+    let real = Some(path.to_owned()).filter(is_local).and_then(|path| fs::canonicalize(path).ok());
+    let (mut open, mut files, mut bytes) = (Vec::from_iter(real), 0, 0);
+    while let Some(path) = open.pop().filter(|_| files < most) {
+        match is_local(&path).then(|| fs::symlink_metadata(&path)) {
+            Some(Ok(file)) if file.is_file() => (files, bytes) = (files + 1, bytes + file.len()),
+            Some(Ok(file)) if file.is_dir() => {
+                open.extend(fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path()))
+            }
+            _ => {}
+        }
+    }
+    (files, bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_files_of_the_node_itself_count() {
+        let (root, _) = crate::host::tests::host(&[("/db/a/rows", "123"), ("/db/nas/film", "45")]);
+        let root = root.path().canonicalize().unwrap();
+        std::os::unix::fs::symlink("db/nas", root.join("link")).unwrap();
+        let table: Vec<_> =
+            mounts::rows(&format!("1 1 0:9 / {}/db/nas rw - nfs4 nas:/ rw", root.display())).collect();
+        assert_eq!(
+            ["db", "db/nas", "link", "none"].map(|path| count(&root.join(path), 9, &table)),
+            [(1, 3), (0, 0), (0, 0), (0, 0)]
+        );
+        assert_eq!(count(&root.join("db"), 9, &[]), (2, 5));
+    }
+}

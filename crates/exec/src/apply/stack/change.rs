@@ -1,0 +1,143 @@
+//! Executes a plan of services that has passed the gate, together with what the gate has added.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::future::try_join_all;
+use secrecy::SecretString;
+use serde_json::Value;
+use skep_agent::server::task_files::{COMMAND, TaskFiles};
+
+use super::{Contents, Deploy, Manager, Waiting};
+use crate::docker::{Service, name};
+use crate::engine::Error;
+use crate::fleet::agent_commands::AgentCommands;
+use crate::gate::{Checked, StackChange};
+use crate::inventory::model::NodeName;
+use crate::stack::convert::Stack;
+use crate::stack::login::Logins;
+use crate::stack::plan::{Planned, Versions, of_stack};
+
+/// What the tasks of services have stored on these nodes. Leaves out nodes that do not answer.
+pub async fn task_files(
+    nodes: &dyn AgentCommands,
+    (services, on): (Vec<&str>, BTreeSet<NodeName>),
+) -> BTreeMap<NodeName, TaskFiles> {
+    let answers =
+        nodes.run(&|node| on.contains(node), &format!("{COMMAND} {}", services.join(" ")), "").await;
+    answers
+        .into_iter()
+        .filter_map(|(node, text)| Some((node, serde_json::from_str(&text.ok()?).ok()?)))
+        .collect()
+}
+
+/// The nodes must have their images already.
+pub struct StackExecutor<'a> {
+    pub manager: &'a Manager,
+    pub nodes: &'a dyn AgentCommands,
+    pub change: &'a Checked<StackChange>,
+    pub waiting: Waiting<'a>,
+}
+
+impl StackExecutor<'_> {
+    /// Makes, changes and removes services. Returns whether all run.
+    pub async fn deploy(
+        &self,
+        stack: &Stack,
+        versions: &Versions,
+        contents: &Contents,
+        logins: Option<&Logins>,
+    ) -> Result<bool, Error> {
+        let Self { manager, change, waiting, .. } = *self;
+        let planned = &self.tie().await?;
+        if let Err(error) = self.remove_stacks().await {
+            // Another stack may still use a network of the old one.
+            let left = manager.running().await?.services;
+            let runs = |stack: &String| of_stack(&left, stack).next().is_some();
+            if !matches!(error, Error::Refused { .. }) || change.removed_stacks.iter().any(runs) {
+                return Err(error);
+            }
+        }
+        let deploy = Deploy { stack, planned, versions, contents, logins, detach: change.detach, waiting };
+        self.guarded(super::deploy::deploy(manager, &deploy, &change.verdict().stop_first)).await
+    }
+
+    /// Gives running services their next specifications. Returns whether all run.
+    pub async fn replace(&self, login: Option<&SecretString>) -> Result<bool, Error> {
+        self.send_all(async |running, spec| self.manager.send(Some(running), spec.clone(), login).await).await
+    }
+
+    /// The same with the swarm's own rollback, unless the gate has added a pin to the previous specification.
+    pub async fn roll_back(&self) -> Result<bool, Error> {
+        self.send_all(async |running, spec| match Service(running).previous() {
+            Some(previous) if previous.0 == spec => self.manager.send_back(running).await,
+            _ => self.manager.send(Some(running), spec.clone(), None).await,
+        })
+        .await
+    }
+
+    /// Removes whole stacks.
+    pub async fn remove(&self) -> Result<(), Error> {
+        self.tie().await?;
+        self.remove_stacks().await
+    }
+
+    async fn remove_stacks(&self) -> Result<(), Error> {
+        let Self { manager, change, waiting, .. } = *self;
+        let remove = async |stack: &String| {
+            super::remove::remove(manager, stack, &manager.observe().await?, waiting.sink).await
+        };
+        try_join_all(change.removed_stacks.iter().map(remove)).await.map(drop)
+    }
+
+    async fn send_all(
+        &self,
+        send: impl AsyncFn(&Value, &Value) -> Result<Value, Error>,
+    ) -> Result<bool, Error> {
+        let planned = self.tie().await?;
+        let requests =
+            planned.work.iter().filter_map(|work| work.running.as_ref().map(|it| (it, send(it, &work.spec))));
+        Ok(self.guarded(self.manager.send_each(requests, self.waiting)).await)
+    }
+
+    /// Pins the running specifications, so that the swarm's rollback of a failed update keeps the pins. Returns the plan with
+    /// the services as they are then.
+    async fn tie(&self) -> Result<Planned, Error> {
+        let (mut planned, ties) = (self.change.planned.clone(), &self.change.verdict().ties);
+        let mut tied: Vec<_> = planned.work.iter_mut().flat_map(|work| &mut work.running).collect();
+        tied.retain(|running| {
+            ties.iter().flat_map(|tie| &tie.services).any(|service| service == name(running))
+        });
+        for running in &tied {
+            self.manager.unchanged(running).await?;
+        }
+        for label in &planned.shown.labels {
+            self.manager.label_here(&label.node_id, std::slice::from_ref(&label.volume)).await?;
+        }
+        self.manager.tie(ties).await?;
+        for running in tied {
+            *running = self.manager.service(name(running)).await?;
+        }
+        Ok(planned)
+    }
+
+    /// The swarm chooses when a task stops, so the holders of addresses watch their services closely meanwhile.
+    async fn guarded<T>(&self, work: impl Future<Output = T>) -> T {
+        let tell = async |verb: &str| {
+            for address in &self.change.verdict().guarded {
+                self.nodes
+                    .run(
+                        &|node| address.on.contains(node),
+                        &format!("hand-over {verb} {}", address.socket.ip()),
+                        "",
+                    )
+                    .await;
+            }
+        };
+        tell("guard").await;
+        let done = Box::pin(work).await;
+        if !self.change.detach {
+            tell("end").await;
+        }
+        done
+    }
+}

@@ -1,0 +1,247 @@
+//! Safeguard: no service starts on other data than those that it has now.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use serde_json::Value;
+
+use super::forecast::{Cause, Disruption, Forecast, names, runs_on};
+use super::{GateInput, Verdict};
+use crate::backup::folders::{folder_name, is_folder, label_key};
+use crate::cluster::local_files::{written_folders, written_volumes};
+use crate::cluster::volume_labels::Place;
+use crate::cluster::{Finding, NODE_LABEL};
+use crate::docker::{Mount, Node, Service, Spec};
+use crate::inventory::model::NodeName;
+use crate::stack::local_files::{data_of, moves_between};
+use crate::stack::pins;
+use crate::stack::placement::eligible;
+use crate::stack::plan::advice;
+use crate::volumes::left_behind;
+use crate::words::{list, typed_word};
+
+pub(super) const ANYWHERE: &str =
+    "if its files do not matter, deploy it with `skep.anywhere: \"true\"` under `deploy.labels`";
+
+/// Labels that a node gets, and constraints that keep services there.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Tie {
+    /// The services. Without any, the labels are for the next deployment.
+    pub services: Vec<String>,
+    /// The node with the files.
+    pub node: NodeName,
+    /// Its ID in the swarm.
+    pub node_id: String,
+    /// The volumes and folders.
+    pub volumes: Vec<String>,
+}
+
+impl Tie {
+    pub(super) fn label(ties: &[Self], mut members: Vec<Value>) -> Vec<Value> {
+        for tie in ties {
+            for member in members.iter_mut().filter(|member| Node(member).id() == tie.node_id) {
+                tie.volumes
+                    .iter()
+                    .for_each(|it| Node::set_label(member, &label_key(it), &Place::Here.to_string()));
+            }
+        }
+        members
+    }
+
+    /// Adds the constraints that are meant for this specification.
+    pub fn pin(ties: &[Self], spec: &mut Value) {
+        let own = ties.iter().filter(|tie| tie.services.iter().any(|service| service == Spec(spec).name()));
+        // In this order, the next deployment would write them.
+        let volumes: BTreeSet<_> =
+            data_of(spec).filter(|it| own.clone().any(|tie| tie.volumes.contains(it))).collect();
+        pins::add(spec, &Vec::from_iter(volumes));
+    }
+}
+
+pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Verdict) {
+    for one in forecast.losses() {
+        let Some((before, home)) = one.before.as_ref().zip(one.runs_on.first()) else { continue };
+        if pins::is_single(before) && needs_its_files(one.next.as_ref().unwrap_or(before)) {
+            let task = SingleTask { input, forecast, one, before, home };
+            task.keep_with_files(verdict);
+            task.compare_mounts(verdict);
+        }
+    }
+    for spec in forecast.disruptions.iter().filter(|it| it.before.is_none()).flat_map(|it| &it.next) {
+        let is_tied = verdict.ties.iter().any(|tie| tie.services.iter().any(|it| it == Spec(spec).name()));
+        verdict.warnings.extend(needs_a_place(input, forecast, spec).filter(|_| !is_tied));
+    }
+    let departures = forecast.departures();
+    let leaving = Vec::from_iter(departures.keys().cloned());
+    for (catalog, (node, departure)) in input.catalog.iter().cycle().zip(departures) {
+        let all = left_behind::warnings(catalog, &leaving, departure);
+        verdict.warnings.extend(all.into_iter().filter(|warning| warning.nodes.contains(&node)));
+    }
+}
+
+fn needs_its_files(spec: &Value) -> bool {
+    pins::is_single(spec) && !pins::runs_anywhere(spec)
+}
+
+/// The volumes and folders that a service writes to, and that another node does not have.
+pub(super) fn written(input: &GateInput<'_>, spec: &Value) -> BTreeSet<String> {
+    let all = written_volumes(spec).map(str::to_owned).chain(written_folders(spec));
+    all.filter(|name| input.layout.stays_behind(name) && !name.contains("{{")).collect()
+}
+
+/// How a volume or folder gets to another node.
+pub(super) fn how_to_move(input: &GateInput<'_>, volume: &str, to: &str) -> String {
+    let is_chosen = |rules| !is_folder(volume) || crate::backup::folders::rule_for(rules, volume).is_some();
+    let condition = match &input.layout.caches {
+        Some(rules) if is_chosen(rules) => String::new(),
+        None if !is_folder(volume) => "with `backup` in the inventory, ".to_owned(),
+        _ => format!("with `{volume}: freeze` under `backup.volumes` in the inventory, "),
+    };
+    format!(
+        "{condition}`skep volume move {} {to}` takes the service along with its files",
+        typed_word(volume)
+    )
+}
+
+/// The warning for a new service that the swarm may move away from its files.
+fn needs_a_place(input: &GateInput<'_>, forecast: &Forecast, spec: &Value) -> Option<Finding> {
+    let node =
+        names(moves_between(spec, &forecast.members)).pop_first().filter(|_| !pins::runs_anywhere(spec))?;
+    let data = written(input, spec).pop_last()?;
+    let node = input.layout.missing_disk(&data, &node.0).map_or(&node, |(with_disk, _)| with_disk);
+    let constraint = if is_folder(&data) {
+        format!("node.labels.{NODE_LABEL} == {node}")
+    } else {
+        pins::constraint(&data)
+    };
+    Some(advice(
+        format!(
+            "{}: the files in `{data}` stay on their node, so a task that moves starts without them",
+            Spec(spec).name()
+        ),
+        format!(
+            "give it a place: `placement: {{constraints: [{constraint}]}}`; or put the files on a share (`share: NAME/FOLDER`)"
+        ),
+    ))
+}
+
+/// The only task of a service, which stops.
+#[derive(Clone, Copy)]
+struct SingleTask<'a> {
+    input: &'a GateInput<'a>,
+    forecast: &'a Forecast,
+    one: &'a Disruption,
+    before: &'a Value,
+    home: &'a NodeName,
+}
+
+impl SingleTask<'_> {
+    fn has_files(&self, name: &String) -> bool {
+        let known = self.input.files.get(self.home).map(|files| files.filled.contains(name));
+        known.unwrap_or_else(|| written(self.input, self.before).contains(name))
+    }
+
+    /// The specifications that go on with its files: its own next one, or those of new services if it is removed.
+    fn successors(&self) -> Vec<&Value> {
+        let own = written(self.input, self.before);
+        let new = self.forecast.disruptions.iter().filter(|it| it.before.is_none()).flat_map(|it| &it.next);
+        let heirs = new.filter(|spec| needs_its_files(spec) && !written(self.input, spec).is_disjoint(&own));
+        self.one.next.as_ref().map_or_else(|| heirs.collect(), |next| vec![next])
+    }
+
+    fn keep_with_files(&self, verdict: &mut Verdict) {
+        let (Self { input, forecast, one, before, home }, successors) = (*self, self.successors());
+        let next = successors.first().copied().unwrap_or(before);
+        let mut others = &names(eligible(next, &forecast.members)) | &one.starts_on;
+        others.remove(home);
+        let (followed, mut volumes) = (pins::of(before), written(input, next));
+        let is_followed = |name: &String| pins::of(next).iter().any(|own| Path::new(name).starts_with(own));
+        volumes.retain(|name| (self.has_files(name) || followed.contains(name)) && !is_followed(name));
+        let member =
+            input.swarm.nodes.iter().find(|member| Node(member).name() == home.0 && !Node(member).is_down());
+        let other = one.starts_on.iter().find(|node| *node != home).or(others.first());
+        let (Some(first), Some(other), Some(member)) = (volumes.first().cloned(), other, member) else {
+            return;
+        };
+        let (service, files) = (Spec(next).name(), list(&Vec::from_iter(&volumes)));
+        let must_leave = matches!(one.cause, Cause::Data | Cause::Specification)
+            && !names(eligible(next, &forecast.members)).contains(home);
+        let message =
+            format!("{service} may start on {other} without its files in {files}, which are on {home}");
+        let way = how_to_move(input, &first, &other.0);
+        volumes.retain(|name| !self.is_in_use_elsewhere(name));
+        if must_leave {
+            let first = if one.cause == Cause::Data {
+                ""
+            } else {
+                "deploy it without a constraint of your own; then, "
+            };
+            return verdict.refusals.push(advice(message, format!("{first}{way}; {ANYWHERE}")));
+        }
+        if volumes.is_empty() {
+            let help = format!(
+                "another node has a copy in use too, so keep it where it is: deploy it with the constraint `node.labels.{NODE_LABEL} == {home}`; {ANYWHERE}"
+            );
+            return verdict.refusals.extend(successors.first().map(|_| advice(message, help)));
+        }
+        if !successors.is_empty() && !volumes.is_subset(&followed) {
+            let message =
+                format!("{service} has files in {files} on {home}, so skep pins it to {home} from now on");
+            verdict.warnings.push(Finding::warning(message).remedy(format!("{way}; {ANYWHERE}")));
+        }
+        let services = successors.iter().map(|spec| Spec(spec).name().to_owned()).collect();
+        let (node_id, volumes) = (Node(member).id().to_owned(), Vec::from_iter(volumes));
+        verdict.ties.push(Tie { services, node: home.clone(), node_id, volumes });
+    }
+
+    /// A label would then let this service go there, or draw another one here.
+    fn is_in_use_elsewhere(&self, name: &String) -> bool {
+        let swarm = self.input.swarm;
+        let users = swarm.services.iter().filter(|service| {
+            let spec = Service(service).spec().0;
+            needs_its_files(spec) && data_of(spec).any(|own| own == *name)
+        });
+        let labelled = names(swarm.nodes.iter().filter(|member| pins::place(member, name).is_some()));
+        users.flat_map(|service| runs_on(service, swarm)).chain(labelled).any(|node| node != *self.home)
+    }
+
+    /// Finds the paths in the container that get another volume or folder.
+    fn compare_mounts(&self, verdict: &mut Verdict) {
+        let Self { input, one: Disruption { service, next: Some(next), .. }, before, home, .. } = *self
+        else {
+            return;
+        };
+        let source = |mount: Mount<'_>| {
+            mount.local_volume().map(str::to_owned).or_else(|| folder_name(mount.path_of_node()?))
+        };
+        let dropped = &written(input, before) - &data_of(next).collect();
+        for mount in Spec(before).mounts() {
+            let Some(old) = source(mount).filter(|old| dropped.contains(old) && self.has_files(old)) else {
+                continue;
+            };
+            let Some(new) = Spec(next).mounts().find(|it| it.target() == mount.target()).and_then(source)
+            else {
+                continue;
+            };
+            let is_chosen = input.swarm.nodes.iter().any(|member| pins::place(member, &new).is_some());
+            if is_folder(&new) {
+                let message = format!("{service} gets {new} in place of {old}, whose files stay on {home}");
+                verdict.warnings.push(advice(message, "if it needs them, stop it and copy them first"));
+            } else if !is_chosen && !self.has_files(&new) {
+                let message = format!(
+                    "{service} would start on the empty volume {new}, but its data are in {old} on {home}"
+                );
+                let keep = match is_folder(&old) {
+                    true => "copy them into that volume first".to_owned(),
+                    false => format!(
+                        "if you have renamed the volume, write `name: {old}` under its new key in `volumes`"
+                    ),
+                };
+                let help = format!(
+                    "{keep}; if it should start without data, run `skep volume use {new} {home} --empty`"
+                );
+                verdict.refusals.push(advice(message, help));
+            }
+        }
+    }
+}

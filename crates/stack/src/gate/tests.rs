@@ -1,0 +1,155 @@
+//! A home in which each safeguard has something to lose on n2.
+
+mod commands;
+
+use serde_json::{Value, json};
+use skep_agent::server::task_files::Anonymous;
+
+use super::*;
+use crate::docker::NAMESPACE;
+use crate::plan::swarm::SwarmAction;
+use crate::plan::{Action, PhaseName};
+use crate::world::World;
+
+struct Home {
+    swarm: Observed,
+    world: World,
+}
+
+impl Home {
+    /// `db` has files in a folder. `app` has an anonymous volume, and a stick that n3 lacks. `dns` has an address.
+    fn new() -> Self {
+        let mut home = Self {
+            swarm: Observed::default(),
+            world: World::new("home").manager("n1").worker("n2").worker("n3"),
+        };
+        home.world.facts_mut("n3").surroundings.hardware.missing.push("/dev/stick".into());
+        for (node, role) in [("n1", "manager"), ("n2", "worker"), ("n3", "worker")] {
+            let spec = json!({"Availability": "active", "Role": role, "Labels": {"skep.node": node, "room": "hall"}});
+            home.swarm.nodes.push(json!({"ID": node, "Spec": spec, "Status": {"State": "ready"}}));
+        }
+        home.add("db", "/srv/db", &["n2"]);
+        home.add("app", "/dev/stick", &["n2"]);
+        let dns = home.add("dns", "/etc/localtime", &["n2", "n3"]);
+        dns["Mode"] = json!({"Global": {}});
+        dns["EndpointSpec"] = json!({"Ports": [{"PublishedPort": 53, "TargetPort": 53, "Protocol": "udp", "PublishMode": "host"}]});
+        home
+    }
+
+    fn add(&mut self, name: &str, path: &str, nodes: &[&str]) -> &mut Value {
+        let task = json!({
+            "ContainerSpec": {"Image": name, "Mounts": [{"Type": "bind", "Source": path, "Target": "/data"}]},
+            "Placement": {"Constraints": ["node.role == worker", "node.labels.room == hall"]},
+        });
+        let spec = json!({"Name": name, "Labels": {NAMESPACE: "web"}, "Mode": {"Replicated": {"Replicas": 1}}, "TaskTemplate": task});
+        self.swarm.tasks.extend(nodes.iter().map(|node| {
+            json!({"ID": format!("{name}-{node}"), "ServiceID": name, "NodeID": node, "DesiredState": "running", "Status": {"State": "running"}})
+        }));
+        self.swarm.services.push(json!({"ID": name, "Spec": spec}));
+        &mut self.swarm.services.last_mut().unwrap()["Spec"]
+    }
+
+    fn input(&self) -> GateInput<'_> {
+        let address = Address {
+            socket: "192.0.2.53:53".parse().unwrap(),
+            protocol: "udp".into(),
+            on: vec!["n2".into(), "n3".into()],
+        };
+        let layout = Layout {
+            addresses: vec![address],
+            disks: vec![("n2".into(), "/mnt/disk".into())],
+            ..Layout::default()
+        };
+        let anonymous = vec![Anonymous {
+            service: "app".into(),
+            target: "/var/db".into(),
+            files: 1,
+            ..Anonymous::default()
+        }];
+        let files = [("n2".into(), TaskFiles { filled: vec!["/srv/db".into()], anonymous })].into();
+        GateInput { files, ..GateInput::new(&self.swarm, layout, self.world.view().hosts) }
+    }
+}
+
+fn plan(node: &str, actions: impl IntoIterator<Item = Action>) -> Plan {
+    Plan::of(PhaseName::Swarm, actions.into_iter().map(|action| Step { node: node.into(), action }).collect())
+}
+
+fn set(availability: &str) -> SwarmAction {
+    SwarmAction::SetAvailability {
+        node_id: "n2".into(),
+        name: "n2".into(),
+        availability: availability.into(),
+    }
+}
+
+fn relabel(node: &str) -> SwarmAction {
+    SwarmAction::Label {
+        node_id: Some(node.into()),
+        labels: [("room".into(), "cellar".into())].into(),
+        remove: [].into(),
+    }
+}
+
+fn table(input: &GateInput<'_>, actions: &[SwarmAction]) -> Vec<String> {
+    let checked = check(&plan("n2", actions.iter().cloned().map(Action::Swarm)), input);
+    checked.interruptions.iter().map(|it| format!("{} {}", it.service, it.what)).collect()
+}
+
+#[test]
+fn the_table_says_what_happens() {
+    let home = Home::new();
+    assert_eq!(
+        table(&home.input(), &[set("drain")]),
+        ["app moves to n3", "db waits until n2 is back", "dns loses its task on n2"]
+    );
+    assert_eq!(table(&home.input(), &[relabel("n2")])[1], "db stays down: /srv/db is on n2");
+    assert_eq!(
+        table(&home.input(), &[relabel("n2"), relabel("n3")])[0],
+        "app stays down: no node has the label room=hall"
+    );
+}
+
+#[test]
+fn only_a_service_that_is_known_to_need_no_files_moves() {
+    let mut home = Home::new();
+    let db = |input: GateInput<'_>| table(&input, &[set("drain")]).remove(1);
+    assert_eq!(db(GateInput { files: [].into(), ..home.input() }), "db waits until n2 is back");
+    assert_eq!(
+        db(GateInput { files: [("n2".into(), TaskFiles::default())].into(), ..home.input() }),
+        "db moves to n3"
+    );
+    assert_eq!(
+        db(GateInput { layout: Layout { shared: vec!["/srv".into()], ..Layout::default() }, ..home.input() }),
+        "db moves to n3"
+    );
+    home.swarm.services[0]["Spec"]["Labels"]["skep.anywhere"] = "true".into();
+    assert_eq!(db(home.input()), "db moves to n3");
+}
+
+#[test]
+fn an_image_matters_only_for_a_task_that_moves() {
+    let (home, drain) = (Home::new(), plan("n2", [Action::Swarm(set("drain"))]));
+    let is_refused = |image: &str| {
+        check(
+            &drain,
+            &GateInput {
+                unobtainable: [(("n3".into(), image.into()), String::new())].into(),
+                ..home.input()
+            },
+        )
+        .is_refused()
+    };
+    assert_eq!(["app", "db", "dns"].map(is_refused), [true, false, false]);
+}
+
+#[test]
+fn a_plan_that_leaves_tasks_alone_asks_nobody() {
+    assert!(
+        !concerns_tasks(&Plan::default())
+            && !concerns_tasks(&plan("n1", [Action::Swarm(SwarmAction::ReplaceTokens)]))
+    );
+    let (home, idle) = (Home::new(), StackChange::default());
+    assert_eq!(idle.forecast(&home.input(), &[]).stopping(), Default::default());
+    assert_eq!(*check(&idle, &home.input()).verdict(), Verdict::default());
+}

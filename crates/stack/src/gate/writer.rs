@@ -1,0 +1,44 @@
+//! Safeguard: a service and the one that takes its place never write to the same files.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::{Forecast, GateInput, Verdict};
+use crate::backup::folders::folder_name;
+use crate::docker::Spec;
+use crate::stack::image::Image;
+use crate::stack::plan::advice;
+
+pub(super) fn judge(_: &GateInput<'_>, forecast: &Forecast, verdict: &mut Verdict) {
+    for one in &forecast.disruptions {
+        let Some(next) = one.next.as_ref().filter(|next| !Spec(next).is_off()) else { continue };
+        let new = &written(next) - &one.before.as_ref().map(written).unwrap_or_default();
+        let shared = |other: &Value| written(other).intersection(&new).next().cloned();
+        let removed = forecast
+            .disruptions
+            .iter()
+            .filter(|it| it.next.is_none() && it.before.as_ref().and_then(shared).is_some());
+        verdict.stop_first.extend(removed.map(|it| it.service.clone()));
+        // Another program, such as one that makes dumps, may be meant to work beside it.
+        let program = |spec: &Value| Image::read(Spec(spec).image()).repository();
+        for old in forecast.orphans.iter().filter(|old| !Spec(old).is_off() && program(old) == program(next))
+        {
+            let (service, name) = (&one.service, Spec(old).name());
+            verdict.refusals.extend(shared(old).map(|files| {
+                advice(
+                    format!("{service} would write to {files} beside {name}, which the files no longer have"),
+                    format!("deploy the whole stack with `--prune`, which stops {name} first; if both should run, name both in the files"),
+                )
+            }));
+        }
+    }
+}
+
+/// Volumes on a server count too: two writers destroy a database there as well.
+fn written(spec: &Value) -> BTreeSet<String> {
+    let mounts = Spec(spec).mounts().filter(|mount| mount.is_writable());
+    mounts
+        .filter_map(|mount| mount.path_of_node().map_or(mount.source().map(str::to_owned), folder_name))
+        .collect()
+}

@@ -1,0 +1,205 @@
+//! What skep checks before a task stops. Each test looks at the files and tasks themselves afterwards.
+
+use std::fs;
+
+use crate::support::{Bench, Run, Test};
+
+pub(crate) fn trials() -> Vec<Test> {
+    vec![
+        ("no_command_moves_a_task_to_a_node_without_its_image", image),
+        ("a_task_with_files_waits_for_its_node", data),
+        ("files_in_anonymous_volumes_are_named_before_they_go", anonymous),
+        ("a_changed_label_names_the_services_that_stay_down", labels),
+        ("a_renamed_service_or_volume_keeps_its_files_and_one_writer", renames),
+        ("a_service_keeps_its_disk_and_follows_its_stick", hardware),
+    ]
+}
+
+/// A manager, and a worker that gets the first task.
+fn lab(test: &str) -> Bench {
+    let bench = Bench::with_engine(test, 2);
+    for node in ["n1", "n2"] {
+        bench.on(node, "mkdir /srv/db");
+        import(&bench, node, "- localhost/app");
+    }
+    inventory(&bench, ["", ""], "");
+    skep(&bench, "up").exits(0);
+    bench
+}
+
+fn import(bench: &Bench, node: &str, words: &str) {
+    bench.on(node, &format!("cd /; tar -c bin lib $(ls -d lib64) | docker import {words}"));
+}
+
+fn inventory(bench: &Bench, [n1, n2]: [&str; 2], rest: &str) {
+    bench.inventory(&[("n1", &format!("manager, {n1}")), ("n2", &format!("worker, {n2}"))], rest);
+}
+
+/// Backups to n1.
+fn backup(bench: &Bench, volumes: &str) -> String {
+    fs::write(bench.file("password"), "open barley").unwrap();
+    let (to, key) = (bench.address("n1"), bench.lab().key());
+    format!(
+        "backup: {{to: 'sftp:root@{to}:/srv/backup', password: {{file: password}}, credentials: {}, volumes: {{{volumes}}}}}\n",
+        key.display()
+    )
+}
+
+fn skep(bench: &Bench, words: &str) -> Run {
+    bench.skep(&Vec::from_iter(words.split(' ').chain(["--yes"])))
+}
+
+/// A service that notes each start, and whether another one has its files then. It takes three seconds to stop.
+fn stack(mount: &str, deploy: &str) -> String {
+    format!(
+        "volumes: {{data: {{}}}}\nservices:\n  db:\n    image: localhost/app\n    stop_grace_period: 3s
+    command: [sh, -c, 'mkdir -p /db; exec 3>>/db/log; flock -n 3 && echo start >&3 || echo second >&3; exec sleep infinity']
+    volumes: ['/usr:/usr:ro', {mount}]\n    deploy: {{update_config: {{monitor: 1s}}, {deploy}}}\n"
+    )
+}
+
+fn deploy(bench: &Bench, text: &str, flags: &str) -> Run {
+    fs::write(bench.file("web.yml"), text).unwrap();
+    skep(bench, &format!("stack deploy web -c {}{flags}", bench.file("web.yml").display()))
+}
+
+fn deploy_on_n2(bench: &Bench, text: &str) -> Run {
+    bench.on("n1", "docker node update --availability pause n1");
+    let run = deploy(bench, text, "").exits(0);
+    bench.on("n1", "docker node update --availability active n1");
+    run
+}
+
+#[track_caller]
+fn has_started(bench: &Bench, node: &str, times: usize) {
+    bench.settles_to(
+        node,
+        "docker exec $(docker ps -q) cat /db/log | xargs",
+        &vec!["start"; times].join(" "),
+    );
+}
+
+fn image() {
+    let bench = &lab("gate-image");
+    bench.on("n1", "docker rmi localhost/app");
+    deploy_on_n2(bench, &stack("", ""));
+    let is_refused = |command: &str| {
+        let task = bench.on("n2", "docker ps -q");
+        skep(bench, command)
+            .exits(1)
+            .prints("web_db may move to n1, which cannot get its image localhost/app");
+        assert_eq!(bench.on("n2", "docker ps -q"), task, "{command}");
+    };
+    ["node drain n2", "node rm n2", "swarm leave n2"].into_iter().for_each(is_refused);
+    deploy_on_n2(bench, &stack("'data:/db'", ""));
+    inventory(bench, ["", ""], &backup(bench, ""));
+    skep(bench, "up").exits(0);
+    skep(bench, "volume backup").exits(0);
+    ["volume move web_data n1", "volume use web_data n1 --empty", "volume restore web_data --on n1"]
+        .into_iter()
+        .for_each(is_refused);
+    import(bench, "n1", "- localhost/app");
+    skep(bench, "volume move web_data n1").exits(0).prints("moves to n1");
+    has_started(bench, "n1", 2);
+}
+
+fn data() {
+    let (bench, text) = (&lab("gate-data"), stack("'/srv/db:/db'", ""));
+    deploy_on_n2(bench, &text).prints("give it a place");
+    let drain = skep(bench, "node drain n2").exits(0).prints("waits until n2 is back");
+    drain.prints("skep volume move /srv/db n1").prints("skep.anywhere");
+    bench.settles_to("n2", "docker ps -q", "");
+    skep(bench, "status").prints("skep node activate n2");
+    skep(bench, "node activate n2").exits(0);
+    has_started(bench, "n2", 2);
+    deploy(bench, &text, "").exits(0);
+    skep(bench, "stack rollback web").exits(0);
+    inventory(bench, ["", ""], "engine: {options: {log-level: warn}}\n");
+    skep(bench, "up").exits(0).prints("waits until n2 is back");
+    has_started(bench, "n2", 3);
+    assert_eq!(bench.on("n1", "ls /srv/db"), "");
+
+    deploy(bench, &stack("'/srv/db:/db'", "labels: {skep.anywhere: 'true'}"), "").exits(0);
+    skep(bench, "node drain n2").exits(0).prints("moves to n1");
+    has_started(bench, "n1", 1);
+}
+
+fn anonymous() {
+    let (bench, line) = (&lab("gate-anon"), "add `- db-db:/db` to the `volumes`");
+    ["n1", "n2"].iter().for_each(|node| import(bench, node, "-c 'VOLUME /db' - localhost/app"));
+    deploy_on_n2(bench, &stack("", "")).says(line);
+    for command in [&["stack", "restart", "web"][..], &["shutdown"], &["node", "drain", "n2"]] {
+        bench
+            .skep(command)
+            .exits(1)
+            .prints("deletes the anonymous volume")
+            .prints("1 file in /db")
+            .prints(line);
+    }
+    deploy_on_n2(bench, &stack("'data:/db'", "")).prints("deletes the anonymous volume").never(line);
+    skep(bench, "stack restart web").exits(0).never("anonymous");
+    has_started(bench, "n2", 2);
+}
+
+fn labels() {
+    let (bench, hall, cellar) = (&lab("gate-label"), "labels: {room: hall}", "labels: {room: cellar}");
+    inventory(bench, ["", hall], "");
+    skep(bench, "up").exits(0);
+    deploy(bench, &stack("", "placement: {constraints: [node.labels.room == hall]}"), "").exits(0);
+    inventory(bench, ["", cellar], "");
+    skep(bench, "plan").exits(0).prints("web_db stays down: no node has the label room=hall");
+    inventory(bench, [hall, cellar], "");
+    skep(bench, "up").exits(0).prints("moves to n1").never("stays down");
+    has_started(bench, "n1", 1);
+    skep(bench, "undo last").exits(0).prints("moves to n2");
+    has_started(bench, "n2", 1);
+}
+
+fn renames() {
+    let (bench, text) = (&lab("gate-rename"), stack("'data:/db'", ""));
+    deploy_on_n2(bench, &text);
+    let text = text.replace("  db:", "  store:");
+    deploy(bench, &text, "").exits(1).prints("would write to web_data beside web_db").prints("--prune");
+    deploy(bench, &text, " --prune").exits(0);
+    has_started(bench, "n2", 2);
+
+    let text = text.replace("data", "rows");
+    deploy(bench, &text, "")
+        .exits(1)
+        .prints("write `name: web_data`")
+        .prints("skep volume use web_rows n2 --empty");
+    deploy(bench, &text.replace("rows: {}", "rows: {name: web_data}"), "").exits(0);
+    has_started(bench, "n2", 2);
+    skep(bench, "volume use web_rows n2 --empty").exits(0);
+    deploy(bench, &text, "").exits(0);
+    has_started(bench, "n2", 1);
+}
+
+fn hardware() {
+    let bench = &lab("gate-disk");
+    let disk = format!(
+        "disks: {{/mnt/disk: {{id: {}, format: ext4}}}}",
+        crate::hardware::attach(bench, "n2", "64M", "e2fsprogs")
+    );
+    let (stick, backup) = ("devices: {stick: /dev/stick}", backup(bench, "/mnt/disk/db: freeze"));
+    ["n1", "n2"].iter().for_each(|node| drop(bench.on(node, "mknod /dev/stick c 10 229")));
+    inventory(bench, ["", &format!("{disk}, {stick}")], &backup);
+    skep(bench, "up --format-disk n2:/mnt/disk").exits(0);
+    ["n1", "n2"].iter().for_each(|node| drop(bench.on(node, "mkdir -p /mnt/disk/db")));
+    deploy(bench, &stack("'/mnt/disk/db:/db'", ""), "").exits(0);
+    has_started(bench, "n2", 1);
+    skep(bench, "volume backup").exits(0);
+    for command in ["volume move /mnt/disk/db n1", "volume restore /mnt/disk/db --on n1"] {
+        skep(bench, command).exits(6).prints("belongs on the disk at /mnt/disk");
+    }
+    assert_eq!(bench.on("n1", "ls /mnt/disk/db"), "");
+
+    skep(bench, "stack rm web").exits(0);
+    deploy(bench, &(stack("'data:/db'", "") + "    devices: [/dev/stick]\n"), "").exits(0);
+    inventory(bench, [stick, &disk], &backup);
+    skep(bench, "up").prints("web_db stays down").prints("skep volume move web_data n1");
+    bench.settles_to("n2", "docker ps -q", "");
+    skep(bench, "status").prints("skep volume move web_data n1");
+    skep(bench, "volume move web_data n1").exits(0);
+    has_started(bench, "n1", 2);
+}
