@@ -51,7 +51,7 @@ fn open_with(bench: &Bench, node: &str, user: &str) -> String {
 
 /// Fails if anybody is logged in without a password, or the wizard runs.
 fn consoles_ask(bench: &Bench, node: &str) {
-    bench.on(node, "! pgrep -af '[l]ogin -f|[a]rmbian-firstlogin'");
+    bench.on(node, "! pgrep -ax login && ! pgrep -af '[a]rmbian-firstlogin'");
     bench.settles_to(node, "tail -c 7 /run/console", "login:");
 }
 
@@ -90,7 +90,7 @@ fn left_open(bench: &Bench) {
         "cd /etc/systemd/system/serial-getty@.service.d
          printf '[Service]\\nExecStart=\\nExecStart=-/sbin/agetty --autologin root %%I $TERM\\n' > override.conf
          systemctl daemon-reload; systemctl restart 'serial-getty@*'; rm override.conf; systemctl daemon-reload
-         until pgrep -f '[l]ogin -f'; do sleep 0.1; done",
+         until pgrep -x login; do sleep 0.1; done",
     );
     let open = format!("/dev/pts/{console}");
     bench
