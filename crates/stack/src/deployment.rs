@@ -2,11 +2,12 @@
 //! input or output.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 
 use serde_json::Value;
 
 use crate::cluster::Finding;
+use crate::cluster::hardware::of_disk;
+use crate::facts::hardware::{DataDisk, DiskState};
 use crate::docker::{EditSpec, Labels};
 use crate::gate::StackChange;
 use crate::inventory::model::{Inventory, NodeName};
@@ -63,8 +64,8 @@ pub struct DeploymentFacts {
     pub ties: Ties,
     /// The paths, ports and plugins of the nodes.
     pub hosts: BTreeMap<NodeName, HostAnswer>,
-    /// The mount points of their data disks.
-    pub disks: Vec<(NodeName, PathBuf)>,
+    /// Their data disks.
+    pub disks: Vec<(NodeName, DataDisk)>,
     /// The rights that the missing plugins want, or why they are not known.
     pub rights: BTreeMap<String, Result<Value, String>>,
     /// Warnings about this computer.
@@ -135,7 +136,8 @@ fn warn_of_data(input: &Deployment<'_>, swarm: &Observed, Planned { shown, work,
     shown
         .warnings
         .extend(work.iter().filter_map(|work| Some(Writers::of(&work.spec, &inventory.shares)?.planned())));
-    shown.warnings.extend(disks::warnings(work, &swarm.nodes, inventory, &input.facts.disks));
+    let points = Vec::from_iter(input.facts.disks.iter().map(|(node, disk)| (node.clone(), disk.at.clone())));
+shown.warnings.extend(disks::warnings(work, &swarm.nodes, inventory, &points));
 }
 
 fn explain_waits(input: &Deployment<'_>, swarm: &Observed, Planned { shown, unsettled, .. }: &mut Planned) {
@@ -168,7 +170,9 @@ fn check_hosts(input: &Deployment<'_>, swarm: &Observed, Planned { shown, work, 
     shown.folders.sort();
     shown.folders.dedup();
     if !seen.is_empty() {
-        let (errors, warnings) = hosts::findings(work, &swarm.nodes, &seen);
+        let unmounted = input.facts.disks.iter().filter(|(_, disk)| disk.state == DiskState::Missing);
+        let unmounted = Vec::from_iter(unmounted.filter_map(|(node, disk)| Some((&*disk.at, of_disk(node, disk)?))));
+        let (errors, warnings) = hosts::findings_with_disks(work, &swarm.nodes, &seen, &unmounted);
         shown.problems.extend(errors);
         shown.warnings.extend(warnings);
     }

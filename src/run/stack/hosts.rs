@@ -28,7 +28,7 @@ pub(crate) async fn ask(
     let ask = async |session: &HostSession| Ok(look(session, questions[session.node()].clone()).await);
     for (node, answer) in flow.on_nodes(|node| questions.contains_key(node), ask).await {
         let Ok(Some((answer, disks))) = answer else { continue };
-        facts.disks.extend(disks.into_iter().map(|disk| (node.clone(), disk.at)));
+        facts.disks.extend(disks.into_iter().map(|disk| (node.clone(), disk)));
         facts.hosts.insert(node, answer);
     }
 }

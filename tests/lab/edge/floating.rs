@@ -80,18 +80,14 @@ fn drain(bench: &Bench, address: &str) {
         bench.on(holder, "journalctl --rotate --vacuum-time=1us 2>/dev/null");
         skep(bench, &format!("node drain {holder}")).exits(0);
     });
-    has_yielded(bench, drained);
+    assert!(has_yielded(bench, drained));
     skep(bench, &format!("node activate {drained}")).exits(0);
 }
 
-/// The node has given its address up before keepalived's own check has failed.
-#[track_caller]
-fn has_yielded(bench: &Bench, node: &str) {
+/// Whether the node has given its address up before keepalived's own check has failed.
+fn has_yielded(bench: &Bench, node: &str) -> bool {
     let log = bench.on(node, "journalctl -o cat -u skep-floating");
-    assert!(
-        log.find("Entering FAULT").is_some_and(|fault| !log[..fault].contains("_answers) failed")),
-        "{log}"
-    );
+    !log[..log.find("Entering FAULT").expect(&log)].contains("_answers) failed")
 }
 
 pub(super) fn hand_overs() {
@@ -116,7 +112,7 @@ pub(super) fn hand_overs() {
             skep(bench, command).exits(0);
             sleep(Duration::from_secs(8));
         });
-        has_yielded(bench, holder);
+        assert!(has_yielded(bench, holder), "{what}");
     };
     inventory(bench, &format!("{floating}}}\nengine: {{options: {{log-level: warn}}"));
     rolls("a rolling restart", "up");
@@ -131,7 +127,7 @@ pub(super) fn hand_overs() {
     // The task ignores its signal, so it serves until the end of its grace period.
     write(
         &super::STACK
-            .replace("period: 0s", "period: 60s")
+            .replace("period: 0s", "period: 10s")
             .replace("mode: global", "placement: {constraints: [node.hostname == n2]}"),
     );
     skep(bench, "stack deploy web").exits(0);
@@ -139,9 +135,9 @@ pub(super) fn hand_overs() {
     assert_eq!(holder(), "n2");
     gap(bench, "a drain of the only task", 0.3, || {
         skep(bench, "node drain n2").exits(0).prints(&warning);
-        sleep(Duration::from_secs(6));
+        held(bench, &names(), address, 0);
     });
-    assert_eq!(bench.on("n2", "journalctl -o cat -u skep-floating | grep Entering; true"), "");
+    assert!(!has_yielded(bench, "n2"));
 }
 
 pub(super) fn usual() {

@@ -56,16 +56,25 @@ fn chooses_containerd((major, ..): Release, options: &Value, host: &Host) -> boo
     }
 }
 
-/// Whether the running engine of a node has the containerd store after the plan. None if it keeps its store.
+/// Whether the engine of a node has the containerd store after the plan. None if it keeps its images: each driver of a store
+/// has its own.
 pub fn changes_to_containerd(plan: &Plan, node: &NodeName, host: &Host) -> Option<bool> {
     let steps = || plan.steps().map(|(_, step)| step);
-    steps().find(|step| step.node == *node && step.action.effect().stops_engine())?;
     let (changes, options) = (changes(steps(), node), Value::from(engine_options::in_file(host)));
     let written = changes.iter().find_map(|change| {
         let Change::Daemon(change) = change else { return None };
         Some(serde_json::from_str::<Value>(change.after.as_deref().unwrap_or_default()).unwrap_or_default())
     });
-    let (now, has) = (running_release(host)?, host.engine()?.settings.has_containerd_store());
+    let now = running_release(host).or_else(|| [DOCKER_ENGINE, ENGINE].iter().find_map(|it| release(plain(host.installed(it)?))))?;
+    let (has, driver) = match host.engine() {
+        Some(engine) => {
+            steps().find(|step| step.node == *node && step.action.effect().stops_engine())?;
+            (engine.settings.has_containerd_store(), &*engine.storage_driver)
+        }
+        None if host.facts.swarm_files.certificate.is_empty() => return None,
+        None => (chooses_containerd(now, &options, host), options["storage-driver"].as_str().unwrap_or("overlay2")),
+    };
+    let next_driver = written.as_ref().and_then(|options| options["storage-driver"].as_str());
     let gets = chooses_containerd(
         next_release(host, &changes).unwrap_or(now),
         written.as_ref().unwrap_or(&options),
@@ -74,7 +83,8 @@ pub fn changes_to_containerd(plan: &Plan, node: &NodeName, host: &Host) -> Optio
     let is_unread =
         matches!(host.observed.get(&Key::Daemon(())), Some(Ok(Observed::Daemon(file))) if file.stale);
     // If the file does not explain the store of the running engine, a flag has chosen it, and chooses it again.
-    (gets != has && (is_unread || chooses_containerd(now, &options, host) == has)).then_some(gets)
+    let is_new = gets != has && (is_unread || chooses_containerd(now, &options, host) == has);
+    (is_new || !has && next_driver.is_some_and(|next| next != driver)).then_some(gets)
 }
 
 /// Whether the plan gives a running engine a release that allocates no overlay network with an IPv6 subnet.

@@ -20,7 +20,7 @@ use crate::stack::plan::advice;
 use crate::volumes::left_behind;
 use crate::words::{list, typed_word};
 
-pub(super) const ANYWHERE: &str =
+const ANYWHERE: &str =
     "if its files do not matter, deploy it with `skep.anywhere: \"true\"` under `deploy.labels`";
 
 /// Labels that a node gets, and constraints that keep services there.
@@ -79,7 +79,7 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
     }
 }
 
-fn needs_its_files(spec: &Value) -> bool {
+pub(super) fn needs_its_files(spec: &Value) -> bool {
     pins::is_single(spec) && !pins::runs_anywhere(spec)
 }
 
@@ -169,6 +169,11 @@ impl SingleTask<'_> {
         let message =
             format!("{service} may start on {other} without its files in {files}, which are on {home}");
         let way = how_to_move(input, &first, &other.0);
+        // The label would also set it free from the volumes that it follows.
+        let opt_out = match input.layout.caches.is_some() && !followed.is_subset(&volumes) {
+            true => format!("if these files do not matter, write `{first}: cache` under `backup.volumes`"),
+            false => ANYWHERE.to_owned(),
+        };
         volumes.retain(|name| !self.is_in_use_elsewhere(name));
         if must_leave {
             let first = if one.cause == Cause::Data {
@@ -176,18 +181,18 @@ impl SingleTask<'_> {
             } else {
                 "deploy it without a constraint of your own; then, "
             };
-            return verdict.refusals.push(advice(message, format!("{first}{way}; {ANYWHERE}")));
+            return verdict.refusals.push(advice(message, format!("{first}{way}; {opt_out}")));
         }
         if volumes.is_empty() {
             let help = format!(
-                "another node has a copy in use too, so keep it where it is: deploy it with the constraint `node.labels.{NODE_LABEL} == {home}`; {ANYWHERE}"
+                "another node has a copy in use too, so keep it where it is: deploy it with the constraint `node.labels.{NODE_LABEL} == {home}`; {opt_out}"
             );
             return verdict.refusals.extend(successors.first().map(|_| advice(message, help)));
         }
         if !successors.is_empty() && !volumes.is_subset(&followed) {
             let message =
                 format!("{service} has files in {files} on {home}, so skep pins it to {home} from now on");
-            verdict.warnings.push(Finding::warning(message).remedy(format!("{way}; {ANYWHERE}")));
+            verdict.warnings.push(Finding::warning(message).remedy(format!("{way}; {opt_out}")));
         }
         let services = successors.iter().map(|spec| Spec(spec).name().to_owned()).collect();
         let (node_id, volumes) = (Node(member).id().to_owned(), Vec::from_iter(volumes));

@@ -1,7 +1,11 @@
 //! The forecast of a plan that makes, changes or removes services.
 
+use std::path::Path;
+
 use serde_json::Value;
 
+use super::data::needs_its_files;
+use crate::stack::local_files::data_of;
 use super::forecast::{Disruption, Forecast, Nodes, names, places};
 use super::{GateInput, Subject, Tie, Verdict};
 use crate::docker::{EditSpec, Labels, Service, Spec};
@@ -31,8 +35,12 @@ impl StackChange {
     /// Gives running services other specifications, without their files.
     pub fn replace<'s>(next: impl IntoIterator<Item = (&'s Value, Value)>, swarm: &Observed) -> Self {
         let (mut planned, networks) = (Planned::default(), network_names(swarm));
-        for (service, spec) in next {
+        for (service, mut spec) in next {
             let now = Service(service).spec();
+            // An earlier version may be from before the service was tied.
+            let is_used = |volume: &String| data_of(&spec).any(|own| Path::new(&own).starts_with(volume));
+            let ties = Vec::from_iter(pins::of(now.0).into_iter().filter(|it| needs_its_files(&spec) && is_used(it)));
+            pins::add(&mut spec, &ties);
             let difference = compare_services(now.0, &spec, &networks);
             let restarts =
                 difference.restarts || now.template().restarts() != Spec(&spec).template().restarts();

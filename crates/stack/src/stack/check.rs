@@ -23,7 +23,11 @@ pub(super) fn networks(stack: &Stack, observed: &Observed, plan: &mut StackPlan)
                 let help = "engines cannot change a network: use one with another name, and with a free IPv4 subnet or none";
                 plan.problems.push(advice(networks::unallocated(wanted.unwrap_or(there), observed), help));
             }
-            (None, Some(_)) => plan.networks.push(network.name.clone()),
+            (None, Some(spec)) => {
+    let services = stack.services.iter().map(|service| docker::Spec(&service.spec));
+    plan.problems.extend(networks::too_small(docker::Network(spec), services));
+    plan.networks.push(network.name.clone());
+}
             (None, None) if !network.is_of_the_node() => {
                 let message = format!("the external network `{}` does not exist in the swarm", network.name);
                 let help = format!(

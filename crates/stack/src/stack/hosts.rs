@@ -78,7 +78,17 @@ pub fn findings(
     nodes: &[Value],
     seen: &BTreeMap<NodeName, HostAnswer>,
 ) -> (Vec<Finding>, Vec<Finding>) {
-    let (mut errors, mut warnings) = (unknown_plugins(work, nodes, seen), Vec::new());
+    findings_with_disks(work, nodes, seen, &[])
+}
+
+/// The same, if these disks are not mounted.
+pub(crate) fn findings_with_disks(
+    work: &[ServiceChange],
+    nodes: &[Value],
+    seen: &BTreeMap<NodeName, HostAnswer>,
+    unmounted: &[(&std::path::Path, Finding)],
+) -> (Vec<Finding>, Vec<Finding>) {
+let (mut errors, mut warnings) = (unknown_plugins(work, nodes, seen), Vec::new());
     for work in work {
         let service = work.name();
         let all: Vec<_> =
@@ -106,7 +116,8 @@ pub fn findings(
                 list(&without)
             );
             let of = if without.len() == all.len() { &mut errors } else { &mut warnings };
-            of.push(advice(message, help));
+            let cause = unmounted.iter().find(|(at, it)| path.starts_with(at) && without.iter().any(|node| it.nodes.contains(node)));
+            of.push(advice(message, cause.map_or(help.to_owned(), |(_, it)| format!("{}: {}", it.message, it.help()))));
         }
         let mut faulty: BTreeMap<&(Volume, VolumeTrouble), Vec<&NodeName>> = BTreeMap::new();
         for name in &all {
