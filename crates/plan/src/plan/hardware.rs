@@ -206,9 +206,11 @@ fn resources(view: &View<'_>, node: &Node, host: &Host) -> Vec<Resource> {
     all
 }
 
+/// Engine 26 removes the containers of tasks when it stops, so their paths are noted first.
+const NOTE_BINDS: &str = r#"cd "$0" && grep -ohs '"Source":"/[^"]*' containers/*/config.v2.json skep-binds | sort -u -o skep-binds"#;
+
 /// Before the engine starts, each empty mount point is closed to writes. The engine waits only for disks that are listed or
-/// that a container or a task has named: a disk for backups may be away on purpose. A manager keeps its vote without them.
-/// Engines from 26 on remove the containers of tasks when they stop.
+/// that a container has used: a disk for backups may be away on purpose. A manager keeps its vote without them.
 fn wait_for_others(root: &Path, points: &[&PathBuf], is_listed: impl Fn(&Path) -> bool) -> String {
     if points.is_empty() {
         return String::new();
@@ -219,8 +221,10 @@ fn wait_for_others(root: &Path, points: &[&PathBuf], is_listed: impl Fn(&Path) -
         points.iter().flat_map(|at| [at.display().to_string(), unit_name(at), is_listed(at).to_string()]);
     let words = [script, "sh".to_owned(), root.display().to_string()].into_iter().chain(each);
     format!(
-        "[Service]\nExecStartPre=-/bin/sh -c {}\n",
-        words.map(|word| unit_word(&word)).collect::<Vec<_>>().join(" ")
+        "[Service]\nExecStartPre=-/bin/sh -c {}\nExecStop=-/bin/sh -c {} {}\n",
+        words.map(|word| unit_word(&word)).collect::<Vec<_>>().join(" "),
+        unit_word(NOTE_BINDS),
+        unit_word(&root.to_string_lossy())
     )
 }
 
