@@ -109,6 +109,7 @@ fn data() {
     let drain = skep(bench, "node drain n2").exits(0).prints("waits until n2 is back");
     drain.prints("skep volume move /srv/db n1").prints("skep.anywhere");
     bench.settles_to("n2", "docker ps -q", "");
+    skep(bench, "stack rollback web --timeout 5s");
     skep(bench, "status").prints("skep node activate n2");
     skep(bench, "node activate n2").exits(0);
     has_started(bench, "n2", 2);
@@ -117,6 +118,11 @@ fn data() {
     inventory(bench, ["", ""], "engine: {options: {log-level: warn}}\n");
     skep(bench, "up").exits(0).prints("waits until n2 is back");
     has_started(bench, "n2", 3);
+    skep(bench, "swarm leave n2").exits(0).prints("stays down: /srv/db is on n2");
+    skep(bench, "up").says("skep volume use /srv/db NODE");
+    skep(bench, "volume use /srv/db n2").exits(0);
+    has_started(bench, "n2", 4);
+    skep(bench, &format!("stack diff other -c {}", bench.file("web.yml").display())).prints("beside web_db");
     assert_eq!(bench.on("n1", "ls /srv/db"), "");
 
     deploy(bench, &stack("'/srv/db:/db'", "labels: {skep.anywhere: 'true'}"), "").exits(0);
@@ -164,6 +170,9 @@ fn renames() {
     has_started(bench, "n2", 2);
 
     let text = text.replace("data", "rows");
+    deploy(bench, &text.replace("  store:", "  third:"), " --prune")
+        .exits(1)
+        .prints("write `name: web_data`");
     deploy(bench, &text, "")
         .exits(1)
         .prints("write `name: web_data`")
@@ -173,6 +182,15 @@ fn renames() {
     skep(bench, "volume use web_rows n2 --empty").exits(0);
     deploy(bench, &text, "").exits(0);
     has_started(bench, "n2", 1);
+
+    let on = |node: &str| {
+        stack("'/srv/db:/db'", &format!("placement: {{constraints: [node.hostname == {node}]}}"))
+    };
+    deploy(bench, &on("n2"), " --prune").exits(0);
+    skep(bench, "stack rm web").exits(0);
+    deploy(bench, &on("n1"), "").exits(1).prints("/srv/db");
+    deploy(bench, &stack("'/srv/db:/db'", ""), "").exits(0);
+    has_started(bench, "n2", 2);
 }
 
 fn hardware() {

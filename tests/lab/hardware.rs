@@ -213,7 +213,11 @@ fn pools() {
     bench.settles_to("n1", "cat /mnt/disk1/starts | wc -l", "2");
     bench.on("n1", "umount -l /mnt/disk1");
     skep(bench, "status").exits(1).prints("the disk for /mnt/disk1 on n1 is not mounted");
-    fs::write(bench.file("web.yml"), format!("services: {{app: {{{}}}}}\n", service.replace("/srv/pool", "/mnt/disk1/a"))).unwrap();
+    fs::write(
+        bench.file("web.yml"),
+        format!("services: {{app: {{{}}}}}\n", service.replace("/srv/pool", "/mnt/disk1/a")),
+    )
+    .unwrap();
     skep(bench, "stack deploy web").exits(1).prints("is not mounted").never("create it there");
     bench.on("n1", "systemctl stop docker docker.socket");
     inventory(bench, &[("n1", "manager")], "", "engine: {options: {storage-driver: vfs}}\n");

@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use crate::cluster::Finding;
 use crate::cluster::hardware::of_disk;
-use crate::facts::hardware::{DataDisk, DiskState};
 use crate::docker::{EditSpec, Labels};
+use crate::facts::hardware::{DataDisk, DiskState};
 use crate::gate::StackChange;
 use crate::inventory::model::{Inventory, NodeName};
 use crate::registry::engine_help;
@@ -137,7 +137,7 @@ fn warn_of_data(input: &Deployment<'_>, swarm: &Observed, Planned { shown, work,
         .warnings
         .extend(work.iter().filter_map(|work| Some(Writers::of(&work.spec, &inventory.shares)?.planned())));
     let points = Vec::from_iter(input.facts.disks.iter().map(|(node, disk)| (node.clone(), disk.at.clone())));
-shown.warnings.extend(disks::warnings(work, &swarm.nodes, inventory, &points));
+    shown.warnings.extend(disks::warnings(work, &swarm.nodes, inventory, &points));
 }
 
 fn explain_waits(input: &Deployment<'_>, swarm: &Observed, Planned { shown, unsettled, .. }: &mut Planned) {
@@ -171,7 +171,8 @@ fn check_hosts(input: &Deployment<'_>, swarm: &Observed, Planned { shown, work, 
     shown.folders.dedup();
     if !seen.is_empty() {
         let unmounted = input.facts.disks.iter().filter(|(_, disk)| disk.state == DiskState::Missing);
-        let unmounted = Vec::from_iter(unmounted.filter_map(|(node, disk)| Some((&*disk.at, of_disk(node, disk)?))));
+        let unmounted =
+            Vec::from_iter(unmounted.filter_map(|(node, disk)| Some((&*disk.at, of_disk(node, disk)?))));
         let (errors, warnings) = hosts::findings_with_disks(work, &swarm.nodes, &seen, &unmounted);
         shown.problems.extend(errors);
         shown.warnings.extend(warnings);

@@ -18,7 +18,8 @@ pub(crate) async fn run(common: &Common, arguments: &Services) -> Result<u8, Fai
     let change =
         StackChange::replace(services.filter_map(|it| Some((it, Service(it).previous()?.0.clone()))), &swarm);
     if change.planned.work.is_empty() {
-        let failure = Failure::failed(format!("no service of `{}` has a previous version", arguments.stack));
+        let failure =
+            Failure::failed(format!("no chosen service of `{}` has a previous version", arguments.stack));
         return Err(
             failure.help("swarms keep one previous version per service; deploy the old files instead")
         );

@@ -13,7 +13,7 @@ use crate::run::options::Caller;
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::stack::local_files::data_of;
 use crate::stack::pins;
-use crate::volumes::{renames, restored, ties};
+use crate::volumes::{help_for_waiting, may_have_backup, renames, restored, ties};
 use crate::words::list;
 
 /// Ties services to the machines that have got their volumes back. Returns whether that is done.
@@ -69,6 +69,19 @@ pub(crate) async fn plan_for_others(flow: &Workflow<'_>) -> Option<crate::gate::
 
 /// Shows that plan, asks and executes it. Returns whether that is done.
 pub(in crate::run) async fn tie_others(flow: &mut Workflow<'_>) -> bool {
+    // A node that has joined again has lost the labels of its volumes.
+    if let Some(manager) =
+        manager::of(&flow.run, &flow.observation).filter(|_| !flow.observation.joined.is_empty())
+        && let Ok(swarm) = manager.running().await
+    {
+        for service in &swarm.services {
+            let waits =
+                help_for_waiting(service, &swarm, |_, volume| may_have_backup(flow.run.inventory, volume));
+            waits.iter().for_each(|(cause, help)| {
+                flow.run.note(&format!("{}: {cause}; {help}", Service(service).name()))
+            });
+        }
+    }
     match plan_for_others(flow).await {
         Some(plan) => flow.agree(DO_THIS, &plan) && flow.execute(&plan).await,
         None => true,

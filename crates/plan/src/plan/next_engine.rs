@@ -65,14 +65,18 @@ pub fn changes_to_containerd(plan: &Plan, node: &NodeName, host: &Host) -> Optio
         let Change::Daemon(change) = change else { return None };
         Some(serde_json::from_str::<Value>(change.after.as_deref().unwrap_or_default()).unwrap_or_default())
     });
-    let now = running_release(host).or_else(|| [DOCKER_ENGINE, ENGINE].iter().find_map(|it| release(plain(host.installed(it)?))))?;
+    let now = running_release(host)
+        .or_else(|| [DOCKER_ENGINE, ENGINE].iter().find_map(|it| release(plain(host.installed(it)?))))?;
     let (has, driver) = match host.engine() {
         Some(engine) => {
             steps().find(|step| step.node == *node && step.action.effect().stops_engine())?;
             (engine.settings.has_containerd_store(), &*engine.storage_driver)
         }
         None if host.facts.swarm_files.certificate.is_empty() => return None,
-        None => (chooses_containerd(now, &options, host), options["storage-driver"].as_str().unwrap_or("overlay2")),
+        None => (
+            chooses_containerd(now, &options, host),
+            options["storage-driver"].as_str().unwrap_or("overlay2"),
+        ),
     };
     let next_driver = written.as_ref().and_then(|options| options["storage-driver"].as_str());
     let gets = chooses_containerd(

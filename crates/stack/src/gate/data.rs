@@ -13,6 +13,7 @@ use crate::cluster::volume_labels::Place;
 use crate::cluster::{Finding, NODE_LABEL};
 use crate::docker::{Mount, Node, Service, Spec};
 use crate::inventory::model::NodeName;
+use crate::plan::task_effect::Absence;
 use crate::stack::local_files::{data_of, moves_between};
 use crate::stack::pins;
 use crate::stack::placement::eligible;
@@ -59,11 +60,17 @@ impl Tie {
 }
 
 pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Verdict) {
-    for one in forecast.losses() {
-        let Some((before, home)) = one.before.as_ref().zip(one.runs_on.first()) else { continue };
+    for one in &forecast.disruptions {
+        let Some(before) = &one.before else { continue };
+        let is_awaited =
+            |member: &&Value| pins::of(before).iter().any(|it| pins::place(member, it).is_some());
+        let awaited = names(input.swarm.nodes.iter().filter(is_awaited));
+        let Some(home) = one.runs_on.first().or(awaited.first()) else { continue };
         if pins::is_single(before) && needs_its_files(one.next.as_ref().unwrap_or(before)) {
             let task = SingleTask { input, forecast, one, before, home };
-            task.keep_with_files(verdict);
+            if !one.stops_on.is_empty() {
+                task.keep_with_files(verdict);
+            }
             task.compare_mounts(verdict);
         }
     }
@@ -157,9 +164,13 @@ impl SingleTask<'_> {
         let (followed, mut volumes) = (pins::of(before), written(input, next));
         let is_followed = |name: &String| pins::of(next).iter().any(|own| Path::new(name).starts_with(own));
         volumes.retain(|name| (self.has_files(name) || followed.contains(name)) && !is_followed(name));
-        let member =
-            input.swarm.nodes.iter().find(|member| Node(member).name() == home.0 && !Node(member).is_down());
-        let other = one.starts_on.iter().find(|node| *node != home).or(others.first());
+        let mut members = input.swarm.nodes.iter().chain(&forecast.members);
+        let member = members.find(|member| Node(member).name() == home.0 && !Node(member).is_down());
+        // While it has no task, another node may come to meet its constraints. Then only a tie says where its files are.
+        let stays_in_swarm = !matches!(one.cause, Cause::Node(absence) if absence > Absence::UntilActivated);
+        let later = (one.ends_on.is_empty() && stays_in_swarm && forecast.members.len() > 1)
+            .then(|| NodeName::from("NODE"));
+        let other = one.starts_on.iter().find(|node| *node != home).or(others.first()).or(later.as_ref());
         let (Some(first), Some(other), Some(member)) = (volumes.first().cloned(), other, member) else {
             return;
         };
@@ -175,6 +186,9 @@ impl SingleTask<'_> {
             false => ANYWHERE.to_owned(),
         };
         volumes.retain(|name| !self.is_in_use_elsewhere(name));
+        if others.is_empty() && (must_leave || volumes.is_empty()) {
+            return;
+        }
         if must_leave {
             let first = if one.cause == Cause::Data {
                 ""
@@ -207,15 +221,18 @@ impl SingleTask<'_> {
             needs_its_files(spec) && data_of(spec).any(|own| own == *name)
         });
         let labelled = names(swarm.nodes.iter().filter(|member| pins::place(member, name).is_some()));
-        users.flat_map(|service| runs_on(service, swarm)).chain(labelled).any(|node| node != *self.home)
+        // The plan may rename its node.
+        let own = swarm.service(&self.one.service).map(|service| runs_on(service, swarm)).unwrap_or_default();
+        users.flat_map(|service| runs_on(service, swarm)).chain(labelled).any(|node| !own.contains(&node))
     }
 
     /// Finds the paths in the container that get another volume or folder.
     fn compare_mounts(&self, verdict: &mut Verdict) {
-        let Self { input, one: Disruption { service, next: Some(next), .. }, before, home, .. } = *self
-        else {
+        let Self { input, forecast, one, before, home } = *self;
+        let Some(next) = self.successors().first().copied().or_else(|| forecast.replacement(one)) else {
             return;
         };
+        let service = Spec(next).name();
         let source = |mount: Mount<'_>| {
             mount.local_volume().map(str::to_owned).or_else(|| folder_name(mount.path_of_node()?))
         };

@@ -110,6 +110,17 @@ impl Forecast {
         self.disruptions.iter().filter(|it| !it.stops_on.is_empty())
     }
 
+    /// The new service that runs the program of a removed one, if that is certain.
+    pub(super) fn replacement(&self, old: &Disruption) -> Option<&Value> {
+        let before = old.before.as_ref()?;
+        let new = self.disruptions.iter().filter(|it| it.before.is_none()).flat_map(|it| &it.next);
+        let mut alike: Vec<_> = new.filter(|spec| program(spec) == program(before)).collect();
+        if alike.len() > 1 {
+            alike.retain(|spec| Spec(spec).name().rsplit('_').next() == old.service.rsplit('_').next());
+        }
+        alike.pop().filter(|_| alike.is_empty())
+    }
+
     /// The services whose tasks stop, and the nodes on which they run now.
     pub fn stopping(&self) -> (Vec<&str>, BTreeSet<NodeName>) {
         let nodes = self.losses().flat_map(|it| &it.stops_on & &it.runs_on);
@@ -152,4 +163,9 @@ pub(super) fn places(spec: &Value, members: &[Value]) -> Nodes {
             .into_iter()
             .filter(|member| Node(member).takes_tasks() && !Spec(spec).is_off()),
     )
+}
+
+/// The image of a specification, in any version.
+pub(super) fn program(spec: &Value) -> String {
+    crate::stack::image::Image::read(Spec(spec).image()).repository()
 }

@@ -5,6 +5,7 @@ use serde_json::Value;
 use super::forecast::{Cause, Disruption, Forecast, Nodes, Stop, names, places};
 use super::{GateInput, Subject, Tie, Verdict};
 use crate::backup::folders::{label_key, labelled_volume};
+use crate::cluster::NODE_LABEL;
 use crate::cluster::volume_labels::Place;
 use crate::docker::{Node, Service, Spec};
 use crate::inventory::model::NodeName;
@@ -98,6 +99,9 @@ impl Scheduler {
                 self.enforce(step, Cause::Constraint);
             }
             TaskEffect::Labels(id, labels) => {
+                if let Some((id, Some(name))) = id.zip(labels.get(NODE_LABEL)) {
+                    self.rename(id, name);
+                }
                 for member in self.members(&|member| id.map_or(is_own(member), |id| member.id() == id)) {
                     for (key, value) in &labels {
                         match value {
@@ -123,6 +127,21 @@ impl Scheduler {
 
     fn members<'s>(&'s mut self, which: &'s dyn Fn(Node<'_>) -> bool) -> impl Iterator<Item = &'s mut Value> {
         self.forecast.members.iter_mut().filter(|member| which(Node(member)))
+    }
+
+    /// Tasks stay on a node that gets another name.
+    fn rename(&mut self, id: &str, new: &str) {
+        let Some(old) = names(self.forecast.members.iter().filter(|it| Node(it).id() == id)).pop_first()
+        else {
+            return;
+        };
+        for (one, _) in &mut self.services {
+            for nodes in [&mut one.runs_on, &mut one.stops_on, &mut one.starts_on, &mut one.ends_on] {
+                if nodes.remove(&old) {
+                    nodes.insert(new.into());
+                }
+            }
+        }
     }
 
     fn vacate(&mut self, step: &Step, which: &dyn Fn(Node<'_>) -> bool, absence: Absence) {

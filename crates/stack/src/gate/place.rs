@@ -17,7 +17,12 @@ const FOR_GOOD: &str = "for good";
 pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Verdict) {
     for one in forecast.losses() {
         let (what, downtime) = match &one.next {
-            None => ("is removed".to_owned(), FOR_GOOD.to_owned()),
+            None => match forecast.replacement(one) {
+                Some(new) => {
+                    (format!("is removed; {} starts", Spec(new).name()), "until that one runs".to_owned())
+                }
+                None => ("is removed".to_owned(), FOR_GOOD.to_owned()),
+            },
             Some(next) if Spec(next).is_off() => ("stops: it has 0 replicas".to_owned(), FOR_GOOD.to_owned()),
             Some(next) if one.ends_on.is_empty() => stays_down(input, forecast, one, next, verdict),
             Some(next) => {

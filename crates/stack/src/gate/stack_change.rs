@@ -5,11 +5,11 @@ use std::path::Path;
 use serde_json::Value;
 
 use super::data::needs_its_files;
-use crate::stack::local_files::data_of;
 use super::forecast::{Disruption, Forecast, Nodes, names, places};
 use super::{GateInput, Subject, Tie, Verdict};
 use crate::docker::{EditSpec, Labels, Service, Spec};
 use crate::stack::compare::compare_services;
+use crate::stack::local_files::data_of;
 use crate::stack::placement::eligible;
 use crate::stack::plan::{
     Images, Observed, Planned, ServiceAction, ServiceChange, ServicePlan, StackPlan, network_names, of_stack,
@@ -39,7 +39,9 @@ impl StackChange {
             let now = Service(service).spec();
             // An earlier version may be from before the service was tied.
             let is_used = |volume: &String| data_of(&spec).any(|own| Path::new(&own).starts_with(volume));
-            let ties = Vec::from_iter(pins::of(now.0).into_iter().filter(|it| needs_its_files(&spec) && is_used(it)));
+            let ties = Vec::from_iter(
+                pins::of(now.0).into_iter().filter(|it| needs_its_files(&spec) && is_used(it)),
+            );
             pins::add(&mut spec, &ties);
             let difference = compare_services(now.0, &spec, &networks);
             let restarts =

@@ -105,7 +105,7 @@ fn the_table_says_what_happens() {
     );
     assert_eq!(table(&home.input(), &[relabel("n2")])[1], "db stays down: /srv/db is on n2");
     assert_eq!(
-        table(&home.input(), &[relabel("n2"), relabel("n3")])[0],
+        table(&home.input(), &["n1", "n2", "n3"].map(relabel))[0],
         "app stays down: no node has the label room=hall"
     );
 }
@@ -152,4 +152,26 @@ fn a_plan_that_leaves_tasks_alone_asks_nobody() {
     let (home, idle) = (Home::new(), StackChange::default());
     assert_eq!(idle.forecast(&home.input(), &[]).stopping(), Default::default());
     assert_eq!(*check(&idle, &home.input()).verdict(), Verdict::default());
+}
+
+#[test]
+fn a_renamed_node_keeps_its_tasks() {
+    let rename = SwarmAction::Label {
+        node_id: Some("n2".into()),
+        labels: [("skep.node".into(), "two".into())].into(),
+        remove: [].into(),
+    };
+    assert_eq!(table(&Home::new().input(), &[rename]), [""; 0]);
+}
+
+#[test]
+fn a_service_with_one_possible_node_is_tied_only_if_it_is_left_without_a_task() {
+    let mut home = Home::new();
+    home.swarm.nodes[2]["Spec"]["Labels"]["room"] = "cellar".into();
+    let ties = |action| check(&plan("n2", [Action::Swarm(action)]), &home.input()).verdict.ties.len();
+    assert_eq!([set("drain"), SwarmAction::RestartEngine { node_id: "n2".into() }].map(ties), [1, 0]);
+    assert_eq!(
+        check(&StackChange::remove("web", &home.swarm), &home.input()).verdict.ties[0].volumes,
+        ["/srv/db"]
+    );
 }

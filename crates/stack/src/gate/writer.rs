@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use super::forecast::{program, runs_on};
 use super::{Forecast, GateInput, Verdict};
 use crate::backup::folders::folder_name;
-use crate::docker::Spec;
-use crate::stack::image::Image;
+use crate::docker::{Labels, Service, Spec};
 use crate::stack::plan::advice;
 
-pub(super) fn judge(_: &GateInput<'_>, forecast: &Forecast, verdict: &mut Verdict) {
+pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Verdict) {
     for one in &forecast.disruptions {
         let Some(next) = one.next.as_ref().filter(|next| !Spec(next).is_off()) else { continue };
         let new = &written(next) - &one.before.as_ref().map(written).unwrap_or_default();
@@ -21,7 +21,22 @@ pub(super) fn judge(_: &GateInput<'_>, forecast: &Forecast, verdict: &mut Verdic
             .filter(|it| it.next.is_none() && it.before.as_ref().and_then(shared).is_some());
         verdict.stop_first.extend(removed.map(|it| it.service.clone()));
         // Another program, such as one that makes dumps, may be meant to work beside it.
-        let program = |spec: &Value| Image::read(Spec(spec).image()).repository();
+        for other in
+            input.swarm.services.iter().filter(|it| Labels::of(it).stack() != Spec(next).labels().stack())
+        {
+            let spec = Service(other).spec();
+            if let Some(files) = shared(spec.0)
+                .filter(|_| program(spec.0) == program(next) && !verdict.stop_first.contains(spec.name()))
+                && !runs_on(other, input.swarm).is_disjoint(&one.starts_on)
+            {
+                let message = format!(
+                    "{} may write to {files} beside {}, which has the same image",
+                    one.service,
+                    spec.name()
+                );
+                verdict.warnings.push(advice(message, "two writers destroy a database: if this is that stack under a new name, remove the old one first"));
+            }
+        }
         for old in forecast.orphans.iter().filter(|old| !Spec(old).is_off() && program(old) == program(next))
         {
             let (service, name) = (&one.service, Spec(old).name());

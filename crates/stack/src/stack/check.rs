@@ -24,10 +24,10 @@ pub(super) fn networks(stack: &Stack, observed: &Observed, plan: &mut StackPlan)
                 plan.problems.push(advice(networks::unallocated(wanted.unwrap_or(there), observed), help));
             }
             (None, Some(spec)) => {
-    let services = stack.services.iter().map(|service| docker::Spec(&service.spec));
-    plan.problems.extend(networks::too_small(docker::Network(spec), services));
-    plan.networks.push(network.name.clone());
-}
+                let services = stack.services.iter().map(|service| Spec(&service.spec));
+                plan.problems.extend(networks::too_small(docker::Network(spec), services));
+                plan.networks.push(network.name.clone());
+            }
             (None, None) if !network.is_of_the_node() => {
                 let message = format!("the external network `{}` does not exist in the swarm", network.name);
                 let help = format!(

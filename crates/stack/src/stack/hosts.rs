@@ -88,7 +88,7 @@ pub(crate) fn findings_with_disks(
     seen: &BTreeMap<NodeName, HostAnswer>,
     unmounted: &[(&std::path::Path, Finding)],
 ) -> (Vec<Finding>, Vec<Finding>) {
-let (mut errors, mut warnings) = (unknown_plugins(work, nodes, seen), Vec::new());
+    let (mut errors, mut warnings) = (unknown_plugins(work, nodes, seen), Vec::new());
     for work in work {
         let service = work.name();
         let all: Vec<_> =
@@ -116,8 +116,13 @@ let (mut errors, mut warnings) = (unknown_plugins(work, nodes, seen), Vec::new()
                 list(&without)
             );
             let of = if without.len() == all.len() { &mut errors } else { &mut warnings };
-            let cause = unmounted.iter().find(|(at, it)| path.starts_with(at) && without.iter().any(|node| it.nodes.contains(node)));
-            of.push(advice(message, cause.map_or(help.to_owned(), |(_, it)| format!("{}: {}", it.message, it.help()))));
+            let cause = unmounted
+                .iter()
+                .find(|(at, it)| path.starts_with(at) && without.iter().any(|node| it.nodes.contains(node)));
+            of.push(advice(
+                message,
+                cause.map_or(help.to_owned(), |(_, it)| format!("{}: {}", it.message, it.help())),
+            ));
         }
         let mut faulty: BTreeMap<&(Volume, VolumeTrouble), Vec<&NodeName>> = BTreeMap::new();
         for name in &all {

@@ -45,12 +45,21 @@ pub(super) fn warnings(network: Network<'_>, swarm: &Observed) -> Vec<Finding> {
 }
 
 /// Refuses subnets that cannot hold the tasks even on one node. Four addresses go to that node and the network itself.
-pub(super) fn too_small<'s>(network: Network<'_>, services: impl Iterator<Item = Spec<'s>>) -> Option<Finding> {
+pub(super) fn too_small<'s>(
+    network: Network<'_>,
+    services: impl Iterator<Item = Spec<'s>>,
+) -> Option<Finding> {
     let users = services.filter(|spec| spec.template().networks().any(|name| name == network.name()));
     let tasks: u64 = users.map(|spec| spec.replicas().unwrap_or(1)).sum();
-    let size: u64 = subnets(network).iter().filter(|it| it.addr().is_ipv4()).map(|it| 1 << (32 - it.prefix_len())).sum();
-    let message = format!("the subnet of `{}` has too few addresses for {}", network.name(), if tasks == 1 { "its task" } else { "its tasks" });
-    (network.is_overlay() && (1..tasks + 4).contains(&size)).then(|| advice(message, "choose a larger one; each node needs an address there too"))
+    let size: u64 =
+        subnets(network).iter().filter(|it| it.addr().is_ipv4()).map(|it| 1 << (32 - it.prefix_len())).sum();
+    let message = format!(
+        "the subnet of `{}` has too few addresses for {}",
+        network.name(),
+        if tasks == 1 { "its task" } else { "its tasks" }
+    );
+    (network.is_overlay() && (1..tasks + 4).contains(&size))
+        .then(|| advice(message, "choose a larger one; each node needs an address there too"))
 }
 
 /// Why a network has no addresses. The swarm does not say that, and lists such a network without its subnets. So the
@@ -110,13 +119,14 @@ mod tests {
     fn a_subnet_must_hold_the_tasks() {
         let spec = json!({"Mode": {"Replicated": {"Replicas": 3}}, "TaskTemplate": {"Networks": [{"Target": "web"}]}});
         let is_refused = |subnet| {
-            let network = json!({"Name": "web", "Driver": "overlay", "IPAM": {"Config": [{"Subnet": subnet}]}});
+            let network =
+                json!({"Name": "web", "Driver": "overlay", "IPAM": {"Config": [{"Subnet": subnet}]}});
             too_small(Network(&network), [Spec(&spec)].into_iter()).is_some()
         };
         assert_eq!(["10.9.0.0/30", "10.9.0.0/29", "fd00::/64"].map(is_refused), [true, false, false]);
     }
 
-#[test]
+    #[test]
     fn an_encrypted_network_needs_engines_that_fit_together() {
         let network = json!({"Name": "web", "Options": {"encrypted": ""}});
         let warned = |versions| warnings(Network(&network), &swarm(versions)).len();

@@ -6,7 +6,11 @@ use crate::backup::folders::is_folder;
 use crate::backup::volume::SHARE;
 use crate::cluster::Finding;
 use crate::cluster::volume_backups::age;
+use crate::docker::{Node, Service};
 use crate::inventory::model::NodeName;
+use crate::stack::local_files::data_of;
+use crate::stack::pins;
+use crate::stack::placement::eligible;
 use crate::stack::tasks::takes_tasks;
 
 /// What happens to a node.
@@ -31,14 +35,24 @@ pub fn warnings(catalog: &Catalog, nodes: &[NodeName], departure: Departure) -> 
     rows.retain(|row| departure != Departure::Drain || !row.volume.starts_with(SHARE));
     let is_free =
         |other: &&NodeName| !nodes.contains(other) && catalog.member(other).is_some_and(takes_tasks);
-    let other = catalog.volumes.keys().find(is_free).map_or("NODE", |other| &other.0);
+    let other = |volume: &str| {
+        let specs = catalog.swarm.services.iter().map(|service| Service(service).spec().0);
+        let users = specs.filter(|spec| data_of(spec).any(|own| own == volume));
+        let fits = |node: &&NodeName| {
+            users.clone().all(|spec| {
+                let free = pins::without(spec, &Vec::from_iter(pins::of(spec)));
+                eligible(&free, &catalog.swarm.nodes).iter().any(|member| Node(member).name() == node.0)
+            })
+        };
+        catalog.volumes.keys().filter(is_free).find(fits).map_or("NODE", |other| &other.0)
+    };
     let warning = |node: &NodeName| {
         let own: Vec<_> = rows.iter().filter(|row| row.node == *node).collect();
         let first = own.iter().find(|row| !row.volume.starts_with(SHARE)).or(own.first())?;
         let described: Vec<_> = own.iter().map(|row| described(row, catalog.now)).collect();
         let place = if departure == Departure::Replacement { "the old machine of " } else { "" };
         let message = format!("these volumes stay on {place}{node}: {}", described.join(", "));
-        Some(Finding::warning_of(node, message, help(catalog, first, other, departure)))
+        Some(Finding::warning_of(node, message, help(catalog, first, other(&first.volume), departure)))
     };
     nodes.iter().filter_map(warning).collect()
 }

@@ -147,7 +147,11 @@ fn verdict(plan: &StackPlan) -> String {
     let kept = number(ServiceAction::Unchanged).saturating_sub(plan.unsettled.len());
     if plan.is_empty() && plan.unsettled.is_empty() {
         // The plan of `skep serve` has only the services that a commit changes.
-return if kept == 0 { format!("{stack} needs no change.") } else { format!("{stack} matches its files: {}.", count(kept, "service")) };
+        return if kept == 0 {
+            format!("{stack} needs no change.")
+        } else {
+            format!("{stack} matches its files: {}.", count(kept, "service"))
+        };
     }
     let all = [
         (number(ServiceAction::Created), "to create"),

@@ -47,8 +47,8 @@ fn the_next_store_follows_from_release_options_and_old_data() {
         ("28.5.2", true, false, "{}", r#"{"debug": true}"#, None),
         ("26.1.5+dfsg1", false, true, "{}", ON, Some(true)),
         ("26.1.5", false, true, "{}", r#"{"storage-driver": "vfs"}"#, Some(false)),
-("26.1.5", false, true, "{}", OVERLAY2, None),
-("20.10.24", false, true, "{}", ON, None),
+        ("26.1.5", false, true, "{}", OVERLAY2, None),
+        ("20.10.24", false, true, "{}", ON, None),
         ("20.10.24", false, true, ON, "*", Some(true)),
     ] {
         let mut world = World::new("home").manager("n1").engine("n1", engine(version, has_containerd));

@@ -66,8 +66,11 @@ fn failed_disk(input: &LookInput<'_>, name: &NodeName) -> Option<Finding> {
     let mounts = services.flat_map(|service| crate::docker::Service(service).spec().mounts());
     let bound: Vec<_> = mounts.filter_map(|mount| Some(mount.path_of_node()?.into())).collect();
     let needed = hardware::needed_disks(input.view, name, input.view.hosts.get(name)?, &bound);
-    let both = |one: Finding, other: Finding| Finding { message: format!("{}; {}", one.message, other.message), ..one };
-needed.into_iter().filter_map(|disk| hardware::of_disk(name, disk)).reduce(both)
+    let both = |one: Finding, other: Finding| Finding {
+        message: format!("{}; {}", one.message, other.message),
+        ..one
+    };
+    needed.into_iter().filter_map(|disk| hardware::of_disk(name, disk)).reduce(both)
 }
 
 fn full_disk(view: &View<'_>, usage: &NodeUsage, name: &NodeName) -> Option<(ProblemKind, Finding)> {

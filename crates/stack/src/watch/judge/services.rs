@@ -107,7 +107,11 @@ pub(super) fn compare_with_commit(problems: &mut Vec<Problem>, ledger: &Ledger, 
     let all: Vec<_> =
         waiting.map(|part| (part.as_str(), Standing::Waiting)).chain(differences.clone()).collect();
     let kinds = [
-        (Standing::Waiting, ProblemKind::NotAsCommitted, "run `git pull` and `skep up`; if you have changed the inventory since that commit, push it"),
+        (
+            Standing::Waiting,
+            ProblemKind::NotAsCommitted,
+            "run `git pull` and `skep up`; if you have changed the inventory since that commit, push it",
+        ),
         (Standing::ChangedByHand, ProblemKind::NotAsCommitted, Standing::APPLY_AGAIN),
         (Standing::Paused, ProblemKind::Differs, "`skep serve resume` deploys it"),
         (Standing::Left, ProblemKind::Differs, "`skep stack rm STACK` removes it"),
