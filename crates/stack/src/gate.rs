@@ -89,6 +89,8 @@ pub struct Verdict {
     pub hand_overs: Vec<HandOver>,
     /// The addresses that must move at a moment that the swarm chooses.
     pub guarded: Vec<Address>,
+    /// The services that leave all their nodes.
+    moved: BTreeSet<String>,
     table: Vec<Interruption>,
     warnings: Vec<Finding>,
     refusals: Vec<Finding>,

@@ -92,5 +92,14 @@ impl Home {
         let page = r#"bash -c 'exec 3<>/dev/tcp/127.0.0.1/9328; printf "GET / HTTP/1.0\r\nhost: localhost:9328\r\n\r\n" >&3; cat <&3'"#;
         self.bench.settles_to("n2", &format!("{page} | grep -o 'class=\"gauges' | wc -l"), "2");
         assert!(self.bench.on("n2", page).contains("web_db"));
+        self.bench.on("n3", "systemctl stop skep-firewall");
+        let problem = "the firewall of n3 is off";
+        self.bench.settles_within(
+            Duration::from_secs(180),
+            "n2",
+            &format!("{page} | grep -o '{problem}' | uniq"),
+            problem,
+        );
+        self.bench.on("n3", "systemctl start skep-firewall");
     }
 }

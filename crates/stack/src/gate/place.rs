@@ -26,6 +26,7 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
             Some(next) if Spec(next).is_off() => ("stops: it has 0 replicas".to_owned(), FOR_GOOD.to_owned()),
             Some(next) if one.ends_on.is_empty() => stays_down(input, forecast, one, next, verdict),
             Some(next) => {
+                verdict.moved.extend(one.ends_on.is_disjoint(&one.runs_on).then(|| one.service.clone()));
                 let (what, downtime) = comes_back(one, Spec(next));
                 (what, downtime.to_owned())
             }

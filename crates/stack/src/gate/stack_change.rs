@@ -12,7 +12,8 @@ use crate::stack::compare::compare_services;
 use crate::stack::local_files::data_of;
 use crate::stack::placement::eligible;
 use crate::stack::plan::{
-    Images, Observed, Planned, ServiceAction, ServiceChange, ServicePlan, StackPlan, network_names, of_stack,
+    Images, Observed, Planned, ServiceAction, ServiceChange, ServicePlan, StackPlan, advice, network_names,
+    of_stack,
 };
 use crate::stack::{image_needs, pins};
 
@@ -42,7 +43,11 @@ impl StackChange {
             let ties = Vec::from_iter(
                 pins::of(now.0).into_iter().filter(|it| needs_its_files(&spec) && is_used(it)),
             );
-            pins::add(&mut spec, &ties);
+            if pins::add(&mut spec, &ties) && compare_services(now.0, &spec, &networks).changes.is_empty() {
+                let message =
+                    format!("the last change of {} was its tie to its data, and that stays", now.name());
+                planned.shown.warnings.push(advice(message, "for an earlier version, deploy its files"));
+            }
             let difference = compare_services(now.0, &spec, &networks);
             let restarts =
                 difference.restarts || now.template().restarts() != Spec(&spec).template().restarts();
@@ -136,6 +141,10 @@ impl Subject for StackChange {
     fn record(&mut self, verdict: &Verdict) {
         self.planned.work.iter_mut().for_each(|work| Tie::pin(&verdict.ties, &mut work.spec));
         let shown = &mut self.planned.shown;
+        shown
+            .services
+            .iter_mut()
+            .for_each(|service| service.restarts |= verdict.moved.contains(&service.name));
         shown.interruptions.clone_from(&verdict.table);
         shown.warnings.extend(verdict.warnings.clone());
         shown.problems.extend(verdict.refusals.clone());
