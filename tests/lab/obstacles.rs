@@ -56,7 +56,11 @@ fn before_the_installation() {
     bench.skep(&["up", "--yes"]).exits(6).prints("Docker as a snap, which is stopped");
     bench.on("n1", "! command -v dockerd");
     bench.on("n1", &format!("rm {snap}"));
-    bench.skep(&["plan"]).exits(0).prints("docker.io").prints("change /etc/docker/daemon.json");
+    bench
+        .skep(&["plan"])
+        .exits(0)
+        .prints("install docker-cli, docker.io")
+        .prints("change /etc/docker/daemon.json");
 
     // A snap that runs: its unit, and the real engine below /snap.
     bench.on(

@@ -71,7 +71,11 @@ fn bare_again() {
     let made = newest(&bench);
     bench.skep(&["up"]).exits(0);
     bench.skep(&["runs"]).exits(0).prints(&made).prints("ok");
-    bench.skep(&["runs", "show", &made]).exits(0).prints("docker.io, iptables").prints("verified");
+    bench
+        .skep(&["runs", "show", &made])
+        .exits(0)
+        .prints("install docker-cli, docker.io, iptables")
+        .prints("verified");
 
     // A preview changes nothing; `last` passes over the run that found nothing to do.
     let up = state_of(&bench, "n1");

@@ -67,9 +67,8 @@ pub(crate) async fn plan_for_others(flow: &Workflow<'_>) -> Option<crate::gate::
         .filter(|plan| **plan != Plan::default())
 }
 
-/// Shows that plan, asks and executes it. Returns whether that is done.
-pub(in crate::run) async fn tie_others(flow: &mut Workflow<'_>) -> bool {
-    // A node that has joined again has lost the labels of its volumes.
+/// A node that has joined again has lost the labels of its volumes.
+async fn name_waiting(flow: &Workflow<'_>) {
     if let Some(manager) =
         manager::of(&flow.run, &flow.observation).filter(|_| !flow.observation.joined.is_empty())
         && let Ok(swarm) = manager.running().await
@@ -82,6 +81,11 @@ pub(in crate::run) async fn tie_others(flow: &mut Workflow<'_>) -> bool {
             });
         }
     }
+}
+
+/// Shows the plan for the other stacks, asks and executes it. Returns whether that is done.
+pub(in crate::run) async fn tie_others(flow: &mut Workflow<'_>) -> bool {
+    name_waiting(flow).await;
     match plan_for_others(flow).await {
         Some(plan) => flow.agree(DO_THIS, &plan) && flow.execute(&plan).await,
         None => true,

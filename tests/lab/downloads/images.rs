@@ -179,9 +179,11 @@ fn own_images_need_no_registry(site: &Site) {
 
 fn unused_images_are_removed(site: &Site) {
     for node in BOTH {
-        // Deployments leave no unused image behind.
-        site.bench.on(node, "docker container prune -f; tar -c /etc/hostname | docker import -");
+        site.bench.on(node, "docker container prune -f");
     }
+    // The deployments have removed all that they replaced on n3.
+    site.skep("image prune --limit n3").exits(0).says("Nothing to do");
+    site.bench.on("n3", "tar -c /etc/hostname | docker import -");
     let listed = site.skep("image ls").exits(0).prints("a rollback of web_app").prints("nothing");
     eprintln!("{}{}", listed.stdout, listed.stderr);
     site.skep("image prune").exits(1).says("nothing was changed");

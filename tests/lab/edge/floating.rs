@@ -138,6 +138,9 @@ pub(super) fn hand_overs() {
         held(bench, &names(), address, 0);
     });
     assert!(!has_yielded(bench, "n2"));
+    // No gap shows an address that goes too early and never comes back.
+    let served = bench.on(STRANGER, "awk 'NR == 1 { first = $1 } END { print $1 - first }' /run/answers");
+    assert!(served.trim().parse::<f64>().unwrap() >= 10.0, "{served}");
 }
 
 pub(super) fn usual() {

@@ -158,6 +158,11 @@ fn a_target_that_hangs(bench: &Bench) {
     assert_eq!(run.wait().expect("skep ends").code(), Some(1));
     let failure = "the backup of sqlite on n2 has failed: the freeze: it was ended after 3 s";
     skep(bench, "status --json").prints(failure);
+    let refused = skep(bench, "volume move sqlite n1").exits(6);
+    refused
+        .prints("without its files in /srv/notes")
+        .prints("write `/srv/notes: cache`")
+        .never("skep.anywhere");
     bench.inventory(&NODES, &to_nas(bench, "  volumes: {/srv/notes: cache}\n"));
     skep(bench, "up").exits(0);
     skep(bench, "volume backup sqlite").exits(0);

@@ -60,6 +60,7 @@ fn chooses_containerd((major, ..): Release, options: &Value, host: &Host) -> boo
 /// has its own.
 pub fn changes_to_containerd(plan: &Plan, node: &NodeName, host: &Host) -> Option<bool> {
     let steps = || plan.steps().map(|(_, step)| step);
+    steps().find(|step| step.node == *node)?;
     let (changes, options) = (changes(steps(), node), Value::from(engine_options::in_file(host)));
     let written = changes.iter().find_map(|change| {
         let Change::Daemon(change) = change else { return None };

@@ -62,8 +62,8 @@ impl Tie {
 pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Verdict) {
     for one in &forecast.disruptions {
         let Some(before) = &one.before else { continue };
-        let is_awaited =
-            |member: &&Value| pins::of(before).iter().any(|it| pins::place(member, it).is_some());
+        let followed = pins::of(before);
+        let is_awaited = |member: &&Value| followed.iter().any(|it| pins::place(member, it).is_some());
         let awaited = names(input.swarm.nodes.iter().filter(is_awaited));
         let Some(home) = one.runs_on.first().or(awaited.first()) else { continue };
         if pins::is_single(before) && needs_its_files(one.next.as_ref().unwrap_or(before)) {
@@ -74,7 +74,7 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
             task.compare_mounts(verdict);
         }
     }
-    for spec in forecast.disruptions.iter().filter(|it| it.before.is_none()).flat_map(|it| &it.next) {
+    for spec in forecast.new_services() {
         let is_tied = verdict.ties.iter().any(|tie| tie.services.iter().any(|it| it == Spec(spec).name()));
         verdict.warnings.extend(needs_a_place(input, forecast, spec).filter(|_| !is_tied));
     }
@@ -151,7 +151,7 @@ impl SingleTask<'_> {
     /// The specifications that go on with its files: its own next one, or those of new services if it is removed.
     fn successors(&self) -> Vec<&Value> {
         let own = written(self.input, self.before);
-        let new = self.forecast.disruptions.iter().filter(|it| it.before.is_none()).flat_map(|it| &it.next);
+        let new = self.forecast.new_services();
         let heirs = new.filter(|spec| needs_its_files(spec) && !written(self.input, spec).is_disjoint(&own));
         self.one.next.as_ref().map_or_else(|| heirs.collect(), |next| vec![next])
     }
@@ -167,8 +167,9 @@ impl SingleTask<'_> {
         let mut members = input.swarm.nodes.iter().chain(&forecast.members);
         let member = members.find(|member| Node(member).name() == home.0 && !Node(member).is_down());
         // While it has no task, another node may come to meet its constraints. Then only a tie says where its files are.
-        let stays_in_swarm = !matches!(one.cause, Cause::Node(absence) if absence > Absence::UntilActivated);
-        let later = (one.ends_on.is_empty() && stays_in_swarm && forecast.members.len() > 1)
+        let node_goes =
+            matches!(one.cause, Cause::Node(Absence::UntilStart | Absence::Replaced | Absence::ForGood));
+        let later = (one.ends_on.is_empty() && !node_goes && forecast.members.len() > 1)
             .then(|| NodeName::from("NODE"));
         let other = one.starts_on.iter().find(|node| *node != home).or(others.first()).or(later.as_ref());
         let (Some(first), Some(other), Some(member)) = (volumes.first().cloned(), other, member) else {

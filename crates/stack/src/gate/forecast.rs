@@ -110,11 +110,15 @@ impl Forecast {
         self.disruptions.iter().filter(|it| !it.stops_on.is_empty())
     }
 
+    /// The specifications of the services that the plan makes.
+    pub(super) fn new_services(&self) -> impl Iterator<Item = &Value> {
+        self.disruptions.iter().filter(|it| it.before.is_none()).flat_map(|it| &it.next)
+    }
+
     /// The new service that runs the program of a removed one, if that is certain.
     pub(super) fn replacement(&self, old: &Disruption) -> Option<&Value> {
         let before = old.before.as_ref()?;
-        let new = self.disruptions.iter().filter(|it| it.before.is_none()).flat_map(|it| &it.next);
-        let mut alike: Vec<_> = new.filter(|spec| program(spec) == program(before)).collect();
+        let mut alike: Vec<_> = self.new_services().filter(|spec| program(spec) == program(before)).collect();
         if alike.len() > 1 {
             alike.retain(|spec| Spec(spec).name().rsplit('_').next() == old.service.rsplit('_').next());
         }

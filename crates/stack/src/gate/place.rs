@@ -90,7 +90,7 @@ fn stays_down(
         _ => {}
     }
     let volumes = Vec::from_iter(pins::of(next));
-    let free = pins::without(next, &volumes);
+    let free = pins::untied(next);
     let (cause, help) = match (
         unfit(&free, &forecast.members),
         volumes.first().zip(places(&free, &forecast.members).first()),

@@ -14,6 +14,9 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
     for one in &forecast.disruptions {
         let Some(next) = one.next.as_ref().filter(|next| !Spec(next).is_off()) else { continue };
         let new = &written(next) - &one.before.as_ref().map(written).unwrap_or_default();
+        if new.is_empty() {
+            continue;
+        }
         let shared = |other: &Value| written(other).intersection(&new).next().cloned();
         let removed = forecast
             .disruptions

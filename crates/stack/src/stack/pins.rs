@@ -75,6 +75,11 @@ pub fn without(spec: &Value, volumes: &[String]) -> Value {
     spec
 }
 
+/// The service as it would be if it followed no volume.
+pub(crate) fn untied(spec: &Value) -> Value {
+    without(spec, &Vec::from_iter(of(spec)))
+}
+
 /// What the label of a node says about a volume.
 pub fn place(node: &Value, volume: &str) -> Option<Place> {
     Place::read(Node(node).labels().get(&label_key(volume))?)
@@ -107,7 +112,7 @@ pub(super) fn follow(spec: &mut Value, running: Option<&Value>, nodes: &[Value],
 /// Why a service cannot run although each of its constraints can be met, if its volumes are the cause.
 pub(super) fn conflict(spec: &Value, nodes: &[Value]) -> Option<(String, String)> {
     let volumes = Vec::from_iter(of(spec));
-    let wanted = Node(eligible(&without(spec, &volumes), nodes).first()?);
+    let wanted = Node(eligible(&untied(spec), nodes).first()?);
     let volume = volumes.iter().find(|volume| place(wanted.0, volume).is_none())?;
     let holder = Node(nodes.iter().find(|node| place(node, volume).is_some())?).name();
     let help = format!(

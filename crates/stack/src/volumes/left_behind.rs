@@ -6,9 +6,8 @@ use crate::backup::folders::is_folder;
 use crate::backup::volume::SHARE;
 use crate::cluster::Finding;
 use crate::cluster::volume_backups::age;
-use crate::docker::{Node, Service};
+use crate::docker::Service;
 use crate::inventory::model::NodeName;
-use crate::stack::local_files::data_of;
 use crate::stack::pins;
 use crate::stack::placement::eligible;
 use crate::stack::tasks::takes_tasks;
@@ -36,13 +35,11 @@ pub fn warnings(catalog: &Catalog, nodes: &[NodeName], departure: Departure) -> 
     let is_free =
         |other: &&NodeName| !nodes.contains(other) && catalog.member(other).is_some_and(takes_tasks);
     let other = |volume: &str| {
-        let specs = catalog.swarm.services.iter().map(|service| Service(service).spec().0);
-        let users = specs.filter(|spec| data_of(spec).any(|own| own == volume));
+        let users =
+            catalog.services(volume).into_iter().map(|service| pins::untied(Service(service).spec().0));
+        let places = Vec::from_iter(users.map(|spec| eligible(&spec, &catalog.swarm.nodes)));
         let fits = |node: &&NodeName| {
-            users.clone().all(|spec| {
-                let free = pins::without(spec, &Vec::from_iter(pins::of(spec)));
-                eligible(&free, &catalog.swarm.nodes).iter().any(|member| Node(member).name() == node.0)
-            })
+            catalog.member(node).is_some_and(|it| places.iter().all(|all| all.contains(&it)))
         };
         catalog.volumes.keys().filter(is_free).find(fits).map_or("NODE", |other| &other.0)
     };

@@ -20,10 +20,7 @@ pub(super) fn followers<'s>(volume: &'s str, specs: &'s [Value]) -> impl Iterato
 
 /// Whether the constraints that are not about volumes let all these services run on a member.
 pub(super) fn allows<'s>(member: &Value, mut specs: impl Iterator<Item = &'s Value>) -> bool {
-    specs.all(|spec| {
-        !eligible(&pins::without(spec, &Vec::from_iter(pins::of(spec))), std::slice::from_ref(member))
-            .is_empty()
-    })
+    specs.all(|spec| !eligible(&pins::untied(spec), std::slice::from_ref(member)).is_empty())
 }
 
 /// The node that has the other volumes of its services. Else one on which they can start, with the fewest volumes.

@@ -28,10 +28,8 @@ pub fn help_for_waiting(
 ) -> Option<(String, String)> {
     let spec = Service(service).spec().0;
     let volumes = Vec::from_iter(pins::of(spec));
-    let free = eligible(&pins::without(spec, &volumes), &swarm.nodes)
-        .into_iter()
-        .map(Node)
-        .find(|node| node.takes_tasks());
+    let fitting = eligible(&pins::untied(spec), &swarm.nodes);
+    let free = fitting.iter().copied().map(Node).find(|node| node.takes_tasks());
     let other = free.map_or("NODE", Node::name);
     volumes.iter().find_map(|volume| {
         let word = typed_word(volume);
@@ -45,7 +43,13 @@ pub fn help_for_waiting(
             ),
         };
         Some(match holder {
-            None => (format!("it waits for {volume}, whose node has left the swarm"), format!("if that node is lost, {}; if it has joined again, name it: `skep volume use {word} NODE`", start_on("", other))),
+            None => (
+                format!("it waits for {volume}, whose node has left the swarm"),
+                format!(
+                    "if that node is lost, {}; if it has joined again, name it: `skep volume use {word} NODE`",
+                    start_on("", other)
+                ),
+            ),
             Some((node, _)) if node.is_down() => (
                 format!("it waits for {}, which is down and has {volume}", node.name()),
                 format!("switch {} on; if it is lost, {}", node.name(), start_on(node.name(), other)),
@@ -58,7 +62,7 @@ pub fn help_for_waiting(
                 format!("it waits for {}, which has {volume} and takes no tasks", node.name()),
                 format!("run `skep node activate {}`, or `skep volume move {word} {other}`", node.name()),
             ),
-            Some((node, Place::Here)) if free.is_some() && !eligible(&pins::without(spec, &volumes), &swarm.nodes).contains(&node.0) => (
+            Some((node, Place::Here)) if free.is_some() && !fitting.contains(&node.0) => (
                 format!("it waits for {volume}, which is on {}, but a device or a constraint needs {other}", node.name()),
                 format!("run `skep volume move {word} {other}`"),
             ),
