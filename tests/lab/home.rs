@@ -102,7 +102,12 @@ impl Home {
         home.write_files();
         home.publish("1");
         let routes = MEMBERS.map(|node| home.bench.on(node, "ip route show default; ip route del default"));
-        home.skep("up --download shared --format-disk n3:/srv/data").exits(0);
+        let up = || home.skep("up --download shared --format-disk n3:/srv/data");
+        if ["bullseye", "jammy"].contains(&release) {
+            up().exits(1).says("install a newer restic as /usr/bin/restic");
+            home.install_newer_restic();
+        }
+        up().exits(0);
         for (node, route) in MEMBERS.into_iter().zip(routes) {
             home.bench.on(node, &format!("ip route add {route}"));
             let layers = format!("grep -c '^{} GET layer' /run/requests; true", home.bench.address(node));
@@ -115,6 +120,22 @@ impl Home {
             &format!("git init -q -b main /srv/git; echo 'restrict {key}' >>/root/.ssh/authorized_keys"),
         );
         home
+    }
+
+    /// Debian 13's, which needs its own C library.
+    fn install_newer_restic(&self) {
+        self.bench.on(
+            OUTSIDE,
+            "set -e; mkdir /tmp/restic; cd /tmp/restic; apt-get update -qq; apt-get download -qq restic; dpkg -x *.deb .
+             cp usr/bin/restic $(ldd usr/bin/restic | grep -o '/lib[^ ]*') .; tar -cf /srv/restic.tar restic *.so*",
+        );
+        for node in MEMBERS {
+            self.bench.copy(&self.bench.path_on(OUTSIDE, "/srv/restic.tar"), node, "/opt/restic.tar");
+            self.bench.on(
+                node,
+                r#"cd /opt; tar -xf restic.tar; printf '#!/bin/sh\nexec /opt/ld-*.so* --library-path /opt /opt/restic "$@"\n' >/usr/bin/restic"#,
+            );
+        }
     }
 
     fn write_files(&self) {

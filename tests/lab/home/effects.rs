@@ -79,8 +79,8 @@ impl Home {
         let mut nodes = MEMBERS;
         nodes.sort_by_key(|node| self.bench.on(node, &holds));
         let [other, holder] = nodes;
-        let block = "add table ip cut; add chain ip cut out { type filter hook output priority -200; }
-            add rule ip cut out tcp dport 8080 drop";
+        let block = "add table ip cut; add chain ip cut sent { type filter hook output priority -200; }
+            add rule ip cut sent tcp dport 8080 drop";
         self.bench.on(holder, &format!("nft '{block}'"));
         self.bench.settles_to(holder, &holds, "0");
         self.bench.settles_to(other, &holds, "1");
