@@ -5,6 +5,7 @@
 
 mod cause;
 mod copy;
+mod disk;
 mod engine;
 mod files;
 pub mod folders;
@@ -13,6 +14,8 @@ mod in_place;
 mod installed;
 mod job;
 mod open;
+#[doc(hidden)]
+pub mod owner;
 pub mod places;
 mod real_copy;
 mod repair;
@@ -22,13 +25,18 @@ mod restore;
 mod settings;
 mod shares;
 mod state;
+#[doc(hidden)]
+pub mod stored;
 mod swap;
+mod take_over;
+mod target;
 mod upkeep;
 pub mod volume;
 
 use std::process::ExitCode;
 
 pub use installed::Installed;
+pub(crate) use installed::folders_with_files;
 pub use job::{Job, Purpose, Source, Unrepairable};
 pub use settings::{Mode, Settings, Target};
 pub use state::{Entry, Night, Presence, RealCopy, Snapshot, State};
@@ -47,6 +55,7 @@ pub(crate) fn main(words: &[&str]) -> ExitCode {
         ["open"] => {
             job::noted(host, "open", restic(places::NEW_SETTINGS).and_then(|restic| open::open(&restic)))
         }
+        ["states"] => stored::print(host),
         ["aside", volume] => job::noted(host, "aside", swap::set_aside(host, volume)),
         ["restic", repository, arguments @ ..] => {
             restic(places::SETTINGS).and_then(|restic| restic.hand_over(repository, arguments))

@@ -47,6 +47,10 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
             let asked = std::env::var("SSH_ORIGINAL_COMMAND").unwrap_or_default();
             limited(&asked.split(' ').skip(1).collect::<Vec<_>>()).unwrap_or_else(look::look)
         }
+        ["backup", "states"] => {
+            println!("{}", wire::hello());
+            return crate::backup::main(&["states"]);
+        }
         ["backup", ref words @ ..] => return crate::backup::main(words),
         ["hand-over", verb, address] => {
             address.parse().map_err(io::Error::other).and_then(|it| hand_over::run(verb, it))

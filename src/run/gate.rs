@@ -14,7 +14,7 @@ use crate::plan::layout::Layout;
 use crate::run::failure::Failure;
 use crate::run::image::{ensure, obtainable};
 use crate::run::options::Common;
-use crate::run::volume::catalog::{self, Sizes};
+use crate::run::volume::catalog::{self, History};
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{exit, manager};
 use crate::stack::plan::Observed;
@@ -47,8 +47,10 @@ impl Workflow<'_> {
         input.files = task_files(self, forecast.stopping()).await;
         let leaving = forecast.departures();
         if !leaving.is_empty() {
-            let catalog =
-                Box::pin(catalog::read(self, &Vec::from_iter(leaving.keys().cloned()), Sizes::No)).await;
+            let knows =
+                |node| self.observation.hosts.get(node).is_some_and(|host| host.facts.backup.is_some());
+            let history = if leaving.keys().all(knows) { History::OfNodesThatAnswer } else { History::Whole };
+            let catalog = Box::pin(catalog::read(self, history)).await;
             input
                 .catalog
                 .insert(catalog)

@@ -6,7 +6,7 @@ use crate::cluster::{View, join};
 use crate::event::Command;
 use crate::inventory::edit::remove_node;
 use crate::inventory::model::{Inventory, NodeName};
-use crate::plan::swarm::removal::{availability, removal};
+use crate::plan::swarm::removal::{LabelsAfter, availability, with_labels};
 use crate::plan::{Plan, backup, firewall, floating};
 use crate::run::failure::Failure;
 use crate::run::gate::one_plan;
@@ -36,7 +36,7 @@ pub(crate) async fn remove(common: &Common, nodes: &[NodeName], remains: Remains
     let mut flow = Workflow::begin(common, &inventory, Command::NodeRm, nodes).await?;
     let serve = serve_setup::removal(&flow, &edit.inventory, nodes).await;
     let whole = |view: &View<'_>| {
-        let mut plan = removal(view, nodes);
+        let mut plan = with_labels(view, nodes, LabelsAfter::Forgotten);
         if plan.refusals.is_empty() {
             plan.phases.extend(
                 Plan::new(vec![floating::after_removal(view, nodes), firewall::after_removal(view, nodes)])
@@ -97,7 +97,10 @@ pub(crate) async fn check_only_node_is_off(
 
 /// Lets nodes leave the swarm. They stay in the inventory.
 pub(crate) async fn leave(common: &Common, nodes: &[NodeName]) -> Result<u8, Failure> {
-    one_plan(common, &load(common)?, Command::SwarmLeave, nodes, |view| removal(view, nodes)).await
+    one_plan(common, &load(common)?, Command::SwarmLeave, nodes, |view| {
+        with_labels(view, nodes, LabelsAfter::Kept)
+    })
+    .await
 }
 
 /// Moves the tasks of nodes to others, or lets nodes run tasks again.

@@ -7,7 +7,7 @@ pub(crate) mod restore;
 pub(crate) mod swarm_file;
 mod ties;
 
-use self::catalog::{Sizes, Wanted};
+use self::catalog::{History, Sizes, Wanted};
 pub(crate) use self::ties::plan_for_others;
 pub(super) use self::ties::{follow_restored, tie_others};
 
@@ -41,7 +41,9 @@ pub(crate) async fn back_up(
     let inventory = with_backups(common)?;
     let mut flow = Workflow::begin(common, &inventory, Command::VolumeBackup, &[]).await?;
     flow.run.words = names.to_vec();
-    let catalog = catalog::read_for(&flow, &Wanted { names, ..Wanted::default() }).await;
+    let catalog =
+        catalog::read_for(&flow, &Wanted { names, history: History::OfNodesThatAnswer, ..Wanted::default() })
+            .await;
     let names = &Vec::from_iter(names.iter().map(|name| catalog.data_name(name)));
     let view = flow.view();
     let reached = view.chosen().map(|node| node.name.clone()).filter(|node| view.hosts.contains_key(node));
@@ -92,7 +94,7 @@ async fn warn_of_shrunk(flow: &mut Workflow<'_>) {
 pub(crate) async fn repair(common: &Common, unrepairable: Unrepairable) -> Result<u8, Failure> {
     let inventory = with_backups(common)?;
     let mut flow = Workflow::begin(common, &inventory, Command::VolumeRepair, &[]).await?;
-    let (catalog, hosts) = (catalog::read(&flow, &[], Sizes::No).await, &flow.observation.hosts);
+    let (catalog, hosts) = (catalog::read(&flow, History::OfNodesThatAnswer).await, &flow.observation.hosts);
     let mut nodes: Vec<_> =
         flow.view().chosen().map(|node| node.name.clone()).filter(|node| hosts.contains_key(node)).collect();
     let is_damaged = |node: &NodeName| {
@@ -111,9 +113,8 @@ pub(crate) async fn choose(common: &Common, choice: Choice, words: Vec<String>) 
     let mut flow =
         Workflow::begin(common, &inventory, Command::VolumeUse, std::slice::from_ref(&choice.node)).await?;
     flow.run.words = words;
-    let (others, names) = (&catalog::silent(&flow), std::slice::from_ref(&choice.volume));
-    let catalog =
-        catalog::read_for(&flow, &Wanted { others, names, sizes: Sizes::Yes, ..Wanted::default() }).await;
+    let names = std::slice::from_ref(&choice.volume);
+    let catalog = catalog::read_for(&flow, &Wanted { names, sizes: Sizes::Yes, ..Wanted::default() }).await;
     let plan = choice::plan(&catalog, &Choice { volume: catalog.data_name(&choice.volume), ..choice });
     make(&mut flow, plan).await;
     Ok(flow.end().await)
@@ -133,7 +134,7 @@ pub(crate) async fn move_volume(common: &Common, wanted: &Move, words: Vec<Strin
         && !flow.run.stop.is_asked()
     {
         flow.look_again().await;
-        let plan = moves::give_up(&catalog::read(&flow, &[], Sizes::No).await, wanted);
+        let plan = moves::give_up(&catalog::read(&flow, History::OfNodesThatAnswer).await, wanted);
         if !plan.is_empty() {
             flow.make_unasked(plan).await;
         }

@@ -119,8 +119,7 @@ fn data() {
     skep(bench, "up").exits(0).prints("waits until n2 is back");
     has_started(bench, "n2", 3);
     skep(bench, "swarm leave n2").exits(0).prints("stays down: /srv/db is on n2");
-    skep(bench, "up").says("skep volume use /srv/db NODE");
-    skep(bench, "volume use /srv/db n2").exits(0);
+    skep(bench, "up").exits(0);
     has_started(bench, "n2", 4);
     skep(bench, &format!("stack diff other -c {}", bench.file("web.yml").display())).prints("beside web_db");
     assert_eq!(bench.on("n1", "ls /srv/db"), "");

@@ -2,6 +2,7 @@
 
 mod contents;
 mod databases;
+mod history;
 mod house;
 mod life;
 mod real_copy;
@@ -25,6 +26,11 @@ pub(crate) fn trials() -> Vec<Test> {
         ("all_data_are_copied_and_damage_is_repaired_with_restic_0_14", || contents::run(Some(OLDER))),
         ("all_data_are_copied_and_damage_is_repaired_with_the_newest_restic", || contents::run(Some(NEWEST))),
         ("a_service_keeps_its_data_through_a_random_life", life::run),
+        ("the_backups_of_a_removed_node_are_found_and_closed", history::removed),
+        ("what_a_replaced_machine_writes_is_never_restored", history::replaced),
+        ("a_disk_is_carried_over_goes_missing_and_is_replaced", history::disks),
+        ("labels_survive_a_leave_and_volumes_may_be_behind_a_link", history::left),
+        ("backups_of_earlier_versions_keep_their_meaning", history::earlier_versions),
     ]
 }
 

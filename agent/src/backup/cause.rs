@@ -76,6 +76,11 @@ pub(super) fn is_damage(words: &str) -> bool {
     Cause::of(words) == Some(Cause::Damage)
 }
 
+/// Whether a folder at the target belongs to something else.
+pub(super) fn is_foreign(words: &str) -> bool {
+    Cause::of(words) == Some(Cause::Password) || words.contains("not a directory")
+}
+
 /// Whether these words of restic say that trying again cannot help. From 0.18 on, it would try for a quarter of an hour.
 pub(super) fn is_final(words: &str) -> bool {
     matches!(Cause::of(words), Some(Cause::Login | Cause::NoBucket))

@@ -6,11 +6,11 @@ use super::files::{count_files, disk_use};
 use super::folders::{is_folder, is_remote};
 use super::freeze::{self, Freeze};
 use super::job::{self, Worker};
-use super::places::{IMAGE_TAG, volume_tag};
+use super::places::{COPY_TAG, GENERATION_TAG, IMAGE_TAG, volume_tag};
 use super::restic::{LONG, Pass};
 use super::upkeep::UNFINISHED;
-use super::volume::{Volume, VolumeKind, groups};
-use super::{Mode, Presence, Purpose, Snapshot, now};
+use super::volume::{SHARE, Volume, VolumeKind, groups};
+use super::{Mode, Presence, Purpose, Snapshot, disk, now};
 use crate::host::{Fault, mounts, text};
 
 /// 2026-01-01. A clock before that was never set, and such a snapshot would be the first to be removed.
@@ -52,12 +52,10 @@ impl Worker<'_> {
             // The user does without a volume that an earlier machine had.
             self.state.lose(name);
         }
-        self.note(&volumes);
+        let mut failures = self.note(&volumes);
+        failures.retain(|fault| names.is_empty() || names.contains(&fault.what));
         self.note_labels();
-        if purpose == Purpose::Move {
-            self.note_real(names);
-        }
-        let (settings, mut failures) = (self.settings, Vec::new());
+        let settings = self.settings;
         let is_named = |volume: &&Volume| names.contains(&volume.name);
         let (live, frozen): (Vec<_>, Vec<_>) = volumes
             .iter()
@@ -145,10 +143,28 @@ impl Worker<'_> {
         Some(Fault::new(&volume.name, format!("it is on {source}, not on the node")).help(help))
     }
 
-    /// Notes which volumes the node has now.
-    fn note(&mut self, volumes: &[Volume]) {
+    /// Notes which volumes the node has now. Returns the faults of those that it has lost together with their disk.
+    fn note(&mut self, volumes: &[Volume]) -> Vec<Fault> {
+        let mut carried = disk::find_awaited(self.engine, self.settings, &self.state);
+        // Other files are those of a service that has started empty.
+        carried.retain(|(name, copy)| copy.is_some() && *copy == self.state.volumes[name].copy);
+        self.state.find(carried);
+        let mut lost = Vec::new();
         for (name, entry) in self.state.volumes.clone() {
-            if entry.presence != Presence::Awaited && volumes.iter().all(|volume| volume.name != name) {
+            if entry.presence == Presence::Awaited || volumes.iter().any(|volume| volume.name == name) {
+                continue;
+            }
+            let is_wanted = entry.presence.is_copied()
+                && !self.settings.mode(&name).is_skipped()
+                && !name.starts_with(SHARE);
+            let path = is_wanted.then(|| disk::place(self.engine, self.settings, &name).ok()).flatten();
+            if path.zip(entry.copy).is_some_and(|(path, copy)| disk::has_changed(&path, &copy)) {
+                let help = format!(
+                    "connect its disk; if that is lost, run `skep volume restore {name}`; to do without it, `skep volume backup {name} --force`"
+                );
+                let fault = Fault::new(&name, "the disk that had it is not mounted there").help(help);
+                lost.push(self.fail(&Volume::folder(&name), fault));
+            } else {
                 self.state.lose(&name);
             }
         }
@@ -156,6 +172,7 @@ impl Worker<'_> {
             let entry = self.state.entry(&volume.name);
             (entry.presence, entry.failure) = (Presence::Skipped, None);
         }
+        lost
     }
 
     /// Why a volume seems to have lost its data. Its backups would push the good ones out.
@@ -172,6 +189,13 @@ impl Worker<'_> {
         let had_files = entry.presence.is_copied()
             && !entry.is_new
             && entry.backup.as_ref().is_some_and(|last| last.files > 0);
+        if entry.is_found {
+            let help = format!(
+                "`skep volume use {name} {}` keeps them, `skep volume restore {name}` replaces them",
+                self.settings.node
+            );
+            return Some(Fault::new(name, "its files may not be those of the earlier machine").help(help));
+        }
         let cause = match entry.presence {
             Presence::Awaited => "it was not restored since the machine was replaced",
             _ if had_files && count_files(&volume.path, 1) == 0 => "it had files, and is empty now",
@@ -195,7 +219,7 @@ impl Worker<'_> {
         }
         if first.kind == VolumeKind::Share || matches!(mode, Mode::Live | Mode::Before(_)) {
             self.report(&format!("copying {}", first.name));
-            return Ok(vec![self.restic.backup(&first.path, &tags(first), Pass::Live, LONG)?]);
+            return Ok(vec![self.restic.backup(&first.path, &self.tags(first), Pass::Live, LONG)?]);
         }
         // A task may restart at any moment. That spoils a pass, but is unlikely to happen again.
         for _ in 0..3 {
@@ -257,7 +281,7 @@ impl Worker<'_> {
         let copied = group.iter().try_for_each(|volume| {
             let left = limit.saturating_sub(begun.elapsed());
             self.restic
-                .backup(&volume.path, &tags(volume), Pass::AtRest, left)
+                .backup(&volume.path, &self.tags(volume), Pass::AtRest, left)
                 .map(|made| snapshots.push(made))
         });
         let (after, frozen) = (look(), begun.elapsed());
@@ -294,10 +318,24 @@ impl Worker<'_> {
         if purpose == Purpose::Forced {
             (entry.is_held, entry.missing) = (false, None);
         }
-        entry.presence = if is_skipped { Presence::Skipped } else { Presence::Here };
-        entry.history.push(snapshot.clone());
-        (entry.backup, entry.failure, entry.labels, entry.is_new) =
-            (Some(snapshot), None, volume.labels.clone(), false);
+        entry.labels.clone_from(&volume.labels);
+        self.state.add_backup(&volume.name, snapshot, disk::copy_id(&volume.path));
+        if is_skipped {
+            self.state.entry(&volume.name).presence = Presence::Skipped;
+        }
+    }
+
+    /// A restore warns if another image has written the files, because databases may not read them.
+    fn tags(&self, volume: &Volume) -> Vec<String> {
+        let newest = volume.writers().next().or(volume.users.first());
+        let image = newest.map(|user| format!("{IMAGE_TAG}{}", user.image));
+        let generation = self.state.volumes.get(&volume.name).map_or(0, |entry| entry.generation);
+        let copy = disk::copy_id(&volume.path).map(|id| format!("{COPY_TAG}{id}"));
+        [volume_tag(&volume.name), format!("{GENERATION_TAG}{generation}")]
+            .into_iter()
+            .chain(copy)
+            .chain(image)
+            .collect()
     }
 
     fn fail(&mut self, volume: &Volume, fault: Fault) -> Fault {
@@ -325,13 +363,6 @@ fn was_at_rest(before: &[Volume], after: &[Volume]) -> bool {
                 .all(|user| !user.writes || one.users.iter().any(|known| known.id == user.id))
     };
     before.iter().all(is_frozen) && before.iter().zip(after).all(is_same)
-}
-
-/// A restore warns if another image has written the files, because databases may not read them.
-fn tags(volume: &Volume) -> Vec<String> {
-    let newest = volume.writers().next().or(volume.users.first());
-    let image = newest.map(|user| format!("{IMAGE_TAG}{}", user.image));
-    [volume_tag(&volume.name)].into_iter().chain(image).collect()
 }
 
 #[cfg(test)]

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use super::files::remove_all;
 use super::volume::Volume;
-use crate::docker::{Container, Exec, id, request};
+use crate::docker::{Container, Exec, Info, id, request};
 use crate::host::http::{self, SOCKET};
 use crate::host::{Fault, Host, last_lines};
 use crate::mask::masked_output;
@@ -23,6 +24,11 @@ pub(super) struct LocalEngine<'h>(pub(super) &'h Host);
 impl LocalEngine<'_> {
     pub(super) fn volumes(self) -> Result<Vec<Volume>, Fault> {
         Ok(Volume::all(&self.get("/volumes")?, &self.get("/containers/json?all=true")?))
+    }
+
+    /// The folder that has all local volumes.
+    pub(super) fn folder(self) -> Result<PathBuf, Fault> {
+        Ok(PathBuf::from(Info(&self.get("/info")?).root()).join("volumes"))
     }
 
     /// The nodes of the swarm. Fails unless this is a manager with a leader.
@@ -55,7 +61,14 @@ impl LocalEngine<'_> {
             // The swarm may remove it at the same time. If it stays, the next request fails.
             let _ = self.send(&format!("DELETE /containers/{}", user.id), "", LIMIT);
         }
-        self.send(&format!("DELETE /volumes/{name}"), "", LONG).map(drop)
+        let remove = || self.send(&format!("DELETE /volumes/{name}"), "", LONG).map(drop);
+        match remove() {
+            // The engine follows no link to another disk, but it forgets a volume whose files are gone.
+            Err(fault) if fault.cause.contains("directory outside of") => {
+                remove_all(&volume.path).and_then(|()| remove())
+            }
+            done => done,
+        }
     }
 
     /// `verb` is `pause` or `unpause`.

@@ -1,12 +1,15 @@
 //! What a node has of the backups. Plans, the status and audits read this.
 
+use std::collections::BTreeSet;
 use std::fs;
 
 use serde::{Deserialize, Serialize};
 
+use super::files::count_files;
+use super::folders::{is_folder, is_remote};
 use super::places::{PROGRAM, SERVICE, SETTINGS, TIMER};
 use super::{Settings, State};
-use crate::host::{Host, text};
+use crate::host::{Host, mounts, text};
 use crate::resource::file::sha256;
 
 const ENABLED: [&str; 2] = [
@@ -67,4 +70,19 @@ impl Installed {
     pub fn sum_of(texts: [&str; 3]) -> String {
         sha256(texts.concat().as_bytes())
     }
+}
+
+/// The folders that the backups copy, and that have files on a disk of this host.
+pub(crate) fn folders_with_files(host: &Host) -> Vec<String> {
+    let Ok(settings) = Settings::read(host, SETTINGS) else { return Vec::new() };
+    let state = State::read(host, 0).ok().flatten().unwrap_or_default();
+    let table: Vec<_> = mounts::rows(&text(host, "/proc/self/mountinfo")).collect();
+    // A look at a file server may hang.
+    let is_local = |name: &&String| {
+        mounts::covering(&table, name.as_ref())
+            .is_none_or(|row| !is_remote(&row.info.fstype) && row.info.fstype != "autofs")
+    };
+    let names: BTreeSet<_> = settings.volumes.keys().chain(state.volumes.keys()).collect();
+    let copied = names.into_iter().filter(|name| is_folder(name) && !settings.mode(name).is_skipped());
+    copied.filter(is_local).filter(|name| count_files(&host.path(name), 1) > 0).cloned().collect()
 }

@@ -10,9 +10,10 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use super::engine::LocalEngine;
+use super::owner::Owner;
 use super::places::{AGAIN, JOBS, NIGHTLY, SETTINGS, SWARM_FILE, SWARM_TAG};
 use super::restic::{LONG, Pass, Restic};
-use super::{Night, Settings, State, freeze, now, swap};
+use super::{Night, Settings, State, freeze, now, open, swap};
 use crate::host::{Fault, Host};
 
 /// What a node should do.
@@ -45,6 +46,18 @@ pub enum Job {
     FetchPart(String, Source, String),
     /// Replaces what is damaged in the repositories by the files of the volumes.
     Repair(Unrepairable),
+    /// As [`Self::Record`], with the number of the generation that begins.
+    #[doc(hidden)]
+    Begin(Vec<String>, u64),
+    /// As [`Self::Prepare`], with the bytes of each volume or folder.
+    #[doc(hidden)]
+    PrepareEach(String, Vec<(String, u64)>),
+    /// Closes the repositories of this removed node to its machine.
+    #[doc(hidden)]
+    Retire(String),
+    /// Opens the node's repositories to it again.
+    #[doc(hidden)]
+    Claim,
 }
 
 /// What a repair does with incomplete backups of a volume that it cannot copy again.
@@ -65,7 +78,7 @@ pub enum Purpose {
     Usual,
     /// The same, but each volume counts as it is.
     Forced,
-    /// They move to another node, or have come from one. This node has their real copy.
+    /// They move to another node, or have come from one.
     /// No `before` command runs, because their containers may be stopped.
     Move,
 }
@@ -141,6 +154,7 @@ fn work(host: &Host, id: &str) -> Result<(), Fault> {
         if state.repository != first.settings.repository(&restic.own()) {
             return Err(Fault::new("the settings", "their change was interrupted").help("run `skep up`"));
         }
+        state.machine.clone_from(&first.machine);
         decided.iter().for_each(|first| state.follow(first));
         decided.get_or_insert_with(|| state.clone());
         let mut worker =
@@ -162,6 +176,8 @@ impl Job {
                 | Self::Check
                 | Self::Repair(_)
                 | Self::KeepSwarm
+                | Self::Retire(_)
+                | Self::Claim
         )
     }
 }
@@ -188,13 +204,23 @@ impl Worker<'_> {
             }
             Job::Check => self.open().and_then(|()| self.check()),
             Job::Repair(unrepairable) => self.repair(*unrepairable),
-            Job::Prepare(node, bytes) => self.prepare(node, *bytes),
+            Job::Prepare(node, bytes) => self.prepare(node, &[("probe".to_owned(), *bytes)]),
+            Job::PrepareEach(node, volumes) => self.prepare(node, volumes),
+            Job::Retire(node) => {
+                let retired = open::retire(&self.restic.as_node(node));
+                self.if_away(retired, &format!("do not switch the machine of {node} on again"))
+            }
+            Job::Claim => {
+                let claimed = self.claim();
+                self.if_away(claimed, "the next backup shows whether the repository is open")
+            }
             Job::Fetch(volume, source) => self.fetch(volume, source),
             Job::FetchPart(volume, source, path) => self.fetch_part(volume, source, path),
             Job::AwaitStop(volumes) => swap::await_stop(self.engine, volumes),
             Job::Swap(volume, labels) => self.swap(volume, labels),
             Job::RestoreAwaited(moved) => self.restore_awaited(moved),
-            Job::Record(volumes) => self.record(volumes),
+            Job::Record(volumes) => self.begin(volumes, now()),
+            Job::Begin(volumes, generation) => self.begin(volumes, *generation),
             Job::StartEmpty(volume, dumps) => self.start_empty(volume, dumps),
             Job::Remove(volume) => {
                 self.remove(volume)?;
@@ -214,7 +240,7 @@ impl Worker<'_> {
         }
     }
 
-    /// Checks that the node's repository is there, and removes the locks of killed runs.
+    /// Checks that the node's repository is there and is its own, and removes the locks of killed runs.
     pub(super) fn open(&mut self) -> Result<(), Fault> {
         let own = &self.restic.own();
         (self.state.is_lost, self.state.is_on_node) =
@@ -223,7 +249,22 @@ impl Worker<'_> {
             return Err(Fault::new(&self.state.repository, "the repository is gone")
                 .help("bring it back, or let `skep up` make a new one"));
         }
+        self.state.is_replaced = !Owner::allows(&self.restic.snapshots(own)?, &self.restic.machine);
+        if self.state.is_replaced {
+            let node = &self.settings.node;
+            return Err(Fault::new(
+                &self.state.repository,
+                format!("this machine was replaced or removed as {node}"),
+            )
+            .help(format!("if the inventory has it as {node} again, run `skep up`")));
+        }
         self.restic.run(&["unlock"]).map(drop)
+    }
+
+    /// A target that is away must not keep a node from joining or leaving.
+    fn if_away(&self, done: Result<(), Fault>, help: &str) -> Result<(), Fault> {
+        done.err().iter().for_each(|fault| self.report(&format!("{fault}; {help}")));
+        Ok(())
     }
 
     /// Prints a line for the journal and for the controller.

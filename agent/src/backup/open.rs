@@ -1,10 +1,11 @@
 //! Opens the repositories of a node with new settings. Only this makes a repository, and only `skep up` asks for it.
 
-use std::path::Path;
-
-use super::places::{JOBS, SETTINGS, STATE_FILE};
+use super::engine::LocalEngine;
+use super::job::Worker;
+use super::owner::Owner;
+use super::places::{SETTINGS, STATE_TAG};
 use super::restic::Restic;
-use super::{Settings, State, job, now};
+use super::{Settings, State, disk, job, now};
 use crate::host::Fault;
 
 /// Makes the repositories that are missing. A new machine takes over the state of the one before it.
@@ -20,7 +21,9 @@ pub(super) fn open(restic: &Restic<'_>) -> Result<(), Fault> {
     let targets: Vec<_> = (0..=settings.further.len()).map(|target| restic.at(target)).collect();
     let is_known = |restic: &Restic<'_>| {
         let own = read().into_iter().find(|own| own.target == restic.target);
-        own.is_some_and(|own| own.repository == settings.repository(&restic.own()) && !own.is_lost)
+        own.is_some_and(|own| {
+            own.repository == settings.repository(&restic.own()) && !own.is_lost && !own.is_replaced
+        })
     };
     // A new time or a new skep must not depend on a NAS that sleeps.
     if old.secrets == settings.secrets && targets.iter().all(is_known) {
@@ -46,32 +49,73 @@ fn opened(restic: &Restic<'_>, known: &[State]) -> Result<State, Fault> {
     if !existed {
         restic.run(&["init"])?;
     }
-    let folder = restic.target_of(name).0.folder;
+    let snapshots = if existed { restic.snapshots(name)? } else { Vec::new() };
+    let stored = || {
+        Ok::<_, Fault>(
+            restic.stored_state(name, &snapshots)?.unwrap_or_default().with_all_backups(&snapshots),
+        )
+    };
+    let (folder, is_allowed) = (restic.target_of(name).0.folder, Owner::allows(&snapshots, &restic.machine));
     let at_target = known.iter().find_map(|own| {
         let (_, then) = own.repository.rsplit_once('/').filter(|(own, _)| *own == folder)?;
         (!own.is_lost).then_some((own, then))
     });
+    let is_unchanged = existed && is_allowed && at_target.is_some_and(|(_, then)| then == node);
     let state = match at_target {
+        Some((own, _)) if is_unchanged => own.clone(),
         Some((own, then)) if then != node => {
-            leave(restic, own, then)?;
-            own.clone().renamed(then, node)
+            leave(&restic.as_node(then), own)?.renamed(then, node).with_backups_of(stored()?)
         }
-        Some((own, _)) if existed => own.clone(),
         _ => {
-            let stored = if existed { restic.stored_state()? } else { None };
-            State { ran: now(), ..stored.unwrap_or_default().taken_over(known.first()) }
+            let stored = stored()?;
+            // What a replaced machine knows is older than what its successor has stored.
+            let is_replaced = !is_allowed && stored.machine != restic.machine;
+            let own = known
+                .first()
+                .filter(|_| !is_replaced || known.iter().all(|own| own.repository != repository));
+            let mut state = State { ran: now(), ..stored.taken_over(own) };
+            state.find(disk::find_awaited(LocalEngine(restic.host), &restic.settings, &state));
+            state
         }
     };
-    let (target, is_on_node) = (restic.target, restic.is_on_node(name)?);
-    Ok(State { version: State::VERSION, repository, is_lost: false, target, is_on_node, ..state })
+    let (target, is_on_node, machine) = (restic.target, restic.is_on_node(name)?, restic.machine.clone());
+    let state = State { version: State::VERSION, repository, target, is_on_node, machine, ..state };
+    let state = State { is_lost: false, is_replaced: false, ..state };
+    if existed && !is_unchanged {
+        restic.store_as(&state, &Owner::claim(&snapshots, &restic.machine))?;
+        restic.store_as(&state, STATE_TAG)?;
+    }
+    Ok(state)
 }
 
-/// Notes in the repository of an earlier name that its volumes are gone. A machine that gets this name must not await them.
-fn leave(restic: &Restic<'_>, own: &State, name: &str) -> Result<(), Fault> {
-    let (mut earlier, mut left) = (restic.clone(), State { real: Default::default(), ..own.clone() });
-    earlier.settings.node = name.to_owned();
-    own.volumes.keys().for_each(|volume| left.lose(volume));
-    let path = Path::new(JOBS).join(STATE_FILE);
-    restic.host.write_private(&path, &serde_json::to_vec(&left).unwrap_or_default())?;
-    if earlier.exists(&earlier.own())? { earlier.store_file(&path) } else { Ok(()) }
+/// Notes in the repository of an earlier name that its volumes are gone. Returns the state with all its backups there.
+fn leave(earlier: &Restic<'_>, own: &State) -> Result<State, Fault> {
+    let Some(snapshots) = earlier.glance(&earlier.own())? else { return Ok(own.clone()) };
+    let own = own.clone().with_all_backups(&snapshots);
+    if Owner::allows(&snapshots, &earlier.machine) {
+        earlier.store_as(&own.left(), STATE_TAG)?;
+    }
+    Ok(own)
+}
+
+/// Closes the repository of a removed node to its machine.
+pub(super) fn retire(restic: &Restic<'_>) -> Result<(), Fault> {
+    let name = &restic.own();
+    let Some(snapshots) = restic.glance(name)? else { return Ok(()) };
+    if Owner::of(&snapshots).is_some_and(|owner| owner.machine.is_empty()) {
+        return Ok(());
+    }
+    let state = restic.stored_state(name, &snapshots)?.unwrap_or_default().with_all_backups(&snapshots);
+    restic.store_as(&state, &Owner::claim(&snapshots, ""))
+}
+
+impl Worker<'_> {
+    /// Takes the repository back, if the node was removed or replaced before.
+    pub(super) fn claim(&mut self) -> Result<(), Fault> {
+        let snapshots = self.restic.glance(&self.restic.own())?.unwrap_or_default();
+        if !Owner::allows(&snapshots, &self.restic.machine) {
+            self.state = opened(self.restic, std::slice::from_ref(&self.state))?;
+        }
+        self.state.write(self.host)
+    }
 }

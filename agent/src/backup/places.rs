@@ -34,6 +34,16 @@ pub const SWARM_TAG: &str = "swarm";
 /// This and an image are a tag: the image of a container that used the volume.
 pub const IMAGE_TAG: &str = "image=";
 
+/// This and the ID in [`MACHINE_FILE`] are a tag of each snapshot.
+pub(super) const MACHINE_TAG: &str = "machine=";
+/// The file in [`STATE`] with the ID of this installation. A new card gets a new one, whatever its name and address are.
+pub(super) const MACHINE_FILE: &str = "machine";
+/// This and [a number](super::Entry::generation) are a tag of each snapshot of a volume.
+#[doc(hidden)]
+pub const GENERATION_TAG: &str = "generation=";
+/// This and the [ID of the folder](super::Entry::copy) are one too.
+pub(super) const COPY_TAG: &str = "copy=";
+
 /// The tag of the good snapshots of a volume. restic would divide the path of a folder at a comma.
 pub fn volume_tag(volume: &str) -> String {
     format!("volume={}", volume.replace('%', "%25").replace(',', "%2C"))

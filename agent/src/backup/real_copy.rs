@@ -25,21 +25,15 @@ impl Worker<'_> {
         }
     }
 
-    /// Notes that this node has the real copy of these volumes.
-    pub(super) fn note_real(&mut self, volumes: &[String]) {
-        let real = RealCopy { node: self.settings.node.clone(), time: now() };
-        self.state.real.extend(volumes.iter().map(|volume| (volume.clone(), real.clone())));
-    }
-
-    /// The same, also in the repository.
-    pub(super) fn record(&mut self, volumes: &[String]) -> Result<(), Fault> {
-        self.note_real(volumes);
-        self.state.write(self.host)?;
-        // If the target is away, the next backup stores it.
-        if self.open().and_then(|()| self.restic.store_state(&self.state)).is_err() {
-            self.report("the target does not answer; the next backup stores which copy is the real one");
+    /// Begins a new generation of these volumes. Their services may be down, so only the next backup goes to the target.
+    pub(super) fn begin(&mut self, volumes: &[String], generation: u64) -> Result<(), Fault> {
+        for volume in volumes {
+            self.state.begin(volume, generation, &self.settings.node);
+            if self.settings.mode(volume).is_skipped() {
+                self.state.entry(volume).presence = Presence::Skipped;
+            }
         }
-        Ok(())
+        self.state.write(self.host)
     }
 
     /// The user does without the old data of a volume. `dumps` may have them, until their commands run again.
@@ -47,7 +41,7 @@ impl Worker<'_> {
         dumps.iter().for_each(|dump| self.state.entry(dump).is_held = true);
         let presence = if self.settings.mode(name).is_skipped() { Presence::Skipped } else { Presence::Here };
         let entry = self.state.entry(name);
-        (entry.presence, entry.is_new, entry.failure) = (presence, true, None);
+        (entry.presence, entry.is_new, entry.failure, entry.copy) = (presence, true, None, None);
         let labels = entry.labels.clone();
         self.state.write(self.host)?;
         if is_folder(name) {

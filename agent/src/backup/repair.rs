@@ -2,18 +2,17 @@
 //!
 //! restic does not store data again while its index has them. So the damaged packs leave the repository first.
 
-use std::fs;
 use std::path::Path;
 
 use super::cause::is_damage;
 use super::files::{make_folders, rename};
 use super::job::Worker;
-use super::places::{JOBS, STATE_TAG, volume_tag};
+use super::owner::Tagged;
+use super::places::{STATE_TAG, volume_tag};
 use super::restic::{LONG, Pass};
 use super::upkeep::UNFINISHED;
 use super::{Purpose, Unrepairable, now};
-use crate::host::OWN_AUTHORITIES;
-use crate::host::{Fault, text};
+use crate::host::Fault;
 
 /// The folder of a repository that gets the damaged packs.
 const DAMAGED: &str = "damaged";
@@ -52,7 +51,7 @@ impl Worker<'_> {
             return Ok(());
         }
         let (mut removed, mut kept) = (Vec::new(), Vec::new());
-        for (id, tags) in self.restic.snapshots(own)? {
+        for Tagged { id, tags } in self.restic.snapshots(own)? {
             match self.restic.read(own, &["stats", "--mode=raw-data", &id]) {
                 Err(fault) if fault.cause.contains("not found") || is_damage(&fault.cause) => {}
                 read => {
@@ -93,71 +92,16 @@ impl Worker<'_> {
     /// Moves a pack into [`DAMAGED`], or deletes it from a bucket. restic before 0.17 has no command for that.
     fn take_out(&self, pack: &str) -> Result<(), Fault> {
         self.report(&format!("taking out the damaged pack {pack:.8}"));
-        let (repository, (target, credentials)) =
-            (&self.state.repository, self.restic.target_of(&self.restic.own()));
-        let (from, script) = (format!("data/{pack:.2}/{pack}"), format!("{JOBS}/pack"));
-        let mut command = if let Some(address) = repository.strip_prefix("s3:") {
-            self.host.write_private(script.as_ref(), deletion(&text(self.host, &credentials)).as_bytes())?;
-            let own = Path::new(OWN_AUTHORITIES).exists().then_some(["--cacert", OWN_AUTHORITIES]);
-            let words = ["curl"].into_iter().chain(own.into_iter().flatten()).map(str::to_owned);
-            words.chain([format!("-fsSK{script}"), format!("{address}/{from}")]).collect::<Vec<_>>()
+        let (repository, from) = (&self.state.repository, format!("data/{pack:.2}/{pack}"));
+        let ended = if let Some(address) = repository.strip_prefix("s3:") {
+            self.restic.ask_bucket("DELETE", &format!("{address}/{from}"))
         } else if repository.starts_with('/') {
             let folder = Path::new(repository);
             return make_folders(&folder.join(DAMAGED))
                 .and_then(|()| rename(&folder.join(from), &folder.join(DAMAGED).join(pack)));
         } else {
-            let folder = remote_folder(repository).replace('\\', r"\\").replace('"', "\\\"");
-            let lines = format!("cd \"{folder}\"\n-mkdir {DAMAGED}\nrename {from} {DAMAGED}/{pack}\n");
-            self.host.write_private(script.as_ref(), lines.as_bytes())?;
-            let server = target.server.replace("-p ", "-oPort=");
-            let (options, login) = server.rsplit_once(' ').unwrap_or(("", &server));
-            let (user, host) = login
-                .rsplit_once('@')
-                .map_or((String::new(), login), |(user, host)| (format!("{user}@"), host));
-            let words = format!(
-                "sftp -b {script} {} {options} {user}[{host}]",
-                self.restic.ssh_options(&credentials)
-            );
-            words.split_whitespace().map(str::to_owned).collect()
+            self.restic.ask_server(repository, &format!("-mkdir {DAMAGED}\nrename {from} {DAMAGED}/{pack}"))
         };
-        let ended = self.host.command(&command.remove(0)).args(command).run();
-        let _ = fs::remove_file(script);
         ended?.expect_success(format!("{repository}/{from}")).map(drop)
-    }
-}
-
-/// The path in `sftp:nas:PATH` or `sftp://nas/PATH`.
-fn remote_folder(repository: &str) -> &str {
-    let parts = match repository.strip_prefix("sftp://") {
-        Some(url) => url.split_once('/'),
-        None => repository.trim_start_matches("sftp:").split_once(':'),
-    };
-    parts.unwrap_or_default().1
-}
-
-/// The options of curl that delete an object with this login to S3.
-fn deletion(login: &str) -> String {
-    let value = |key: &str| {
-        let value = login.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix(" = "))?;
-        Some(value.replace('\\', r"\\").replace('"', "\\\""))
-    };
-    let [key, secret] =
-        ["aws_access_key_id", "aws_secret_access_key"].map(|key| value(key).unwrap_or_default());
-    let token =
-        value("aws_session_token").map(|token| format!("header = \"x-amz-security-token: {token}\"\n"));
-    format!(
-        "request = DELETE\nuser = \"{key}:{secret}\"\naws-sigv4 = \"aws:amz:{}:s3\"\nheader = \"x-amz-content-sha256: {}\"\n{}",
-        value("region").as_deref().unwrap_or("us-east-1"),
-        crate::resource::file::sha256(b""),
-        token.unwrap_or_default()
-    )
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn the_folder_on_a_server_is_read_from_each_form() {
-        let forms = ["sftp:me@nas:/srv/a:b/n1", "sftp://me@nas:22//srv/n1", "sftp://me@[fd00::1]/backup/n1"];
-        assert_eq!(forms.map(super::remote_folder), ["/srv/a:b/n1", "/srv/n1", "backup/n1"]);
     }
 }

@@ -9,18 +9,23 @@ use serde_json::Value;
 use super::cause::is_final;
 use super::files::{count_files, has_changed_since};
 use super::folders::is_remote;
+use super::owner::{Owner, Tagged};
 use super::places::{
-    CACHE, STATE, STATE_FILE, STATE_TAG, credentials_file, repository_name, repository_parts, state_file,
+    CACHE, JOBS, MACHINE_FILE, MACHINE_TAG, STATE, STATE_FILE, STATE_TAG, credentials_file, repository_name,
+    repository_parts, state_file,
 };
 use super::restic_output::{cause, is_absence, minor_version, only_vanished, summary};
 use super::volume::{REPLACED, STAGED};
 use super::{Settings, Snapshot, State, Target, now};
 use crate::host::{Command, CommandOutput, Fault, Host, http, mounts, text};
+use crate::resource::file::sha256;
 
 /// The first backup of a large volume may take days.
 pub(super) const LONG: Duration = Duration::from_secs(7 * 86_400);
 /// The limit for a look at a repository. If the target is away, newer versions would try for a quarter of an hour.
 const SHORT: Duration = Duration::from_secs(180);
+/// The limit for a list that a user waits for.
+const GLANCE: Duration = Duration::from_secs(45);
 /// restic's exit code if it has made a snapshot, but could not read all files.
 const INCOMPLETE: i32 = 3;
 
@@ -46,6 +51,8 @@ pub(super) struct Restic<'h> {
     folder: &'static str,
     /// The number of the target that it writes to.
     pub(super) target: usize,
+    /// The ID of this machine.
+    pub(super) machine: String,
 }
 
 impl<'h> Restic<'h> {
@@ -54,7 +61,19 @@ impl<'h> Restic<'h> {
         for folder in [CACHE, STATE] {
             fs::create_dir_all(host.path(folder)).map_err(|error| Fault::new(folder, error))?;
         }
-        Ok(Self { host, settings, folder, target: 0 })
+        let file = format!("{STATE}/{MACHINE_FILE}");
+        let mut machine = text(host, &file).trim().to_owned();
+        if machine.is_empty() {
+            // Two processes that come here at once get the same ID.
+            machine = sha256(text(host, "/proc/sys/kernel/random/boot_id").as_bytes())[..16].to_owned();
+            host.write_private(file.as_ref(), machine.as_bytes())?;
+        }
+        Ok(Self { host, settings, folder, target: 0, machine })
+    }
+
+    /// The same for the repository of another node.
+    pub(super) fn as_node(&self, node: &str) -> Self {
+        Self { settings: Settings { node: node.to_owned(), ..self.settings.clone() }, ..self.clone() }
     }
 
     /// The same for another target.
@@ -164,12 +183,23 @@ impl<'h> Restic<'h> {
 
     /// Whether a node has a repository. Fails if the target cannot be reached, or refuses the password.
     pub(super) fn exists(&self, node: &str) -> Result<bool, Fault> {
+        Ok(self.try_read(node, &["cat", "config"], SHORT)?.is_some())
+    }
+
+    /// The snapshots of a repository, if the target answers soon. None if there is no such repository.
+    pub(super) fn glance(&self, node: &str) -> Result<Option<Vec<Tagged>>, Fault> {
+        let parse = |text: String| http::json(text.as_bytes()).map_err(|cause| self.fault(node, &cause));
+        let list = self.try_read(node, &["snapshots", "--json"], GLANCE)?.map(parse).transpose()?;
+        Ok(list.as_ref().map(Tagged::all))
+    }
+
+    fn try_read(&self, node: &str, arguments: &[&str], limit: Duration) -> Result<Option<String>, Fault> {
         self.is_on_node(node)?;
         match self
-            .succeeded(node, self.command(node, &["cat", "config", "--no-lock"], SHORT).until(is_final).run())
+            .succeeded(node, self.command(node, arguments, limit).args(["--no-lock"]).until(is_final).run())
         {
-            Err(fault) if is_absence(&fault.cause) => Ok(false),
-            read => read.map(|_| true),
+            Err(fault) if is_absence(&fault.cause) => Ok(None),
+            read => read.map(Some),
         }
     }
 
@@ -208,6 +238,7 @@ impl<'h> Restic<'h> {
         let (Some(folder), Some(name)) = (real.parent(), real.file_name()) else {
             return Err(Fault::new(path.display(), "it does not exist"));
         };
+        let tags = [tags, &[format!("{MACHINE_TAG}{}", self.machine)]].concat();
         let (tags, had_files) = (tags.join(","), count_files(&real, 1) > 0);
         let [staged, replaced] =
             [format!("{}/**/*{STAGED}", escaped(&real)), format!("{}/**/*{REPLACED}*", escaped(&real))];
@@ -257,39 +288,43 @@ impl<'h> Restic<'h> {
         })
     }
 
-    /// The snapshots in a repository: their IDs, with their tags.
-    pub(super) fn snapshots(&self, node: &str) -> Result<Vec<(String, Vec<String>)>, Fault> {
-        let list = self.json(node, &["snapshots", "--json"])?;
-        let text = |value: &Value| crate::docker::text(value).to_owned();
-        let read = |one: &Value| {
-            (text(&one["id"]), one["tags"].as_array().into_iter().flatten().map(text).collect())
-        };
-        Ok(list.as_array().into_iter().flatten().map(read).collect())
+    pub(super) fn snapshots(&self, node: &str) -> Result<Vec<Tagged>, Fault> {
+        Ok(Tagged::all(&self.json(node, &["snapshots", "--json"])?))
     }
 
     pub(super) fn json(&self, node: &str, arguments: &[&str]) -> Result<Value, Fault> {
         http::json(self.read(node, arguments)?.as_bytes()).map_err(|cause| self.fault(node, &cause))
     }
 
-    /// The state in the repository of this node. None if it has none.
-    pub(super) fn stored_state(&self) -> Result<Option<State>, Fault> {
-        let node = &self.own();
-        if !self.snapshots(node)?.iter().any(|(_, tags)| tags.iter().any(|tag| tag == STATE_TAG)) {
-            return Ok(None);
-        }
-        let text = self.read(node, &["dump", "--tag", STATE_TAG, "latest", STATE_FILE])?;
-        State::parse(text.as_bytes()).map(Some)
+    /// The newest state of the owner of a repository with these snapshots. None if it has none.
+    pub(super) fn stored_state(&self, node: &str, snapshots: &[Tagged]) -> Result<Option<State>, Fault> {
+        let has = |machine: Option<&str>| {
+            snapshots.iter().any(|one| one.has(STATE_TAG) && machine.is_none_or(|machine| one.is_by(machine)))
+        };
+        let latest = |tags: &str| self.read(node, &["dump", "--tag", tags, "latest", STATE_FILE]);
+        let text = match Owner::of(snapshots) {
+            None if !has(None) => return Ok(None),
+            None => latest(STATE_TAG),
+            Some(Owner { machine, .. }) if has(Some(&machine)) => {
+                latest(&format!("{STATE_TAG},{MACHINE_TAG}{machine}"))
+            }
+            Some(owner) => self.read(node, &["dump", &owner.snapshot, STATE_FILE]),
+        };
+        State::parse(text?.as_bytes()).map(Some)
     }
 
     /// Writes the state to the node and to its repository.
     pub(super) fn store_state(&self, state: &State) -> Result<(), Fault> {
         state.write(self.host)?;
-        self.store_file(Path::new(&state_file(state.target)))
+        self.backup(Path::new(&state_file(state.target)), &[STATE_TAG.to_owned()], Pass::AtRest, LONG)
+            .map(drop)
     }
 
-    /// Makes a file the state in the repository.
-    pub(super) fn store_file(&self, path: &Path) -> Result<(), Fault> {
-        self.backup(path, &[STATE_TAG.to_owned()], Pass::AtRest, LONG).map(drop)
+    /// Stores a state with this tag, and leaves that on the node as it is.
+    pub(super) fn store_as(&self, state: &State, tag: &str) -> Result<(), Fault> {
+        let path = Path::new(JOBS).join(STATE_FILE);
+        self.host.write_private(&path, &serde_json::to_vec(state).unwrap_or_default())?;
+        self.backup(&path, &[tag.to_owned()], Pass::AtRest, LONG).map(drop)
     }
 
     /// Replaces this process by restic for the repository of a node. Returns only if that fails.
@@ -322,7 +357,13 @@ mod tests {
         let host = Host::at(root.path());
         host.write_system_file("/settings/credentials", "aws_secret_access_key = barley\nregion = garage\n")
             .unwrap();
-        let restic = Restic { host: &host, settings: Settings::default(), folder: "/settings", target: 0 };
+        let restic = Restic {
+            host: &host,
+            settings: Settings::default(),
+            folder: "/settings",
+            target: 0,
+            machine: String::new(),
+        };
         let given = format!("{:?} {:?}", restic.options("n1"), restic.environment("n1"));
         assert!(
             ["--cache-dir=", "s3.region=garage", "asyncpreemptoff=1"].iter().all(|it| given.contains(it))

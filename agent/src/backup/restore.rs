@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use super::cause::is_damage;
+use super::disk::find_awaited;
 use super::files::{check_room, count_files, entries, files_below, remove_all, rename, sync_disk};
 use super::folders::is_folder;
 use super::job::Worker;
@@ -23,14 +25,17 @@ const WHOLE: &str = "whole";
 const MOST_NAMED: usize = 10;
 
 impl Worker<'_> {
-    pub(super) fn prepare(&self, node: &str, bytes: u64) -> Result<(), Fault> {
+    pub(super) fn prepare(&self, node: &str, volumes: &[(String, u64)]) -> Result<(), Fault> {
         if !self.restic.exists(node)? {
             return Err(Fault::new(self.settings.repository(node), "this node finds no such repository")
                 .help("`backup.to` must be the same place for all nodes"));
         }
-        let probe = format!("probe{STAGED}");
-        let room = check_room(&self.engine.create(&probe, &BTreeMap::new())?, bytes);
-        self.engine.remove(&probe).and(room)
+        let mut disks = BTreeMap::new();
+        for (name, bytes) in volumes {
+            let folder = Site::of(self.engine, name)?.disk()?;
+            disks.entry(folder.metadata().map(|it| it.dev()).ok()).or_insert((folder, 0)).1 += bytes;
+        }
+        disks.values().try_for_each(|(folder, bytes)| check_room(folder, *bytes))
     }
 
     /// Where one of this node's snapshots is.
@@ -49,6 +54,9 @@ impl Worker<'_> {
             self.stage(source, &self.share_staging(name)?)
         } else {
             let site = Site::of(self.engine, name)?;
+            // An earlier try may have filled the disk.
+            let _ = site.remove_staging();
+            check_room(&site.disk()?, 0)?;
             self.stage(source, &site.staging()?).inspect_err(|_| drop(site.remove_staging()))
         };
         let damage = match &fetched {
@@ -63,7 +71,7 @@ impl Worker<'_> {
         {
             self.state.entry(name).missing.clone_from(missing);
         }
-        self.state.write(self.host).and(fetched.map(drop))
+        fetched.and(self.state.write(self.host))
     }
 
     fn stage(&self, source: &Source, staging: &Path) -> Result<Option<String>, Fault> {
@@ -164,10 +172,7 @@ impl Worker<'_> {
     /// Puts what [`Self::fetch`] has restored in its place.
     pub(super) fn swap(&mut self, name: &str, labels: &BTreeMap<String, String>) -> Result<(), Fault> {
         if name.starts_with(SHARE) { self.fill_share(name) } else { self.swap_volume(name, labels) }?;
-        let entry = self.state.entry(name);
-        entry.presence =
-            if entry.presence == Presence::Awaited { Presence::Restored } else { Presence::Here };
-        (entry.failure, entry.larger) = (None, None);
+        self.state.fill(name);
         self.state.write(self.host)
     }
 
@@ -179,7 +184,12 @@ impl Worker<'_> {
         }
         site.clear()?.iter().for_each(|place| self.report(&format!("the replaced data are in {place}")));
         site.fill(&restored, labels)?;
+        // The files are in their place, so their services must start.
         site.remove_staging()
+            .err()
+            .iter()
+            .for_each(|fault| self.report(&format!("{name}{STAGED} stays: {fault}")));
+        Ok(())
     }
 
     /// Removes a volume that has moved. Files outside the engine's folder are the user's, and are only renamed.
@@ -195,6 +205,7 @@ impl Worker<'_> {
     /// Restores what an earlier machine had. Files that this machine has are never replaced. A volume whose backup is
     /// damaged does not stop the others.
     pub(super) fn restore_awaited(&mut self, moved: &[String]) -> Result<(), Fault> {
+        self.state.find(find_awaited(self.engine, self.settings, &self.state));
         let volumes = self.volumes()?;
         let is_lost = |name: &String| {
             *self.settings.mode(name) == Mode::Skip && volumes.iter().all(|own| own.name != *name)
@@ -209,8 +220,8 @@ impl Worker<'_> {
             let own = volumes.iter().find(|volume| volume.name == name);
             if moved.contains(&name) || (name.starts_with(SHARE) && own.is_none()) {
                 self.state.lose(&name);
-            } else if own.is_some_and(|own| count_files(&own.path, 1) > 0) {
-                self.report(&format!("{name} has files, and stays as it is"));
+            } else if entry.is_found {
+                self.report(&format!("{name} has files of unknown origin, which stay as they are"));
             } else {
                 self.state.entry(&name).is_held |=
                     lacks_skipped && matches!(self.settings.mode(&name), Mode::Before(_));

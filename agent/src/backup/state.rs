@@ -47,6 +47,14 @@ pub struct State {
     /// The night that is not finished.
     #[serde(default, skip_serializing_if = "is_default")]
     pub night: Option<Night>,
+    /// The ID of the machine that has written it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[doc(hidden)]
+    pub machine: String,
+    /// Whether the last job found that the repository belongs to another machine, or that the node was removed.
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[doc(hidden)]
+    pub is_replaced: bool,
     /// The number of its target, from 0.
     #[serde(skip)]
     pub target: usize,
@@ -100,6 +108,19 @@ pub struct Entry {
     /// The files that its last restore could not bring back.
     #[serde(default, skip_serializing_if = "is_default")]
     pub missing: Option<String>,
+    /// A move, a restore and a choice each begin a generation, whose number is larger than all before it. It is the time
+    /// of the controller, unless that is too small. 0 for the first one.
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[doc(hidden)]
+    pub generation: u64,
+    /// The ID of the folder that its newest backup was made of. None if its files were replaced since.
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[doc(hidden)]
+    pub copy: Option<String>,
+    /// Whether the machine had files in its place when it began to await it. They may be newer than the backup.
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[doc(hidden)]
+    pub is_found: bool,
 }
 
 /// Whether a node has a volume.
@@ -124,7 +145,7 @@ pub enum Presence {
 pub struct Snapshot {
     /// Its ID.
     pub id: String,
-    /// When it was made.
+    /// When it was made. 0 if only its ID is known.
     pub time: u64,
     /// The size of its files.
     pub bytes: u64,
@@ -136,6 +157,10 @@ pub struct Snapshot {
     /// The name that the node had then, if it has another one now.
     #[serde(default, skip_serializing_if = "is_default")]
     pub node: Option<String>,
+    /// The [generation](Entry::generation) of its files.
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[doc(hidden)]
+    pub generation: u64,
 }
 
 impl Snapshot {
@@ -188,13 +213,16 @@ impl State {
     }
 
     /// Notes that the node no longer has a volume. Its backups stay.
-    pub(super) fn lose(&mut self, volume: &str) {
+    #[doc(hidden)]
+    pub fn lose(&mut self, volume: &str) {
         let entry = self.entry(volume);
         *entry = Entry {
             presence: Presence::Gone,
             backup: entry.backup.take(),
             labels: entry.labels.clone(),
             history: entry.history.clone(),
+            generation: entry.generation,
+            copy: entry.copy.take(),
             ..Entry::default()
         };
         if entry.backup.is_none() {
@@ -202,30 +230,39 @@ impl State {
         }
     }
 
-    /// The state for a node that begins to use a repository with this state. `own` is what the node knew before.
-    pub(super) fn taken_over(mut self, own: Option<&Self>) -> Self {
-        let had = |name: &String| own.and_then(|own| own.volumes.get(name)).map(|entry| entry.presence);
-        self.volumes.retain(|_, entry| entry.backup.is_some() || entry.presence == Presence::Skipped);
-        for (name, entry) in &mut self.volumes {
-            let otherwise = if entry.presence.is_copied() { Presence::Awaited } else { entry.presence };
-            (entry.presence, entry.failure) = (had(name).unwrap_or(otherwise), None);
+    /// Notes that this node has the real copy of a volume from now on.
+    #[doc(hidden)]
+    pub fn begin(&mut self, volume: &str, generation: u64, node: &str) {
+        let entry = self.entry(volume);
+        if entry.is_found || matches!(entry.presence, Presence::Awaited | Presence::Gone) {
+            (entry.presence, entry.copy, entry.is_found, entry.failure) = (Presence::Here, None, false, None);
         }
-        Self { failure: None, check_failure: None, night: None, ..self }
+        entry.generation = generation.max(entry.generation + 1);
+        // The new generation goes on from these very files, so their backup is its first one.
+        for backup in entry.backup.iter_mut().filter(|_| entry.copy.is_some()) {
+            backup.generation = entry.generation;
+        }
+        let real = RealCopy { node: node.to_owned(), time: entry.generation };
+        self.real.insert(volume.to_owned(), real);
     }
 
-    /// The state of a node that was called `old`, and is called `new` now.
-    pub(super) fn renamed(mut self, old: &str, new: &str) -> Self {
-        let backups =
-            self.volumes.values_mut().flat_map(|entry| entry.backup.iter_mut().chain(&mut entry.history));
-        for snapshot in backups.chain(&mut self.swarm) {
-            snapshot.node = Some(snapshot.node.take().unwrap_or(old.to_owned())).filter(|node| node != new);
-        }
-        for real in self.real.values_mut().filter(|real| real.node == old) {
-            *real = RealCopy { node: new.to_owned(), time: super::now() };
-        }
-        self.earlier.retain(|name| name != new);
-        self.earlier.push(old.to_owned());
-        Self { damage: None, check_failure: None, ..self }
+    /// Notes that a volume has got the files of a backup.
+    #[doc(hidden)]
+    pub fn fill(&mut self, volume: &str) {
+        let entry = self.entry(volume);
+        entry.presence =
+            if entry.presence == Presence::Awaited { Presence::Restored } else { Presence::Here };
+        (entry.failure, entry.larger, entry.copy, entry.is_found) = (None, None, None, false);
+    }
+
+    /// Notes a new backup of the folder with this ID.
+    #[doc(hidden)]
+    pub fn add_backup(&mut self, volume: &str, snapshot: Snapshot, copy: Option<String>) {
+        let entry = self.entry(volume);
+        let snapshot = Snapshot { generation: entry.generation, ..snapshot };
+        entry.history.push(snapshot.clone());
+        (entry.presence, entry.backup, entry.copy) = (Presence::Here, Some(snapshot), copy);
+        (entry.failure, entry.is_new, entry.is_found) = (None, false, false);
     }
 
     /// Takes over what restores and the user have decided. They only change the state of the first target.
@@ -233,53 +270,25 @@ impl State {
         self.real.clone_from(&first.real);
         for (name, decided) in &first.volumes {
             let entry = self.entry(name);
-            (entry.presence, entry.is_held, entry.is_new) =
-                (decided.presence, decided.is_held, decided.is_new);
+            (entry.presence, entry.is_held, entry.is_new, entry.generation) =
+                (decided.presence, decided.is_held, decided.is_new, decided.generation);
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Presence::*;
     use super::*;
 
     const SAMPLE: &str = include_str!("../../../tests/fixtures/volumes/state-v1.json");
 
-    fn presences(state: &State) -> Vec<(&str, Presence)> {
-        state.volumes.iter().map(|(name, entry)| (name.as_str(), entry.presence)).collect()
-    }
-
     #[test]
     fn version_1_opens_whole_and_a_newer_one_is_refused() {
-        let state = State::parse(SAMPLE.as_bytes()).unwrap();
-        let sample: serde_json::Value = serde_json::from_str(SAMPLE).unwrap();
-        assert_eq!(serde_json::to_value(state).unwrap(), sample);
+        for text in [SAMPLE, include_str!("../../../tests/fixtures/volumes/state-v1-generations.json")] {
+            let sample: serde_json::Value = serde_json::from_str(text).unwrap();
+            assert_eq!(serde_json::to_value(State::parse(text.as_bytes()).unwrap()).unwrap(), sample);
+        }
         let newer = State::parse(SAMPLE.replace("\"version\": 1", "\"version\": 2").as_bytes());
         assert_eq!(newer.unwrap_err().cause, "a newer skep has written it");
-    }
-
-    #[test]
-    fn a_new_machine_awaits_what_the_old_one_had() {
-        let old = State::parse(SAMPLE.as_bytes()).unwrap();
-        let new = old.clone().taken_over(None);
-        assert_eq!(
-            presences(&new),
-            [("shares/media", Awaited), ("web_cache", Skipped), ("web_db", Awaited), ("web_old", Gone)]
-        );
-        let same = old.clone().taken_over(Some(&old));
-        assert_eq!(
-            presences(&same),
-            [("shares/media", Here), ("web_cache", Skipped), ("web_db", Here), ("web_old", Gone)]
-        );
-    }
-
-    #[test]
-    fn a_renamed_node_knows_where_its_backups_are() {
-        let place =
-            |state: &State| (state.volumes["web_db"].backup.clone().unwrap().node, state.earlier.clone());
-        let renamed = State::parse(SAMPLE.as_bytes()).unwrap().renamed("n2", "db");
-        assert_eq!(place(&renamed), (Some("n2".to_owned()), vec!["n2".to_owned()]));
-        assert_eq!(place(&renamed.renamed("db", "n2")), (None, vec!["db".to_owned()]));
     }
 }

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use super::disk::check_writable;
 use super::engine::LocalEngine;
 use super::files::{entries, is_set_aside, make_folders, remove_all, rename};
 use super::folders::is_folder;
@@ -58,6 +59,16 @@ impl<'h> Site<'h> {
         }
     }
 
+    /// A folder on the disk that gets its copies. Fails if that disk takes no files.
+    pub(super) fn disk(&self) -> Result<PathBuf, Fault> {
+        let path = match self {
+            Self::Engine(engine, name) => engine.folder()?.join(format!("{name}{STAGED}")),
+            Self::Path(path) => PathBuf::from(format!("{}{STAGED}", path.display())),
+            Self::Mount(path) => path.join(STAGED),
+        };
+        check_writable(&path).map(Path::to_owned)
+    }
+
     /// The folder into which a backup is restored first.
     pub(super) fn staging(&self) -> Result<PathBuf, Fault> {
         self.copy(STAGED)
@@ -66,7 +77,8 @@ impl<'h> Site<'h> {
     pub(super) fn remove_staging(&self) -> Result<(), Fault> {
         match self {
             Self::Engine(engine, name) => engine.remove(&format!("{name}{STAGED}")),
-            _ => remove_all(&self.staging()?),
+            Self::Path(path) => remove_all(format!("{}{STAGED}", path.display()).as_ref()),
+            Self::Mount(path) => remove_all(&path.join(STAGED)),
         }
     }
 

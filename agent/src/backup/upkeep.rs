@@ -13,6 +13,8 @@ use crate::host::Fault;
 
 /// The tag of first passes. Their files were read while they changed, so they are not backups.
 pub(super) const UNFINISHED: &str = "unfinished";
+/// The only tag of what a replaced machine has added.
+const IGNORED: &str = "ignored";
 /// A little less than a week, because runs do not take the same time each night.
 const WEEK: u64 = 156 * 3600;
 /// The name under which the weekly test restores a volume.
@@ -24,24 +26,31 @@ impl Worker<'_> {
     /// Removes first passes. With `prune`, also removes the backups that are too old, and frees their space.
     pub(super) fn tidy(&mut self, prune: bool) -> Result<(), Fault> {
         let Self { restic, settings, .. } = *self;
-        let (unfinished, kept): (Vec<_>, Vec<_>) = restic
-            .snapshots(&restic.own())?
-            .into_iter()
-            .partition(|(_, tags)| tags.iter().any(|tag| tag == UNFINISHED));
+        let (unfinished, kept): (Vec<_>, Vec<_>) =
+            restic.snapshots(&restic.own())?.into_iter().partition(|one| one.has(UNFINISHED));
         for entry in self.state.volumes.values_mut() {
             entry
                 .history
-                .retain(|one| one.node.is_some() || kept.iter().any(|(id, _)| id.starts_with(&one.id)));
+                .retain(|one| one.node.is_some() || kept.iter().any(|it| it.id.starts_with(&one.id)));
         }
         // Before 0.17, a restic that was ended at its limit leaves a lock.
         if prune || !unfinished.is_empty() {
-            restic.forget(&Vec::from_iter(unfinished.into_iter().map(|(id, _)| id)))?;
+            restic.forget(&Vec::from_iter(unfinished.into_iter().map(|one| one.id)))?;
         }
         // In a damaged repository, an old backup may be the only whole one.
         if !prune || self.state.damage.is_some() {
             return Ok(());
         }
         self.report("removing old backups");
+        // They would take the places of real backups.
+        let mut ignored = vec!["tag", "--set", IGNORED];
+        for name in self.state.volumes.keys() {
+            let (own, tag) = (self.state.backups_among(&kept, name), volume_tag(name));
+            ignored.extend(kept.iter().filter(|one| one.has(&tag) && !own.contains(one)).map(|one| &*one.id));
+        }
+        if ignored.len() > 3 {
+            restic.run(&ignored)?;
+        }
         // restic would keep a series for each path and each set of tags, but these change with the data directory and
         // with the image. So each volume gets a command of its own.
         let state = &self.state;

@@ -31,7 +31,7 @@ pub struct Usage {
     pub containers: BTreeMap<String, [Option<u64>; 2]>,
     /// The command that holds the run lock, such as `skep up`.
     pub run: Option<String>,
-    /// The names of the engine's volumes, without the anonymous ones.
+    /// The names of the engine's volumes, without the anonymous ones; then the folders with backups that have files.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub volumes: Vec<String>,
 }
@@ -96,6 +96,7 @@ fn volumes(host: &Host, engine: &Path) -> Vec<String> {
     let folder = engine.join("volumes");
     let mut names = names_in(host, &folder.to_string_lossy());
     names.retain(|name| name.len() != 64 && host.path(folder.join(name)).is_dir());
+    names.extend(crate::backup::folders_with_files(host));
     names
 }
 

@@ -166,7 +166,13 @@ impl Engine {
     /// # Errors
     /// Fails if the engine refuses.
     pub async fn release(&self) -> Result<(), Error> {
-        let unlabel = |spec: &mut SwarmSpec| drop(spec.labels.get_or_insert_default().remove(SWARM_LABEL));
+        self.unlabel_swarm(SWARM_LABEL).await
+    }
+
+    /// Removes a label of the swarm. The engine must be a manager.
+    #[doc(hidden)]
+    pub async fn unlabel_swarm(&self, key: &str) -> Result<(), Error> {
+        let unlabel = |spec: &mut SwarmSpec| drop(spec.labels.get_or_insert_default().remove(key));
         self.update_swarm("remove the label of the swarm", Replace::default(), unlabel).await.map(drop)
     }
 

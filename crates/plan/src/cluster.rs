@@ -19,6 +19,8 @@ pub mod hardware;
 pub mod health;
 mod holdings;
 mod host;
+#[doc(hidden)]
+pub mod kept_labels;
 pub(crate) mod leaderless;
 #[doc(hidden)]
 pub mod local_files;

@@ -22,7 +22,7 @@ use crate::stack::volumes::folder;
 use crate::stack::writers::Writers;
 use crate::stack::{devices, disks, pins, share_users};
 use crate::volumes::ties::{self, Ties};
-use crate::volumes::{folders, help_for_waiting, may_have_backup, renames, rules};
+use crate::volumes::{Catalog, folders, help_for_waiting, renames, rules};
 use crate::words::list;
 
 /// What follows the comparison, in this order. The swarm that a pass gets has the new labels of volumes.
@@ -141,8 +141,13 @@ fn warn_of_data(input: &Deployment<'_>, swarm: &Observed, Planned { shown, work,
 }
 
 fn explain_waits(input: &Deployment<'_>, swarm: &Observed, Planned { shown, unsettled, .. }: &mut Planned) {
+    if unsettled.is_empty() {
+        return;
+    }
+    let known = input.facts.ties.catalog.clone().unwrap_or_else(|| Catalog::of_inventory(input.inventory));
+    let catalog = Catalog { swarm: swarm.clone(), ..known };
     for service in unsettled {
-        let waits = help_for_waiting(service, swarm, |_, volume| may_have_backup(input.inventory, volume));
+        let waits = help_for_waiting(service, &catalog);
         let name = crate::docker::name(service);
         shown.warnings.extend(waits.map(|(cause, help)| advice(format!("{name}: {cause}"), help)));
     }

@@ -9,6 +9,7 @@ pub mod copy;
 pub mod first_label;
 #[doc(hidden)]
 pub mod folders;
+mod generations;
 mod hold;
 pub mod left_behind;
 pub mod listing;
@@ -27,13 +28,17 @@ mod tests;
 #[doc(hidden)]
 pub mod ties;
 mod waits;
+mod way_back;
+mod whereabouts;
 
 pub use catalog::Catalog;
 #[doc(hidden)]
-pub use catalog::{ADD_BACKUP, NO_BACKUP};
+pub use catalog::{ADD_BACKUP, NO_BACKUP, Repositories};
 pub use start::{Start, StartWatch};
 #[doc(hidden)]
-pub use waits::{help_for_waiting, may_have_backup};
+pub use waits::help_for_waiting;
+#[doc(hidden)]
+pub use whereabouts::Whereabouts;
 
 use crate::inventory::model::NodeName;
 use crate::plan::backup::BackupAction;

@@ -11,6 +11,7 @@ use tokio::io::AsyncWriteExt;
 use super::WhichBackup;
 use crate::apply::backup::write_part;
 use crate::backup::folders::is_folder;
+use crate::backup::places::repository_parts;
 use crate::cluster::Finding;
 use crate::event::Command;
 use crate::inventory::model::NodeName;
@@ -51,8 +52,7 @@ pub(super) async fn run(
     let done = async {
         let failure = |refusal: Finding| Failure::failed(&refusal.message).help(refusal.help());
         let (of, names) = (which.of.clone().map(NodeName), &[volume.to_owned()]);
-        let others = &[catalog::silent(&flow), Vec::from_iter(of.clone())].concat();
-        let catalog = catalog::read_for(&flow, &Wanted { others, names, target, ..Wanted::default() }).await;
+        let catalog = catalog::read_for(&flow, &Wanted { names, target, ..Wanted::default() }).await;
         let volume = catalog.data_name(volume);
         let path = path
             .strip_prefix(&volume)
@@ -62,12 +62,15 @@ pub(super) async fn run(
             source_of(&catalog, &Restore { of, ..Restore::default() }, &volume, None).map_err(failure)?;
         let (route, moment) =
             (Route { volume, on: of.clone(), of }, which.from.as_ref().map(|(_, moment)| moment));
-        let backup = Backups::new(&flow, &catalog, target).choose(&route, moment).await.map_err(failure)?;
+        let backup = Backups::new(&flow, &catalog, target)
+            .choose(&route, moment, which.of.is_some())
+            .await
+            .map_err(failure)?;
         let files = restore::files(&flow, &backup, path).await.map_err(failure)?;
         common.printer().note(&format!(
             "{} as it was on {} at {}",
             route.volume,
-            route.of,
+            backup.repository.as_ref().map_or(&*route.of.0, |name| repository_parts(&name.0).0),
             backup.shown_time()
         ));
         match purpose {

@@ -21,10 +21,10 @@ use crate::run::volume::backups::{Backups, target};
 use crate::run::volume::catalog::{self, Sizes, Wanted};
 use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
-use crate::volumes::Catalog;
 use crate::volumes::folders::{self, is_unchosen};
-use crate::volumes::listing::{Row, RowState, doubled, rows};
+use crate::volumes::listing::{Row, RowState, doubled, missed, rows};
 use crate::volumes::snapshots::Listed;
+use crate::volumes::{Catalog, Repositories};
 use crate::words::{list, shortened, small_size};
 
 pub(super) async fn run(common: &Common, volume: Option<&str>, which: &WhichBackup) -> Result<u8, Failure> {
@@ -32,10 +32,9 @@ pub(super) async fn run(common: &Common, volume: Option<&str>, which: &WhichBack
     let target = target(&inventory, which.target)?;
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::VolumeLs)?;
     let flow = Workflow::open(run, false).await?;
-    let others = &[catalog::silent(&flow), Vec::from_iter(which.of.clone().map(NodeName))].concat();
     let (names, sizes) =
         (&Vec::from_iter(volume.map(str::to_owned)), if volume.is_some() { Sizes::No } else { Sizes::Yes });
-    let catalog = catalog::read_for(&flow, &Wanted { others, sizes, names, target, specs: &[] }).await;
+    let catalog = catalog::read_for(&flow, &Wanted { sizes, names, target, ..Wanted::default() }).await;
     let listed = match volume {
         Some(volume) => backups(&flow, &catalog, &catalog.data_name(volume), target).await,
         None => {
@@ -100,10 +99,20 @@ fn volumes(flow: &Workflow<'_>, catalog: &Catalog) {
     let entries = catalog
         .states
         .iter()
+        .filter(|(node, _)| !catalog.former.contains(node))
         .flat_map(|(node, state)| state.volumes.iter().map(move |(name, entry)| (node, name, entry)));
     let shrunk = entries.filter_map(|(node, name, entry)| shrunk(node, name, entry));
-    for warning in doubled(catalog)
+    let unread = match &catalog.repositories {
+        Repositories::Failed(fault) => Some(
+            Finding::warning(format!("the backups of other nodes cannot be read: {fault}"))
+                .remedy(fault.help.clone().unwrap_or_default()),
+        ),
+        _ => None,
+    };
+    for warning in missed(catalog)
         .into_iter()
+        .chain(doubled(catalog))
+        .chain(unread)
         .chain(shrunk)
         .chain(lacking_targets(flow))
         .chain(folders::warning(specs, inventory))
@@ -152,6 +161,11 @@ fn note(row: &Row, obstacle: Option<&Obstacle>, catalog: &Catalog) -> Cell {
     match (&row.unfinished, &row.failure, row.state) {
         (Some(command), ..) => warning(format!("not finished: `{command}`")),
         (.., RowState::Awaited) => warning("not restored on this machine".to_owned()),
+        (.., RowState::Lost) => warning("lost; only its backups are left".to_owned()),
+        (.., RowState::DiskAway) => warning("its disk is not mounted".to_owned()),
+        (.., RowState::OldCopy) if row.current_on.is_empty() => {
+            warning("old copy; the backups are newer".to_owned())
+        }
         (.., RowState::OldCopy) => {
             warning(format!("old copy; the current one is on {}", list(&row.current_on)))
         }
@@ -182,9 +196,16 @@ fn note(row: &Row, obstacle: Option<&Obstacle>, catalog: &Catalog) -> Cell {
 async fn backups(flow: &Workflow<'_>, catalog: &Catalog, volume: &str, target: usize) -> Result<(), Failure> {
     let (printer, mut backups, mut all) =
         (flow.run.common.printer(), Backups::new(flow, catalog, target), Vec::new());
-    for (node, _) in catalog.states.iter().filter(|(_, state)| state.volumes.contains_key(volume)) {
+    let mut nodes =
+        Vec::from_iter(catalog.states.iter().filter(|(_, state)| state.volumes.contains_key(volume)));
+    // A renamed node also lists the repository of its earlier name.
+    nodes.sort_by_key(|(node, _)| catalog.former.contains(node));
+    for (node, _) in nodes {
         let mut earlier: Option<Snapshot> = None;
         for mut listed in backups.of(node, volume).await? {
+            if all.iter().any(|(_, known, _): &(_, Listed, _)| known.id == listed.id) {
+                continue;
+            }
             if let (None, Some((reader, repository))) =
                 (listed.contents, catalog::reader(flow).zip(listed.repository.as_ref()))
             {
@@ -212,7 +233,7 @@ async fn backups(flow: &Workflow<'_>, catalog: &Catalog, volume: &str, target: u
         let (Listed { id, time, image, .. }, (bytes, files)) = (listed, listed.contents.unzip());
         if printer.json() {
             printer.result(
-                &json!({"node": node, "id": id, "time": time.timestamp(), "image": image, "bytes": bytes, "files": files, "has_shrunk": has_shrunk}).to_string(),
+                &json!({"node": node, "id": id, "time": time.timestamp(), "image": image, "bytes": bytes, "files": files, "has_shrunk": has_shrunk, "generation": listed.generation}).to_string(),
             );
         }
         let image = image.as_deref().and_then(|image| image.split('@').next()).unwrap_or_default();

@@ -41,5 +41,5 @@ pub(super) async fn plan(flow: &Workflow<'_>, stack: &Stack, specs: &[Value], ob
     let is_new = |volume: &&str| catalog.volumes.values().flatten().all(|own| own.name != *volume);
     let new: Vec<_> = ties.labels.iter().map(|label| &*label.volume).filter(is_new).collect();
     ties.warnings.extend(renames::leftover(stack, &new, observed, inventory));
-    ties
+    Ties { catalog: Some(catalog), ..ties }
 }

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::catalog;
 use crate::apply::backup::listed_snapshots;
+use crate::backup::owner::Tagged;
 use crate::backup::places::repository_name;
 use crate::cluster::Finding;
 use crate::host::Fault;
@@ -15,7 +16,7 @@ use crate::run::failure::Failure;
 use crate::run::workflow::Workflow;
 use crate::volumes::Catalog;
 use crate::volumes::restore::Route;
-use crate::volumes::snapshots::{Listed, Moment, pick};
+use crate::volumes::snapshots::{Listed, Moment, one_history, pick};
 use crate::words::{count, typed_word};
 
 /// The number of a target from 0, for the value of `--target`.
@@ -55,7 +56,13 @@ impl<'a> Backups<'a> {
                 self.read.insert(repository.clone(), listed);
             }
             let listed = match &self.read[&repository] {
-                Ok(listed) => Listed::all(listed, volume, Zoned::now().time_zone()),
+                Ok(listed) => {
+                    let (tagged, mut all) =
+                        (Tagged::all(listed), Listed::all(listed, volume, Zoned::now().time_zone()));
+                    let own = state.map(|state| state.backups_among(&tagged, volume));
+                    all.retain(|one| own.as_ref().is_none_or(|own| own.iter().any(|it| it.id == one.id)));
+                    all
+                }
                 Err(fault) if *name == node.0 => return Err(fault.clone()),
                 // The user may have removed the repository of an earlier name.
                 Err(_) => Vec::new(),
@@ -66,6 +73,7 @@ impl<'a> Backups<'a> {
             .and_then(|state| state.volumes.get(volume))
             .into_iter()
             .flat_map(|entry| entry.history.iter().chain(&entry.backup))
+            .filter(|noted| noted.time > 0)
         {
             all.iter_mut()
                 .filter(|one| one.id.starts_with(&noted.id))
@@ -75,10 +83,12 @@ impl<'a> Backups<'a> {
         Ok(all)
     }
 
+    /// The backup that the user means. An earlier one may be from a node that had the volume before, unless they name a node.
     pub(crate) async fn choose(
         &mut self,
         Route { volume, of, .. }: &Route,
         moment: Option<&Moment>,
+        is_named: bool,
     ) -> Result<Listed, Finding> {
         let has_further = self.target == 0
             && self.flow.run.inventory.backup.iter().any(|backup| !backup.further.is_empty());
@@ -90,7 +100,14 @@ impl<'a> Backups<'a> {
                 .chain(has_further.then_some("`--target 2` reads the second target"));
             Finding::new(&[], fault.to_string(), Vec::from_iter(help).join("; "))
         };
-        let all = self.of(of, volume).await.map_err(refusal)?;
+        let mut all = self.of(of, volume).await.map_err(refusal)?;
+        if let Some(moment) = moment.filter(|_| !is_named) {
+            let mut others = Vec::new();
+            for other in self.catalog.earlier_nodes(volume, of) {
+                others.extend(self.of(other, volume).await.map_err(refusal)?);
+            }
+            all = if let Moment::Id(_) = moment { [all, others].concat() } else { one_history(all, others) };
+        }
         let newest = self
             .catalog
             .states

@@ -2,15 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::future::{join, join_all};
+use futures_util::future::join;
 use serde_json::Value;
 
 use super::measure::{Depth, measure};
-use crate::apply::backup::stored_state;
+use crate::apply::backup::stored_states;
 use crate::apply::stack::Manager;
 use crate::backup::State;
 use crate::backup::folders::{folder_name, is_folder};
-use crate::backup::places::{SETTINGS, repository_name, state_file};
+use crate::backup::places::{SETTINGS, state_file};
+use crate::backup::stored::{Answer, Question};
 use crate::backup::volume::{SHARE, Volume, VolumeKind};
 use crate::docker::{Mount, Service, Spec};
 use crate::fleet::HostSession;
@@ -19,12 +20,14 @@ use crate::inventory::model::{Inventory, NodeName};
 use crate::inventory::sharing::served;
 use crate::plan::backup::has_target;
 use crate::run::manager;
+use crate::run::options::Caller;
 use crate::run::workflow::Workflow;
 use crate::stack::local_files::data_of;
+use crate::stack::pins;
 use crate::stack::plan::Observed;
 use crate::stack::tasks::{inventory_name, is_down};
-use crate::volumes::Catalog;
 use crate::volumes::copies::is_unique;
+use crate::volumes::{Catalog, Repositories};
 
 /// Whether the engines measure their volumes. That reads all their folders.
 #[derive(Clone, Copy, PartialEq, Default)]
@@ -34,11 +37,18 @@ pub(crate) enum Sizes {
     No,
 }
 
+/// Whether the repositories are read. Nodes that answer know their own backups.
+#[derive(Clone, Copy, PartialEq, Default)]
+pub(crate) enum History {
+    #[default]
+    Whole,
+    OfNodesThatAnswer,
+}
+
 /// What a command needs to know.
 #[derive(Default)]
 pub(crate) struct Wanted<'a> {
-    /// The nodes whose states come from their repositories, unless they have one themselves.
-    pub(crate) others: &'a [NodeName],
+    pub(crate) history: History,
     pub(crate) sizes: Sizes,
     /// The volumes and folders that the command is about.
     pub(crate) names: &'a [String],
@@ -49,8 +59,8 @@ pub(crate) struct Wanted<'a> {
 }
 
 /// Asks all nodes at once, for a run that has read its hosts.
-pub(crate) async fn read(flow: &Workflow<'_>, others: &[NodeName], sizes: Sizes) -> Catalog {
-    read_for(flow, &Wanted { others, sizes, ..Wanted::default() }).await
+pub(crate) async fn read(flow: &Workflow<'_>, history: History) -> Catalog {
+    read_for(flow, &Wanted { history, ..Wanted::default() }).await
 }
 
 /// The same, with more choices.
@@ -72,30 +82,17 @@ pub(crate) async fn for_deployment(
     let is_up = |node: &NodeName| {
         swarm.nodes.iter().any(|member| inventory_name(member) == Some(&node.0) && !is_down(member))
     };
-    let all: Vec<_> = flow.run.inventory.nodes.iter().map(|node| node.name.clone()).collect();
-    let wanted = Wanted { others: &all, names, specs, ..Wanted::default() };
+    let wanted = Wanted { names, specs, ..Wanted::default() };
     let catalog = of_nodes(flow, is_up, &wanted).await;
     complete(flow, Catalog { swarm: swarm.clone(), ..catalog }, &wanted).await
 }
 
 async fn of_nodes(flow: &Workflow<'_>, is_asked: impl Fn(&NodeName) -> bool, wanted: &Wanted<'_>) -> Catalog {
     let (inventory, hosts) = (flow.run.inventory, &flow.observation.hosts);
-    let mut catalog = Catalog {
-        now: jiff::Timestamp::now().as_second().unsigned_abs(),
-        is_unwanted: inventory.backup.is_none(),
-        layout: crate::plan::layout::Layout::of(inventory),
-        rules: inventory.backup.as_ref().map(|backup| backup.volumes.clone()).unwrap_or_default(),
-        ..Catalog::default()
-    };
-    for (node, host) in hosts {
-        let state = host.facts.backup.as_ref().and_then(|has| has.states().nth(wanted.target));
-        catalog.states.extend(state.map(|state| (node.clone(), state.clone())));
-        // `skep serve` may only read facts.
-        let volume = |name: &String| Volume { name: name.clone(), ..Volume::default() };
-        catalog.volumes.extend(
-            host.facts.usage.as_ref().map(|usage| (node.clone(), usage.volumes.iter().map(volume).collect())),
-        );
-    }
+    // `skep serve` may only read facts.
+    let mut catalog =
+        Catalog::of_view(&flow.view(), wanted.target, jiff::Timestamp::now().as_second().unsigned_abs());
+    catalog.lacks_folders = flow.run.common.caller == Caller::ServeAlone;
     let ask = async |session: &HostSession| {
         let engine = Manager::new(session);
         let volumes = engine.api().volumes().await.map_err(|error| Fault::new(session.node(), error))?;
@@ -121,17 +118,9 @@ async fn of_nodes(flow: &Workflow<'_>, is_asked: impl Fn(&NodeName) -> bool, wan
 
 /// Adds the states of other nodes, the folders that no container has now, and the sizes of copies.
 async fn complete(flow: &Workflow<'_>, mut catalog: Catalog, wanted: &Wanted<'_>) -> Catalog {
-    add_stored(flow, &mut catalog, wanted.others, wanted.target).await;
-    // The node with the real copy may have left the inventory.
-    let recorded: Vec<_> =
-        wanted.names.iter().filter_map(|name| catalog.recorded(&catalog.data_name(name))).collect();
-    add_stored(
-        flow,
-        &mut catalog,
-        &Vec::from_iter(recorded.into_iter().filter(|node| !wanted.others.contains(node))),
-        wanted.target,
-    )
-    .await;
+    if wanted.history == History::Whole {
+        add_stored(flow, &mut catalog, wanted).await;
+    }
     let paths: BTreeMap<_, _> =
         catalog.volumes.keys().map(|node| (node.clone(), to_measure(&catalog, node, wanted))).collect();
     let look = async |session: &HostSession| Ok(measure(session, &paths[session.node()]).await);
@@ -168,24 +157,33 @@ async fn complete(flow: &Workflow<'_>, mut catalog: Catalog, wanted: &Wanted<'_>
     catalog
 }
 
-async fn add_stored(flow: &Workflow<'_>, catalog: &mut Catalog, nodes: &[NodeName], target: usize) {
-    let unknown: Vec<_> = nodes.iter().filter(|node| !catalog.states.contains_key(node)).collect();
-    let reader = catalog
-        .ready
-        .iter()
-        .min_by_key(|node| catalog.states[node].failure.is_some())
-        .filter(|_| !unknown.is_empty());
-    let read = async |session: &HostSession| {
-        let one = async |node: &&NodeName| {
-            Some((
-                (*node).clone(),
-                stored_state(session, &NodeName(repository_name(&node.0, target))).await.ok()?,
-            ))
-        };
-        Ok(join_all(unknown.iter().map(one)).await)
+/// Reads all repositories of the target, whatever the inventory names. Other targets are read only for a volume without a backup.
+async fn add_stored(flow: &Workflow<'_>, catalog: &mut Catalog, wanted: &Wanted<'_>) {
+    let inventory = flow.run.inventory;
+    let reader = catalog.ready.iter().min_by_key(|node| catalog.states[node].failure.is_some()).cloned();
+    let known: BTreeSet<_> = catalog.states.keys().map(|node| node.0.clone()).collect();
+    let named = &inventory.nodes.iter().map(|node| node.name.0.clone()).collect::<BTreeSet<_>>() - &known;
+    let ask = async |target| {
+        let question = Question { target, named: named.clone(), all_but: Some(known.clone()) };
+        let read = async |session: &HostSession| Ok(stored_states(session, &question).await);
+        flow.on_nodes(|node| Some(node) == reader.as_ref(), read).await.pop()?.1.ok()
     };
-    let stored = flow.on_nodes(|node| Some(node) == reader, read).await;
-    catalog.states.extend(stored.into_iter().flat_map(|(_, states)| states.unwrap_or_default()).flatten());
+    let Some(Answer { states, fault }) = ask(wanted.target).await else { return };
+    catalog.repositories = fault.map_or(Repositories::Read, Repositories::Failed);
+    catalog.states.extend(states.into_iter().map(|(node, state)| (NodeName(node), state)));
+    catalog.former = catalog.states.keys().filter(|node| inventory.node(node).is_none()).cloned().collect();
+    let is_missed = |name: &String| {
+        let name = &catalog.data_name(name);
+        catalog.newest_backup(name).is_none()
+            && catalog.volumes.values().flatten().all(|own| own.name != *name)
+    };
+    if wanted.names.iter().any(is_missed) {
+        let targets = inventory.backup.as_ref().map_or(0, |backup| backup.targets().count());
+        for target in (0..targets).filter(|target| *target != wanted.target) {
+            let states = ask(target).await.into_iter().flat_map(|answer| answer.states.into_values());
+            states.for_each(|state| catalog.add_other_target(target, &state));
+        }
+    }
 }
 
 /// The paths to look at on a node, each with its name among the volumes.
@@ -218,13 +216,9 @@ fn to_measure(catalog: &Catalog, node: &NodeName, wanted: &Wanted<'_>) -> Vec<(S
 
 /// A folder without backups may have a service that is tied to it.
 fn is_followed(catalog: &Catalog, folder: &str, wanted: &Wanted<'_>) -> bool {
-    catalog.is_copied(folder) || wanted.names.iter().any(|name| catalog.data_name(name) == folder)
-}
-
-/// The nodes of the inventory that do not answer.
-pub(crate) fn silent(flow: &Workflow<'_>) -> Vec<NodeName> {
-    let names = flow.run.inventory.nodes.iter().map(|node| node.name.clone());
-    names.filter(|name| !flow.observation.hosts.contains_key(name)).collect()
+    catalog.is_copied(folder)
+        || catalog.swarm.services.iter().any(|service| pins::of(Service(service).spec().0).contains(folder))
+        || wanted.names.iter().any(|name| catalog.data_name(name) == folder)
 }
 
 /// A node that can read the repositories. One whose last run has worked comes first.

@@ -13,9 +13,9 @@ use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::volumes::Catalog;
 use crate::volumes::restore::{self, Restore};
 use crate::volumes::snapshots::{Listed, Moment};
+use crate::volumes::{Catalog, Repositories};
 
 /// Which backup is meant, and which part of it.
 #[derive(Default)]
@@ -38,10 +38,9 @@ pub(crate) async fn restore(
     let target = backups::target(&inventory, selection.target)?;
     let mut flow = Workflow::begin(common, &inventory, Command::VolumeRestore, wanted.on.as_slice()).await?;
     flow.run.words = words;
-    let others = &[catalog::silent(&flow), Vec::from_iter(wanted.of.clone())].concat();
     let catalog = catalog::read_for(
         &flow,
-        &Wanted { others, sizes: Sizes::Yes, names: &wanted.volumes, target, specs: &[] },
+        &Wanted { sizes: Sizes::Yes, names: &wanted.volumes, target, ..Wanted::default() },
     )
     .await;
     let wanted = &Restore {
@@ -51,9 +50,10 @@ pub(crate) async fn restore(
     let (mut chosen, mut backups) = (Vec::new(), Backups::new(&flow, &catalog, target));
     for route in restore::routes(&catalog, wanted) {
         chosen.push(match route {
-            Ok(route) => {
-                backups.choose(&route, selection.moment.as_ref()).await.map(|listed| (route, listed))
-            }
+            Ok(route) => backups
+                .choose(&route, selection.moment.as_ref(), wanted.of.is_some())
+                .await
+                .map(|listed| (route, listed)),
             Err(refusal) => Err(refusal),
         });
     }
@@ -82,14 +82,13 @@ pub(crate) async fn restore(
             flow.look_again().await;
             let restored: Vec<_> = parts.iter().flat_map(Plan::steps).map(|(_, step)| &step.node).collect();
             let hosts = flow.observation.hosts.iter().filter(|(node, _)| restored.contains(node));
-            let left = hosts
-                .filter_map(|(node, host)| Some(after_restore(node, host.facts.backup.as_ref()?)))
-                .flatten();
-            let is_about = |left: &Finding| {
+            let is_meant = |name: &String| {
                 wanted.volumes.is_empty()
-                    || wanted.into.iter().chain(&wanted.volumes).any(|name| left.message.starts_with(name))
+                    || wanted.into.as_ref().map_or(wanted.volumes.contains(name), |into| into == name)
             };
-            flow.findings = left.filter(is_about).collect();
+            let left = hosts
+                .filter_map(|(node, host)| Some(after_restore(node, host.facts.backup.as_ref()?, is_meant)));
+            flow.findings = left.flatten().collect();
         }
         if (has_problems || !flow.findings.is_empty()) && flow.is_well() {
             flow.code = Some(exit::FAILED);
@@ -133,5 +132,13 @@ fn unread(flow: &Workflow<'_>, catalog: &Catalog, wanted: &Restore) -> Vec<Findi
         };
         Finding::of(node, format!("the backups of {node} cannot be read"), help)
     };
-    nodes.iter().filter(|node| !catalog.states.contains_key(node)).map(problem).collect()
+    let mut problems =
+        Vec::from_iter(nodes.iter().filter(|node| !catalog.states.contains_key(node)).map(problem));
+    if let (Repositories::Failed(fault), true) =
+        (&catalog.repositories, problems.is_empty() && wanted.of.is_none())
+    {
+        let message = format!("the backups of former nodes cannot be read: {fault}");
+        problems.push(Finding::new(&[], message, fault.help.clone().unwrap_or_default()));
+    }
+    problems
 }

@@ -3,7 +3,7 @@
 //! The file stays encrypted for its own readers. Each node has the password of the repositories, and a worker must not
 //! get the secrets of the swarm.
 
-use super::catalog::{self, Sizes};
+use super::catalog::{self, History};
 use crate::apply::backup::stored_swarm;
 use crate::backup::places::{JOBS, SWARM_FILE};
 use crate::cluster::volume_backups::age;
@@ -41,14 +41,15 @@ pub(in crate::run) async fn newest(
 ) -> Result<Vec<u8>, Failure> {
     let run = Run::quietly(common, inventory, choices(common, &Default::default()), Command::SwarmRestore)?;
     let flow = Workflow::open(run, false).await?;
-    let catalog = catalog::read(&flow, &catalog::silent(&flow), Sizes::No).await;
+    let catalog = catalog::read(&flow, History::Whole).await;
     let stored = catalog.states.iter().filter_map(|(node, state)| Some((node, state.swarm.as_ref()?)));
+    let stored = stored.map(|(node, last)| (last.node.clone().map_or(node.clone(), NodeName), last));
     let content = match (stored.max_by_key(|(_, snapshot)| snapshot.time), catalog::reader(&flow)) {
         (Some((node, snapshot)), Some(reader)) => {
             common
                 .printer()
                 .note(&format!("the newest backup of the swarm is {}", age(snapshot, catalog.now)));
-            stored_swarm(reader, node, &snapshot.id, most).await.map_err(Failure::from)
+            stored_swarm(reader, &node, &snapshot.id, most).await.map_err(Failure::from)
         }
         _ => Err(Failure::failed("the backups of the volumes have no backup of the swarm")
             .help("name its file, or let `skep up` make a new swarm with the stacks of the inventory")),

@@ -1,19 +1,24 @@
 //! Ties services to their data outside of a deployment.
 
+use std::time::Duration;
+
 use serde_json::Value;
 
-use super::catalog::{self, Sizes};
+use super::catalog::{self, History};
 use crate::backup::Presence;
+use crate::cluster::Host;
 use crate::cluster::volume_backups::after_restore;
 use crate::cluster::volume_labels::{Place, all_places};
 use crate::docker::{Service, Spec};
-use crate::plan::Plan;
+use crate::inventory::model::NodeName;
+use crate::plan::backup::BackupAction;
+use crate::plan::{Action, PhaseName, Plan, Step};
 use crate::run::manager;
 use crate::run::options::Caller;
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::stack::local_files::data_of;
 use crate::stack::pins;
-use crate::volumes::{help_for_waiting, may_have_backup, renames, restored, ties};
+use crate::volumes::{listing, renames, restored, ties};
 use crate::words::list;
 
 /// Ties services to the machines that have got their volumes back. Returns whether that is done.
@@ -25,11 +30,27 @@ pub(in crate::run) async fn follow_restored(flow: &mut Workflow<'_>) -> bool {
         || all_places(&flow.view()).any(|(.., place)| place == Place::Lost);
     // A restore in this run has done what it could. What it has left makes the run fail.
     if !flow.accounts.is_empty() && !flow.run.choices.no_restore {
-        let left: Vec<_> = backups.clone().flat_map(|(node, has)| after_restore(node, has)).collect();
+        let left: Vec<_> =
+            backups.clone().flat_map(|(node, has)| after_restore(node, has, |_| true)).collect();
         left.into_iter().for_each(|finding| finding.merge_into(&mut flow.findings));
     }
+    // A machine that had its backups before this run may have been removed or replaced since.
+    let is_back = |node: &&NodeName| {
+        flow.observation.hosts.get(node).is_some_and(|Host { facts, .. }| {
+            let began = Duration::from_millis(facts.clock.unix_ms.unsigned_abs())
+                .saturating_sub(flow.run.begun.elapsed());
+            facts.backup.as_ref().is_some_and(|has| has.state.ran < began.as_secs())
+        })
+    };
+    let claim = |node: &NodeName| Step { node: node.clone(), action: Action::Backup(BackupAction::Claim) };
+    let claims =
+        Plan::of(PhaseName::Backup, flow.observation.joined.iter().filter(is_back).map(claim).collect());
+    if !claims.is_empty() {
+        flow.make_unasked(claims).await;
+        flow.look_again().await;
+    }
     let Some(via) = flow.view().manager().filter(|_| is_open) else { return true };
-    let plan = restored::plan(&catalog::read(flow, &catalog::silent(flow), Sizes::No).await, &via);
+    let plan = restored::plan(&catalog::read(flow, History::Whole).await, &via);
     // The user has agreed to the restore. Without these steps, the services could start with empty volumes.
     plan.is_empty() || flow.make_unasked(plan).await
 }
@@ -67,18 +88,15 @@ pub(crate) async fn plan_for_others(flow: &Workflow<'_>) -> Option<crate::gate::
         .filter(|plan| **plan != Plan::default())
 }
 
-/// A node that has joined again has lost the labels of its volumes.
+/// A node that has joined may lack the data that its services need.
 async fn name_waiting(flow: &Workflow<'_>) {
+    let is_followed = |service: &Value| !pins::of(Service(service).spec().0).is_empty();
     if let Some(manager) =
         manager::of(&flow.run, &flow.observation).filter(|_| !flow.observation.joined.is_empty())
-        && let Ok(swarm) = manager.running().await
+        && manager.running().await.is_ok_and(|swarm| swarm.services.iter().any(is_followed))
     {
-        for service in &swarm.services {
-            let waits =
-                help_for_waiting(service, &swarm, |_, volume| may_have_backup(flow.run.inventory, volume));
-            waits.iter().for_each(|(cause, help)| {
-                flow.run.note(&format!("{}: {cause}; {help}", Service(service).name()))
-            });
+        for finding in listing::missed(&catalog::read(flow, History::OfNodesThatAnswer).await) {
+            flow.run.note(&format!("{}; {}", finding.message, finding.help()));
         }
     }
 }

@@ -11,6 +11,7 @@ use tokio::time::timeout;
 
 use crate::apply::stack::Manager;
 use crate::apply::{Sessions, ledger};
+use crate::backup::folders::is_folder;
 use crate::cluster::health::Health;
 use crate::cluster::{Finding, Severity, View, floating};
 use crate::docker::{Node, Service};
@@ -122,21 +123,16 @@ impl Monitor {
         }
         let (doubled, known) = (watch::doubled(view, observed), &self.meter.measures);
         let one = async |(node, session): (&NodeName, &HostSession)| {
-            let own = doubled
-                .iter()
-                .filter(|(_, nodes)| nodes.contains(node))
-                .map(|(volume, _)| (*volume).to_owned());
-            let path = |volume: String| {
-                let folder = view
-                    .hosts
-                    .get(node)?
-                    .facts
-                    .swarm_files
-                    .data_directory()
-                    .join(format!("volumes/{volume}/_data"));
-                (!known.contains_key(&(node.clone(), volume.clone())))
-                    .then(|| (volume, folder.display().to_string(), Depth::All))
-            };
+            let own =
+                doubled.iter().filter(|(_, nodes)| nodes.contains(node)).map(|(volume, _)| volume.clone());
+            let path =
+                |volume: String| {
+                    let folder = view.hosts.get(node)?.facts.swarm_files.data_directory().join(
+                        if is_folder(&volume) { volume.clone() } else { format!("volumes/{volume}/_data") },
+                    );
+                    (!known.contains_key(&(node.clone(), volume.clone())))
+                        .then(|| (volume, folder.display().to_string(), Depth::All))
+                };
             measure(session, &Vec::from_iter(own.filter_map(path))).await
         };
         let measures = join_all(sessions.iter().map(one)).await;

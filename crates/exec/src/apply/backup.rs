@@ -3,12 +3,13 @@
 mod repository;
 mod services;
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use secrecy::ExposeSecret;
 
 #[doc(hidden)]
-pub use repository::{counted, listed_files, write_part};
+pub use repository::{counted, listed_files, stored_states, write_part};
 pub use repository::{listed_snapshots, stored_state, stored_swarm};
 
 use super::Executor;
@@ -17,6 +18,7 @@ use crate::backup::places::{
     AGAIN_TIMER, CACHE, JOBS, NEW_SETTINGS, PROGRAM, SERVICE, SETTINGS, TIMER, credentials_file,
     repository_parts, state_file,
 };
+use crate::backup::stored::Question;
 use crate::backup::{Job, Presence, Snapshot, Source, State};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
@@ -62,7 +64,9 @@ impl Executor<'_> {
             RestoreAwaited { moved, .. } => {
                 Job::RestoreAwaited([moved.clone(), self.old_copies(node).await?].concat())
             }
-            Record { volumes } => Job::Record(volumes.clone()),
+            Record { volumes, generation } => Job::Begin(volumes.clone(), *generation),
+            Retire { of } => Job::Retire(of.0.clone()),
+            Claim => Job::Claim,
             StartEmpty { volume, dumps } => Job::StartEmpty(volume.clone(), dumps.clone()),
             Repair { unrepairable } => Job::Repair(*unrepairable),
             FetchPart { volume, of, snapshot, path } => Job::FetchPart(
@@ -73,10 +77,11 @@ impl Executor<'_> {
             Copy { volumes, purpose } => Job::Backup(volumes.clone(), *purpose),
             Check => Job::Check,
             KeepSwarm => Job::KeepSwarm,
-            Prepare { of, volumes } => Job::Prepare(
-                of.0.clone(),
-                self.newest(of, volumes).await?.iter().map(|last| last.disk.unwrap_or(last.bytes)).sum(),
-            ),
+            Prepare { of, volumes } => {
+                let bytes =
+                    self.newest(of, volumes).await?.into_iter().map(|last| last.disk.unwrap_or(last.bytes));
+                Job::PrepareEach(of.0.clone(), volumes.iter().cloned().zip(bytes).collect())
+            }
             Fetch { volume, of, snapshot: Some(chosen) } => Job::Fetch(
                 volume.clone(),
                 Source {
@@ -193,18 +198,20 @@ impl Executor<'_> {
     /// The volumes that a new machine awaits, although the backups say that another node has the real copy.
     async fn old_copies(&self, node: &NodeName) -> Result<Vec<String>, Fault> {
         let (own, session) = (self.state(node, 0).await?, self.session(node)?);
-        let mut catalog = Catalog::default();
-        if own.volumes.values().any(|entry| entry.presence == Presence::Awaited) {
-            for other in self.inventory.nodes.iter().map(|other| &other.name).filter(|other| *other != node) {
-                catalog.states.extend(stored_state(session, other).await.map(|state| (other.clone(), state)));
-            }
+        if own.volumes.values().all(|entry| entry.presence != Presence::Awaited) {
+            return Ok(Vec::new());
         }
-        catalog.states.insert(node.clone(), own.clone());
-        Ok(own
-            .volumes
-            .into_keys()
-            .filter(|volume| catalog.recorded(volume).is_some_and(|real| real != *node))
-            .collect())
+        let named =
+            self.inventory.nodes.iter().map(|other| other.name.0.clone()).filter(|other| *other != node.0);
+        let question = Question { target: 0, named: named.collect(), all_but: Some([node.0.clone()].into()) };
+        let others = stored_states(session, &question).await.states;
+        let states: BTreeMap<_, _> = others
+            .into_iter()
+            .map(|(name, state)| (NodeName(name), state))
+            .chain([(node.clone(), own)])
+            .collect();
+        let former = states.keys().filter(|name| self.inventory.node(name).is_none()).cloned().collect();
+        Ok(Catalog { states, former, ..Catalog::default() }.outdated_on(node))
     }
 }
 

@@ -218,6 +218,10 @@ impl Record {
                         (None, Some(Action::Swarm(action))) => {
                             Some(PastAction::Swarm(action.clone(), swarm.clone()))
                         }
+                        (None, Some(Action::Backup(action))) if action.is_about_data() => {
+                            past_run.about_data.push((node.clone(), action.clone()));
+                            continue;
+                        }
                         (None, Some(other)) => {
                             let title = title.map_or_else(|| other.describe().title, str::to_owned);
                             past_run.lasting.push((node.clone(), title));

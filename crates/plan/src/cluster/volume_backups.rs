@@ -1,6 +1,7 @@
 //! Judges the backups of a node's volumes. The status, the page, messages and the audit all use this.
 
 use super::Finding;
+use crate::backup::volume::SHARE;
 use crate::backup::{Entry, Installed, Presence, Snapshot, State};
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
@@ -18,7 +19,7 @@ pub fn failed(node: &NodeName, has: &Installed) -> Option<Finding> {
 #[doc(hidden)]
 pub fn all_failed(node: &NodeName, has: &Installed) -> Vec<Finding> {
     let mut all = Vec::from_iter(has.states().filter_map(|state| damage(node, state)));
-    all.extend(after_restore(node, has));
+    all.extend(after_restore(node, has, |_| true));
     for (number, state) in has.states().enumerate() {
         let to = if number == 0 { String::new() } else { format!(" to {}", state.repository) };
         all.extend(failure(node, state, &to));
@@ -32,15 +33,18 @@ fn damage(node: &NodeName, state: &State) -> Option<Finding> {
     Some(Finding::warning_of(node, message, format!("run `skep volume repair --limit {node}`")))
 }
 
-/// What a restore has left for the user to do.
+/// What a restore has left for the user to do, with the volumes that are meant.
 #[doc(hidden)]
-pub fn after_restore(node: &NodeName, has: &Installed) -> Vec<Finding> {
+pub fn after_restore(node: &NodeName, has: &Installed, is_meant: impl Fn(&String) -> bool) -> Vec<Finding> {
     let (mut all, volumes) = (Vec::new(), &has.state.volumes);
     let accept = |name: &str| format!("`skep volume backup {} --force`", typed_word(name));
     let awaits = |state: &State| {
         let awaited = state.volumes.iter().filter(|(name, entry)| {
             entry.presence == Presence::Awaited
-                && volumes.get(*name).is_none_or(|first| first.presence == Presence::Awaited)
+                && is_meant(name)
+                && volumes
+                    .get(*name)
+                    .is_none_or(|first| first.presence == Presence::Awaited && !first.is_found)
         });
         Vec::from_iter(awaited.map(|(name, _)| name.clone()))
     };
@@ -56,7 +60,20 @@ pub fn after_restore(node: &NodeName, has: &Installed) -> Vec<Finding> {
             help,
         ));
     }
-    for (name, entry) in volumes {
+    for (name, entry) in volumes.iter().filter(|(name, _)| is_meant(name)) {
+        if entry.is_found {
+            let word = typed_word(name);
+            let message = format!(
+                "{node} is a new machine, and its files in {name} may not be those of the earlier one"
+            );
+            let keep = if name.starts_with(SHARE) {
+                accept(name)
+            } else {
+                format!("`skep volume use {word} {node}`")
+            };
+            let help = format!("{keep} keeps them; `skep volume restore {word}` replaces them by the backup");
+            all.push(Finding::warning_of(node, message, help));
+        }
         if let Some(missing) = &entry.missing {
             let message = format!(
                 "{name} on {node} was restored without files that are damaged in its backup: {missing}"

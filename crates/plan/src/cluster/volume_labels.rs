@@ -86,5 +86,9 @@ pub fn unfinished(view: &View<'_>) -> Vec<Finding> {
             help,
         ))
     };
-    all_places(view).filter_map(finding).collect()
+    let can_go_on = |(.., place): &(_, _, Place)| match place {
+        Place::MovingTo(to) => view.membership().records().any(|record| labelled_name(record) == Some(to)),
+        _ => true,
+    };
+    all_places(view).filter(can_go_on).filter_map(finding).collect()
 }

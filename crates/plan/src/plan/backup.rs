@@ -50,11 +50,21 @@ pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
     }
 }
 
-/// Takes the backups, with their password, from hosts that leave the inventory.
+/// Takes the backups, with their password, from hosts that leave the inventory. For one that is off, another node closes its
+/// repository.
 pub fn removal(view: &View<'_>, nodes: &[NodeName]) -> Plan {
-    let has_backups = |node: &&NodeName| view.hosts.get(node).is_some_and(|host| host.facts.backup.is_some());
-    let remove = |node: &NodeName| Step { node: node.clone(), action: Action::Backup(BackupAction::Remove) };
-    Plan::of(PhaseName::Backup, nodes.iter().filter(has_backups).map(remove).collect())
+    let writer = view.hosts.iter().filter(|(node, _)| !nodes.contains(node));
+    let writer = writer
+        .filter_map(|(node, host)| Some((host.facts.backup.as_ref()?.state.failure.is_some(), node)))
+        .min();
+    let step = |node: &NodeName| {
+        let (node, action) = match view.hosts.get(node) {
+            Some(host) => (host.facts.backup.as_ref().and(Some(node))?, BackupAction::Remove),
+            None => (writer?.1, BackupAction::Retire { of: node.clone() }),
+        };
+        Some(Step { node: node.clone(), action: Action::Backup(action) })
+    };
+    Plan::of(PhaseName::Backup, nodes.iter().filter_map(step).collect())
 }
 
 fn install(
@@ -82,8 +92,9 @@ fn install(
     let settings = format!("{:#}\n", serde_json::json!(settings(inventory, backup, node, secrets)));
     let texts = [settings, service(backup), timer(backup)];
     let sum = Installed::sum_of(texts.each_ref().map(String::as_str));
-    let is_whole =
-        has.is_some_and(|has| has.sum == sum && has.is_current && has.states().all(|state| !state.is_lost));
+    let is_whole = has.is_some_and(|has| {
+        has.sum == sum && has.is_current && has.states().all(|state| !state.is_lost && !state.is_replaced)
+    });
     let (target, at) = (list(&Vec::from_iter(backup.targets().map(|(to, _)| to))), backup.at.clone());
     Ok((!is_whole).then_some(BackupAction::Install { target, at, texts }))
 }
@@ -96,7 +107,7 @@ fn restore(
     draft: &mut Draft,
 ) -> Option<BackupAction> {
     let volumes = has.into_iter().flat_map(|has| &has.state.volumes);
-    let awaited = volumes.filter(|(_, entry)| entry.presence == Presence::Awaited);
+    let awaited = volumes.filter(|(_, entry)| entry.presence == Presence::Awaited && !entry.is_found);
     let known: Vec<_> = awaited.map(|(name, _)| name.clone()).collect();
     let is_new = view.hosts[node].facts.swarm_files.certificate.is_empty();
     if !is_new || (has.is_some() && known.is_empty()) {

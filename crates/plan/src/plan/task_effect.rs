@@ -123,6 +123,7 @@ impl SwarmAction {
             }
             Init { .. } | AwaitJoin | Recover { .. } => TaskEffect::None,
             ReplaceTokens | ReplaceRoot | SetLock { .. } | ReplaceUnlockKey => TaskEffect::None,
+            KeepLabels { .. } => TaskEffect::None,
             Adopt { .. } | Rename { .. } | Release { .. } | Configure { .. } => TaskEffect::None,
         }
     }
@@ -142,6 +143,7 @@ impl BackupAction {
             // A freeze stops no task.
             Copy { .. } | Check | KeepSwarm | Repair { .. } | Install { .. } | Remove => TaskEffect::None,
             RestoreAwaited { .. } | Prepare { .. } | Fetch { .. } | FetchPart { .. } => TaskEffect::None,
+            Retire { .. } | Claim => TaskEffect::None,
             AwaitStop { .. } | RemoveCopy { .. } | Record { .. } | SetAside { .. } => TaskEffect::None,
         }
     }

@@ -3,6 +3,7 @@
 //! Changes are undone in reverse order, and only if the result was not changed since. Otherwise it stays as it is,
 //! with a warning. What is as before already needs no step, so an undo that was killed can simply be run again.
 
+mod data;
 mod host;
 mod past_run;
 #[cfg(test)]
@@ -130,7 +131,8 @@ fn remaining(past_run: &PastRun, view: &View<'_>) -> Vec<Finding> {
     let lines = count(past_run.unread, "line");
     let unread = format!("{lines} of the run's journal cannot be read; the changes recorded there stay");
     let unread = (past_run.unread > 0).then(|| Finding::new(&[], unread, help));
-    lasting.chain(open).chain(unread).filter(|finding| view.choices.concerns(finding)).collect()
+    let data = data::warnings(&past_run.about_data).into_iter();
+    data.chain(lasting).chain(open).chain(unread).filter(|finding| view.choices.concerns(finding)).collect()
 }
 
 /// Collects steps into phases, in the order in which the steps are added. An undo goes through the phases in reverse

@@ -4,16 +4,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::copies::Measures;
+use super::Whereabouts;
+use super::copies::{Measures, is_unique};
 use crate::backup::folders::{folder_name, is_folder, rule_for};
 use crate::backup::volume::Volume;
 use crate::backup::{Entry, Presence, State};
-use crate::cluster::Finding;
 use crate::cluster::volume_labels::Place;
+use crate::cluster::{Finding, Host, View, kept_labels};
 use crate::docker::{Node, Service, Spec, Task};
+use crate::facts::hardware::{DataDisk, DiskState};
+use crate::host::Fault;
 use crate::inventory::backup::VolumeRule;
-use crate::inventory::model::NodeName;
+use crate::inventory::model::{Inventory, NodeName};
 use crate::inventory::suggestion;
+use crate::plan::layout::Layout;
 use crate::stack::local_files::data_of;
 use crate::stack::pins;
 use crate::stack::plan::Observed;
@@ -32,7 +36,7 @@ pub const ADD_BACKUP: &str =
 pub struct Catalog {
     /// The disks of the nodes.
     #[doc(hidden)]
-    pub layout: crate::plan::layout::Layout,
+    pub layout: Layout,
     /// The volumes and shares of each node whose engine has answered.
     pub volumes: BTreeMap<NodeName, Vec<Volume>>,
     /// The sizes of their volumes in bytes, if these were measured.
@@ -53,9 +57,100 @@ pub struct Catalog {
     /// What was found at paths of the nodes, by node and by the name of the volume or folder.
     #[doc(hidden)]
     pub measures: Measures,
+    /// The nodes among the states that the inventory does not have. They have backups, but no copies.
+    #[doc(hidden)]
+    pub former: BTreeSet<NodeName>,
+    /// Whether the states are those of all repositories.
+    #[doc(hidden)]
+    pub repositories: Repositories,
+    /// The volumes that have a backup at another target, with its number from 0.
+    #[doc(hidden)]
+    pub at_other_target: BTreeMap<String, usize>,
+    /// The disks that are not mounted.
+    #[doc(hidden)]
+    pub missing_disks: Vec<MissingDisk>,
+    /// The nodes that have left the swarm, by the volumes whose labels they had.
+    #[doc(hidden)]
+    pub left: BTreeMap<String, NodeName>,
+    /// Whether nobody has looked for the folders that get no backups.
+    #[doc(hidden)]
+    pub lacks_folders: bool,
+}
+
+/// How much of the target was read.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Repositories {
+    /// All its repositories.
+    #[default]
+    Read,
+    /// Only what the nodes know themselves.
+    NotAsked,
+    /// Not all, for this reason.
+    Failed(Fault),
+}
+
+/// A disk that a node has not mounted.
+#[derive(Debug, Clone)]
+pub struct MissingDisk {
+    pub(super) node: NodeName,
+    pub(super) disk: DataDisk,
+    /// Whether it has the engine's volumes.
+    pub(super) has_volumes: bool,
 }
 
 impl Catalog {
+    /// What the facts of the hosts say, without a further question. `target` counts from 0.
+    #[doc(hidden)]
+    pub fn of_view(view: &View<'_>, target: usize, now: u64) -> Self {
+        let mut catalog =
+            Self { now, left: kept_labels::volumes(view), ..Self::of_inventory(view.inventory) };
+        for (node, Host { facts, .. }) in view.hosts {
+            for (number, state) in facts.backup.iter().flat_map(|has| has.states()).enumerate() {
+                // The inventory of `skep serve` has no `backup`.
+                catalog.is_unwanted &= facts.usage.is_none();
+                match number == target {
+                    true => drop(catalog.states.insert(node.clone(), state.clone())),
+                    false => catalog.add_other_target(number, state),
+                }
+            }
+            let volume = |name: &String| match is_folder(name) {
+                true => Volume::folder(name),
+                false => Volume { name: name.clone(), ..Volume::default() },
+            };
+            let volumes = facts.usage.as_ref().map(|usage| usage.volumes.iter().map(volume).collect());
+            catalog.volumes.extend(volumes.map(|volumes| (node.clone(), volumes)));
+            let missing =
+                facts.surroundings.hardware.disks.iter().filter(|it| it.state == DiskState::Missing);
+            catalog.missing_disks.extend(missing.map(|disk| MissingDisk {
+                node: node.clone(),
+                disk: disk.clone(),
+                has_volumes: facts.swarm_files.data_directory().starts_with(&disk.at),
+            }));
+        }
+        catalog
+    }
+
+    /// What is known before any node was asked.
+    #[doc(hidden)]
+    pub fn of_inventory(inventory: &Inventory) -> Self {
+        Self {
+            is_unwanted: inventory.backup.is_none(),
+            layout: Layout::of(inventory),
+            rules: inventory.backup.as_ref().map(|backup| backup.volumes.clone()).unwrap_or_default(),
+            repositories: Repositories::NotAsked,
+            lacks_folders: true,
+            ..Self::default()
+        }
+    }
+
+    /// Notes which volumes have backups in a state at another target.
+    #[doc(hidden)]
+    pub fn add_other_target(&mut self, number: usize, state: &State) {
+        for (name, _) in state.volumes.iter().filter(|(_, entry)| entry.backup.is_some()) {
+            self.at_other_target.entry(name.clone()).or_insert(number);
+        }
+    }
+
     pub(super) fn volume(&self, node: &NodeName, name: &str) -> Option<&Volume> {
         self.volumes.get(node)?.iter().find(|volume| volume.name == name)
     }
@@ -75,17 +170,11 @@ impl Catalog {
         rule_for(&self.rules, name).map_or(!is_folder(name), VolumeRule::is_copied)
     }
 
-    /// The node that has the real copy of a volume, as the backups say.
-    #[doc(hidden)]
-    pub fn recorded(&self, volume: &str) -> Option<NodeName> {
-        let records = self.states.values().filter_map(|state| state.real.get(volume));
-        records.max_by_key(|real| real.time).map(|real| real.node.as_str().into())
-    }
-
     /// The nodes that have a copy. For a node that does not answer, its last backup says so.
     pub(super) fn copies(&self, volume: &str) -> Vec<NodeName> {
         let presence = |node: &NodeName| self.entry(node, volume).map(|entry| entry.presence);
-        let silent = self.states.keys().filter(|node| !self.volumes.contains_key(node));
+        let silent =
+            self.states.keys().filter(|node| !self.volumes.contains_key(node) && !self.former.contains(node));
         let silent = silent.filter(|node| presence(node).is_some_and(|presence| presence != Presence::Gone));
         let all = self
             .holders(volume)
@@ -146,29 +235,58 @@ impl Catalog {
 
     /// The members that have a label for this volume.
     pub(super) fn labelled(&self, volume: &str) -> Vec<(&Value, Place)> {
-        self.swarm.nodes.iter().filter_map(|member| Some((member, pins::place(member, volume)?))).collect()
+        self.swarm.nodes.iter().filter_map(|member| Some((member, self.place(member, volume)?))).collect()
+    }
+
+    /// What the label of a member says. That of a move to a node which has gone says nothing.
+    pub(super) fn place(&self, member: &Value, volume: &str) -> Option<Place> {
+        let has_gone = |place: &Place| matches!(place, Place::MovingTo(to) if self.member(&to.as_str().into()).is_none());
+        pins::place(member, volume).filter(|place| !has_gone(place))
+    }
+
+    /// The same, without the node that a move has already taken the data from.
+    pub(super) fn past_moves(&self, volume: &str) -> Vec<(&Value, Place)> {
+        let mut labelled = self.labelled(volume);
+        if labelled.iter().any(|(_, place)| !matches!(place, Place::MovingTo(_))) {
+            labelled.retain(|(_, place)| !matches!(place, Place::MovingTo(_)));
+        }
+        // That node may have been replaced since.
+        if labelled.len() > 1
+            && labelled.iter().any(|(_, place)| *place != Place::Lost)
+            && is_unique(volume, self.specs())
+        {
+            labelled.retain(|(_, place)| *place != Place::Lost);
+        }
+        labelled
     }
 
     /// The nodes whose label says that they have the valid data.
     pub(super) fn valid_on(&self, volume: &str) -> Vec<NodeName> {
-        let mut labelled = self.labelled(volume);
-        if labelled.iter().any(|(_, place)| *place == Place::Here) {
-            labelled.retain(|(_, place)| !matches!(place, Place::MovingTo(_)));
-        }
+        let labelled = self.past_moves(volume);
         Vec::from_iter(
             labelled.into_iter().map(|(member, _)| node_name(member).into()).collect::<BTreeSet<_>>(),
         )
     }
 
-    /// The nodes whose copy of a volume counts: by the labels, else by the backups, else all that have it.
+    /// The nodes whose copy of a volume counts.
     pub(super) fn current(&self, volume: &str) -> Vec<NodeName> {
-        let recorded = self.recorded(volume).filter(|node| self.copies(volume).contains(node));
-        let choices = [
-            self.valid_on(volume),
-            Vec::from_iter(recorded),
-            self.holders(volume).into_iter().cloned().collect(),
-        ];
-        choices.into_iter().find(|nodes| !nodes.is_empty()).unwrap_or_default()
+        let (labelled, holders) =
+            (self.valid_on(volume), || self.holders(volume).into_iter().cloned().collect());
+        if !labelled.is_empty() || !self.is_single(volume) {
+            return if labelled.is_empty() { holders() } else { labelled };
+        }
+        match self.whereabouts(volume) {
+            Whereabouts::OnItsNode(node) | Whereabouts::OnOtherNode(node) | Whereabouts::Away(node, _) => {
+                vec![node]
+            }
+            Whereabouts::InBackups if self.home(volume).is_some() => Vec::new(),
+            _ => holders(),
+        }
+    }
+
+    /// Whether a service runs only on the node with the label of a volume.
+    pub(super) fn is_followed(&self, volume: &str) -> bool {
+        self.specs().any(|spec| pins::of(spec).contains(volume))
     }
 
     /// The services that use a volume on any node.

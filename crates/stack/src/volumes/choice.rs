@@ -3,7 +3,7 @@
 use super::hold::Hold;
 use super::moves::tied;
 use super::restore::refuse_open_move;
-use super::{Catalog, step};
+use super::{Catalog, Whereabouts, step};
 use crate::backup::{Presence, Purpose};
 use crate::cluster::Finding;
 use crate::cluster::volume_labels::Place;
@@ -28,8 +28,30 @@ pub struct Choice {
 
 /// Plans the choice. No file is removed.
 pub fn plan(catalog: &Catalog, choice: &Choice) -> Plan {
-    steps(catalog, choice)
-        .map_or_else(|refusal| Plan::refused(vec![refusal]), |steps| Plan::of(PhaseName::Backup, steps))
+    let mut plan = steps(catalog, choice)
+        .map_or_else(|refusal| Plan::refused(vec![refusal]), |steps| Plan::of(PhaseName::Backup, steps));
+    plan.warn(better_data(catalog, choice).filter(|_| !plan.is_empty()));
+    plan
+}
+
+/// Warns if skep knows of data that are newer than the chosen ones.
+fn better_data(catalog: &Catalog, Choice { volume, node, is_empty, .. }: &Choice) -> Option<Finding> {
+    let found = catalog.whereabouts(volume);
+    let place = match &found {
+        Whereabouts::OnItsNode(own) | Whereabouts::OnOtherNode(own) | Whereabouts::Away(own, _)
+            if own != node =>
+        {
+            format!("on {own}")
+        }
+        Whereabouts::InBackups if catalog.newest_backup(volume).is_some() => "in its backups".to_owned(),
+        _ => return None,
+    };
+    let effect = if *is_empty { "without any" } else { "with other ones" };
+    let message = format!("the newest data of {volume} are {place}, and its services will run {effect}");
+    Some(
+        Finding::warning(message)
+            .remedy(format!("to keep them, stop here: {}", catalog.words_for(volume, &found, &node.0))),
+    )
 }
 
 fn steps(catalog: &Catalog, choice: &Choice) -> Result<Vec<Step>, Finding> {
@@ -60,14 +82,18 @@ fn steps(catalog: &Catalog, choice: &Choice) -> Result<Vec<Step>, Finding> {
         ));
     }
     let running: Vec<_> = hold.services.iter().flat_map(|service| catalog.runs_on(service)).collect();
+    let is_settled = |one: &String| {
+        catalog.recorded(one).as_ref() == Some(node)
+            && catalog.entry(node, one).is_none_or(|entry| entry.presence != Presence::Awaited)
+    };
+    let begins =
+        catalog.begin(node, &volumes).filter(|_| !steps.is_empty() || !volumes.iter().all(is_settled));
     let others = hold.labelled().into_iter().filter(|other| *other != member);
+    steps.extend(others.map(|other| hold.relabel(other, None)).chain(begins.clone()));
     // A task that runs on the chosen node keeps running.
-    steps.extend(others.map(|other| hold.relabel(other, None)).chain(hold.label(member, Some(Place::Here))));
+    steps.extend(hold.label(member, Some(Place::Here)));
     steps.extend(hold.pin(&[]).into_iter().chain(siblings));
     let is_moved = running.iter().all(|own| *own != member);
-    if is_ready && volumes.iter().any(|one| catalog.recorded(one).as_ref() != Some(node)) {
-        steps.push(step(node, BackupAction::Record { volumes: volumes.clone() }));
-    }
     for one in &volumes {
         for other in catalog.holders(one).into_iter().filter(|other| *other != node) {
             hold.check_stop(other, *force)?;
@@ -76,7 +102,8 @@ fn steps(catalog: &Catalog, choice: &Choice) -> Result<Vec<Step>, Finding> {
     }
     steps.extend(hold.await_services().filter(|_| is_moved && is_whole));
     let lacks_backup = |one: &&String| {
-        catalog.is_copied(one) && catalog.entry(node, one).is_none_or(|entry| entry.backup.is_none())
+        catalog.is_copied(one)
+            && (begins.is_some() || catalog.newest_backup(one).is_none_or(|(of, _)| of != node))
     };
     let volumes: Vec<_> = volumes.iter().filter(lacks_backup).cloned().collect();
     steps.extend(
@@ -105,12 +132,24 @@ fn check(catalog: &Catalog, Choice { volume, node, is_empty, .. }: &Choice) -> R
         None if !is_empty && catalog.holders(volume).is_empty() && catalog.services(volume).is_empty() => {
             return Err(catalog.unknown(volume, format!("no node that answers has the volume {volume}")));
         }
-        None if !is_empty => (
-            format!("{node} does not have {volume}"),
-            format!(
-                "`skep volume move {word} {node}` or `skep volume restore {word} --on {node}` brings it there; `--empty` starts it without data"
-            ),
-        ),
+        None if !is_empty => {
+            let (condition, found) = match catalog.whereabouts(volume) {
+                Whereabouts::Away(own, _) => {
+                    (format!("if {own} is lost, "), catalog.without(volume, Some(&own)))
+                }
+                found => (String::new(), found),
+            };
+            let help = match found {
+                Whereabouts::OnItsNode(_) => format!("`skep volume move {word} {node}` brings it there"),
+                // This command has looked at all nodes that answer.
+                Whereabouts::Unsure(nodes) if nodes.is_empty() => format!(
+                    "switch all nodes on; if those that are off are lost, {}",
+                    catalog.words_for(volume, &Whereabouts::Nowhere, &node.0)
+                ),
+                found => condition + &catalog.words_for(volume, &found, &node.0),
+            };
+            (format!("{node} does not have {volume}"), help)
+        }
         _ => return Ok(()),
     };
     Err(Finding::of(node, message, help))

@@ -1,12 +1,15 @@
 //! Plans backups by hand.
 
-use super::{Catalog, step};
+use std::collections::BTreeSet;
+
+use super::{Catalog, Whereabouts, step};
 use crate::backup::volume::VolumeKind;
-use crate::backup::{Presence, Purpose, Unrepairable};
+use crate::backup::{Entry, Presence, Purpose, Unrepairable};
 use crate::cluster::Finding;
 use crate::inventory::model::NodeName;
 use crate::plan::backup::BackupAction;
 use crate::plan::{PhaseName, Plan};
+use crate::stack::pins;
 
 /// Copies these volumes on each of the nodes that has them, or all volumes. With `check`, the weekly test follows.
 pub fn plan(catalog: &Catalog, nodes: &[NodeName], names: &[String], purpose: Purpose, check: bool) -> Plan {
@@ -15,7 +18,8 @@ pub fn plan(catalog: &Catalog, nodes: &[NodeName], names: &[String], purpose: Pu
             matches!(kind, VolumeKind::Local | VolumeKind::Share)
                 || (kind == VolumeKind::Folder && catalog.is_copied(name))
         };
-        let is_awaited = catalog.entry(node, name).is_some_and(|entry| entry.presence == Presence::Awaited);
+        let is_missed = |entry: &Entry| entry.presence == Presence::Awaited || entry.failure.is_some();
+        let is_awaited = catalog.entry(node, name).is_some_and(is_missed);
         catalog.volume(node, name).is_some_and(|volume| is_copied(volume.kind)) || is_awaited
     };
     let unknown = names.iter().filter(|name| !nodes.iter().any(|node| has(node, name)));
@@ -23,7 +27,16 @@ pub fn plan(catalog: &Catalog, nodes: &[NodeName], names: &[String], purpose: Pu
     if !refusals.is_empty() {
         return Plan::refused(refusals);
     }
-    let (mut steps, mut problems) = (Vec::new(), Vec::new());
+    let followed: BTreeSet<_> = catalog.specs().flat_map(pins::of).filter(|_| names.is_empty()).collect();
+    let is_lost = |volume: &&String| {
+        let is_here =
+            matches!(catalog.whereabouts(volume), Whereabouts::OnItsNode(_) | Whereabouts::OnOtherNode(_));
+        !is_here
+            && catalog.is_copied(volume)
+            && catalog.home(volume).is_some_and(|home| nodes.contains(&home))
+    };
+    let lost = followed.iter().filter(is_lost).filter_map(|volume| catalog.missed(volume));
+    let (mut steps, mut problems) = (Vec::new(), Vec::from_iter(lost));
     for node in nodes {
         let volumes: Vec<_> = names.iter().filter(|name| has(node, name)).cloned().collect();
         match catalog.check_ready(node) {
@@ -57,7 +70,9 @@ fn refusal(catalog: &Catalog, name: &str) -> Finding {
                 format!("{name} is on {node}, which skep cannot read"),
                 "look at `skep status`",
             ),
-            None => catalog.unknown(name, format!("no node that answers has a named local volume {name}")),
+            None => catalog.missed(name).unwrap_or_else(|| {
+                catalog.unknown(name, format!("no node that answers has a named local volume {name}"))
+            }),
         },
     }
 }

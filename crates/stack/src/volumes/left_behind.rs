@@ -1,12 +1,17 @@
 //! Names the volumes that stay on a node which is drained, removed, replaced or switched off.
 
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
 use super::Catalog;
-use super::listing::{Row, RowState, rows};
-use crate::backup::folders::is_folder;
+use super::listing::{Row, RowState, row, rows};
+use crate::backup::folders::{is_folder, labelled_volume};
 use crate::backup::volume::SHARE;
 use crate::cluster::Finding;
+use crate::cluster::local_files::{written_folders, written_volumes};
 use crate::cluster::volume_backups::age;
-use crate::docker::Service;
+use crate::docker::{Node, Service, Task};
 use crate::inventory::model::NodeName;
 use crate::stack::pins;
 use crate::stack::placement::eligible;
@@ -29,7 +34,18 @@ pub enum Departure {
 pub fn warnings(catalog: &Catalog, nodes: &[NodeName], departure: Departure) -> Vec<Finding> {
     let mut rows = rows(catalog);
     rows.retain(|row| matches!(row.state, RowState::Current | RowState::NodeOff | RowState::Awaited));
-    rows.retain(|row| !is_folder(&row.volume) || catalog.is_copied(&row.volume));
+    // A drain names the services that wait for their folders.
+    let is_for_good = matches!(departure, Departure::Removal | Departure::Replacement);
+    rows.retain(|row| {
+        !is_folder(&row.volume)
+            || catalog.is_copied(&row.volume)
+            || (is_for_good && catalog.layout.stays_behind(&row.volume))
+    });
+    for node in nodes.iter().filter(|node| is_for_good && !catalog.volumes.contains_key(node)) {
+        let unlisted = |volume: &String| rows.iter().all(|row| (&row.node, &row.volume) != (node, volume));
+        let more = Vec::from_iter(last_used(catalog, node).into_iter().filter(unlisted));
+        rows.extend(more.iter().map(|volume| row(catalog, node, volume, RowState::NodeOff)));
+    }
     // A drained node still serves its shares.
     rows.retain(|row| departure != Departure::Drain || !row.volume.starts_with(SHARE));
     let is_free =
@@ -45,7 +61,13 @@ pub fn warnings(catalog: &Catalog, nodes: &[NodeName], departure: Departure) -> 
     };
     let warning = |node: &NodeName| {
         let own: Vec<_> = rows.iter().filter(|row| row.node == *node).collect();
-        let first = own.iter().find(|row| !row.volume.starts_with(SHARE)).or(own.first())?;
+        let first = own.iter().min_by_key(|row| {
+            (
+                row.volume.starts_with(SHARE),
+                is_folder(&row.volume) && !catalog.is_copied(&row.volume),
+                row.state == RowState::NodeOff && row.backup.is_none(),
+            )
+        })?;
         let described: Vec<_> = own.iter().map(|row| described(row, catalog.now)).collect();
         let place = if departure == Departure::Replacement { "the old machine of " } else { "" };
         let message = format!("these volumes stay on {place}{node}: {}", described.join(", "));
@@ -54,16 +76,38 @@ pub fn warnings(catalog: &Catalog, nodes: &[NodeName], departure: Departure) -> 
     nodes.iter().filter_map(warning).collect()
 }
 
+/// What the swarm knows of the files on a node that is off: its labels, and what its last tasks have written to.
+fn last_used(catalog: &Catalog, node: &NodeName) -> BTreeSet<String> {
+    let Some(member) = catalog.member(node).map(Node) else { return BTreeSet::new() };
+    let was_there = |service: &&Value| catalog.swarm.tasks_of(service).any(|task| Task(task).is_on(member));
+    let specs = catalog.swarm.services.iter().filter(was_there).map(|service| Service(service).spec().0);
+    let written =
+        specs.flat_map(|spec| written_volumes(spec).map(str::to_owned).chain(written_folders(spec)));
+    let written =
+        written.filter(|name| catalog.layout.stays_behind(name) && catalog.labelled(name).is_empty());
+    written.chain(member.labels().pairs().filter_map(|(key, _)| labelled_volume(key))).collect()
+}
+
 fn described(row: &Row, now: u64) -> String {
     let backup =
         row.backup.as_ref().map_or("no backup".to_owned(), |last| format!("backup {}", age(last, now)));
     format!("{} ({backup})", row.volume)
 }
 
-fn help(catalog: &Catalog, Row { node, volume, .. }: &Row, other: &str, departure: Departure) -> String {
+fn help(
+    catalog: &Catalog,
+    Row { node, volume, backup, .. }: &Row,
+    other: &str,
+    departure: Departure,
+) -> String {
     match departure {
         _ if catalog.states.is_empty() => {
             "with `backup` in the inventory, skep copies and moves volumes".to_owned()
+        }
+        _ if is_folder(volume) && !catalog.is_copied(volume)
+            || (backup.is_none() && !catalog.volumes.contains_key(node)) =>
+        {
+            format!("if you need these files, copy them from the disk of {node}")
         }
         Departure::Shutdown => "`skep volume backup` copies them now".to_owned(),
         Departure::Replacement => {

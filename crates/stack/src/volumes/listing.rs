@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use crate::inventory::backup::VolumeRule;
 use serde::Serialize;
 
-use super::Catalog;
 use super::copies::{is_unique, warning};
+use super::{Catalog, Whereabouts};
 use crate::backup::folders::{is_folder, rule_for};
 use crate::backup::volume::{Volume, VolumeKind};
-use crate::backup::{Presence, Snapshot};
+use crate::backup::{Entry, Presence, Snapshot};
 use crate::cluster::Finding;
 use crate::cluster::volume_labels::Place;
 use crate::inventory::model::NodeName;
@@ -64,6 +64,10 @@ pub enum RowState {
     Awaited,
     /// Only its backups are left.
     Removed,
+    /// A service needs it, and only its backups are left.
+    Lost,
+    /// Its disk is not mounted.
+    DiskAway,
 }
 
 /// All volumes, by node and name. A volume that has moved is not listed on its earlier node.
@@ -74,20 +78,36 @@ pub fn rows(catalog: &Catalog) -> Vec<Row> {
         for (volume, entry) in
             state.volumes.iter().filter(|(volume, _)| catalog.volume(node, volume).is_none())
         {
-            let state = match entry.presence {
-                Presence::Awaited => RowState::Awaited,
-                Presence::Gone if !catalog.holders(volume).is_empty() => continue,
-                presence if presence == Presence::Gone || catalog.volumes.contains_key(node) => {
-                    RowState::Removed
-                }
-                _ if catalog.valid_on(volume).iter().any(|valid| valid != node) => RowState::OldCopy,
-                _ => RowState::NodeOff,
-            };
-            rows.push(row(catalog, node, volume, state));
+            rows.extend(absent(catalog, node, volume, entry).map(|state| row(catalog, node, volume, state)));
         }
     }
     rows.sort_by(|one, other| (&one.node, &one.volume).cmp(&(&other.node, &other.volume)));
     rows
+}
+
+/// What the state of a node says about a volume that it does not have, or that skep cannot see. None if that is history.
+fn absent(catalog: &Catalog, node: &NodeName, volume: &str, entry: &Entry) -> Option<RowState> {
+    let is_newest = catalog.newest_backup(volume).is_some_and(|(of, _)| of == node);
+    let is_home = catalog.home(volume).map_or(is_newest, |home| home == *node);
+    let is_gone = entry.presence == Presence::Gone || catalog.former.contains(node);
+    Some(match catalog.whereabouts(volume) {
+        Whereabouts::Away(own, Some(_)) if own == *node => RowState::DiskAway,
+        _ if entry.presence == Presence::Awaited && !is_gone => RowState::Awaited,
+        Whereabouts::InBackups if is_home && (catalog.is_followed(volume) || entry.failure.is_some()) => {
+            RowState::Lost
+        }
+        _ if is_gone && (!is_newest || !catalog.holders(volume).is_empty()) => return None,
+        _ if is_gone || catalog.volumes.contains_key(node) => RowState::Removed,
+        _ if catalog.valid_on(volume).iter().any(|valid| valid != node) => RowState::OldCopy,
+        _ => RowState::NodeOff,
+    })
+}
+
+/// The warnings about volumes that services wait for.
+#[doc(hidden)]
+pub fn missed(catalog: &Catalog) -> Vec<Finding> {
+    let followed: BTreeSet<_> = catalog.specs().flat_map(pins::of).collect();
+    followed.iter().filter_map(|volume| catalog.missed(volume)).collect()
 }
 
 /// The warnings about volumes that have several copies.
@@ -122,12 +142,12 @@ fn present_row(catalog: &Catalog, node: &NodeName, volume: &Volume) -> Row {
     row(catalog, node, &volume.name, state)
 }
 
-fn row(catalog: &Catalog, node: &NodeName, volume: &str, state: RowState) -> Row {
+pub(super) fn row(catalog: &Catalog, node: &NodeName, volume: &str, state: RowState) -> Row {
     let entry = catalog.entry(node, volume).cloned().unwrap_or_default();
     let failure = entry
         .failure
         .or_else(|| catalog.states.get(node)?.failure.clone().filter(|_| state == RowState::Current));
-    let place = catalog.member(node).and_then(|member| pins::place(member, volume));
+    let place = catalog.member(node).and_then(|member| catalog.place(member, volume));
     Row {
         node: node.clone(),
         volume: volume.to_owned(),

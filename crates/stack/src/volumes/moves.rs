@@ -8,9 +8,9 @@ use serde_json::Value;
 use super::catalog::{ADD_BACKUP, NO_BACKUP, only};
 use super::hold::Hold;
 use super::{Catalog, step};
-use crate::backup::Purpose;
 use crate::backup::folders::overlap;
 use crate::backup::volume::{Volume, VolumeKind};
+use crate::backup::{Presence, Purpose};
 use crate::cluster::Finding;
 use crate::cluster::volume_labels::Place;
 use crate::docker::{Service, id};
@@ -20,7 +20,7 @@ use crate::plan::{PhaseName, Plan, Step};
 use crate::stack::local_files::written_folders;
 use crate::stack::pins;
 use crate::stack::tasks::{name, node_name, takes_tasks};
-use crate::words::list;
+use crate::words::{list, typed_word};
 
 /// What the user wants to move.
 #[derive(Debug, Clone)]
@@ -92,6 +92,15 @@ fn make(catalog: &Catalog, wanted: &Move) -> Result<Plan, Finding> {
         let message = format!("an earlier move of {} is not finished", wanted.volume);
         return Err(Finding::new(&[], message, format!("run `{command}` again")));
     }
+    if pins::place(old, &wanted.volume) == Some(Place::MovingTo(to.0.clone()))
+        && !catalog.volumes.contains_key(to)
+    {
+        let help = format!(
+            "switch {to} on, or give the move up: `skep volume move {} {from}`",
+            typed_word(&wanted.volume)
+        );
+        return Err(Finding::of(to, format!("skep cannot read {to}, so the move cannot go on"), help));
+    }
     for node in [from, to] {
         catalog.check_ready(node)?;
         hold.check_stop(node, wanted.force)?;
@@ -112,10 +121,12 @@ fn make(catalog: &Catalog, wanted: &Move) -> Result<Plan, Finding> {
         let message = format!("containers on {to} use its own copy of {}", wanted.volume);
         return Err(Finding::of(to, message, "stop them first, or choose another node"));
     }
+    // A move back may follow a move that has not removed its old copy.
+    steps.extend(hold.label(new, None));
     steps.push(hold.relabel(old, Some(Place::MovingTo(to.0.clone()))));
     steps.extend([step(from, BackupAction::AwaitStop { volumes: volumes.clone() }), copy(from)]);
     steps.extend(transfer(catalog, volumes, from, to));
-    steps.push(hold.relabel(new, Some(Place::Here)));
+    steps.extend(catalog.begin(to, volumes).into_iter().chain([hold.relabel(new, Some(Place::Here))]));
     steps.extend(hold.await_services().into_iter().chain([copy(to)]));
     steps
         .extend(volumes.iter().map(|volume| step(from, BackupAction::RemoveCopy { volume: volume.clone() })));
@@ -142,9 +153,19 @@ fn source(catalog: &Catalog, Move { volume, of, to, .. }: &Move) -> Result<NodeN
         Some(of) => nodes = vec![of.clone()],
         None => {}
     }
-    let unknown = || catalog.unknown(volume, format!("no node that answers has the volume {volume}"));
+    let unknown = || {
+        let message = format!("no node that answers has the volume {volume}");
+        match catalog.newest_backup(volume) {
+            Some(_) => {
+                Finding::new(&[], message, catalog.words_for(volume, &catalog.whereabouts(volume), &to.0))
+            }
+            None => catalog.unknown(volume, message),
+        }
+    };
     let from = only(nodes, &format!("a volume {volume}"), "--of")?.ok_or_else(unknown)?;
-    let restore = format!("if it is lost, run `skep volume restore {volume} --on {to}`");
+    let on =
+        if catalog.volumes.contains_key(to) { to.0.clone() } else { catalog.other_node(volume, Some(&from)) };
+    let restore = format!("if it is lost, {}", catalog.way_back(volume, Some(&from), &on));
     match catalog.volume(&from, volume).map(|volume| volume.kind) {
         Some(VolumeKind::Folder) if !catalog.is_copied(volume) => {
             let help = format!("write `{volume}: freeze` under `backup.volumes`, and run `skep up`");
@@ -153,6 +174,12 @@ fn source(catalog: &Catalog, Move { volume, of, to, .. }: &Move) -> Result<NodeN
                 format!("{volume} has no backups, through which skep moves folders"),
                 help,
             ))
+        }
+        // Its backup would outrank the real data.
+        Some(_) if catalog.entry(&from, volume).is_some_and(|it| it.presence == Presence::Awaited) => {
+            Err(catalog
+                .missed(volume)
+                .unwrap_or_else(|| Finding::of(&from, format!("{from} has not got {volume} back"), restore)))
         }
         Some(kind) if kind.is_movable() => Ok(from),
         Some(_) => Err(Finding::of(
@@ -212,7 +239,10 @@ fn finish(
     left.retain(|member| id(member) != id(new) && pins::place(member, &volumes[0]) == moving);
     let was_held =
         volumes.iter().any(|volume| pins::place(new, volume).is_some_and(|place| place != Place::Here));
-    let mut steps = Vec::from_iter(hold.label(new, Some(Place::Here)).filter(|_| is_unchanged || was_held));
+    // The other node may have begun a generation before the move was given up.
+    let is_outranked = volumes.iter().any(|volume| catalog.recorded(volume).is_some_and(|real| real != *to));
+    let mut steps = Vec::from_iter(catalog.begin(to, volumes).filter(|_| was_held || is_outranked));
+    steps.extend(hold.label(new, Some(Place::Here)).filter(|_| is_unchanged || was_held));
     // Also if nothing is left to change, "all is well" must be about what runs.
     let is_down =
         hold.services.iter().any(|one| !catalog.swarm.tasks_of(one).any(|task| catalog.swarm.runs(task)));

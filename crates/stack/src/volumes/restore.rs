@@ -11,7 +11,7 @@ pub use self::routes::routes;
 pub use self::routes::source_of;
 use super::hold::Hold;
 use super::snapshots::Listed;
-use super::{Catalog, step};
+use super::{Catalog, Whereabouts, step};
 use crate::backup::Purpose;
 use crate::backup::folders::is_folder;
 use crate::backup::volume::{SHARE, VolumeKind, tied_groups};
@@ -126,9 +126,14 @@ fn steps_of(catalog: &Catalog, wanted: &Restore, group: &[Backup]) -> Result<Vec
     let volumes: Vec<_> = group.iter().map(|(route, _)| route.volume.clone()).collect();
     let (stop, start) = around(catalog, &volumes, on, wanted.force)?;
     // A backup of another node leaves this one without any, until the next night.
-    let is_foreign = group.iter().any(|(route, _)| route.of != *on);
+    let is_foreign = group.iter().any(|(route, _)| {
+        let is_outranked = catalog.newest_backup(&route.volume).is_some_and(|(of, _)| of != on);
+        route.of != *on || (is_outranked && catalog.is_single(&route.volume))
+    });
+    let single = Vec::from_iter(volumes.iter().filter(|volume| catalog.is_single(volume)).cloned());
     let copy = is_foreign.then(|| step(on, BackupAction::Copy { volumes, purpose: Purpose::Move }));
-    Ok([fetches, stop, swaps, start, Vec::from_iter(copy)].concat())
+    Ok([fetches, stop, swaps, Vec::from_iter(catalog.begin(on, &single)), start, Vec::from_iter(copy)]
+        .concat())
 }
 
 /// The name of the volume that gets the files.
@@ -197,7 +202,8 @@ fn around(
     let Some(target) = target else { return Ok(Default::default()) };
     let running: Vec<_> = hold.services.iter().flat_map(|service| catalog.runs_on(service)).collect();
     // If the node has the label, other labelled nodes have data of their own, for the tasks of a global service.
-    let is_home = volumes.iter().all(|volume| pins::place(target, volume).is_some());
+    let is_home =
+        volumes.iter().all(|volume| pins::place(target, volume).is_some() && !catalog.is_single(volume));
     let is_other = |member: &&Value| {
         *member != target
             && if hold.labelled().contains(member) { !is_home } else { running.contains(member) }
@@ -225,8 +231,9 @@ fn around(
 pub(super) fn refuse_open_move(catalog: &Catalog, volumes: &[String]) -> Result<(), Finding> {
     for volume in volumes {
         for (member, place) in catalog.labelled(volume) {
-            if let (Place::MovingTo(to), true) =
-                (place, catalog.volumes.contains_key(&node_name(member).into()))
+            // A move whose data are lost cannot be finished.
+            if let (Place::MovingTo(to), Whereabouts::OnItsNode(_)) = (place, catalog.whereabouts(volume))
+                && catalog.volumes.contains_key(&node_name(member).into())
             {
                 let help = format!("run `skep volume move {volume} {to}` again");
                 return Err(Finding::new(&[], format!("the move of {volume} is not finished"), help));

@@ -1,7 +1,7 @@
 //! Ties services to the machines that have got their volumes back, after a node or the whole swarm was lost.
 
-use super::Catalog;
 use super::hold::Hold;
+use super::{Catalog, Whereabouts};
 use crate::backup::Presence;
 use crate::backup::folders::labelled_volume;
 use crate::backup::volume::SHARE;
@@ -14,7 +14,7 @@ use crate::stack::pins;
 /// Labels each node that is the only one with a restored volume, and lets the services follow. `via` does the steps.
 pub fn plan(catalog: &Catalog, via: &NodeName) -> Plan {
     let mut steps = Vec::new();
-    for (node, state) in &catalog.states {
+    for (node, state) in catalog.states.iter().filter(|(node, _)| catalog.ready.contains(node)) {
         let restored = state.volumes.iter().filter(|(_, entry)| entry.presence == Presence::Restored);
         let mut volumes: Vec<_> = restored.map(|(volume, _)| volume.clone()).collect();
         volumes.retain(|volume| !volume.starts_with(SHARE) && follows(catalog, node, volume));
@@ -30,14 +30,21 @@ fn release(catalog: &Catalog, node: &NodeName, tied: &[String], via: &NodeName) 
     let labelled = Node(member).labels().pairs().filter_map(|(key, _)| labelled_volume(key));
     let mut volumes: Vec<_> =
         labelled.filter(|one| pins::place(member, one) == Some(Place::Lost) && !tied.contains(one)).collect();
-    volumes.retain(|one| catalog.copies(one).contains(node) || catalog.may_be_lost(one));
+    volumes.retain(|one| match catalog.whereabouts(one) {
+        _ if !catalog.is_single(one) => catalog.copies(one).contains(node),
+        Whereabouts::OnOtherNode(own) if own == *node => true,
+        Whereabouts::Away(..) => false,
+        _ => catalog.may_be_lost(one),
+    });
     Hold::of(catalog, &volumes, via).label(member, Some(Place::Here))
 }
 
 /// Whether this node has the real copy or the only one, and all its services can follow it there.
 fn follows(catalog: &Catalog, node: &NodeName, volume: &String) -> bool {
-    let has_it =
-        |other: &NodeName| catalog.entry(other, volume).is_some_and(|it| it.presence != Presence::Gone);
+    let has_it = |other: &NodeName| {
+        !catalog.former.contains(other)
+            && catalog.entry(other, volume).is_some_and(|it| it.presence != Presence::Gone)
+    };
     let is_busy =
         catalog.labelled(volume).iter().any(|(_, place)| ![Place::Here, Place::Lost].contains(place));
     let mut hold = Hold::of(catalog, std::slice::from_ref(volume), node);
@@ -63,6 +70,7 @@ fn tie(catalog: &Catalog, node: &NodeName, volumes: &[String], via: &NodeName) -
     hold.services.retain(|service| !pins::runs_anywhere(Service(service).spec().0));
     // A restored swarm has the labels of its own backup, and a volume may have moved since.
     let others = hold.labelled().into_iter().filter(|other| *other != member);
-    let labels = others.map(|other| hold.relabel(other, None)).chain(hold.label(member, Some(Place::Here)));
-    labels.chain(hold.pin(&[])).collect()
+    let label = hold.label(member, Some(Place::Here));
+    let begins = catalog.begin(node, volumes).filter(|_| label.is_some());
+    others.map(|other| hold.relabel(other, None)).chain(begins).chain(label).chain(hold.pin(&[])).collect()
 }

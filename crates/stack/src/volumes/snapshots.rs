@@ -7,7 +7,7 @@ use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp, Zoned};
 use serde_json::Value;
 
-use crate::backup::places::{IMAGE_TAG, volume_tag};
+use crate::backup::places::{GENERATION_TAG, IMAGE_TAG, volume_tag};
 use crate::inventory::model::NodeName;
 use crate::plan::backup::Chosen;
 use crate::stack::image::Image;
@@ -31,6 +31,9 @@ pub struct Listed {
     /// The bytes and the number of its files, if they are known.
     #[doc(hidden)]
     pub contents: Option<(u64, u64)>,
+    /// The generation of its files. None if an older skep has made it.
+    #[doc(hidden)]
+    pub generation: Option<u64>,
 }
 
 impl Listed {
@@ -45,6 +48,7 @@ impl Listed {
                 time: text(&snapshot["time"]).parse::<Timestamp>().ok()?.to_zoned(zone.clone()),
                 image: tags().find_map(|tag| tag.strip_prefix(IMAGE_TAG)).map(str::to_owned),
                 repository: None,
+                generation: tags().find_map(|tag| tag.strip_prefix(GENERATION_TAG)?.parse().ok()),
                 top: format!("/{}", text(&snapshot["paths"][0]).rsplit('/').next().unwrap_or_default()),
                 contents: snapshot["summary"]["total_bytes_processed"]
                     .as_u64()
@@ -118,6 +122,23 @@ impl FromStr for Moment {
             "write a day (2026-12-24), a time (\"2026-12-24 03:00\"), an age (3d), or the ID of a snapshot".to_owned()
         })
     }
+}
+
+/// The backups that were of the real copy when they were made, the oldest first. Within the first generation, those of
+/// `others` count only before the `own` ones begin.
+#[doc(hidden)]
+pub fn one_history(own: Vec<Listed>, mut others: Vec<Listed>) -> Vec<Listed> {
+    let is_first = |one: &&Listed| one.generation.unwrap_or(0) == 0;
+    let begin = own.iter().find(is_first).map(|first| first.time.timestamp());
+    others.retain(|one| !is_first(&one) || begin.is_none_or(|begin| one.time.timestamp() < begin));
+    let mut all = [own, others].concat();
+    all.sort_by_key(|listed| listed.time.timestamp());
+    let mut newest = 0;
+    all.retain(|one| {
+        newest = one.generation.unwrap_or(0).max(newest);
+        one.generation.unwrap_or(0) == newest
+    });
+    all
 }
 
 /// The backup that the user means. Without a moment, that is the one which the node knows as its newest: a snapshot

@@ -1,6 +1,8 @@
 //! The plans of moves and restores, for a swarm of three nodes.
 
+mod home;
 mod labels;
+mod lives;
 mod moves;
 mod restores;
 
@@ -131,6 +133,9 @@ fn steps(plan: &Plan) -> String {
         Action::Backup(Pin { service, .. }) => format!("pin {service}"),
         Action::Backup(AwaitServices { services }) => format!("await {}", services.join("+")),
         Action::Backup(RemoveCopy { volume }) => format!("remove {volume} on {node}"),
+        Action::Backup(Record { .. }) => format!("begin on {node}"),
+        Action::Backup(StartEmpty { .. }) => format!("empty on {node}"),
+        Action::Backup(SetAside { .. }) => format!("aside on {node}"),
         other => panic!("{other:?}"),
     };
     let findings =

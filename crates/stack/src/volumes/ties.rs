@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::Catalog;
 use super::copies::{is_unique, used_on, warning};
 use super::hold::Hold;
 use super::new_place::{self, allows, followers};
+use super::{Catalog, Whereabouts};
 use crate::backup::folders::{is_folder, rule_for};
 use crate::cluster::Finding;
-use crate::cluster::volume_backups::{age, contents};
+use crate::cluster::hardware::of_disk;
+use crate::cluster::volume_backups::contents;
 use crate::cluster::volume_labels::Place;
 use crate::docker::{Service, Spec, Task, id};
 use crate::inventory::backup::VolumeRule;
@@ -31,6 +32,8 @@ pub struct Ties {
     pub problems: Vec<Finding>,
     /// What the user should know.
     pub warnings: Vec<Finding>,
+    /// What the nodes have answered, if they were asked.
+    pub catalog: Option<Catalog>,
 }
 
 /// The volumes and folders of these services that the inventory calls caches.
@@ -234,9 +237,8 @@ impl<'a> Question<'a> {
     /// Fails if a volume that no node has, or not its `real` node, has had data.
     fn check_backups(&self, real: Option<&NodeName>, is_lost: bool) -> Result<(), Finding> {
         let Self { volume, catalog, specs, .. } = *self;
-        let has_backup = |name: &str| {
-            catalog.states.keys().any(|node| catalog.entry(node, name).is_some_and(|it| it.backup.is_some()))
-        };
+        let has_backup =
+            |name: &str| catalog.newest_backup(name).is_some() || catalog.at_other_target.contains_key(name);
         let has_dump = catalog.dumps_of(volume, specs.iter()).iter().any(|dump| has_backup(dump));
         let has_run = real.is_none()
             && catalog.services(volume).iter().any(|service| may_have_run(service, volume, &catalog.swarm));
@@ -248,11 +250,7 @@ impl<'a> Question<'a> {
 
     fn missing(&self, real: Option<&NodeName>, effect: &str) -> Finding {
         let Self { volume, catalog, specs, .. } = *self;
-        let backups = catalog
-            .states
-            .keys()
-            .filter_map(|node| Some((node, catalog.entry(node, volume)?.backup.as_ref()?)));
-        let newest = backups.max_by_key(|(node, last)| (Some(*node) == real, last.time));
+        let newest = catalog.newest_backup(volume);
         let answers = |node: &&NodeName| catalog.volumes.contains_key(node);
         let dumps = catalog.dumps_of(volume, specs.iter());
         let with_dump = dumps.iter().flat_map(|dump| catalog.holders(dump)).next();
@@ -262,35 +260,51 @@ impl<'a> Question<'a> {
             .or(newest.map(|(node, _)| node).filter(answers))
             .or(with_dump)
             .map_or_else(free, |node| node.0.clone());
-        let (word, lacks) = (
-            typed_word(volume),
-            real.map_or("no node has".to_owned(), |node| format!("{node} does not have")),
-        );
-        let empty = format!("`skep volume use {word} {on} --empty`");
-        match newest {
-            Some((_, last)) => Finding::new(
+        let lacks = real.map_or("no node has".to_owned(), |node| format!("{node} does not have"));
+        let found = match catalog.whereabouts(volume) {
+            Whereabouts::Away(node, Some(disk)) => {
+                let message = format!("{volume} is on a disk of {node} that is not mounted");
+                return Finding::of(
+                    &node,
+                    message,
+                    of_disk(&node, &disk).map(|it| it.help()).unwrap_or_default(),
+                );
+            }
+            Whereabouts::OnOtherNode(node) if catalog.member(&node).is_none() => {
+                return Finding::of(
+                    &node,
+                    format!("{node} has {volume}, but is not in the swarm"),
+                    "run `skep up`",
+                );
+            }
+            // The swarm does not have the services yet that tell what its dump is.
+            Whereabouts::OnItsNode(node) | Whereabouts::Away(node, _) => catalog.without(volume, Some(&node)),
+            found => found,
+        };
+        let help = format!("{}; then deploy again", catalog.words_for(volume, &found, &on));
+        match (newest, found) {
+            (_, Whereabouts::Unsure(nodes)) if real.is_some_and(|real| nodes.contains(real)) => Finding::new(
+                &[],
+                format!("the files in {volume} on {on} may not be those of the earlier machine"),
+                help,
+            ),
+            (Some((_, last)), _) => Finding::new(
                 &[],
                 format!(
-                    "{lacks} {volume}, so {effect}; it has a backup, {}, with {}",
-                    age(last, catalog.now),
+                    "{lacks} {volume}, so {effect}; it has a backup with {}",
                     contents(last.bytes, last.files)
                 ),
-                format!(
-                    "run `skep volume restore {word} --on {on}`, and deploy again; to start without these data, {empty}"
-                ),
+                help,
             ),
-            None if !dumps.is_empty() => Finding::new(
+            (None, Whereabouts::Nowhere) if !dumps.is_empty() => Finding::new(
                 &[],
                 format!("{lacks} {volume}, so {effect}; its data are in the dump in {}", list(&dumps)),
-                format!("run {empty}, deploy again, and load the dump"),
-            ),
-            None => Finding::new(
-                &[],
-                format!("a service uses the volume {volume}, but {lacks} it"),
                 format!(
-                    "if it has a backup, run `skep volume restore {word} --on NODE`; to start without its data, {empty}"
+                    "run `skep volume use {} {on} --empty`, deploy again, and load the dump",
+                    typed_word(volume)
                 ),
             ),
+            _ => Finding::new(&[], format!("a service uses the volume {volume}, but {lacks} it"), help),
         }
     }
 }

@@ -1,9 +1,13 @@
 //! Reads the repository of any node, through a node that has the password.
 
+use std::time::Duration;
+
 use serde_json::Value;
+use tokio::time::timeout;
 
 use super::MOST_PRINTED;
-use crate::backup::places::{PROGRAM, STATE_FILE, STATE_TAG, SWARM_FILE};
+use crate::backup::places::{PROGRAM, SWARM_FILE, repository_parts};
+use crate::backup::stored::{Answer, Question};
 use crate::backup::{State, restic_cause, restic_fault};
 use crate::fleet::HostSession;
 use crate::host::Fault;
@@ -13,11 +17,27 @@ use crate::words::shell_word;
 /// What a node knew about its backups when it last wrote to its repository.
 ///
 /// # Errors
-/// Fails if the repository cannot be read within half a minute, or has no state.
+/// Fails if the repository cannot be read, or has no state.
 pub async fn stored_state(reader: &HostSession, of: &NodeName) -> Result<State, Fault> {
-    State::parse(
-        &read(reader, of, &["dump", "--tag", STATE_TAG, "latest", STATE_FILE], 30, MOST_PRINTED).await?,
-    )
+    let (node, target) = repository_parts(&of.0);
+    let Answer { mut states, fault } =
+        stored_states(reader, &Question { target, named: [node.to_owned()].into(), all_but: None }).await;
+    states
+        .remove(node)
+        .ok_or_else(|| fault.unwrap_or_else(|| Fault::new(format!("the backups of {of}"), "there are none")))
+}
+
+/// The same for several nodes, or for all that have a repository at the target.
+pub async fn stored_states(reader: &HostSession, question: &Question) -> Answer {
+    let read = async {
+        let printed =
+            reader.output_of_agent("backup states", &serde_json::json!(question).to_string()).await?;
+        serde_json::from_str(&printed).map_err(|error| Fault::new("the backups", error))
+    };
+    // A share whose server is off lets the agent wait for ever.
+    let late = |_| Err(Fault::new("the target", "it does not answer").help("check that the target is on"));
+    let answer = timeout(Duration::from_secs(120), read).await.unwrap_or_else(late);
+    answer.unwrap_or_else(|fault| Answer { fault: Some(fault), ..Answer::default() })
 }
 
 /// The snapshots in a repository, as restic lists them.

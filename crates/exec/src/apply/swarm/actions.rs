@@ -5,6 +5,7 @@ use tokio::time::sleep;
 use super::{Attempt, PAUSE, StepError, labels_receipt};
 use crate::apply::Executor;
 use crate::apply::state_files::StateFiles;
+use crate::cluster::kept_labels;
 use crate::engine::{self, Engine, Error};
 use crate::host::Fault;
 use crate::inventory::model::{NodeName, Role};
@@ -97,6 +98,15 @@ impl Executor<'_> {
             ReplaceUnlockKey => self.tell(node, Engine::replace_unlock_key).await,
             Adopt { name } | Rename { to: name, .. } => {
                 self.tell(node, async |manager| manager.adopt(name).await).await
+            }
+            KeepLabels { name, labels } => {
+                let (key, value) =
+                    (format!("{}{name}", kept_labels::PREFIX), serde_json::json!(labels).to_string());
+                let keep = async |manager: &Engine| match labels.is_empty() {
+                    true => manager.unlabel_swarm(&key).await,
+                    false => manager.label_swarm(&key, &value).await,
+                };
+                self.tell(node, keep).await
             }
             Release { .. } => self.tell(node, Engine::release).await,
             Configure { task_history } => {

@@ -104,11 +104,21 @@ pub enum BackupAction {
         /// Its name.
         volume: String,
     },
-    /// Notes in the backups that the node has the real copy of these volumes.
+    /// Notes that the node has the real copy of these volumes.
     Record {
         /// Their names.
         volumes: Vec<String>,
+        /// The number of the generation that begins.
+        #[serde(default)]
+        generation: u64,
     },
+    /// Closes the repositories of a removed node to its machine.
+    Retire {
+        /// That node.
+        of: NodeName,
+    },
+    /// Opens the node's repositories to it again, if it was removed or replaced before.
+    Claim,
     /// Takes a copy that is not the real one out of use, and keeps its files.
     SetAside {
         /// The volume.
@@ -179,9 +189,11 @@ impl BackupAction {
                 format!("let {service} run only on the node with {}", list(volumes))
             }
             Self::AwaitServices { services } => format!("wait for {} to run", list(services)),
-            Self::Record { volumes } => {
-                format!("note in the backups that it has the real copy of {}", list(volumes))
+            Self::Record { volumes, .. } => format!("note that it has the real copy of {}", list(volumes)),
+            Self::Retire { of } => {
+                format!("close the backups of {of} to its machine; those that were made stay")
             }
+            Self::Claim => "check that its backups are open to it".to_owned(),
             Self::SetAside { volume } => {
                 format!("take its copy of {volume} out of use, and keep the files in an old copy")
             }
@@ -211,11 +223,19 @@ impl BackupAction {
         }
     }
 
+    /// Whether it is a part of a move, a restore or a choice.
+    #[doc(hidden)]
+    pub fn is_about_data(&self) -> bool {
+        self.exclusion() == Exclusion::Data
+    }
+
     /// How the step affects those of other nodes.
     pub(in crate::plan) fn exclusion(&self) -> Exclusion {
         match self {
             Self::Install { .. }
             | Self::Remove
+            | Self::Retire { .. }
+            | Self::Claim
             | Self::RestoreAwaited { .. }
             | Self::Check
             | Self::Repair { .. }

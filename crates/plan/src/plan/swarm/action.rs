@@ -133,6 +133,8 @@ pub enum SwarmAction {
         #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
         remove: BTreeSet<String>,
     },
+    /// Lets the swarm keep the labels of a node that leaves. Without labels, it forgets them.
+    KeepLabels { name: NodeName, labels: BTreeMap<String, String> },
     /// For an undo: removes skep's label from a swarm that was taken over.
     Release { name: String },
     /// Lets a member leave. It is drained, demoted if it is a manager, leaves, and its record is removed.
@@ -217,6 +219,10 @@ impl SwarmAction {
                     _ => format!("label {}, remove the label {}", labels.join(" "), removed.join(" ")),
                 }
             }
+            KeepLabels { name, labels } if labels.is_empty() => {
+                format!("forget the labels that {name} had before it left")
+            }
+            KeepLabels { name, .. } => format!("keep the labels of {name} for its next join"),
             Release { name } => format!("give up the swarm {name} that was taken over"),
             Leave { role, .. } => format!("leave the swarm, as {role}"),
             Dissolve { name, .. } => format!("end the swarm {name} as its last member"),
@@ -255,6 +261,7 @@ impl SwarmAction {
             Label { .. } => undo.labels(node, self, receipt),
             Configure { task_history } => undo.task_history(node, *task_history, receipt),
             SetAvailability { node_id, name, availability } => undo.availability(node_id, name, availability),
+            KeepLabels { name, labels } => Ok(undo.kept_labels(name, labels)),
             Adopt { name } => undo.adoption(name),
             Rename { from, to } => undo.name(from, to),
             Release { .. } => Err(undo.not_taken_over(node)?),

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::backup::folders::labelled_volume;
+use crate::cluster::kept_labels::{self, Labels};
 use crate::cluster::membership::{NodeStanding, kept};
 use crate::cluster::volume_labels::Place;
 use crate::cluster::{NODE_LABEL, View};
@@ -16,10 +17,27 @@ use crate::plan::swarm::steps::Planner;
 impl Planner<'_> {
     /// Sets all labels that differ, in the order of the inventory. Hosts that are off are skipped.
     pub(super) fn labels(&self) -> Vec<Step> {
-        self.view.chosen().filter_map(|node| self.label(node)).collect()
+        let mut kept = kept_labels::all(self.membership);
+        let steps = |node: &Node| {
+            let earlier = kept.remove(&node.name);
+            let label = self.label(node, self.still_valid(earlier.clone().unwrap_or_default()));
+            let is_member = label.is_some() || self.membership.record(&node.name).is_some();
+            let forget = SwarmAction::KeepLabels { name: node.name.clone(), labels: BTreeMap::new() };
+            label.into_iter().chain((earlier.is_some() && is_member).then(|| Step::swarm(&node.name, forget)))
+        };
+        self.view.chosen().flat_map(steps).collect()
     }
 
-    fn label(&self, node: &Node) -> Option<Step> {
+    /// The kept labels of a node, without those of volumes that have gone on elsewhere.
+    fn still_valid(&self, mut kept: Labels) -> Labels {
+        let is_taken = |key: &String| self.membership.records().any(|record| record.labels.contains_key(key));
+        kept.retain(|key, value| {
+            labelled_volume(key).is_none() || Place::read(value) == Some(Place::Here) || !is_taken(key)
+        });
+        kept
+    }
+
+    fn label(&self, node: &Node, mut earlier: Labels) -> Option<Step> {
         let own = self.plan.steps.iter().filter(|step| step.node == node.name);
         let mut actions = own.filter_map(|step| step.action.of_swarm());
         let (record, ghosts) = (self.membership.record(&node.name), self.membership.ghosts(&node.name));
@@ -29,12 +47,13 @@ impl Planner<'_> {
             labels.extend(inherited(self.view, node, &record.into_iter().chain(ghosts).collect::<Vec<_>>()));
             return Some(label(node, None, labels));
         }
+        // A member with its name has got them already.
+        earlier.retain(|_, _| record.is_none_or(|record| !record.labels.contains_key(NODE_LABEL)));
+        let mut labels = earlier;
+        labels.extend(for_new_machine(self.view, inherited(self.view, node, &ghosts)));
         let Some(record) = record else {
-            return actions
-                .any(SwarmAction::joins)
-                .then(|| label(node, None, for_new_machine(self.view, inherited(self.view, node, &ghosts))));
+            return actions.any(SwarmAction::joins).then(|| label(node, None, labels));
         };
-        let mut labels = for_new_machine(self.view, inherited(self.view, node, &ghosts));
         let is_gone = |key: &&String| key.starts_with(hardware::LABEL) && !labels.contains_key(*key);
         let remove: BTreeSet<_> = record.labels.keys().filter(is_gone).cloned().collect();
         labels.retain(|key, value| {

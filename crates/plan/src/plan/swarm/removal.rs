@@ -1,11 +1,14 @@
 //! Plans how nodes leave the swarm for good.
 
+use crate::backup::folders::labelled_volume;
 use crate::cluster::membership::{Membership, NodeStanding, Unknown, is_manager, kept};
 use crate::cluster::obstacle::{self, why_unread};
 use crate::cluster::quorum::{Managers, Shift};
 use crate::cluster::remedy::remedy;
-use crate::cluster::{Finding, View, is_labelled};
+use crate::cluster::volume_labels::Place;
+use crate::cluster::{Finding, NODE_LABEL, View, is_labelled, kept_labels};
 use crate::facts::SwarmNode;
+use crate::inventory::hardware;
 use crate::inventory::model::NodeName;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::{PhaseName, Plan, Step};
@@ -17,6 +20,53 @@ pub fn removal(view: &View<'_>, nodes: &[NodeName]) -> Plan {
     let mut nodes: Vec<_> = nodes.iter().collect();
     nodes.sort_by_key(|name| record(membership, name).is_some_and(is_manager));
     all_or_nothing(nodes.into_iter().map(|name| leave(membership, &mut managers, name)))
+}
+
+/// What becomes of the labels of a node that leaves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum LabelsAfter {
+    /// It gets them back with its next join.
+    Kept,
+    /// It leaves the inventory too.
+    Forgotten,
+}
+
+/// The [`removal`], after the steps that keep or forget the labels of these nodes.
+#[doc(hidden)]
+pub fn with_labels(view: &View<'_>, nodes: &[NodeName], after: LabelsAfter) -> Plan {
+    let (mut plan, membership, before) =
+        (removal(view, nodes), view.membership(), kept_labels::all(view.membership()));
+    let Some(via) = view.manager().filter(|_| plan.refusals.is_empty()) else { return plan };
+    let mut wanted = before.clone();
+    for (name, record) in nodes.iter().filter_map(|name| Some((name, record(membership, name)?))) {
+        let (mut labels, listed) = (kept(record).0, view.inventory.node(name).map(|node| &node.labels));
+        labels.retain(|key, _| {
+            key != NODE_LABEL
+                && !key.starts_with(hardware::LABEL)
+                && listed.is_none_or(|it| !it.contains_key(key))
+        });
+        let is_only =
+            |key: &String| membership.records().filter(|it| it.labels.contains_key(key)).count() == 1;
+        for (key, value) in
+            labels.iter_mut().filter(|(key, _)| labelled_volume(key).is_some() && is_only(key))
+        {
+            // Its services start again only after skep has seen the data. No node that left earlier has them.
+            *value = Place::Lost.to_string();
+            wanted.values_mut().for_each(|other| drop(other.remove(key)));
+        }
+        wanted.insert(name.clone(), labels);
+    }
+    for (_, labels) in
+        wanted.iter_mut().filter(|(name, _)| after == LabelsAfter::Forgotten && nodes.contains(name))
+    {
+        labels.clear();
+    }
+    wanted.retain(|name, labels| before.get(name).map_or(!labels.is_empty(), |before| before != labels));
+    let steps =
+        wanted.into_iter().map(|(name, labels)| Step::swarm(&via, SwarmAction::KeepLabels { name, labels }));
+    plan.phases.splice(..0, Plan::of(PhaseName::Labels, steps.collect()).phases);
+    plan
 }
 
 /// The plan after which `nodes` have this availability: `active` or `drain`.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::inventory::model::NodeName;
 use crate::plan::PhaseName;
+use crate::plan::backup::BackupAction;
 use crate::plan::swarm::{SwarmAction, SwarmReceipt};
 use crate::resource::{Key, Receipt};
 
@@ -24,6 +25,9 @@ pub struct PastRun {
     pub open: BTreeMap<NodeName, String>,
     /// The titles of steps that cannot be undone: first logins, repairs of clones, hooks.
     pub lasting: Vec<(NodeName, String)>,
+    /// The steps about the data in volumes.
+    #[doc(hidden)]
+    pub about_data: Vec<(NodeName, BackupAction)>,
     /// The number of lines of its journal that cannot be read.
     pub unread: usize,
 }

@@ -1,15 +1,18 @@
 //! Decides which node's backups a restore takes, and which node gets them.
 
+use std::collections::BTreeSet;
+
 use super::{Restore, Route};
-use crate::backup::Presence;
+use crate::backup::{Entry, Presence};
 use crate::cluster::Finding;
 use crate::cluster::volume_labels::Place;
 use crate::docker::Service;
 use crate::inventory::model::NodeName;
 use crate::stack::pins;
-use crate::volumes::Catalog;
+use crate::stack::tasks::node_name;
 use crate::volumes::catalog::only;
 use crate::volumes::copies::{is_unique, warning};
+use crate::volumes::{Catalog, Repositories, Whereabouts};
 
 /// Where each volume comes from and goes to, or why that is not clear.
 pub fn routes(catalog: &Catalog, wanted: &Restore) -> Vec<Result<Route, Finding>> {
@@ -27,50 +30,106 @@ pub fn routes(catalog: &Catalog, wanted: &Restore) -> Vec<Result<Route, Finding>
         }
         return routes;
     }
+    let names: BTreeSet<_> = catalog.states.values().flat_map(|state| state.volumes.keys()).collect();
     let mut routes = Vec::new();
-    for (of, state) in
-        catalog.states.iter().filter(|(node, _)| wanted.of.as_ref().is_none_or(|of| of == *node))
-    {
-        let answers = catalog.volumes.contains_key(of);
-        let lost = state.volumes.iter().filter(|(volume, entry)| {
-            let mut valid = catalog.valid_on(volume);
-            if valid.is_empty() {
-                valid.extend(catalog.recorded(volume));
-            }
-            let is_missing = entry.presence.is_copied() && catalog.volume(of, volume).is_none();
-            let is_open =
-                catalog.member(of).and_then(|own| pins::place(own, volume)) == Some(Place::Restoring);
-            let is_lost = entry.presence == Presence::Awaited || is_missing;
-            entry.backup.is_some()
-                && (is_lost || (is_open && answers))
-                && (valid.is_empty() || valid.contains(of))
-        });
-        for (volume, _) in lost {
-            let on = wanted.on.as_ref().filter(|_| !answers || wanted.of.is_some()).or(answers.then_some(of));
-            let help = format!(
-                "bring it back (`skep status` shows the cause), run `skep node replace {of} HOST`, or choose another node with `--on`"
-            );
-            let off =
-                || Finding::of(of, format!("skep cannot read {of}, so its volumes are not restored"), help);
-            routes.push(
-                on.map(|on| Route { volume: volume.clone(), of: of.clone(), on: on.clone() }).ok_or_else(off),
-            );
+    for volume in names.into_iter().filter(|volume| catalog.newest_backup(volume).is_some()) {
+        match catalog.is_single(volume) {
+            true => routes.extend(lost_single(catalog, wanted, volume)),
+            false => routes.extend(lost_copies(catalog, wanted, volume)),
         }
     }
-    routes.dedup();
-    routes
+    let unique = routes.iter().enumerate().filter(|(at, route)| !routes[..*at].contains(route));
+    unique.map(|(_, route)| route.clone()).collect()
 }
 
-/// The other volumes that the services of a volume follow, if the same node has lost them.
-fn lost_with(catalog: &Catalog, Route { volume, of, on }: &Route) -> Vec<Route> {
+/// The route of a volume with one history, if its data are missed.
+fn lost_single(catalog: &Catalog, wanted: &Restore, volume: &str) -> Option<Result<Route, Finding>> {
+    let (newest, _) = catalog.newest_backup(volume)?;
+    let restoring = catalog.labelled(volume).into_iter().find(|(_, place)| *place == Place::Restoring);
+    let restoring = restoring.map(|(member, _)| NodeName::from(node_name(member)));
+    let home = restoring.clone().or_else(|| catalog.home(volume)).unwrap_or_else(|| newest.clone());
+    let had_it = catalog
+        .entry(&home, volume)
+        .is_some_and(|it| it.presence.is_copied() || it.presence == Presence::Awaited);
+    let is_missed =
+        catalog.is_followed(volume) || (had_it && (wanted.of.is_some() || !catalog.former.contains(&home)));
+    if !(is_missed && catalog.is_copied(volume))
+        || wanted.of.as_ref().is_some_and(|of| *of != home && of != newest)
+    {
+        return None;
+    }
+    let is_elsewhere = wanted.on.as_ref().is_some_and(|on| *on != home);
+    match catalog.whereabouts(volume) {
+        _ if restoring.is_some() => {}
+        Whereabouts::InBackups | Whereabouts::Away(_, None) => {
+            if let Err(refusal) = refuse_older(catalog, wanted, volume) {
+                return Some(Err(refusal));
+            }
+        }
+        Whereabouts::Away(..) if is_elsewhere && wanted.of.is_some() => {}
+        Whereabouts::OnItsNode(_) | Whereabouts::Nowhere => return None,
+        // A restore would replace files that may be newer.
+        found @ Whereabouts::Unsure(_) => {
+            let message = format!("{volume} is not restored, because the files that a node has may be newer");
+            return Some(Err(Finding::of(&home, message, catalog.words_for(volume, &found, &home.0))));
+        }
+        Whereabouts::OnOtherNode(_) | Whereabouts::Away(..) => return catalog.missed(volume).map(Err),
+    }
+    let of = source_of(catalog, &Restore { of: None, ..wanted.clone() }, volume, None);
+    Some(of.and_then(|of| {
+        Ok(Route { volume: volume.to_owned(), of, on: receiver(catalog, wanted, volume, &home)? })
+    }))
+}
+
+/// The routes of the nodes that have lost their own data in a volume.
+fn lost_copies(catalog: &Catalog, wanted: &Restore, volume: &str) -> Vec<Result<Route, Finding>> {
+    let labelled = catalog.valid_on(volume);
+    let is_lost = |(of, entry): &(&NodeName, &Entry)| {
+        let is_missing = entry.presence.is_copied() && catalog.volume(of, volume).is_none();
+        let is_open = catalog.member(of).and_then(|own| pins::place(own, volume)) == Some(Place::Restoring);
+        entry.backup.is_some()
+            && wanted.of.as_ref().map_or(!catalog.former.contains(of), |named| named == *of)
+            && ((entry.presence == Presence::Awaited && !entry.is_found)
+                || is_missing
+                || (is_open && catalog.volumes.contains_key(of)))
+            && (labelled.is_empty() || labelled.contains(of))
+    };
+    let route = |(of, _): (&NodeName, _)| {
+        Ok(Route { volume: volume.to_owned(), of: of.clone(), on: receiver(catalog, wanted, volume, of)? })
+    };
+    catalog.entries(volume).filter(is_lost).map(route).collect()
+}
+
+/// The node that gets a volume which `home` has lost.
+fn receiver(catalog: &Catalog, wanted: &Restore, volume: &str, home: &NodeName) -> Result<NodeName, Finding> {
+    let answers = catalog.volumes.contains_key(home);
+    let on = wanted.on.as_ref().filter(|_| !answers || wanted.of.is_some()).or(answers.then_some(home));
+    on.cloned().ok_or_else(|| match catalog.former.contains(home) {
+        true => Finding::new(
+            &[],
+            format!("{volume} was on {home}, which is not in the inventory"),
+            format!("choose another node: `--on {}`", catalog.other_node(volume, None)),
+        ),
+        false => Finding::of(
+            home,
+            format!("skep cannot read {home}, so its volumes are not restored"),
+            format!(
+                "bring it back (`skep status` shows the cause), run `skep node replace {home} HOST`, or choose another node with `--on`"
+            ),
+        ),
+    })
+}
+
+/// The other volumes that the services of a volume follow, if they are lost too.
+fn lost_with(catalog: &Catalog, Route { volume, on, .. }: &Route) -> Vec<Route> {
     let followed =
         catalog.services(volume).into_iter().flat_map(|service| pins::of(Service(service).spec().0));
-    let is_lost = |other: &String| {
-        catalog.entry(of, other).is_some_and(|entry| entry.backup.is_some())
-            && catalog.current(other).iter().all(|node| node == of)
-            && catalog.volume(of, other).is_none()
+    let route = |other: String| {
+        let is_lost = matches!(catalog.whereabouts(&other), Whereabouts::InBackups | Whereabouts::Away(..));
+        let of = source_of(catalog, &Restore::default(), &other, Some(on)).ok().filter(|_| is_lost)?;
+        Some(Route { volume: other, of, on: on.clone() })
     };
-    followed.filter(is_lost).map(|volume| Route { volume, of: of.clone(), on: on.clone() }).collect()
+    followed.filter_map(route).collect()
 }
 
 fn route(catalog: &Catalog, wanted: &Restore, volume: &str) -> Result<Route, Finding> {
@@ -95,8 +154,12 @@ fn route(catalog: &Catalog, wanted: &Restore, volume: &str) -> Result<Route, Fin
             }
         }
     };
+    refuse_older(catalog, wanted, volume)?;
     let of = source_of(catalog, wanted, volume, on.as_ref())?;
-    let on = on.unwrap_or_else(|| of.clone());
+    let on = on.or_else(|| catalog.home(volume)).unwrap_or_else(|| of.clone());
+    if catalog.former.contains(&on) {
+        receiver(catalog, &Restore::default(), volume, &on)?;
+    }
     if !catalog.volumes.contains_key(&on) {
         let message = format!("skep cannot read {on}, so that node cannot get {volume}");
         return Err(Finding::of(
@@ -106,6 +169,25 @@ fn route(catalog: &Catalog, wanted: &Restore, volume: &str) -> Result<Route, Fin
         ));
     }
     Ok(Route { volume: volume.to_owned(), of, on })
+}
+
+/// Fails if the service of a volume waits, although a member has a copy that is at least as new as the backups.
+fn refuse_older(catalog: &Catalog, wanted: &Restore, volume: &str) -> Result<(), Finding> {
+    let found = match catalog.whereabouts(volume) {
+        Whereabouts::Away(node, _) => catalog.without(volume, Some(&node)),
+        found => found,
+    };
+    let is_plain = wanted.of.is_none() && wanted.into.is_none() && catalog.absence(volume).is_some();
+    match (&found, catalog.newest_backup(volume)) {
+        (Whereabouts::OnOtherNode(node), Some((of, _))) if is_plain && catalog.is_followed(volume) => {
+            Err(Finding::of(
+                node,
+                format!("the copy of {volume} on {node} is at least as new as its backups"),
+                format!("{}; `--of {of}` restores the backup", catalog.words_for(volume, &found, &node.0)),
+            ))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// The node whose backups of a volume count.
@@ -118,46 +200,50 @@ pub fn source_of(
     if let Some(of) = &wanted.of {
         return Ok(of.clone());
     }
-    let backups = catalog.states.iter().filter_map(|(node, state)| {
-        let entry = state.volumes.get(volume)?;
-        Some((node, entry.presence == Presence::Gone, entry.backup.as_ref()?.time))
-    });
-    let (gone, kept): (Vec<_>, Vec<_>) = backups.partition(|(_, is_gone, _)| *is_gone);
-    let trusted = match &catalog.valid_on(volume)[..] {
-        [labelled] => Some(labelled.clone()),
-        [] if catalog.recorded(volume).is_some() => catalog.recorded(volume),
-        // Each node of a service for several nodes has data of its own.
-        _ => on
-            .cloned()
-            .filter(|_| !catalog.services(volume).is_empty() && !is_unique(volume, catalog.specs())),
-    };
-    if let Some(own) = kept.iter().chain(&gone).find(|(node, ..)| Some(*node) == trusted.as_ref()) {
-        return Ok(own.0.clone());
+    let has_backup = |node: &&NodeName| catalog.entry(node, volume).is_some_and(|it| it.backup.is_some());
+    let is_single = catalog.is_single(volume);
+    // Each node of a service for several nodes has data of its own.
+    if let Some(own) = on.filter(|_| !is_single && !catalog.services(volume).is_empty()).filter(has_backup) {
+        return Ok(own.clone());
     }
-    if let Some((real, (other, ..))) =
-        trusted.filter(|node| catalog.volume(node, volume).is_some()).zip(kept.first())
-    {
+    let (home, newest) = (catalog.home(volume).filter(|_| is_single), catalog.newest_backup(volume));
+    let is_at_home =
+        newest.is_some_and(|(of, _)| Some(of) == home.as_ref()) && !catalog.labelled(volume).is_empty();
+    if let (Repositories::Failed(fault), false) = (&catalog.repositories, is_at_home) {
         let message =
-            format!("{real} has the real copy of {volume}, but only {other} has a backup, of another copy");
-        return Err(Finding::new(&[], message, format!("`--of {other}` takes that backup")));
+            format!("the newest backup of {volume} may be in a repository that cannot be read: {fault}");
+        let help = fault.help.iter().cloned().chain(["`--of NODE` takes the backups of one node".to_owned()]);
+        return Err(Finding::new(&[], message, Vec::from_iter(help).join("; ")));
     }
-    let kept = only(
-        kept.into_iter().map(|(node, ..)| node.clone()).collect(),
-        &format!("backups of {volume}"),
-        "--of",
-    )?;
-    let newest = gone.into_iter().max_by_key(|(.., time)| *time).map(|(node, ..)| node.clone());
-    kept.or(newest).ok_or_else(|| {
-        let unknown = catalog.unknown(volume, format!("no node of the inventory has a backup of {volume}"));
-        let empty = on.filter(|_| !catalog.services(volume).is_empty());
-        let empty = empty.map(|on| {
-            format!(
-                "`skep volume use {} {on} --empty` starts it without its data",
-                crate::words::typed_word(volume)
-            )
-        });
-        empty
-            .into_iter()
-            .fold(unknown.remedy("`--of NODE` takes the backups of a node that was removed"), Finding::remedy)
-    })
+    let Some((of, last)) = newest else {
+        let unknown = catalog.unknown(volume, format!("no repository has a backup of {volume}"));
+        let way = on
+            .filter(|_| !catalog.services(volume).is_empty())
+            .map(|on| catalog.way_back(volume, home.as_ref(), &on.0));
+        return Err(way.map_or(unknown.clone(), |way| Finding { remedy: vec![way], ..unknown }));
+    };
+    let is_restoring = catalog.labelled(volume).iter().any(|(_, place)| *place == Place::Restoring);
+    if let Whereabouts::OnItsNode(real) | Whereabouts::OnOtherNode(real) = catalog.whereabouts(volume)
+        && Some(&real) == home.as_ref()
+        && real != *of
+        && catalog.has_files(&real, volume)
+        && !is_restoring
+    {
+        let message = format!("{real} has the real copy of {volume}, but the newest backup is one of {of}");
+        return Err(Finding::new(&[], message, format!("`--of {of}` takes that backup")));
+    }
+    // A label that somebody has moved by hand begins no generation.
+    let noted = catalog.noted(volume).filter(|(_, time)| *time > last.generation).map(|(node, _)| node);
+    let is_rival = |(node, entry): &(&NodeName, &Entry)| match &entry.backup {
+        _ if *node == of => true,
+        None => false,
+        Some(_) if last.generation == 0 => {
+            entry.presence != Presence::Gone && home.is_none() && !catalog.former.contains(node)
+        }
+        Some(own) => {
+            own.time > last.time && entry.generation < last.generation && noted.as_ref() == Some(*node)
+        }
+    };
+    let rivals = catalog.entries(volume).filter(is_rival).map(|(node, _)| node.clone());
+    only(rivals.collect(), &format!("backups of {volume}"), "--of").map(|_| of.clone())
 }

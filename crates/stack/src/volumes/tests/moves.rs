@@ -5,7 +5,7 @@ fn to(node: &str) -> Move {
     Move { volume: "data".to_owned(), of: None, to: node.into(), force: false }
 }
 
-const REST: &str = "n2=moving-to-n3, stopped on n2, copy data on n2, fetch data n2>n3, swap data, n3=here, await db, \
+const REST: &str = "n2=moving-to-n3, stopped on n2, copy data on n2, fetch data n2>n3, swap data, begin on n3, n3=here, await db, \
                     copy data on n3, remove data on n2, n2=";
 
 #[test]
@@ -18,7 +18,7 @@ fn the_old_copy_goes_only_after_the_service_runs_and_has_a_backup() {
 fn a_move_that_was_killed_goes_on_from_the_valid_copy() {
     let held = || database().pinned().stopped().has("n3", "data").label("n2", "moving-to-n3");
     assert_eq!(steps(&plan(&held(), &to("n3"))), format!("copy data on n2, prepare n3, {REST}"));
-    assert_eq!(steps(&give_up(&held(), &to("n3"))), "n2=here, await db");
+    assert_eq!(steps(&give_up(&held(), &to("n3"))), "begin on n2, n2=here, await db");
 
     let arrived = held().label("n3", "here");
     assert_eq!(steps(&plan(&arrived, &to("n3"))), "await db, copy data on n3, remove data on n2, n2=");

@@ -12,6 +12,7 @@ fn planned(catalog: &Catalog, wanted: &Restore) -> Plan {
         repository: None,
         top: "/_data".to_owned(),
         contents: None,
+        generation: None,
     };
     let chosen = routes(catalog, wanted).into_iter().map(|route| Ok((route?, snapshot.clone())));
     plan(catalog, wanted, chosen.collect())
@@ -21,7 +22,9 @@ fn data() -> Restore {
     Restore { volumes: vec!["data".to_owned()], ..Restore::default() }
 }
 
-const SWAP: &str = "n2=restoring, stopped on n2, swap data, n2=here, await db";
+/// A node with data of its own begins no generation.
+const OWN: &str = "n2=restoring, stopped on n2, swap data, n2=here, await db";
+const SWAP: &str = "n2=restoring, stopped on n2, swap data, begin on n2, n2=here, await db";
 
 #[test]
 fn a_service_stops_only_when_the_backup_is_beside_its_volume() {
@@ -44,8 +47,7 @@ fn the_volume_of_a_lost_node_comes_back_on_another_one() {
     let lost = database().pinned().label("n2", "here").off("n2");
     assert_refused(&planned(&lost, &data()), "choose another node with `--on`");
     assert_refused(&planned(&lost, &Restore::default()), "skep node replace n2 HOST");
-    let moved =
-        "fetch data n2>n3, n2=, n3=restoring, stopped on n3, swap data, n3=here, await db, copy data on n3";
+    let moved = "fetch data n2>n3, n2=, n3=restoring, stopped on n3, swap data, begin on n3, n3=here, await db, copy data on n3";
     for wanted in [data(), Restore::default()] {
         assert_eq!(steps(&planned(&lost, &Restore { on: Some("n3".into()), ..wanted })), moved);
     }
@@ -79,7 +81,7 @@ fn a_service_for_several_nodes_must_be_stopped_by_the_user() {
         global().stopped().runs("db", "n1").node("n2", |it| it["Spec"]["Availability"] = "drain".into());
     assert_eq!(steps(&planned(&drained, &wanted)), "fetch data n2>n2, swap data");
     let off = spread().stopped().change(|spec| spec["Mode"]["Replicated"]["Replicas"] = 0.into());
-    assert_eq!(steps(&planned(&off, &wanted)), "fetch data n2>n2, swap data");
+    assert_eq!(steps(&planned(&off, &wanted)), "fetch data n2>n2, swap data, begin on n2");
 }
 
 #[test]
@@ -87,13 +89,13 @@ fn a_global_service_keeps_its_other_labelled_nodes_also_after_a_kill() {
     let global = database().has("n1", "data").pinned().change(|spec| spec["Mode"] = json!({"Global": {}}));
     let global = global.runs("db", "n1").label("n1", "here");
     let killed = global.clone().label("n2", "restoring").backup("n1", "data", Presence::Here);
-    assert_eq!(steps(&planned(&killed, &Restore::default())), format!("fetch data n2>n2, {SWAP}"));
+    assert_eq!(steps(&planned(&killed, &Restore::default())), format!("fetch data n2>n2, {OWN}"));
     let both = global.clone().label("n2", "here").backup("n1", "data", Presence::Here);
     let own = steps(&planned(&both, &Restore { on: Some("n1".into()), ..data() }));
     assert!(own.starts_with("fetch data n1>n1"), "{own}");
     for value in ["here", "restoring"] {
         let plan = planned(&global.clone().label("n2", value), &Restore { on: Some("n2".into()), ..data() });
-        assert_eq!(steps(&plan), format!("fetch data n2>n2, {SWAP}"));
+        assert_eq!(steps(&plan), format!("fetch data n2>n2, {OWN}"));
     }
 }
 
@@ -115,8 +117,8 @@ fn a_restored_swarm_follows_the_volumes_and_not_its_old_labels() {
     let house =
         || swarm().has("n2", "data").service("db", &["data"]).backup("n2", "data", Presence::Restored);
     let follow = |catalog: Catalog| steps(&restored::plan(&catalog, &"n1".into()));
-    assert_eq!(follow(house()), "n2=here, pin db");
-    assert_eq!(follow(house().pinned().label("n1", "here")), "n1=, n2=here");
+    assert_eq!(follow(house()), "begin on n2, n2=here, pin db");
+    assert_eq!(follow(house().pinned().label("n1", "here")), "n1=, begin on n2, n2=here");
     assert_eq!(follow(house().pinned().label("n2", "here")), "");
     assert_eq!(follow(house().backup("n3", "data", Presence::Restored)), "", "each node has its own");
 }

@@ -1,11 +1,11 @@
 //! Undoes role changes, and lets members join again that left.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{LOOK_AND_REPEAT, SwarmUndo, Undone};
-use crate::cluster::Finding;
 use crate::cluster::membership::{NodeStanding, is_ready, role};
 use crate::cluster::quorum::{Managers, Shift};
+use crate::cluster::{Finding, kept_labels};
 use crate::inventory::model::{NodeName, Role};
 use crate::plan::swarm::{SwarmAction, SwarmReceipt};
 
@@ -42,6 +42,14 @@ impl SwarmUndo<'_> {
                 Ok(vec![SwarmAction::Demote { node_id }])
             }
         }
+    }
+
+    /// Forgets the labels that were kept for a node, which gets them back with its join.
+    pub(crate) fn kept_labels(&self, name: &NodeName, labels: &BTreeMap<String, String>) -> Vec<SwarmAction> {
+        let is_kept = !labels.is_empty() && kept_labels::all(self.membership).get(name) == Some(labels);
+        Vec::from_iter(
+            is_kept.then(|| SwarmAction::KeepLabels { name: name.clone(), labels: BTreeMap::new() }),
+        )
     }
 
     /// Lets a node join again that left because of an undo.

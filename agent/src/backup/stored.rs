@@ -1,0 +1,64 @@
+//! `skep-agent backup states`: reads the states in the repositories of a target, also of nodes that no inventory has.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::State;
+use super::cause::is_foreign;
+use super::places::{SETTINGS, repository_name};
+use super::restic::Restic;
+use crate::host::{Fault, Host, at_once};
+
+/// Each restic needs some 80 MB to derive its key.
+const AT_ONCE: usize = 3;
+
+/// Which states the controller wants.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Question {
+    /// The number of the target, from 0.
+    pub target: usize,
+    /// These nodes, also if the target cannot be listed.
+    pub named: BTreeSet<String>,
+    /// All other nodes, except for these. None for no others.
+    pub all_but: Option<BTreeSet<String>>,
+}
+
+/// What the target has.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Answer {
+    /// The states, by node.
+    pub states: BTreeMap<String, State>,
+    /// Why some may be missing.
+    pub fault: Option<Fault>,
+}
+
+pub(super) fn print(host: &Host) -> Result<(), Fault> {
+    let text = std::io::read_to_string(std::io::stdin()).unwrap_or_default();
+    let question =
+        serde_json::from_slice(text.as_bytes()).map_err(|error| Fault::new("the question", error))?;
+    println!("{}", serde_json::json!(answer(&Restic::of(host, SETTINGS)?, question)));
+    Ok(())
+}
+
+fn answer(restic: &Restic<'_>, Question { target, mut named, all_but }: Question) -> Answer {
+    let (restic, mut answer) = (&restic.at(target), Answer::default());
+    match all_but.map(|known| Ok(&BTreeSet::from_iter(restic.folders()?) - &known)) {
+        Some(Err(fault)) => answer.fault = Some(fault),
+        others => named.extend(others.into_iter().flatten().flatten()),
+    }
+    let read = |node: &String| {
+        let name = &repository_name(node, target);
+        restic.glance(name)?.map_or(Ok(None), |snapshots| restic.stored_state(name, &snapshots))
+    };
+    for nodes in Vec::from_iter(named).chunks(AT_ONCE) {
+        for (node, state) in nodes.iter().zip(at_once(nodes, read)) {
+            match state {
+                Ok(state) => answer.states.extend(state.map(|state| (node.clone(), state))),
+                Err(fault) if is_foreign(&fault.cause) => {}
+                Err(fault) => answer.fault = Some(fault),
+            }
+        }
+    }
+    answer
+}

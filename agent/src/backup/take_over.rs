@@ -1,0 +1,126 @@
+//! The state of a machine that gets a repository: as a new machine, under a new name, or at a new target.
+
+use super::{Entry, Presence, State};
+
+impl State {
+    /// The state for a node that begins to use a repository with this state. `own` is what the node knew before.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn taken_over(mut self, own: Option<&Self>) -> Self {
+        self.volumes.retain(|_, entry| entry.backup.is_some() || entry.presence == Presence::Skipped);
+        for entry in self.volumes.values_mut() {
+            let presence = if entry.presence.is_copied() { Presence::Awaited } else { entry.presence };
+            (entry.presence, entry.failure, entry.is_found) = (presence, None, false);
+        }
+        for (name, had) in own.into_iter().flat_map(|own| &own.volumes) {
+            if self.volumes.contains_key(name) || (had.generation > 0 && had.presence.is_copied()) {
+                let entry = self.entry(name);
+                (entry.presence, entry.generation) = (had.presence, had.generation);
+            }
+        }
+        Self { failure: None, check_failure: None, night: None, ..self }
+    }
+
+    /// Notes which awaited volumes the machine has files in, each with the ID of its folder. If that is the folder of the
+    /// backups, the user has carried its disk over.
+    #[doc(hidden)]
+    pub fn find(&mut self, found: Vec<(String, Option<String>)>) {
+        for (name, copy) in found {
+            let entry = self.entry(&name);
+            entry.is_found = copy.is_none() || copy != entry.copy;
+            if !entry.is_found {
+                (entry.presence, entry.failure) = (Presence::Restored, None);
+            }
+        }
+    }
+
+    /// The state of a node that was called `old`, and is called `new` now.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn renamed(mut self, old: &str, new: &str) -> Self {
+        let backups =
+            self.volumes.values_mut().flat_map(|entry| entry.backup.iter_mut().chain(&mut entry.history));
+        for snapshot in backups.chain(&mut self.swarm) {
+            snapshot.node = Some(snapshot.node.take().unwrap_or(old.to_owned())).filter(|node| node != new);
+        }
+        for real in self.real.values_mut().filter(|real| real.node == old) {
+            real.node = new.to_owned();
+        }
+        self.earlier.retain(|name| name != new);
+        self.earlier.push(old.to_owned());
+        Self { damage: None, check_failure: None, ..self }
+    }
+
+    /// Keeps the backups of the node that had this name before. Those of a newer generation outrank the own files.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_backups_of(mut self, stored: Self) -> Self {
+        for (name, mut other) in stored.volumes.into_iter().filter(|(_, entry)| entry.backup.is_some()) {
+            let own = self.volumes.remove(&name);
+            let rank = |entry: &Entry| entry.backup.as_ref().map(|last| (last.generation, last.time));
+            let mut kept = match own {
+                Some(own) if own.presence.is_copied() && own.generation >= other.generation => own,
+                Some(own) if !own.presence.is_copied() && rank(&own) >= rank(&other) => own,
+                own => {
+                    let is_found = own.as_ref().is_some_and(|own| own.presence.is_copied());
+                    let presence = if is_found { Presence::Awaited } else { Presence::Gone };
+                    Entry { presence, is_found, ..std::mem::replace(&mut other, own.unwrap_or_default()) }
+                }
+            };
+            other.history.retain(|one| kept.history.iter().all(|own| own.id != one.id));
+            kept.history.splice(..0, other.history);
+            if rank(&kept).is_none() {
+                (kept.backup, kept.copy) = (other.backup, None);
+            }
+            self.volumes.insert(name, kept);
+        }
+        self.earlier
+            .extend(Vec::from_iter(stored.earlier.into_iter().filter(|it| !self.earlier.contains(it))));
+        self
+    }
+
+    /// What stays in the repository of an earlier name. A machine that gets this name must not await these volumes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn left(&self) -> Self {
+        let mut left = Self { real: Default::default(), ..self.clone() };
+        self.volumes.keys().for_each(|volume| left.lose(volume));
+        left
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Presence::*;
+    use super::*;
+
+    const SAMPLE: &str = include_str!("../../../tests/fixtures/volumes/state-v1.json");
+
+    fn presences(state: &State) -> Vec<(&str, Presence)> {
+        state.volumes.iter().map(|(name, entry)| (name.as_str(), entry.presence)).collect()
+    }
+
+    #[test]
+    fn a_new_machine_awaits_what_the_old_one_had() {
+        let old = State::parse(SAMPLE.as_bytes()).unwrap();
+        let new = old.clone().taken_over(None);
+        assert_eq!(
+            presences(&new),
+            [("shares/media", Awaited), ("web_cache", Skipped), ("web_db", Awaited), ("web_old", Gone)]
+        );
+        let same = old.clone().taken_over(Some(&old));
+        assert_eq!(
+            presences(&same),
+            [("shares/media", Here), ("web_cache", Skipped), ("web_db", Here), ("web_old", Gone)]
+        );
+    }
+
+    #[test]
+    fn a_renamed_node_knows_where_its_backups_are() {
+        let place =
+            |state: &State| (state.volumes["web_db"].backup.clone().unwrap().node, state.earlier.clone());
+        let renamed = State::parse(SAMPLE.as_bytes()).unwrap().renamed("n2", "db");
+        assert_eq!(place(&renamed), (Some("n2".to_owned()), vec!["n2".to_owned()]));
+        assert_eq!(place(&renamed.renamed("db", "n2")), (None, vec!["db".to_owned()]));
+    }
+}
