@@ -77,7 +77,7 @@ pub(crate) fn folders_with_files(host: &Host) -> Vec<String> {
     let Ok(settings) = Settings::read(host, SETTINGS) else { return Vec::new() };
     let state = State::read(host, 0).ok().flatten().unwrap_or_default();
     let table: Vec<_> = mounts::rows(&text(host, "/proc/self/mountinfo")).collect();
-    // A look at a file server may hang.
+    // A file server may hang when it is asked.
     let is_local = |name: &&String| {
         mounts::covering(&table, name.as_ref())
             .is_none_or(|row| !is_remote(&row.info.fstype) && row.info.fstype != "autofs")

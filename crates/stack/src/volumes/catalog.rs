@@ -72,7 +72,7 @@ pub struct Catalog {
     /// The nodes that have left the swarm, by the volumes whose labels they had.
     #[doc(hidden)]
     pub left: BTreeMap<String, NodeName>,
-    /// Whether nobody has looked for the folders that get no backups.
+    /// Whether skep has not looked for the folders that get no backups.
     #[doc(hidden)]
     pub lacks_folders: bool,
 }
