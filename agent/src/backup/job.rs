@@ -81,6 +81,10 @@ pub enum Purpose {
     /// They move to another node, or have come from one.
     /// No `before` command runs, because their containers may be stopped.
     Move,
+    /// They have become the real copy, and their services run. As for a move, no `before` command runs. A target that is away
+    /// does not fail the job.
+    #[doc(hidden)]
+    Arrived,
 }
 
 /// A backup to restore.
@@ -168,11 +172,11 @@ fn work(host: &Host, id: &str) -> Result<(), Fault> {
 }
 
 impl Job {
-    /// Whether it is done for each target. A move and a restore must not wait for a slow one.
+    /// Whether it is done for each target. Stopped services must not wait for a slow one.
     fn is_for_all_targets(&self) -> bool {
         matches!(
             self,
-            Self::Backup(_, Purpose::Usual | Purpose::Forced)
+            Self::Backup(_, Purpose::Usual | Purpose::Forced | Purpose::Arrived)
                 | Self::Check
                 | Self::Repair(_)
                 | Self::KeepSwarm
@@ -200,7 +204,15 @@ impl Worker<'_> {
             Job::Backup(volumes, purpose) => {
                 // If this file outlives the job, the job was killed.
                 let _ = fs::write(file(self.host, self.id, "copies"), "");
-                self.back_up(volumes, *purpose)
+                if *purpose != Purpose::Arrived {
+                    return self.back_up(volumes, *purpose);
+                }
+                let copied = self.back_up(volumes, Purpose::Move);
+                for volume in volumes {
+                    self.state.entry(volume).failure = copied.clone().err();
+                }
+                self.state.write(self.host)?;
+                self.if_away(copied, "`skep volume backup` tries again")
             }
             Job::Check => self.open().and_then(|()| self.check()),
             Job::Repair(unrepairable) => self.repair(*unrepairable),
@@ -262,7 +274,7 @@ impl Worker<'_> {
     }
 
     /// A target that is away must not keep a node from joining or leaving.
-    fn if_away(&self, done: Result<(), Fault>, help: &str) -> Result<(), Fault> {
+    pub(super) fn if_away(&self, done: Result<(), Fault>, help: &str) -> Result<(), Fault> {
         done.err().iter().for_each(|fault| self.report(&format!("{fault}; {help}")));
         Ok(())
     }

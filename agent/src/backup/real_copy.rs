@@ -25,7 +25,8 @@ impl Worker<'_> {
         }
     }
 
-    /// Begins a new generation of these volumes. Their services may be down, so only the next backup goes to the target.
+    /// Begins a new generation of these volumes. The target gets it too, because the node may be lost before its next
+    /// backup. A target that is away must not keep services down.
     pub(super) fn begin(&mut self, volumes: &[String], generation: u64) -> Result<(), Fault> {
         for volume in volumes {
             self.state.begin(volume, generation, &self.settings.node);
@@ -33,7 +34,8 @@ impl Worker<'_> {
                 self.state.entry(volume).presence = Presence::Skipped;
             }
         }
-        self.state.write(self.host)
+        self.state.write(self.host)?;
+        self.if_away(self.restic.store_state(&self.state), "the target gets this note with the next backup")
     }
 
     /// The user does without the old data of a volume. `dumps` may have them, until their commands run again.

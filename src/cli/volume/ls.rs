@@ -139,8 +139,11 @@ fn lacking_targets(flow: &Workflow<'_>) -> Vec<Finding> {
         }
     }
     let warning = |(target, names): (usize, Vec<_>)| {
-        Finding::warning(format!("the target {target} has no backup of {}", list(&names)))
-            .remedy("run `skep volume backup`")
+        Finding::warning(format!(
+            "the target {target} has no backup of {} from the node that has it now",
+            list(&names)
+        ))
+        .remedy("run `skep volume backup`")
     };
     lacking.into_iter().filter(|(_, names)| !names.is_empty()).map(warning).collect()
 }

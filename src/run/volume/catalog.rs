@@ -27,7 +27,7 @@ use crate::stack::pins;
 use crate::stack::plan::Observed;
 use crate::stack::tasks::{inventory_name, is_down};
 use crate::volumes::copies::is_unique;
-use crate::volumes::{Catalog, Repositories};
+use crate::volumes::{Catalog, Repositories, listing};
 
 /// Whether the engines measure their volumes. That reads all their folders.
 #[derive(Clone, Copy, PartialEq, Default)]
@@ -157,7 +157,7 @@ async fn complete(flow: &Workflow<'_>, mut catalog: Catalog, wanted: &Wanted<'_>
     catalog
 }
 
-/// Reads all repositories of the target, whatever the inventory names. Other targets are read only for a volume without a backup.
+/// Reads all repositories of the target, whatever the inventory names. Other targets may be slow, and are read only for a volume that a node may have lost.
 async fn add_stored(flow: &Workflow<'_>, catalog: &mut Catalog, wanted: &Wanted<'_>) {
     let inventory = flow.run.inventory;
     let reader = catalog.ready.iter().min_by_key(|node| catalog.states[node].failure.is_some()).cloned();
@@ -177,7 +177,7 @@ async fn add_stored(flow: &Workflow<'_>, catalog: &mut Catalog, wanted: &Wanted<
         catalog.newest_backup(name).is_none()
             && catalog.volumes.values().flatten().all(|own| own.name != *name)
     };
-    if wanted.names.iter().any(is_missed) {
+    if wanted.names.iter().any(is_missed) || !listing::missed(catalog).is_empty() {
         let targets = inventory.backup.as_ref().map_or(0, |backup| backup.targets().count());
         for target in (0..targets).filter(|target| *target != wanted.target) {
             let states = ask(target).await.into_iter().flat_map(|answer| answer.states.into_values());

@@ -4,8 +4,8 @@ use super::backups::{self, Backups};
 use super::catalog::{self, Sizes, Wanted};
 use super::{make, with_backups};
 use crate::apply::backup::listed_files;
-use crate::cluster::Finding;
 use crate::cluster::volume_backups::after_restore;
+use crate::cluster::{Finding, Severity};
 use crate::event::Command;
 use crate::inventory::model::NodeName;
 use crate::plan::Plan;
@@ -48,7 +48,15 @@ pub(crate) async fn restore(
         ..wanted.clone()
     };
     let (mut chosen, mut backups) = (Vec::new(), Backups::new(&flow, &catalog, target));
+    let mut warnings = Vec::new();
+    let is_plain = selection.target.is_none() && selection.moment.is_none() && wanted.of.is_none();
     for route in restore::routes(&catalog, wanted) {
+        let newer =
+            route.as_ref().ok().filter(|_| is_plain).and_then(|it| catalog.newer_at_other_target(&it.volume));
+        let route = match newer {
+            Some((_, newer)) if newer.severity == Severity::Error => Err(newer),
+            newer => route.inspect(|_| warnings.extend(newer.map(|(_, newer)| newer))),
+        };
         chosen.push(match route {
             Ok(route) => backups
                 .choose(&route, selection.moment.as_ref(), wanted.of.is_some())
@@ -66,6 +74,7 @@ pub(crate) async fn restore(
         return Ok(flow.end().await);
     }
     let (mut plan, parts) = restore::plans(&catalog, wanted, chosen);
+    plan.warn(warnings);
     if wanted.volumes.is_empty() {
         plan.problems.extend(unread(&flow, &catalog, wanted));
     }

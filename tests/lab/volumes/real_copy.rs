@@ -154,7 +154,8 @@ fn a_dump_is_held(bench: &Bench) {
     switch_off(bench, "n2");
     flash_again(bench, "n2");
     let empty = "volume use web_db n2 --empty";
-    skep(bench, "up").exits(1).prints(empty);
+    // It has a backup from before that rule, so only the user may choose to do without.
+    skep(bench, "up").exits(1).prints("volume restore web_db --on n2").never("--empty");
     assert!(listed(bench).iter().all(|row| row["volume"] != "web_db" || row["state"] != "current"));
     skep(bench, empty).exits(0);
     shows(bench, "n2", "web_db", "fresh");

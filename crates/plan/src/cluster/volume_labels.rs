@@ -25,6 +25,13 @@ pub enum Place {
 }
 
 impl Place {
+    /// The label of a new machine that takes the place of one with this label. A restore that was about to fill the old
+    /// machine says nothing about where the data are.
+    #[doc(hidden)]
+    pub fn of_successor(self) -> Option<Self> {
+        (self != Self::Restoring).then_some(Self::Lost)
+    }
+
     /// Reads the value of a label. None for a value that skep does not write.
     pub fn read(value: &str) -> Option<Self> {
         match value {

@@ -8,7 +8,7 @@ use super::Whereabouts;
 use super::copies::{Measures, is_unique};
 use crate::backup::folders::{folder_name, is_folder, rule_for};
 use crate::backup::volume::Volume;
-use crate::backup::{Entry, Presence, State};
+use crate::backup::{Entry, Presence, Snapshot, State};
 use crate::cluster::volume_labels::Place;
 use crate::cluster::{Finding, Host, View, kept_labels};
 use crate::docker::{Node, Service, Spec, Task};
@@ -66,6 +66,9 @@ pub struct Catalog {
     /// The volumes that have a backup at another target, with its number from 0.
     #[doc(hidden)]
     pub at_other_target: BTreeMap<String, usize>,
+    /// The newest backup of each volume at those targets, with the number of its target.
+    #[doc(hidden)]
+    pub newest_elsewhere: BTreeMap<String, (usize, Snapshot)>,
     /// The disks that are not mounted.
     #[doc(hidden)]
     pub missing_disks: Vec<MissingDisk>,
@@ -146,8 +149,15 @@ impl Catalog {
     /// Notes which volumes have backups in a state at another target.
     #[doc(hidden)]
     pub fn add_other_target(&mut self, number: usize, state: &State) {
-        for (name, _) in state.volumes.iter().filter(|(_, entry)| entry.backup.is_some()) {
+        for (name, last) in
+            state.volumes.iter().filter_map(|(name, entry)| Some((name, entry.backup.as_ref()?)))
+        {
             self.at_other_target.entry(name.clone()).or_insert(number);
+            let is_newer =
+                |(_, known): &(_, Snapshot)| (last.generation, last.time) > (known.generation, known.time);
+            if self.newest_elsewhere.get(name).is_none_or(is_newer) {
+                self.newest_elsewhere.insert(name.clone(), (number, last.clone()));
+            }
         }
     }
 

@@ -108,7 +108,7 @@ fn steps(catalog: &Catalog, choice: &Choice) -> Result<Vec<Step>, Finding> {
     let volumes: Vec<_> = volumes.iter().filter(lacks_backup).cloned().collect();
     steps.extend(
         (is_ready && !is_empty && !volumes.is_empty())
-            .then(|| step(node, BackupAction::Copy { volumes, purpose: Purpose::Move })),
+            .then(|| step(node, BackupAction::Copy { volumes, purpose: Purpose::Arrived })),
     );
     Ok(steps)
 }

@@ -8,7 +8,9 @@ use super::copies::is_unique;
 use super::{Catalog, step};
 use crate::backup::volume::SHARE;
 use crate::backup::{Entry, Presence, Snapshot};
+use crate::cluster::volume_backups::age;
 use crate::cluster::volume_labels::Place;
+use crate::cluster::{Finding, Severity};
 use crate::inventory::model::NodeName;
 use crate::plan::Step;
 use crate::plan::backup::BackupAction;
@@ -80,6 +82,25 @@ impl Catalog {
             (last.generation, (last.generation == 0).then_some(standing), last.time, standing)
         });
         newest.map(|(node, _, last)| (node, last))
+    }
+
+    /// The finding if another target has a newer backup of a volume than this one, with the number of that target from 1.
+    /// Targets get their backups one after the other, so it is only an error if this one has missed a run.
+    #[doc(hidden)]
+    pub fn newer_at_other_target(&self, volume: &str) -> Option<(usize, Finding)> {
+        let ((_, own), (target, other)) = (self.newest_backup(volume)?, self.newest_elsewhere.get(volume)?);
+        let severity = match other.time.saturating_sub(own.time) {
+            _ if other.generation < own.generation || !self.is_single(volume) => return None,
+            _ if other.generation > own.generation => Severity::Error,
+            3600.. => Severity::Error,
+            30.. => Severity::Warning,
+            _ => return None,
+        };
+        let (target, ages) = (target + 1, [other, own].map(|backup| age(backup, self.now)));
+        let message =
+            format!("the target {target} has a newer backup of {volume}: it is {}, not {}", ages[0], ages[1]);
+        let help = format!("`--target {target}` restores that one, and `--target 1` the older one");
+        Some((target, Finding::rated(severity, message).remedy(help)))
     }
 
     /// The nodes that have backups of a volume from its time before or beside this node.

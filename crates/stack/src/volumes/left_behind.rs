@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::Catalog;
 use super::listing::{Row, RowState, row, rows};
+use super::{Catalog, Whereabouts};
 use crate::backup::folders::{is_folder, labelled_volume};
 use crate::backup::volume::SHARE;
 use crate::cluster::Finding;
@@ -71,7 +71,21 @@ pub fn warnings(catalog: &Catalog, nodes: &[NodeName], departure: Departure) -> 
         let described: Vec<_> = own.iter().map(|row| described(row, catalog.now)).collect();
         let place = if departure == Departure::Replacement { "the old machine of " } else { "" };
         let message = format!("these volumes stay on {place}{node}: {}", described.join(", "));
-        Some(Finding::warning_of(node, message, help(catalog, first, other(&first.volume), departure)))
+        let (on, is_off) = (other(&first.volume), !catalog.volumes.contains_key(node));
+        let followed = || {
+            own.iter().map(|row| &row.volume).filter(|it| catalog.is_followed(it) && catalog.is_copied(it))
+        };
+        let is_plain = |volume: &String| {
+            other(volume) == on && catalog.without(volume, Some(node)) == Whereabouts::InBackups
+        };
+        let help = match departure == Departure::Removal && is_off && !followed().all(is_plain) {
+            true => {
+                Vec::from_iter(followed().map(|volume| catalog.way_back(volume, Some(node), other(volume))))
+                    .join("; ")
+            }
+            false => help(catalog, first, on, departure),
+        };
+        Some(Finding::warning_of(node, message, help))
     };
     nodes.iter().filter_map(warning).collect()
 }

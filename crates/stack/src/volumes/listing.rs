@@ -92,11 +92,18 @@ fn absent(catalog: &Catalog, node: &NodeName, volume: &str, entry: &Entry) -> Op
     let is_gone = entry.presence == Presence::Gone || catalog.former.contains(node);
     Some(match catalog.whereabouts(volume) {
         Whereabouts::Away(own, Some(_)) if own == *node => RowState::DiskAway,
-        _ if entry.presence == Presence::Awaited && !is_gone => RowState::Awaited,
+        _ if entry.presence == Presence::Awaited && !is_gone && catalog.volumes.contains_key(node) => {
+            RowState::Awaited
+        }
         Whereabouts::InBackups if is_home && (catalog.is_followed(volume) || entry.failure.is_some()) => {
             RowState::Lost
         }
         _ if is_gone && (!is_newest || !catalog.holders(volume).is_empty()) => return None,
+        Whereabouts::OnItsNode(_)
+            if catalog.volumes.contains_key(node) && !is_home && catalog.is_single(volume) =>
+        {
+            return None;
+        }
         _ if is_gone || catalog.volumes.contains_key(node) => RowState::Removed,
         _ if catalog.valid_on(volume).iter().any(|valid| valid != node) => RowState::OldCopy,
         _ => RowState::NodeOff,
@@ -144,9 +151,9 @@ fn present_row(catalog: &Catalog, node: &NodeName, volume: &Volume) -> Row {
 
 pub(super) fn row(catalog: &Catalog, node: &NodeName, volume: &str, state: RowState) -> Row {
     let entry = catalog.entry(node, volume).cloned().unwrap_or_default();
-    let failure = entry
-        .failure
-        .or_else(|| catalog.states.get(node)?.failure.clone().filter(|_| state == RowState::Current));
+    let is_copied_since = |ran| entry.backup.as_ref().is_some_and(|last| last.time > ran);
+    let of_run = catalog.states.get(node).filter(|it| state == RowState::Current && !is_copied_since(it.ran));
+    let failure = entry.failure.or_else(|| of_run?.failure.clone());
     let place = catalog.member(node).and_then(|member| catalog.place(member, volume));
     Row {
         node: node.clone(),

@@ -131,7 +131,7 @@ fn steps_of(catalog: &Catalog, wanted: &Restore, group: &[Backup]) -> Result<Vec
         route.of != *on || (is_outranked && catalog.is_single(&route.volume))
     });
     let single = Vec::from_iter(volumes.iter().filter(|volume| catalog.is_single(volume)).cloned());
-    let copy = is_foreign.then(|| step(on, BackupAction::Copy { volumes, purpose: Purpose::Move }));
+    let copy = is_foreign.then(|| step(on, BackupAction::Copy { volumes, purpose: Purpose::Arrived }));
     Ok([fetches, stop, swaps, Vec::from_iter(catalog.begin(on, &single)), start, Vec::from_iter(copy)]
         .concat())
 }

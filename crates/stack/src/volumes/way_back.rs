@@ -115,7 +115,9 @@ impl Catalog {
     pub(super) fn words_for(&self, volume: &str, found: &Whereabouts, on: &str) -> String {
         let word = typed_word(volume);
         let restore = format!("`skep volume restore {word} --on {on}");
-        let backup = match (self.newest_backup(volume), self.at_other_target.get(volume)) {
+        let newer = self.newer_at_other_target(volume).map(|(target, _)| target - 1);
+        let own = self.newest_backup(volume).filter(|_| newer.is_none());
+        let backup = match (own, newer.as_ref().or(self.at_other_target.get(volume))) {
             (Some((_, last)), _) if self.repositories == super::Repositories::Read => {
                 Some(format!("{restore}` starts it from its newest backup, which is {}", age(last, self.now)))
             }

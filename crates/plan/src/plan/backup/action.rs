@@ -240,7 +240,7 @@ impl BackupAction {
             | Self::Check
             | Self::Repair { .. }
             | Self::KeepSwarm => Exclusion::None,
-            Self::Copy { purpose, .. } if *purpose != Purpose::Move => Exclusion::None,
+            Self::Copy { purpose: Purpose::Usual | Purpose::Forced, .. } => Exclusion::None,
             _ => Exclusion::Data,
         }
     }

@@ -30,11 +30,14 @@ impl Planner<'_> {
 
     /// The kept labels of a node, without those of volumes that have gone on elsewhere.
     fn still_valid(&self, mut kept: Labels) -> Labels {
-        let is_taken = |key: &String| self.membership.records().any(|record| record.labels.contains_key(key));
         kept.retain(|key, value| {
-            labelled_volume(key).is_none() || Place::read(value) == Some(Place::Here) || !is_taken(key)
+            labelled_volume(key).is_none() || Place::read(value) == Some(Place::Here) || !self.is_taken(key)
         });
         kept
+    }
+
+    fn is_taken(&self, key: &str) -> bool {
+        self.membership.records().any(|record| record.labels.contains_key(key))
     }
 
     fn label(&self, node: &Node, mut earlier: Labels) -> Option<Step> {
@@ -44,6 +47,8 @@ impl Planner<'_> {
         // A node that joins again gets a new node ID and has no labels.
         if actions.clone().any(|action| matches!(action, SwarmAction::Rejoin { .. })) {
             let mut labels = self.labels_before_removal(node).cloned().unwrap_or_default();
+            // A volume that was restored elsewhere meanwhile has only an old copy here.
+            labels.retain(|key, _| labelled_volume(key).is_none() || !self.is_taken(key));
             labels.extend(inherited(self.view, node, &record.into_iter().chain(ghosts).collect::<Vec<_>>()));
             return Some(label(node, None, labels));
         }
@@ -79,9 +84,14 @@ pub(super) fn first(view: &View<'_>, node: &Node) -> Step {
 /// With backups, a new machine only runs the services of a volume after skep has seen that it has the data.
 fn for_new_machine(view: &View<'_>, mut labels: BTreeMap<String, String>) -> BTreeMap<String, String> {
     let waits = view.inventory.backup.is_some() && !view.choices.no_restore;
-    for (_, value) in labels.iter_mut().filter(|(key, _)| waits && labelled_volume(key).is_some()) {
-        *value = Place::Lost.to_string();
-    }
+    labels.retain(|key, value| match waits && labelled_volume(key).is_some() {
+        true => Place::read(value)
+            .unwrap_or(Place::Here)
+            .of_successor()
+            .inspect(|it| *value = it.to_string())
+            .is_some(),
+        false => true,
+    });
     labels
 }
 

@@ -53,10 +53,12 @@ fn lost_single(catalog: &Catalog, wanted: &Restore, volume: &str) -> Option<Resu
         .is_some_and(|it| it.presence.is_copied() || it.presence == Presence::Awaited);
     let is_missed =
         catalog.is_followed(volume) || (had_it && (wanted.of.is_some() || !catalog.former.contains(&home)));
-    if !(is_missed && catalog.is_copied(volume))
-        || wanted.of.as_ref().is_some_and(|of| *of != home && of != newest)
-    {
+    if !(is_missed && catalog.is_copied(volume)) {
         return None;
+    }
+    if let Some(of) = wanted.of.as_ref().filter(|of| **of != home && *of != newest) {
+        // The data of that node have gone on elsewhere, but their services may still wait.
+        return catalog.entry(of, volume).and_then(|_| catalog.missed(volume)).map(Err);
     }
     let is_elsewhere = wanted.on.as_ref().is_some_and(|on| *on != home);
     match catalog.whereabouts(volume) {

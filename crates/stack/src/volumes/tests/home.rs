@@ -185,7 +185,8 @@ impl Home {
             }
             _ => {}
         }
-        self.labels.entry(node.to_owned()).and_modify(|place| *place = Place::Lost);
+        let inherited = self.labels.remove(node).and_then(Place::of_successor);
+        self.labels.extend(inherited.map(|place| (node.to_owned(), place)));
     }
 
     /// `skep node rm` of a machine that is off.
@@ -280,6 +281,7 @@ impl Home {
             }
             BackupAction::Record { generation, .. } => {
                 self.machines[at].state.begin(DATA, *generation, &node.0);
+                self.store_state(at);
                 // If the command is killed now, no other copy has a label.
                 if self.labels.keys().all(|labelled| *labelled == node.0) {
                     self.choose(at);
