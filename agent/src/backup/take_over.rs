@@ -7,7 +7,9 @@ impl State {
     #[doc(hidden)]
     #[must_use]
     pub fn taken_over(mut self, own: Option<&Self>) -> Self {
-        self.volumes.retain(|_, entry| entry.backup.is_some() || entry.presence == Presence::Skipped);
+        // A board may have died before its first backup of a new generation, and its disk may still have the files.
+        let has_begun = |entry: &Entry| entry.generation > 0 && entry.presence.is_copied();
+        self.volumes.retain(|_, it| it.backup.is_some() || it.presence == Presence::Skipped || has_begun(it));
         for entry in self.volumes.values_mut() {
             let presence = if entry.presence.is_copied() { Presence::Awaited } else { entry.presence };
             (entry.presence, entry.failure, entry.is_found) = (presence, None, false);
@@ -32,6 +34,7 @@ impl State {
                 (entry.presence, entry.failure) = (Presence::Restored, None);
             }
         }
+        self.volumes.retain(|_, it| it.presence != Presence::Awaited || it.backup.is_some() || it.is_found);
     }
 
     /// The state of a node that was called `old`, and is called `new` now.

@@ -178,7 +178,7 @@ impl Home {
             .cloned()
             .filter(|_| is_awaited(&self.machines[at].state))
         {
-            Some(_) if is_outdated => self.machines[at].state.lose(DATA),
+            Some(Entry { backup: Some(_), .. }) if is_outdated => self.machines[at].state.lose(DATA),
             Some(Entry { backup: Some(last), is_found: false, .. }) => {
                 self.machines[at].files = Some(self.new_files(self.content(&last.id)));
                 self.machines[at].state.fill(DATA);
