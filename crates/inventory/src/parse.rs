@@ -8,8 +8,9 @@ use super::diagnostic::Diagnostic;
 use super::file::File;
 use super::forms::Whole;
 use super::located_value::byte_range;
+use super::schema;
 use super::typing::slip;
-use super::yaml;
+use super::yaml::{self, Dialect, Yaml};
 
 /// The maximum size of an inventory. Far above any real one, and small enough to parse quickly.
 pub(super) const MAX_BYTES: usize = 1024 * 1024;
@@ -28,7 +29,7 @@ pub(super) fn parse(text: &str) -> Result<File, Diagnostic> {
         let failure = |text: &str| read_yaml(text).err().map(|error| place(&error, text).start);
         let span = place(&error, text);
         let slip = if is_clear(error.without_snippet()) { None } else { slip(text, span.start, &failure) };
-        slip.unwrap_or_else(|| explain(&error, span))
+        slip.unwrap_or_else(|| explain(&error, span, text))
     })
 }
 
@@ -101,10 +102,10 @@ fn byte_at(text: &str, line: u64, column: u64) -> Range<usize> {
     before + at..before + at
 }
 
-fn explain(error: &Error, span: Range<usize>) -> Diagnostic {
+fn explain(error: &Error, span: Range<usize>, text: &str) -> Diagnostic {
     let at = |message: &str, help: &str| Diagnostic::error(&span, message, help);
     match error.without_snippet() {
-        Error::AliasError { error, .. } => explain(error, span),
+        Error::AliasError { error, .. } => explain(error, span, text),
         Error::SerdeUnknownField { field, expected, .. } => {
             let known = || format!("known keys: {}", listed(expected));
             if expected.contains(&"repository")
@@ -133,9 +134,9 @@ fn explain(error: &Error, span: Range<usize>) -> Diagnostic {
         Error::InvalidBooleanStrict { .. } => {
             at("this is not `true` or `false`", "write one of the two, without quotes")
         }
-        Error::SerdeInvalidType { expected, .. } => wrong_shape(expected, span),
+        Error::SerdeInvalidType { expected, .. } => wrong_shape(expected, span, text),
         Error::InvalidScalar { ty, .. } => at(&format!("this is not {}", number(ty)), ""),
-        Error::Unexpected { expected, .. } => wrong_shape(expected, span),
+        Error::Unexpected { expected, .. } => wrong_shape(expected, span, text),
         Error::ExternallyTaggedEnumExpectedScalarOrMapping { .. } => {
             at("this is not a single word", "write one word, without brackets")
         }
@@ -176,7 +177,7 @@ fn number(ty: &str) -> &'static str {
     }
 }
 
-fn wrong_shape(expected: &str, span: Range<usize>) -> Diagnostic {
+fn wrong_shape(expected: &str, span: Range<usize>, text: &str) -> Diagnostic {
     let (what, help) = match expected {
         "mapping start" => (
             "a mapping",
@@ -186,7 +187,22 @@ fn wrong_shape(expected: &str, span: Range<usize>) -> Diagnostic {
         "string scalar" => ("one piece of text", "write a single value, in quotes if it contains brackets"),
         other => (other, "docs/inventory.md shows each key with an example"),
     };
+    let file = yaml::documents(text, Dialect::Edited).unwrap_or_default();
+    let keys = file.first().map(|file| keys_above(file, span.start)).unwrap_or_default();
+    let help = schema::example(&keys).map_or(help.to_owned(), |(key, value)| {
+        let or_none = if expected == "mapping start" { "; remove a key that has no value" } else { "" };
+        format!("write it like this: `{key}: {}`{or_none}", Yaml::of(&value).flow())
+    });
     Diagnostic::error(&span, format!("wrong type: expected {what}"), help)
+}
+
+/// The keys whose values contain a place, from the outside in.
+fn keys_above(value: &Yaml, at: usize) -> Vec<&str> {
+    let item = value.as_list().and_then(|items| items.iter().rfind(|item| item.place.span.start <= at));
+    match value.entries().iter().rfind(|entry| entry.place.span.start <= at) {
+        Some(entry) => [vec![entry.key.as_str()], keys_above(&entry.value, at)].concat(),
+        None => item.map(|item| keys_above(item, at)).unwrap_or_default(),
+    }
 }
 
 fn listed(words: &[&str]) -> String {
