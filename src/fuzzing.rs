@@ -88,6 +88,10 @@ pub fn webhook(bytes: &[u8]) {
 /// The target of backups, a file with a login to S3, and the value of `--from`. A target means the same when it is
 /// shown, and ssh takes no part of it for an option.
 pub fn backup(bytes: &[u8]) {
+    // The state of a swarm is in its backup too.
+    let managers = [("a".to_owned(), [10, 0, 0, 1].into())].into();
+    let mut readdresser = skep_agent::raft::Readdresser::new(&String::from_utf8_lossy(bytes), &managers);
+    let _ = (readdresser.snapshot(bytes), readdresser.segment(bytes));
     use crate::inventory::backup::{BackupTarget, s3_login};
     let text = String::from_utf8_lossy(bytes);
     if let Ok(target) = BackupTarget::read(&text) {

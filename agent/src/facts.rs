@@ -103,7 +103,13 @@ impl Facts {
         std::thread::scope(|scope| {
             let engine = scope.spawn(|| {
                 let engine = Engine::read(host);
-                (SwarmFiles::read(host, &engine), engine)
+                let files = SwarmFiles::read(host, &engine);
+                let is_down = match &engine {
+                    Engine::Running(running) => running.swarm.state == SwarmState::Error,
+                    other => other.is_installed(),
+                };
+                let failure = is_down.then(|| engine::failure::Failure::read(host, files.data_directory()));
+                (files, engine, failure.flatten())
             });
             // Only an audit may have to wait for the clock.
             let clock = audit.map(|_| scope.spawn(|| Clock::read(host, true)));
@@ -121,7 +127,8 @@ impl Facts {
                 Some(clock) => clock.join().expect("the clock's reader does not panic"),
                 None => Clock::read(host, false),
             };
-            let (swarm_files, engine) = engine.join().expect("the engine's reader does not panic");
+            let (swarm_files, engine, failure) = engine.join().expect("the engine's reader does not panic");
+            let kept_ports = engine.kept_ports(host);
             Self {
                 system,
                 kernel,
@@ -138,7 +145,7 @@ impl Facts {
                 unmounted,
                 own_mounts: OwnMounts::read(host),
                 placed: tree::places(host),
-                engine_setup,
+                engine_setup: engine::Setup { failure, kept_ports, ..engine_setup },
             }
         })
     }

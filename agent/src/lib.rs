@@ -13,6 +13,8 @@ pub mod facts;
 pub mod host;
 #[doc(hidden)]
 pub mod mask;
+#[doc(hidden)]
+pub mod raft;
 pub mod resource;
 pub mod server;
 pub mod wire;

@@ -38,6 +38,8 @@ pub mod reboot;
 pub mod repository;
 mod rest;
 pub mod sshd;
+#[doc(hidden)]
+pub mod swarm_addresses;
 pub mod sysctl;
 mod text;
 pub mod tree;
@@ -338,4 +340,6 @@ kinds! {
     ContainerdRoot = containerd_root,
     /// The devices that tasks may get.
     Devices = devices,
+    /// The addresses in the files of a member.
+    SwarmAddresses = swarm_addresses,
 }

@@ -269,26 +269,44 @@ pub(crate) async fn recover(common: &Common, lost: Vec<NodeName>) -> Result<u8, 
     let lost = lost.iter().cloned().collect();
     flow.await_certainty().await;
     if let Some(plan) = flow.propose(DO_THIS, |view| rescue::recover(view, &lost)).await {
-        if let Some((node, root)) = locked(&plan) {
-            let key = swarm_keys::read_key(&flow).await?;
-            let file = format!("cat {}", shell_word(&root.join(NODE_KEY_PATH).to_string_lossy()));
-            let file = flow.observation.sessions[node].output_of(&file, 1 << 20).await?;
-            send_node_key(&flow, node, &String::from_utf8_lossy(&file), &key).await?;
-        }
-        flow.execute(&plan).await;
-        if let Some((node, _)) = locked(&plan) {
-            apply::remove_state_copies(&flow.observation.sessions[node]).await;
-        }
+        execute_unlocked(&mut flow, &plan).await?;
     }
     continue_with_all(flow).await
 }
 
-/// The manager of a locked swarm that starts the swarm again, with the data directory of its engine.
-fn locked(plan: &Plan) -> Option<(&NodeName, &PathBuf)> {
-    plan.swarm_actions().find_map(|(node, action)| match action {
-        SwarmAction::Revive { root, locked: true, .. } => Some((node, root)),
+/// Executes a plan. Managers of a locked swarm whose logs it opens get their key files without the lock meanwhile.
+pub(crate) async fn execute_unlocked(flow: &mut Workflow<'_>, plan: &Checked<Plan>) -> Result<(), Failure> {
+    use SwarmAction::{Readdress, Revive};
+    let locked = Vec::from_iter(plan.swarm_actions().filter_map(|(node, action)| match action {
+        Revive { root, locked: true, .. } | Readdress { root, locked: true, .. } => Some((node, root)),
         _ => None,
-    })
+    }));
+    if locked.is_empty() {
+        flow.execute(plan).await;
+        return Ok(());
+    }
+    let key = match flow.ask_manager(Engine::unlock_key).await {
+        Ok(Some(Some(key))) => key,
+        _ => swarm_keys::read_key(flow).await?,
+    };
+    let send = async {
+        for (node, root) in &locked {
+            let file = format!("cat {}", shell_word(&root.join(NODE_KEY_PATH).to_string_lossy()));
+            let file = flow.observation.sessions[*node].output_of(&file, 1 << 20).await?;
+            send_node_key(flow, node, &String::from_utf8_lossy(&file), &key).await?;
+        }
+        Ok::<(), Failure>(())
+    };
+    let sent = send.await;
+    let is_done = sent.is_ok() && flow.execute(plan).await;
+    for (node, _) in locked {
+        apply::remove_state_copies(&flow.observation.sessions[node]).await;
+    }
+    if is_done {
+        flow.look_again().await;
+        swarm_keys::unlock_with(flow, &key).await?;
+    }
+    sent
 }
 
 /// Unlocks the key file of a manager on this computer, and sends it to the manager.

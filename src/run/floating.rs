@@ -10,7 +10,7 @@ use crate::docker::{Port, Service};
 use crate::fleet::HostSession;
 use crate::inventory::floating::{Floating, Probe};
 use crate::plan::floating::{ANSWERS, arguments, link, place};
-use crate::plan::{PhaseName, Plan};
+use crate::plan::{PhaseName, Plan, serve};
 use crate::run::manager;
 use crate::run::stack::Stacks;
 use crate::run::workflow::Workflow;
@@ -100,6 +100,11 @@ async fn is_served(
     let fits = |port: Port<'_>| {
         port.number == u64::from(floating.socket().port()) && port.protocol == floating.protocol()
     };
+    if serve::ports(flow.run.inventory)
+        .any(|port| floating.protocol() == "tcp" && port == floating.socket().port())
+    {
+        return true;
+    }
     // A task in the host's network publishes nothing, and may listen anywhere.
     if stacks.specifications().any(|spec| spec.ports().any(fits)) || stacks.use_network("host") {
         return true;

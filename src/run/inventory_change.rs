@@ -104,6 +104,8 @@ impl Workflow<'_> {
         match edit.write() {
             Ok(note) => {
                 self.run.note(note);
+                self.run
+                    .note(push_advice(self.run.inventory).filter(|_| !note.is_empty()).unwrap_or_default());
                 (self.run.edit, self.run.file) = (None, history::file_state(edit.path));
             }
             Err(failure) => {
@@ -113,6 +115,17 @@ impl Workflow<'_> {
         }
         self.code.is_none()
     }
+}
+
+/// What the user has to do after skep has changed an inventory that `skep serve` takes from a repository.
+pub(super) fn push_advice(inventory: &Inventory) -> Option<&'static str> {
+    inventory
+        .serve
+        .as_ref()?
+        .policy
+        .repository
+        .as_ref()
+        .map(|_| "commit the inventory and push it: `skep serve` has the old one")
 }
 
 fn failed(path: &Path, error: &std::io::Error) -> Failure {

@@ -11,7 +11,7 @@ use crate::plan::{Plan, backup, firewall, floating};
 use crate::run::failure::Failure;
 use crate::run::gate::one_plan;
 use crate::run::inputs::load;
-use crate::run::inventory_change::InventoryChange;
+use crate::run::inventory_change::{InventoryChange, push_advice};
 use crate::run::options::Common;
 use crate::run::undo::purge;
 use crate::run::workflow::{DO_THIS, Workflow};
@@ -68,6 +68,7 @@ pub(crate) async fn remove(common: &Common, nodes: &[NodeName], remains: Remains
     };
     edit.write()?;
     common.printer().note(&format!("removed {} from {}; {left}", join(nodes), common.inventory.display()));
+    push_advice(&edit.inventory).iter().for_each(|advice| common.printer().note(advice));
     Ok(code)
 }
 

@@ -2,9 +2,12 @@
 
 use std::time::{Duration, Instant};
 
+use crate::apply::stack::START_LIMIT;
 use crate::cluster::quorum::quorum;
+use crate::cluster::{Finding, waits};
 use crate::event::Command;
 use crate::plan::shutdown;
+use crate::report;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::manager;
@@ -13,6 +16,8 @@ use crate::run::stack::spread;
 use crate::run::swarm_keys::unlock_managers;
 use crate::run::workflow::Workflow;
 use crate::run::{exit, floating};
+use crate::stack::health::{Condition, ServiceHealth};
+use crate::words::list;
 
 /// How long boards may take to boot after a power cut, unless the user names a time.
 const BOOT: Duration = Duration::from_secs(180);
@@ -51,7 +56,11 @@ pub(crate) async fn start(common: &Common) -> Result<u8, Failure> {
     {
         flow.code = Some(exit::FAILED);
     }
-    if is_started && !floating::await_holders(&mut flow).await {
+    // Tasks that belong on a node that is off cannot start, and the exit code says that a node is off.
+    let is_whole = flow.observation.unreachable.is_empty();
+    if is_started
+        && !((!is_whole || await_services(&flow).await?) && floating::await_holders(&mut flow).await)
+    {
         flow.code = Some(exit::FAILED);
     }
     Ok(flow.end_for_all().await)
@@ -76,4 +85,37 @@ async fn await_nodes(flow: &mut Workflow<'_>) -> Result<(), Failure> {
     }
     run.look_again(observation).await;
     Ok(())
+}
+
+/// Waits until all services run, and names those that do not. Returns whether they run.
+async fn await_services(flow: &Workflow<'_>) -> Result<bool, Failure> {
+    let Some(manager) = manager::of(&flow.run, &flow.observation) else { return Ok(false) };
+    let (begun, mut named) = (Instant::now(), Vec::new());
+    loop {
+        let mut missing = ServiceHealth::of_all(&manager.running().await?);
+        missing.retain(|health| !health.is_well());
+        // A task may fail until its database runs.
+        let starts = missing.iter().any(|health| health.condition == Condition::Starting);
+        if missing.is_empty()
+            || flow.run.stop.is_asked()
+            || begun.elapsed() > if starts { START_LIMIT } else { waits::NOTICE }
+        {
+            for health in &missing {
+                let finding =
+                    Finding::new(&[], format!("{}: {}", health.service, health.summary()), health.help());
+                flow.run.note(&report::finding(
+                    report::Level::Error,
+                    &finding,
+                    flow.run.common.printer().stderr(),
+                ));
+            }
+            return Ok(missing.is_empty());
+        }
+        let names = Vec::from_iter(missing.into_iter().map(|health| health.service));
+        if names != named {
+            flow.run.note(&format!("waiting for {}", list(&names)));
+            named = names;
+        }
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
 }

@@ -33,6 +33,12 @@ impl Workflow<'_> {
         self.look_until(waits::START, SECOND, |flow| flow.view().manager().is_some()).await;
     }
 
+    /// Waits until the members that have started again have found each other.
+    pub(super) async fn await_members(&mut self) {
+        let is_over = |flow: &Self| flow.view().membership().unsettled_nodes().is_empty();
+        self.look_until(waits::START, SECOND, is_over).await;
+    }
+
     /// Waits while a manager still leads a swarm that may have no quorum. It notices after a while that others are lost,
     /// and until then answers as if they were there.
     pub(super) async fn await_certainty(&mut self) {
@@ -62,6 +68,7 @@ impl Workflow<'_> {
             let is_fine = plan.problems.is_empty() && plan.refusals.is_empty() && !membership.is_unsettled();
             if is_fine
                 || nodes.is_empty()
+                || membership.is_explained()
                 || membership.lost_state(&view).is_some()
                 || flow.run.stop.is_asked()
             {
@@ -121,7 +128,8 @@ impl Workflow<'_> {
             let (differences, view) = (differences(self), self.view());
             // Managers need a while to notice hosts that have just booted, even if this run did not reboot them.
             let may_change = changed || !view.membership().unsettled_nodes().is_empty();
-            look_again = may_change && view.membership().lost_state(&view).is_none();
+            let is_lost = view.membership().lost_state(&view).is_some() || view.membership().is_explained();
+            look_again = may_change && !is_lost;
             if differences.passing.is_empty() || !look_again || Instant::now() + pause > deadline {
                 return differences;
             }

@@ -13,11 +13,11 @@ use crate::engine::Engine;
 use crate::event::Command;
 use crate::inventory::model::NodeName;
 use crate::plan::swarm::secrets;
-use crate::run::ask;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
 use crate::run::workflow::{DO_THIS, Workflow};
+use crate::run::{ask, exit};
 use crate::ssh::Question;
 
 /// What `skep swarm lock` does.
@@ -64,29 +64,50 @@ fn show(common: &Common, key: &SecretString) {
 /// Gives all locked managers their key.
 pub(crate) async fn unlock(common: &Common) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let flow = Workflow::begin(common, &inventory, Command::SwarmUnlock, &[]).await?;
+    let mut flow = Workflow::begin(common, &inventory, Command::SwarmUnlock, &[]).await?;
     let unlocked = unlock_managers(&flow).await?;
+    let view = flow.view();
+    let is_unread = |name: &NodeName| matches!(view.membership().standing(name), NodeStanding::Unknown(_));
+    let unread = Vec::from_iter(inventory.managers().map(|node| node.name.clone()).filter(is_unread));
+    let is_off = unread.iter().any(|name| !view.hosts.contains_key(name));
+    if unlocked.is_empty() && !unread.is_empty() {
+        flow.code = flow.code.or(Some(if is_off { exit::UNREACHABLE } else { exit::FAILED }));
+    }
     let code = flow.end().await;
     let printer = common.printer();
-    match unlocked.as_slice() {
-        [] => printer.note("no manager is locked"),
-        nodes => printer.note(&format!("unlocked {}", join(nodes))),
+    if !unlocked.is_empty() {
+        printer.note(&format!("unlocked {}", join(&unlocked)));
+    }
+    match unread.is_empty() {
+        true if unlocked.is_empty() => printer.note("no manager is locked"),
+        true => {}
+        false => printer.note(&format!(
+            "skep cannot tell whether {} is locked: its engine does not answer",
+            join(&unread)
+        )),
     }
     Ok(code)
 }
 
 /// Gives all locked managers their key, and returns their names. Asks for the key only if a manager is locked.
 pub(crate) async fn unlock_managers(flow: &Workflow<'_>) -> Result<Vec<NodeName>, Failure> {
-    let standings = flow.view().membership().standings.clone();
-    let is_locked = |(_, standing): &(NodeName, NodeStanding)| *standing == NodeStanding::Locked;
-    let locked: Vec<NodeName> = standings.into_iter().filter(is_locked).map(|(name, _)| name).collect();
-    if locked.is_empty() {
-        return Ok(locked);
+    match locked(flow).is_empty() {
+        true => Ok(Vec::new()),
+        false => unlock_with(flow, &read_key(flow).await?).await,
     }
-    let key = read_key(flow).await?;
+}
+
+fn locked(flow: &Workflow<'_>) -> Vec<NodeName> {
+    let standings = flow.view().membership().standings.clone().into_iter();
+    standings.filter(|(_, standing)| *standing == NodeStanding::Locked).map(|(name, _)| name).collect()
+}
+
+/// The same with a key that skep has already.
+pub(crate) async fn unlock_with(flow: &Workflow<'_>, key: &SecretString) -> Result<Vec<NodeName>, Failure> {
+    let locked = locked(flow);
     // A manager answers only when the swarm has a leader, which may need the others.
     let sessions = &flow.observation.sessions;
-    let unlock = |node| apply::ask_engine(sessions, node, async |engine| engine.unlock(&key).await);
+    let unlock = |node| apply::ask_engine(sessions, node, async |engine| engine.unlock(key).await);
     let Some(fault) = join_all(locked.iter().map(unlock)).await.into_iter().find_map(Result::err) else {
         return Ok(locked);
     };
@@ -97,10 +118,8 @@ pub(crate) async fn unlock_managers(flow: &Workflow<'_>) -> Result<Vec<NodeName>
 /// Reads the key from the terminal, or finds it in standard input.
 pub(crate) async fn read_key(flow: &Workflow<'_>) -> Result<SecretString, Failure> {
     let missing = |words: &str| {
-        Failure::usage(words).help(
-            "the key begins with SWMKEY-1-; without a terminal, pass it on standard input: `skep swarm unlock \
-             <KEYFILE`",
-        )
+        Failure::usage(words)
+            .help("the key begins with SWMKEY-1-; without a terminal, add `<KEYFILE` to the command")
     };
     let key = if std::io::stdin().is_terminal() {
         let asks = ask::secret(flow.run.common, &flow.run.reporter);

@@ -20,7 +20,8 @@ use crate::run::settle::Differences;
 use crate::run::stack::{self, Stacks};
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{
-    Run, ask, exit, first_login, floating, fresh_boards, image, joined, managers, plugins, ssh_key, volume,
+    Run, ask, backup, exit, first_login, floating, fresh_boards, image, joined, managers, plugins, ssh_key,
+    volume,
 };
 
 /// Does everything: connects, observes, plans, asks, applies and verifies. `edit` is written when the changes begin.
@@ -113,7 +114,10 @@ async fn converge(flow: &mut Workflow<'_>, stacks: &Stacks) -> Option<Vec<Phase<
         if !stacks.is_empty() || !flow.run.inventory.plugins.is_empty() {
             last_hooks.extend(done.take_last_hooks());
         }
-        flow.execute(&done).await;
+        if let Err(failure) = Box::pin(backup::execute_unlocked(flow, &done)).await {
+            flow.print_failure(&failure);
+            flow.code = Some(exit::FAILED);
+        }
         if flow.code.is_some() {
             // No step has begun, so a list of what is left would only bury the cause.
             return None;
@@ -123,14 +127,17 @@ async fn converge(flow: &mut Workflow<'_>, stacks: &Stacks) -> Option<Vec<Phase<
         let removes = done
             .swarm_actions()
             .any(|(_, action)| matches!(action, SwarmAction::Remove { .. } | SwarmAction::Forget { .. }));
-        let closes = removes && flow.run.inventory.swarm.firewall.is_some();
-        if !flow.is_well() || done.is_empty() || (done.problems.is_empty() && !closes) {
+        let goes_on = done.has_cures() || (removes && flow.run.inventory.swarm.firewall.is_some());
+        if !flow.is_well() || done.is_empty() || (done.problems.is_empty() && !goes_on) {
             return Some(last_hooks);
         }
         // Some steps could not be planned before. For example, skep cannot see what a stopped engine has until it runs.
         flow.look_again().await;
+        if done.has_cures() {
+            flow.await_members().await;
+        }
         plan = flow.plan_at_rest().await;
-        if plan.is_empty() || (plan.problems == done.problems && !closes) {
+        if plan.is_empty() || plan.phases == done.phases || (plan.problems == done.problems && !goes_on) {
             return Some(last_hooks);
         }
     }
@@ -165,7 +172,6 @@ async fn complete(flow: &mut Workflow<'_>, stacks: &Stacks) {
         || !plugins::set_up(flow).await
         || !stacks.deploy(flow).await
         || !volume::tie_others(flow).await
-        || !floating::await_holders(flow).await
     {
         flow.code = Some(exit::FAILED);
     }
@@ -173,6 +179,10 @@ async fn complete(flow: &mut Workflow<'_>, stacks: &Stacks) {
     let code = flow.code.take();
     flow.code =
         if flow.run.stop.is_asked() || serve_setup::set_up(flow).await { code } else { Some(exit::FAILED) };
+    // An address may be that of `skep serve`.
+    if flow.code.is_none() && !floating::await_holders(flow).await {
+        flow.code = Some(exit::FAILED);
+    }
 }
 
 /// Runs the hooks that have waited for plugins and stacks. As in any plan, a node that has failed runs none.

@@ -144,13 +144,30 @@ async fn deploy(reconciler: &Reconciler, repository: &GitRepository, key: &Key) 
         Err(failure) => findings.fail(reconciler, failure),
     }
     let Findings { problems, may_pass, waiting } = findings;
-    if !waiting.is_empty() {
+    let is_ahead = |part: &&String| {
+        ledger
+            .commit
+            .as_ref()
+            .is_some_and(|last| last.ahead.contains(part) || (last.id == id && !last.waiting.contains(part)))
+    };
+    let ahead = Vec::from_iter(waiting.iter().filter(is_ahead).cloned());
+    if !ahead.is_empty() {
+        reconciler.say(&format!("waiting for a push of the inventory: {}", ahead.join(", ")));
+    } else if !waiting.is_empty() {
         reconciler.say(&format!("waiting for `skep up`: {}", waiting.join(", ")));
     }
     let tries_left = if may_pass { tries_left } else { 0 };
     let code = if tries_left > 0 { exit::UNREACHABLE } else { exit::of(problems.is_empty()) };
-    let record =
-        CommitRecord { id, at: jiff::Timestamp::now(), basis, problems, tries_left, waiting, compared };
+    let record = CommitRecord {
+        id,
+        at: jiff::Timestamp::now(),
+        basis,
+        problems,
+        tries_left,
+        waiting,
+        ahead,
+        compared,
+    };
     reconciler.note(|ledger| ledger.commit = Some(record.clone())).await?;
     Ok(code)
 }

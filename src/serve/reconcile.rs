@@ -107,6 +107,10 @@ impl Reconciler {
 pub(crate) async fn run(common: &Common, scope: Scope) -> Result<u8, Failure> {
     let reconciler = Reconciler::new(common, scope)?;
     lease::release(&reconciler.installation.node).await;
+    if reconciler.manager.running().await.is_ok_and(|swarm| swarm.is_shut_down()) {
+        reconciler.say("commits and images wait until `skep start`");
+        return Ok(exit::OK);
+    }
     let report = |ended: Result<u8, Failure>| {
         ended.inspect_err(|failure| failure.print(&reconciler.common.printer())).unwrap_or(exit::UNREACHABLE)
     };

@@ -50,7 +50,7 @@ impl<'a> Watcher<'a> {
         let (nodes, (mut monitor, answered)) = (Nodes::open(installation)?, <(Monitor, _)>::default());
         let (policy, inventory) = (&installation.settings.policy, nodes.inventory());
         let page = match &policy.page {
-            Some(page) => Some(page::open(page, inventory).await?),
+            Some(page) => Some(page::open(page, inventory, installation.settings.layout.as_ref()).await?),
             None => None,
         };
         let messages = Messages::open(installation, page::public_url(installation, inventory))?;

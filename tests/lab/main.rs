@@ -3,6 +3,7 @@
 //! `tests/tiers.txt` says which tests run when. If this computer cannot have a lab, each of them is reported as ignored,
 //! with the reason. With `SKEP_REQUIRE=all`, that is a failure.
 
+mod addresses;
 mod advice;
 mod advised;
 mod audit_data;
@@ -36,6 +37,7 @@ mod members;
 mod obstacles;
 mod placed;
 mod plugins;
+mod power;
 mod privilege;
 mod processes;
 mod random;
@@ -69,6 +71,8 @@ fn main() -> ExitCode {
         volumes::trials(),
         downloads::trials(),
         edge::trials(),
+        addresses::trials(),
+        power::trials(),
         hardware::trials(),
         gate::trials(),
         systems::trials(),

@@ -3,6 +3,7 @@
 //! Machines are emulated, so these tests take minutes. `tests/tiers.txt` says when they run. Their containers have no
 //! network of their own unless a test is about that, because it would cost more than all the rest of a start.
 
+mod addresses;
 mod board;
 mod edge;
 mod first_hour;
@@ -30,8 +31,15 @@ use skep::lab::{self, Arch};
 fn main() -> ExitCode {
     harness::run(Suite {
         program: Program::Machines,
-        tests: [nfs::trials(), first_hour::trials(), board::trials(), edge::trials(), hardware::trials()]
-            .concat(),
+        tests: [
+            nfs::trials(),
+            addresses::trials(),
+            first_hour::trials(),
+            board::trials(),
+            edge::trials(),
+            hardware::trials(),
+        ]
+        .concat(),
         // Each test keeps about one processor busy. With less, Docker and systemd exceed their own time limits.
         most_at_once: harness::processors(),
         usual: Duration::from_secs(600),

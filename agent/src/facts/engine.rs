@@ -4,7 +4,10 @@
 //! change nothing. `/swarm` is never asked, because its answer contains the join tokens.
 
 mod answers;
+#[doc(hidden)]
+pub mod failure;
 pub mod files;
+mod kept_ports;
 pub mod log;
 mod settings;
 pub mod setup;
@@ -78,6 +81,15 @@ impl Engine {
     fn not_running(host: &Host) -> Self {
         let swarm = engine_data::has_swarm_state(host);
         if processes::installed(host) { Self::Stopped { swarm } } else { Self::Absent { swarm } }
+    }
+
+    /// The ports of the host that the engine keeps for containers that are gone, such as `8080/tcp`.
+    pub(super) fn kept_ports(&self, host: &Host) -> Vec<String> {
+        if let Self::Running(running) = self {
+            kept_ports::read(host, running.started_unix_ms)
+        } else {
+            Vec::new()
+        }
     }
 
     /// Whether the host may be a member of a swarm. Also true if that is not known.

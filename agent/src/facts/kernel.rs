@@ -54,7 +54,9 @@ impl Kernel {
     pub fn read(host: &Host, more: &[String]) -> Self {
         let release = value(host, "/proc/sys/kernel/osrelease");
         let (cgroup, controllers) = cgroups::controllers(host);
-        let names: BTreeSet<&str> = PLANNED.into_iter().chain(more.iter().map(String::as_str)).collect();
+        // Only the plan of a stack asks for ESP.
+        let names: BTreeSet<&str> =
+            PLANNED.into_iter().chain(["INET_ESP"]).chain(more.iter().map(String::as_str)).collect();
         let modules = Modules::read(host, &release, &names, &controllers);
         Self {
             cgroup,

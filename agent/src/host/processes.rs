@@ -125,7 +125,7 @@ pub(crate) fn pids_engine_first(host: &Host) -> impl Iterator<Item = u32> + use<
 
 /// The processes of the program with this name. Programs in other namespaces do not count: they belong to a container or
 /// to a user.
-pub(super) fn search(host: &Host, name: &str) -> Vec<u32> {
+pub(crate) fn search(host: &Host, name: &str) -> Vec<u32> {
     let own = Namespaces::of(host, "self");
     processes(host).named(name).filter(|pid| Namespaces::of(host, &pid.to_string()) == own).collect()
 }

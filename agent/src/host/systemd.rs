@@ -133,9 +133,16 @@ pub(crate) fn explain(host: &Host, verb: &str, unit: &str, failure: &str, since:
     let result =
         property(host, unit, "Result").ok().filter(|result| !result.is_empty() && result != "success");
     let result = result.map(|result| format!(" (result: {result})")).unwrap_or_default();
-    let journal = journal(host, unit, since).map(|journal| format!("\n{journal}")).unwrap_or_default();
-    Fault::new(unit, format!("could not {verb}: {failure}{result}{journal}"))
-        .help(format!("look at `systemctl status {unit}` and `journalctl -u {unit}` on the host"))
+    // An engine only waits if containerd fails.
+    let below = (unit == "docker.service").then(|| journal(host, "containerd.service", since)).flatten();
+    let below = below.filter(|log| fatal_line(&Vec::from_iter(log.lines())).is_some());
+    let log = below.map(|line| format!("containerd: {line}")).or_else(|| journal(host, unit, since));
+    let log = log.map(|log| format!("\n{log}")).unwrap_or_default();
+    let help = match log.contains("panic: ") {
+        true => "run `skep plan`, which names the damaged file if that is the cause".to_owned(),
+        false => format!("look at `systemctl status {unit}` and `journalctl -u {unit}` on the host"),
+    };
+    Fault::new(unit, format!("could not {verb}: {failure}{result}{log}")).help(help)
 }
 
 /// The end of the unit's log since then. None if the journal has nothing.
@@ -144,16 +151,31 @@ fn journal(host: &Host, unit: &str, since: SystemTime) -> Option<String> {
     let since = format!("--since=@{}.{:06}", since.as_secs(), since.subsec_micros());
     // The program's last messages may still be on their way.
     let _ = host.run_within(SYNC, "journalctl", &["--sync"]);
-    let output =
-        host.run("journalctl", &["--no-pager", "-q", "-o", "cat", "-n", "200", &since, "-u", unit]).ok()?;
+    let journal =
+        host.command("journalctl").args(["--no-pager", "-q", "-o", "cat", "-n", "2000", &since, "-u", unit]);
+    let output = journal.run().ok()?;
     let text = last_failure(output.stdout.trim_end());
     (output.success() && !text.is_empty()).then_some(text)
 }
 
-/// The end of a unit's log, up to its last failure: systemd may have started the unit again at once.
+/// The place of the last line with which a program in Go has ended. None if its unit has started well since.
+pub(crate) fn fatal_line(log: &[&str]) -> Option<usize> {
+    let is_fatal = |line: &str| {
+        ["panic: ", "fatal error: ", "failed to start daemon: "].iter().any(|start| line.starts_with(start))
+            || line.contains(" level=fatal ")
+    };
+    log.iter()
+        .rposition(|line| is_fatal(line) || line.starts_with("Started "))
+        .filter(|at| is_fatal(log[*at]))
+}
+
+/// The line with which the program has ended, or else the end of a unit's log, up to its last failure: systemd may have started the unit again at once.
 fn last_failure(log: &str) -> String {
     const TOLD: usize = 15;
     let lines: Vec<&str> = log.lines().collect();
+    if let Some(at) = fatal_line(&lines) {
+        return lines[at].to_owned();
+    }
     let end = lines
         .iter()
         .rposition(|line| line.contains(": Failed with result "))

@@ -13,13 +13,15 @@ pub(super) mod engine;
 mod merge;
 pub mod relocation;
 pub mod swarm;
+#[doc(hidden)]
+pub mod written;
 
 pub use relocation::Relocation;
 
 /// Where the engine reads its options.
 pub const FILE: &str = "/etc/docker/daemon.json";
 
-/// Options that the engine should have. Other options in its file stay.
+/// Options that the engine should have. Other options in its file stay, unless skep has written them.
 #[derive(Debug)]
 pub enum Daemon {}
 
@@ -45,6 +47,10 @@ pub struct Observed {
     pub running: bool,
     /// Whether the file was written after the engine started, so the engine has not read it.
     pub stale: bool,
+    /// The options that skep has written.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub written: Vec<written::Written>,
 }
 
 /// A change of the file. If the engine runs, it is restarted.
@@ -69,6 +75,13 @@ impl Observed {
     pub fn options(&self) -> Result<Map<String, Value>, Problem> {
         options(&self.text)
     }
+
+    /// The file without the options that skep has written and that `wanted` lacks.
+    #[doc(hidden)]
+    pub fn without_unwanted(&self, wanted: &Map<String, Value>) -> Self {
+        let unwanted = written::unwanted(&self.written, &self.options().unwrap_or_default(), wanted);
+        Self { text: merge::take_back(self.text.clone(), &unwanted), ..self.clone() }
+    }
 }
 
 impl Kind for Daemon {
@@ -84,12 +97,15 @@ impl Kind for Daemon {
         let text = host.read_text(FILE)?;
         let running = processes::find(host);
         let stale = running.as_ref().map_or(Ok(false), |process| engine::is_stale(host, FILE, process))?;
-        Ok(vec![Observed { text, running: running.is_some(), stale }; keys.len()])
+        Ok(vec![
+            Observed { text, running: running.is_some(), stale, written: written::read(host) };
+            keys.len()
+        ])
     }
 
     fn diff(desired: &Desired, observed: &Observed) -> Result<Option<Change>, Problem> {
-        let before = observed.text.clone();
-        let after = merge::merge(before.as_deref(), &desired.options).map_err(|error| unreadable(&error))?;
+        let (before, kept) = (observed.text.clone(), observed.without_unwanted(&desired.options).text);
+        let after = merge::merge(kept.as_deref(), &desired.options).map_err(|error| unreadable(&error))?;
         check(&options(&after)?, &desired.options)?;
         let relocation = match &desired.data {
             Some(data) => Relocation::between(&options(&before)?, &options(&after)?, data, desired.in_swarm)?,
@@ -116,7 +132,7 @@ impl Kind for Daemon {
             })?;
         }
         if let Some(file) = change.file() {
-            file.make(host)?;
+            write(&file, host)?;
         }
         if runs {
             progress(Progress::text("restarting docker"));
@@ -180,6 +196,12 @@ impl Change {
     }
 }
 
+fn write(file: &TextChange, host: &Host) -> Result<(), Fault> {
+    file.make(host)?;
+    let [before, after] = [&file.before, &file.after].map(|text| options(text).unwrap_or_default());
+    written::note(host, &before, &after)
+}
+
 fn options(text: &Option<String>) -> Result<Map<String, Value>, Problem> {
     merge::parse(text.as_deref().unwrap_or_default()).map_err(|error| unreadable(&error))
 }
@@ -211,7 +233,7 @@ fn check(result: &Map<String, Value>, asked: &Map<String, Value>) -> Result<(), 
 /// Restores the previous options and restarts the engine with them. Returns the fault, with the outcome added.
 fn roll_back(change: &Change, host: &Host, fault: Fault) -> Fault {
     let Some(file) = change.file() else { return fault };
-    let back = file.reversed().make(host).and_then(|()| engine::restart(host));
+    let back = write(&file.reversed(), host).and_then(|()| engine::restart(host));
     let outcome = match back {
         Ok(()) => {
             let copy = change.relocation.as_ref().map(|moved| moved.give_up(host)).unwrap_or_default();

@@ -237,7 +237,8 @@ pub fn check(id: &str) -> Option<&'static Check> {
     CHECKS.iter().copied().find(|check| check.id == id)
 }
 
-/// Runs all checks. The worst findings come first. Of the notes, those with a remedy come first, and the other ones about
+/// Runs all checks. The worst findings come first, and a new address before all that follows from it.
+/// Of the notes, those with a remedy come first, and the other ones about
 /// the kernel last. Then the order is that of [`CHECKS`].
 pub fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     let judged = CHECKS.iter().flat_map(|check| {
@@ -247,7 +248,8 @@ pub fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     verdicts.sort_by_cached_key(|finding| {
         let needs_nothing = finding.severity == Severity::Note && finding.remedy.is_empty();
         let of_kernel = check(&finding.check).is_some_and(|check| check.family == Family::Kernel);
-        (finding.severity, needs_nothing, needs_nothing && of_kernel)
+        let is_cause = finding.severity == Severity::Error && finding.check == "swarm-address";
+        (finding.severity, !is_cause, needs_nothing, needs_nothing && of_kernel)
     });
     verdicts
 }

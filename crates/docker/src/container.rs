@@ -47,6 +47,16 @@ impl<'a> Container<'a> {
         self.0["State"] == "exited"
     }
 
+    /// When it was created, in seconds since 1970. None if it has been started.
+    pub fn waits_since(self) -> Option<i64> {
+        self.0["Created"].as_i64().filter(|_| self.0["State"] == "created")
+    }
+
+    /// Its ports of the host, such as `53/udp`.
+    pub fn ports(self) -> impl Iterator<Item = String> {
+        items(&self.0["Ports"]).map(|port| format!("{}/{}", port["PublicPort"], text(&port["Type"])))
+    }
+
     /// Whether it is frozen.
     pub fn is_paused(self) -> bool {
         self.0["State"] == "paused"

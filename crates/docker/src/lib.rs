@@ -18,6 +18,7 @@ mod container;
 mod info;
 mod json;
 mod labels;
+pub mod member_file;
 mod node;
 pub mod request;
 mod stored_image;

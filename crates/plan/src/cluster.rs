@@ -6,6 +6,8 @@
 pub mod advertise;
 pub mod backup;
 #[doc(hidden)]
+pub mod causes;
+#[doc(hidden)]
 pub mod certificate;
 #[doc(hidden)]
 pub mod data_path;
@@ -24,8 +26,10 @@ pub mod kept_labels;
 pub(crate) mod leaderless;
 #[doc(hidden)]
 pub mod local_files;
-mod lost;
+pub(crate) mod lost;
 pub mod membership;
+#[doc(hidden)]
+pub mod new_address;
 #[doc(hidden)]
 pub mod obstacle;
 pub mod on_disk;

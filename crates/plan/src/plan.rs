@@ -6,6 +6,7 @@
 pub mod backup;
 #[doc(hidden)]
 pub mod bound;
+mod causes;
 mod clones;
 pub mod desire;
 mod draft;

@@ -1,13 +1,13 @@
 //! Makes the plan of a deployment from the files, the swarm, and what nodes and registries have answered. Nothing here does
 //! input or output.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
 use crate::cluster::Finding;
 use crate::cluster::hardware::of_disk;
-use crate::docker::{EditSpec, Labels};
+use crate::docker::{EditSpec, Labels, Network, Spec};
 use crate::facts::hardware::{DataDisk, DiskState};
 use crate::gate::StackChange;
 use crate::inventory::model::{Inventory, NodeName};
@@ -15,7 +15,9 @@ use crate::registry::engine_help;
 use crate::stack::compare::COMMIT;
 use crate::stack::convert::{Service, Stack};
 use crate::stack::hosts::{self, HostAnswer};
-use crate::stack::plan::{Images, Observed, Options, Planned, Versions, advice, of_stack, plan};
+use crate::stack::plan::{
+    Images, Observed, Options, Planned, ServiceChange, Versions, advice, of_stack, plan,
+};
 use crate::stack::plugins::{self, Plugin};
 use crate::stack::trial::VolumeTrouble;
 use crate::stack::volumes::folder;
@@ -157,6 +159,28 @@ fn refuse_taken_devices(input: &Deployment<'_>, swarm: &Observed, planned: &mut 
     planned.shown.problems.extend(devices::taken(input.stack, swarm, input.inventory));
 }
 
+impl Deployment<'_> {
+    /// The encrypted networks that these changes use, each with the nodes on which its services may run.
+    pub fn encrypted_networks(
+        &self,
+        work: &[ServiceChange],
+        nodes: &[Value],
+    ) -> BTreeMap<String, BTreeSet<NodeName>> {
+        let wanted = self.stack.networks.iter().filter_map(|network| network.spec.as_ref());
+        let all = wanted.chain(&self.swarm.networks).map(Network).filter(|network| network.is_encrypted());
+        let used = all.map(|network| {
+            let uses = |work: &&ServiceChange| {
+                Spec(&work.spec)
+                    .template()
+                    .networks()
+                    .any(|own| [network.name(), network.id()].contains(&own))
+            };
+            (network.name().to_owned(), hosts::nodes_of(work.iter().filter(uses), nodes))
+        });
+        used.filter(|(_, on)| !on.is_empty()).collect()
+    }
+}
+
 fn check_hosts(input: &Deployment<'_>, swarm: &Observed, Planned { shown, work, .. }: &mut Planned) {
     let mut seen = input.facts.hosts.clone();
     for seen in seen.values_mut() {
@@ -179,6 +203,10 @@ fn check_hosts(input: &Deployment<'_>, swarm: &Observed, Planned { shown, work, 
         let unmounted =
             Vec::from_iter(unmounted.filter_map(|(node, disk)| Some((&*disk.at, of_disk(node, disk)?))));
         let (errors, warnings) = hosts::findings_with_disks(work, &swarm.nodes, &seen, &unmounted);
+        let encrypted = input.encrypted_networks(work, &swarm.nodes);
+        shown
+            .problems
+            .extend(encrypted.iter().filter_map(|(network, on)| hosts::without_esp(network, on, &seen)));
         shown.problems.extend(errors);
         shown.warnings.extend(warnings);
     }

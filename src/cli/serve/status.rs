@@ -149,8 +149,8 @@ fn about_ledger(ledger: &Ledger, swarm: &Observed) -> Vec<StatusLine> {
             problems if problems.is_empty() => line(id, Tone::Warn, outcome),
             problems => line(id, Tone::Bad, format!("failed {when}\n{problems}\n{again}")),
         });
-        let waiting = commit.waiting.iter().filter(|part| !differences.contains_key(part.as_str()));
-        let all = waiting.map(|part| (part.as_str(), Standing::Waiting)).chain(differences.clone());
+        let waiting = commit.waiting_parts().filter(|(part, _)| !differences.contains_key(part));
+        let all = waiting.chain(differences.clone());
         let tone = |standing| if standing == Standing::Failed { Tone::Bad } else { Tone::Warn };
         lines.extend(all.map(|(part, standing)| line(part, tone(standing), standing.to_string())));
     }

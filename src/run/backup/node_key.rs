@@ -7,12 +7,9 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use pkcs8::EncryptedPrivateKeyInfoRef;
-use poly1305::Poly1305;
-use poly1305::universal_hash::KeyInit as _;
-use salsa20::XSalsa20;
-use salsa20::cipher::{KeyIvInit as _, StreamCipher as _};
 use secrecy::zeroize::Zeroizing;
 use secrecy::{ExposeSecret, SecretString};
+use skep_agent::raft::secretbox;
 
 /// Headers whose value is encrypted with the unlock key.
 const SEALED: &[&str] = &["raft-dek", "raft-dek-pending"];
@@ -72,22 +69,8 @@ fn open(record: &[u8], key: &[u8]) -> Option<Vec<u8>> {
     if algorithm != SECRETBOX {
         return None;
     }
-    let data = open_secretbox(data, nonce, key)?;
+    let data = Zeroizing::new(secretbox::open(data, nonce, key)?);
     Some([&[0x12, u8::try_from(data.len()).ok()?][..], data.as_slice()].concat())
-}
-
-/// NaCl's `secretbox`: the first 32 bytes of the key stream are the key of the checksum, which comes before the data.
-fn open_secretbox(sealed: &[u8], nonce: &[u8], key: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
-    let (checksum, data) = sealed.split_at_checked(16)?;
-    let mut stream = XSalsa20::new_from_slices(key, nonce).ok()?;
-    let mut checksum_key = Zeroizing::new([0; 32]);
-    stream.apply_keystream(&mut *checksum_key);
-    let expected = Poly1305::new_from_slice(&*checksum_key).ok()?.compute_unpadded(data);
-    (expected.as_slice() == checksum).then(|| {
-        let mut data = Zeroizing::new(data.to_vec());
-        stream.apply_keystream(&mut data);
-        data
-    })
 }
 
 #[cfg(test)]

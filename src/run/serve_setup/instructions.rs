@@ -22,7 +22,7 @@ pub(crate) enum SecretIs {
 /// What to enter at the git server and at other senders of webhooks.
 #[derive(Default, Serialize)]
 pub(crate) struct Instructions {
-    /// One for each manager.
+    /// One for each manager, or that of a floating address.
     urls: Vec<String>,
     secret: String,
     /// The public key for a repository over SSH.
@@ -50,9 +50,11 @@ impl Instructions {
         let mut lines = printed.lines().map(str::to_owned);
         let (key, own) = (lines.next(), lines.next().filter(|_| secret == SecretIs::Shown));
         let server = serve::git_server(policy).map(|(server, _)| server.to_string());
-        let nodes = policy.on.iter().filter_map(|name| inventory.node(name));
+        let nodes = policy.on.iter().filter_map(|name| Some(inventory.node(name)?.address.clone()));
+        let addresses =
+            floating_address(inventory, policy.port).map_or_else(|| nodes.collect(), |one| vec![one]);
         Ok(Self {
-            urls: nodes.map(|node| format!("{}hook", http_url(&node.address, policy.port))).collect(),
+            urls: addresses.iter().map(|address| format!("{}hook", http_url(address, policy.port))).collect(),
             secret: own.unwrap_or_else(|| "`skep serve webhook` prints it".to_owned()),
             deploy_key: key.filter(|_| server.is_some()),
             host_keys: lines.collect(),
@@ -89,6 +91,13 @@ impl fmt::Display for Instructions {
     }
 }
 
+/// The floating address that follows this port.
+fn floating_address(inventory: &Inventory, port: u16) -> Option<String> {
+    let found =
+        inventory.swarm.floating.iter().find(|it| it.protocol() == "tcp" && it.socket().port() == port);
+    found.map(|floating| floating.address.to_string())
+}
+
 pub(super) fn refused_key(key: &str) -> String {
     format!(
         "The repository refused the key of `skep serve` at the last look. {ADD_KEY}\n  {key}\n\
@@ -100,7 +109,7 @@ pub(super) fn refused_key(key: &str) -> String {
 pub(crate) fn page_address(inventory: &Inventory, node: &NodeName) -> Option<String> {
     let (serve, node) = inventory.serve.as_ref().zip(inventory.node(node))?;
     let port = serve.policy.page.as_ref()?.port;
-    let url = http_url(&node.address, port);
+    let url = http_url(&floating_address(inventory, port).unwrap_or_else(|| node.address.clone()), port);
     if serve.page_password.is_some() {
         return Some(format!("The page is at {url}"));
     }

@@ -80,7 +80,9 @@ impl<'a> Prepared<'a> {
         deployment.facts.ties = labels::plan(flow, wanted, &deployment.specs(), observed).await;
         let (first, before) = (deployment.plan(), deployment.labelled());
         if !first.is_refused() {
-            hosts::ask(flow, &first.planned.work, &before.nodes, &mut deployment.facts).await;
+            let also =
+                deployment.encrypted_networks(&first.planned.work, &before.nodes).into_values().flatten();
+            hosts::ask(flow, &first.planned.work, &before.nodes, also, &mut deployment.facts).await;
             for name in
                 missing(&first.planned.work, &before.nodes).into_keys().filter(|it| Plugin::is_managed(it))
             {

@@ -8,6 +8,7 @@ use crate::deployment::DeploymentFacts;
 use crate::facts::Support;
 use crate::facts::hardware::DataDisk;
 use crate::fleet::HostSession;
+use crate::inventory::model::NodeName;
 use crate::resource::{Key, Observed, directory};
 use crate::run::workflow::Workflow;
 use crate::stack::hosts::{HostAnswer, Question, questions};
@@ -17,14 +18,18 @@ use crate::stack::{listeners, plugins, trial};
 /// The most that the trial of a node's volumes may print, in bytes.
 const MOST_PRINTED: u64 = 1 << 20;
 
-/// Adds the answers of the nodes to the facts. Ignores nodes that do not answer.
+/// Adds the answers of the nodes to the facts, and those of the nodes `also`. Ignores nodes that do not answer.
 pub(crate) async fn ask(
     flow: &Workflow<'_>,
     work: &[ServiceChange],
     members: &[Value],
+    also: impl Iterator<Item = NodeName>,
     facts: &mut DeploymentFacts,
 ) {
-    let questions = questions(work, members);
+    let mut questions = questions(work, members);
+    for node in also {
+        questions.entry(node).or_default();
+    }
     let ask = async |session: &HostSession| Ok(look(session, questions[session.node()].clone()).await);
     for (node, answer) in flow.on_nodes(|node| questions.contains_key(node), ask).await {
         let Ok(Some((answer, disks))) = answer else { continue };
@@ -54,11 +59,13 @@ async fn look(session: &HostSession, question: Question) -> Option<(HostAnswer, 
         _ => None,
     };
     let missing = survey.observed.into_iter().filter_map(is_missing).collect();
-    let support = survey.facts.kernel.options.get("IP_VS").copied();
-    let lacks_ip_vs = matches!(support, Some(Support::Missing | Support::ModuleMissing));
+    let lacks = |option| {
+        matches!(survey.facts.kernel.options.get(option), Some(Support::Missing | Support::ModuleMissing))
+    };
+    let (lacks_ip_vs, lacks_esp) = (lacks("IP_VS"), lacks("INET_ESP"));
     let plugins = printed.as_deref().map(plugins::programs);
     Some((
-        HostAnswer { missing, lacks_ip_vs, listeners, plugins, volumes },
+        HostAnswer { missing, lacks_ip_vs, lacks_esp, listeners, plugins, volumes },
         survey.facts.surroundings.hardware.disks,
     ))
 }

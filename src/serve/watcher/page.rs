@@ -9,6 +9,7 @@ use tokio::net::TcpListener;
 
 use crate::inventory::model::Inventory;
 use crate::inventory::serve::PagePolicy;
+use crate::plan::layout::Layout;
 use crate::plan::serve::{PAGE_PASSWORD, PAGE_PROXY_SECRET};
 use crate::run::failure::Failure;
 use crate::run::watch::live_page::LivePage;
@@ -16,7 +17,11 @@ use crate::serve::{Installation, installed, listener};
 use crate::web::{Access, TrustedProxy};
 use crate::words::http_url;
 
-pub(super) async fn open(page: &PagePolicy, inventory: &Inventory) -> Result<LivePage, Failure> {
+pub(super) async fn open(
+    page: &PagePolicy,
+    inventory: &Inventory,
+    layout: Option<&Layout>,
+) -> Result<LivePage, Failure> {
     let (password, port) = (read(PAGE_PASSWORD)?, page.port);
     let proxy = read(PAGE_PROXY_SECRET)?
         .map(|secret| TrustedProxy { from: page.proxy_from.clone(), secret: secret.into() });
@@ -30,7 +35,8 @@ pub(super) async fn open(page: &PagePolicy, inventory: &Inventory) -> Result<Liv
     let secrets = [read("key")?, password.clone()].map(Option::unwrap_or_default);
     let cookie_key = Sha256::digest(format!("skep page {}", secrets.join("\n"))).into();
     let nodes = inventory.nodes.iter().flat_map(|node| [node.name.0.clone(), node.address.clone()]);
-    let names = nodes.chain(page.names.iter().cloned()).collect();
+    let floating = layout.into_iter().flat_map(|it| &it.addresses).map(|it| it.socket.ip().to_string());
+    let names = nodes.chain(floating).chain(page.names.iter().cloned()).collect();
     Ok(LivePage::open(socket, Access::House { names, password, proxy, cookie_key }))
 }
 

@@ -73,10 +73,6 @@ pub(super) fn run() {
         bench.on("n1", &format!("nft {change}; sleep 3"));
         reaches(bench, "22", 0);
     }
-    // After a power cut, Docker 20.10 may keep a port of the host for a task that is gone.
-    let portless: Vec<_> = super::STACK.lines().filter(|line| !line.contains("ports:")).collect();
-    std::fs::write(bench.file("web.yml"), portless.join("\n")).unwrap();
-    skep(bench, "up").exits(0);
     bench.on("n1", "systemctl enable --now nftables");
     bench.settles_to("n1", "nft list tables | grep -c skep; true", "1");
     bench.on("n1", "systemctl restart docker");
@@ -87,6 +83,10 @@ pub(super) fn run() {
     bench.awake(&["n1"]);
     bench.settles("n1", |members| members.iter().all(|member| member.contains("Ready")));
     reaches(bench, "22", 0);
+    // The engine may have kept a port of the host. One run must bring the tasks back then.
+    bench.on("n1", "sleep 6");
+    skep(bench, "up").exits(0);
+    bench.settles_to("n1", "docker ps -qf name=web_app | wc -l", "1");
 
     a_member_misses_a_new_node(bench, &limit);
     reaches(bench, "22", 0);

@@ -21,6 +21,7 @@ pub(super) fn truth() {
     an_old_checkout_is_refused(house);
     what_git_lacks_is_not_deployed(house);
     only_needed_files_are_written(house);
+    a_newer_inventory_is_to_be_pushed(house);
     inventory(house, &format!("{STACKS}\nnotify: ntfy+http://127.0.0.1:1/topic"), "files: [.env]");
     commit(house, "");
     house.skep("serve now").prints("notify");
@@ -203,6 +204,16 @@ fn changes_by_hand_are_listed(house: &House) {
     house.skep("serve now --all").exits(0);
     house.shows("web_app", "/version", "1");
     house.skep("serve diff --exit-code").exits(0);
+}
+
+fn a_newer_inventory_is_to_be_pushed(house: &House) {
+    house.skep("serve now");
+    inventory(house, &format!("{STACKS}\nswarm: {{task_history: 3}}"), "files: [.env]");
+    house.skep("up --yes").exits(0);
+    house.skep("serve now").prints("waiting for a push of the inventory: swarm");
+    house.skep("status --json").prints("commit the inventory, and push it").never("git pull");
+    commit(house, "");
+    house.skep("serve now").exits(0).never("waiting");
 }
 
 fn an_old_checkout_is_refused(house: &House) {

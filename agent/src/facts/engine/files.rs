@@ -1,5 +1,6 @@
 //! Reads an engine's membership in a swarm from its files, even if the engine is stopped.
 
+use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
@@ -7,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::log::{self, LogEnd};
+use crate::docker::member_file::known_managers;
 use crate::facts::engine::{Engine, SwarmState};
 use crate::host::space::Space;
 use crate::host::{Host, engine_data, text};
@@ -44,6 +46,10 @@ pub struct SwarmFiles {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_classic_store: bool,
+    /// `IP:port` of the managers that the node knows, by their node IDs.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub managers: BTreeMap<String, String>,
 }
 
 impl SwarmFiles {
@@ -104,6 +110,7 @@ impl SwarmFiles {
                 .then(|| address("RemoteAddr"))
                 .filter(|address| !address.is_empty()),
             locked: is_encrypted(&key),
+            managers: known_managers(&text(host, &inside(&state, "state.json"))),
             log: log::end(&host.path(state.join("raft/wal-v3-encrypted"))),
             left_behind: left_behind.flatten(),
         }

@@ -9,6 +9,9 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
+use crate::raft::protobuf::{Field, Fields};
+use crate::raft::{ENTRY, frame_lengths};
+
 /// The last entry of a raft log. Terms are compared first, as in Raft.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct LogEnd {
@@ -20,9 +23,6 @@ pub struct LogEnd {
     #[serde(default)]
     pub members: u64,
 }
-
-/// The record type for entries.
-const ENTRY: u64 = 2;
 
 /// The record type for what the manager knows to be decided.
 const STATE: u64 = 3;
@@ -71,14 +71,10 @@ impl Log {
 fn next_record(segment: &mut (impl Read + Seek)) -> io::Result<Option<Vec<u8>>> {
     let mut length = [0; 8];
     segment.read_exact(&mut length)?;
-    let length = u64::from_le_bytes(length);
+    let (length, padding) = frame_lengths(length);
     if length == 0 {
         return Ok(None);
     }
-    // The lowest 56 bits are the record's length. If the highest bit is set, the lowest three bits of the highest byte
-    // count the padding.
-    let padding = if length >> 63 == 1 { (length >> 56) & 7 } else { 0 };
-    let length = length & ((1 << 56) - 1);
     let head = usize::try_from(length).unwrap_or(HEAD).min(HEAD);
     let mut record = vec![0; head];
     segment.read_exact(&mut record)?;
@@ -115,48 +111,6 @@ impl Log {
                 _ => {}
             }
         }
-    }
-}
-
-/// The fields of a protobuf message. The message may be cut short.
-struct Fields<'m>(&'m [u8]);
-
-enum Field<'m> {
-    Number(u64),
-    Bytes(&'m [u8]),
-}
-
-impl<'m> Iterator for Fields<'m> {
-    type Item = (u64, Field<'m>);
-
-    fn next(&mut self) -> Option<Self::Item> {
-        let tag = self.number()?;
-        let field = match tag & 7 {
-            0 => Field::Number(self.number()?),
-            2 => {
-                let length = usize::try_from(self.number()?).ok()?;
-                let (bytes, rest) = self.0.split_at(length.min(self.0.len()));
-                self.0 = rest;
-                Field::Bytes(bytes)
-            }
-            _ => return None,
-        };
-        Some((tag >> 3, field))
-    }
-}
-
-impl Fields<'_> {
-    fn number(&mut self) -> Option<u64> {
-        let mut value = 0;
-        for shift in (0..64).step_by(7) {
-            let (byte, rest) = self.0.split_first()?;
-            self.0 = rest;
-            value |= u64::from(byte & 0x7f) << shift;
-            if byte & 0x80 == 0 {
-                return Some(value);
-            }
-        }
-        None
     }
 }
 

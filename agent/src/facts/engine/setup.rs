@@ -1,6 +1,7 @@
 //! What decides whether the system's engine starts, and which other engines may be in its place. All of it is read from
 //! files.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -8,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::super::inspection::engine::{Line, flags, order};
 use super::super::inspection::units;
-use crate::facts::read::those;
+use crate::facts::read::{mount_table, those};
 use crate::host::{Host, text};
 
 /// What decides whether the system's engine starts, and which other engines may be in its place.
@@ -25,6 +26,22 @@ pub struct Setup {
     pub command: Option<Command>,
     /// The target of the engine's options file, if that file is a symbolic link.
     pub options_link: Option<PathBuf>,
+    /// Why the engine does not start.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failure: Option<super::failure::Failure>,
+    /// The ports of the host that the engine keeps for containers that are gone.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub kept_ports: Vec<String>,
+    /// The names of all flags of [`Self::command`], such as `--data-root`. Their values may be secret.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub flags: Vec<String>,
+    /// The types of the file systems that cannot hold an engine's data, and of those below them, by mount point.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub file_systems: BTreeMap<PathBuf, String>,
 }
 
 /// An engine that snapd installed. It has its own unit, options and data.
@@ -68,11 +85,18 @@ const ENVIRONMENT: &str = "/etc/default/docker";
 impl Setup {
     /// Reads the setup. What cannot be read counts as absent.
     pub fn read(host: &Host) -> Self {
+        let lines = order::lines(host);
+        let words = words(host, &lines);
+        let names = words.iter().skip(1).filter(|word| word.starts_with('-'));
         Self {
+            failure: None,
+            kept_ports: Vec::new(),
+            flags: names.filter_map(|word| word.split('=').next()).map(str::to_owned).collect(),
+            file_systems: file_systems(host),
             snap: snap(host),
             rootless: crate::host::processes::rootless(host),
             masked: those(UNITS, |unit| is_masked(host, unit)),
-            command: command(host, &order::lines(host)),
+            command: command(host, &lines, &words),
             options_link: fs::read_link(host.path(crate::resource::daemon::FILE)).ok(),
         }
     }
@@ -96,15 +120,33 @@ fn is_masked(host: &Host, unit: &str) -> bool {
     units::FOLDERS.iter().take(2).any(is_null) && !host.path(by_package).exists()
 }
 
-fn command(host: &Host, lines: &[Line]) -> Option<Command> {
-    let file = lines.iter().rfind(|line| line.key == "ExecStart")?.file.clone();
+/// File systems without owners and links. `fuseblk` is that of ntfs-3g and exfat-fuse.
+#[doc(hidden)]
+pub const UNFIT_FILE_SYSTEMS: [&str; 6] = ["ntfs", "ntfs3", "exfat", "vfat", "msdos", "fuseblk"];
+
+fn file_systems(host: &Host) -> BTreeMap<PathBuf, String> {
+    let mut all: BTreeMap<_, _> =
+        mount_table(host, "self").into_iter().map(|row| (row.at, row.info.fstype)).collect();
+    let unfit = all.iter().filter(|(_, kind)| UNFIT_FILE_SYSTEMS.contains(&kind.as_str()));
+    let unfit: Vec<_> = unfit.map(|(at, _)| at.clone()).collect();
+    all.retain(|at, _| unfit.iter().any(|above| at.starts_with(above)));
+    all
+}
+
+/// The words of the command that starts the engine.
+fn words(host: &Host, lines: &[Line]) -> Vec<String> {
     let mut words = order::started_with(lines);
-    // systemd.service(5): prefixes say how the program is run.
-    let program = words.first()?.trim_start_matches(['@', '-', ':', '+', '!']).to_owned();
     if words.iter().any(|word| word.contains("DOCKER_OPTS")) {
         words.extend(options_of(&text(host, ENVIRONMENT)));
     }
-    let hosts = flags(&words).into_iter().filter_map(|flag| Some(flag.strip_prefix("--host=")?.to_owned()));
+    words
+}
+
+fn command(host: &Host, lines: &[Line], words: &[String]) -> Option<Command> {
+    let file = lines.iter().rfind(|line| line.key == "ExecStart")?.file.clone();
+    // systemd.service(5): prefixes say how the program is run.
+    let program = words.first()?.trim_start_matches(['@', '-', ':', '+', '!']).to_owned();
+    let hosts = flags(words).into_iter().filter_map(|flag| Some(flag.strip_prefix("--host=")?.to_owned()));
     let hosts = hosts.collect();
     // systemd searches its own directories for a program without a folder.
     let exists = !program.starts_with('/') || host.path(&program).exists();

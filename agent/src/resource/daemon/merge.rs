@@ -6,6 +6,8 @@ use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::{Map, Value};
 
+use super::written::Written;
+
 /// Merges `options` into the text: objects key by key, everything else is replaced. If the text has all options
 /// already, it stays byte for byte. If the text is not a JSON object, the error has the line and column.
 pub(super) fn merge(
@@ -24,6 +26,31 @@ pub(super) fn merge(
     let Object(before) = serde_json::from_str(text)?;
     let after = with(before.clone(), options);
     Ok(Some(if after == before { text.to_owned() } else { render(&after, indent(text)) }))
+}
+
+/// Gives these options the values that they had before. Objects that become empty go too.
+pub(super) fn take_back(text: Option<String>, options: &[&Written]) -> Option<String> {
+    let read =
+        text.as_deref().filter(|_| !options.is_empty()).map(|text| text.trim_start_matches('\u{feff}'));
+    let Some((Ok(Object(mut entries)), indent)) = read.map(|text| (serde_json::from_str(text), indent(text)))
+    else {
+        return text;
+    };
+    options.iter().for_each(|option| set(&mut entries, &option.keys, option.before.as_ref()));
+    Some(render(&entries, indent))
+}
+
+fn set(entries: &mut Vec<(String, OrderedJson)>, keys: &[String], value: Option<&Value>) {
+    entries.retain_mut(|(name, node)| match (keys.split_first(), node) {
+        (Some((key, [])), node) if key == name => {
+            value.inspect(|value| *node = OrderedJson::Value((*value).clone())).is_some()
+        }
+        (Some((key, rest)), OrderedJson::Object(Object(inner))) if key == name => {
+            set(inner, rest, value);
+            !inner.is_empty()
+        }
+        _ => true,
+    });
 }
 
 /// The options in the text. There are none if the text is empty.

@@ -64,7 +64,7 @@ fn healthy() -> Audited {
 }
 
 fn written(text: Option<&str>) -> daemon::Observed {
-    daemon::Observed { text: text.map(str::to_owned), running: true, stale: false }
+    daemon::Observed { text: text.map(str::to_owned), running: true, stale: false, written: vec![] }
 }
 
 /// A healthy host with this file of options.

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use super::of_node;
 use crate::cluster::membership::{Membership, NodeStanding};
+use crate::cluster::new_address::NewAddress;
 use crate::cluster::{advertise, data_path};
 use crate::subnets::is_public;
 use crate::{Check, Family, Finding, InspectedHost, Severity};
@@ -12,9 +13,9 @@ pub(crate) const ADDRESS: Check = Check {
     id: "swarm-address",
     family: Family::Swarm,
     title: "the advertised address stays",
-    explanation: "The address that a node advertises is fixed when the node joins. If a DHCP server gives \
-        the host another one, the other nodes lose the node until it leaves and joins again. It is a warning \
-        if the host of a member no longer has its advertised address, or if the inventory names another one. \
+    explanation: "The swarm knows each member by the address that it advertises. If a DHCP server gives the \
+        host another one, the other nodes lose it. That is an error, and so is another address in the inventory: \
+        `skep up` gives the swarm the new one. It is a warning if the host seems to be behind a NAT. \
         An address from a DHCP server is a note: reserve it in the router. So is a public address, because \
         gossip and VXLAN of a swarm must not face the internet. If a host is not a member yet, the check \
         judges the address that it would advertise. If the choice is not clear, the check `addresses` \
@@ -28,9 +29,15 @@ pub(crate) const ADDRESS: Check = Check {
 
 fn address(subject: &InspectedHost<'_>, membership: &Membership) -> Option<Finding> {
     let network = &subject.facts().network;
-    let member = match membership.standing(&subject.node.name) {
-        NodeStanding::Outside => false,
-        NodeStanding::Member { .. } => true,
+    let moved = NewAddress::of(subject.node, subject.host);
+    let member = match (membership.standing(&subject.node.name), moved) {
+        (NodeStanding::Outside, _) => false,
+        (NodeStanding::Foreign { .. }, _) => return None,
+        (_, Some(moved)) => {
+            let finding = of_node(moved.finding(subject.node), &subject.node.name, Severity::Error);
+            return Some(finding.seen("swarm/docker-state.json: AdvertiseAddr", moved.old.to_string()));
+        }
+        (NodeStanding::Member { .. }, _) => true,
         _ => return None,
     };
     let (ip, place) = match subject.host.engine().filter(|_| member) {

@@ -302,8 +302,7 @@ fn the_address_of_each_node() {
             (member(), "ok n1: advertises 192.168.2.1"),
             (
                 moved,
-                "warning n1: advertises 192.168.2.1, which its host no longer has; it has 192.168.2.50 (eth0); an advertised address is fixed \
-             when a node joins",
+                "warning n1: advertises 192.168.2.1, which its host no longer has; it has 192.168.2.50 (eth0)",
             ),
             (
                 public,

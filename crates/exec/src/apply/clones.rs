@@ -28,6 +28,7 @@ impl Executor<'_> {
                 self.script(node, &script("machine-id", MACHINE_ID, &values)).await
             }
             Repair::Hostname(change) => self.change(node, change).await.map(drop),
+            Repair::DamagedFile { path, unit } => self.set_damaged_aside(node, path, unit).await,
             Repair::HostKeys => self.host_keys(node).await,
             Repair::Engine { root, member } => {
                 let member = member.as_ref().map_or("", |member| &member.id);

@@ -30,6 +30,7 @@ const SAVE: &str = concat!(include_str!("state_files/engine.sh"), include_str!("
 const SET_ASIDE: &str =
     concat!(include_str!("state_files/engine.sh"), include_str!("state_files/set-aside.sh"));
 const REVIVE: &str = concat!(include_str!("state_files/engine.sh"), include_str!("state_files/revive.sh"));
+const DAMAGED: &str = concat!(include_str!("state_files/engine.sh"), include_str!("state_files/damaged.sh"));
 
 impl Executor<'_> {
     /// Copies the state of a manager into [`ARCHIVE`], and waits until the manager is back.
@@ -44,6 +45,17 @@ impl Executor<'_> {
     pub(super) async fn set_aside(&self, node: &NodeName, root: &Path) -> Result<(), Fault> {
         self.stop_for(node, "set the old swarm aside", SET_ASIDE, &[("@ROOT@", &root.to_string_lossy())])
             .await
+    }
+
+    /// Sets a damaged file of this unit aside, and starts the engine.
+    pub(super) async fn set_damaged_aside(
+        &self,
+        node: &NodeName,
+        file: &Path,
+        unit: &str,
+    ) -> Result<(), Fault> {
+        let values = [("@UNIT@", unit), ("@FILE@", &*file.to_string_lossy())];
+        self.stop_for(node, "set the damaged file aside", DAMAGED, &values).await
     }
 
     /// Starts a swarm with this node as its only manager.

@@ -23,7 +23,7 @@ use tokio::time::sleep;
 use super::Sessions;
 use super::ask::connect;
 use super::engine_steps::StepError;
-use crate::cluster::waits;
+use crate::cluster::{kept_labels, waits};
 use crate::engine::{self, Engine};
 use crate::fleet::HostSession;
 use crate::host::Fault;
@@ -159,4 +159,17 @@ pub(super) fn labels_receipt(
         keys().map(|key| (key.clone(), labels.get(key).cloned())).collect()
     };
     SwarmReceipt::Labels { node_id, before: as_in(had), after: as_in(set) }
+}
+
+/// Lets the swarm keep the labels of a node until its next join. Without labels, it forgets them.
+async fn keep_labels(
+    manager: &Engine,
+    node: &NodeName,
+    labels: &BTreeMap<String, String>,
+) -> Result<(), engine::Error> {
+    let key = format!("{}{node}", kept_labels::PREFIX);
+    match labels.is_empty() {
+        true => manager.unlabel_swarm(&key).await.map(drop),
+        false => manager.label_swarm(&key, &serde_json::json!(labels).to_string()).await.map(drop),
+    }
 }

@@ -9,7 +9,7 @@ use super::{Checker, pairs, texts};
 use crate::file::{self, Mount};
 use crate::located_value::{Spot, value};
 use crate::model::{NodeName, Owner, Share, ShareMount};
-use crate::resource::exports::options::{effective, is_nfs4_root};
+use crate::resource::exports::options::{effective, free_fsids, is_nfs4_root, own_fsid};
 use crate::{did_you_mean, external_shares};
 
 const DEFAULT_OPTIONS: [&str; 3] = ["rw", "sync", "no_subtree_check"];
@@ -20,7 +20,7 @@ impl Checker<'_> {
         let file = self.file;
         let mut shares: Vec<Share> =
             file.shares.iter().map(|(name, share)| self.share(name, share)).collect();
-        pairs(&shares).for_each(|(first, second)| self.conflicts(first, second));
+        pairs(&shares).for_each(|(first, second)| self.conflicts(first, second, &shares));
         self.below_nfs4_roots(&mut shares);
         shares
     }
@@ -251,7 +251,7 @@ impl Checker<'_> {
     }
 
     /// Refuses what two shares cannot have in common.
-    fn conflicts(&mut self, first: &Share, second: &Share) {
+    fn conflicts(&mut self, first: &Share, second: &Share, all: &[Share]) {
         let mut both = |trouble: String, help: &str| {
             let at = self.file.shares.span_of(&second.name);
             self.error(&at, format!("`{}` and `{}` {trouble}", first.name, second.name), help);
@@ -266,6 +266,21 @@ impl Checker<'_> {
         if *server == second.server && is_root(first) && is_root(second) {
             let help = "a server can have only one NFSv4 root; remove `fsid=0` from one share, or from both";
             both(format!("both have `fsid=0` on `{server}`"), help);
+        }
+        let [one, other] = [first, second].map(|share| own_fsid(&effective(&share.options)));
+        if *server == second.server
+            && first.elsewhere.is_none()
+            && first.path != second.path
+            && one.is_some()
+            && one == other
+        {
+            let free =
+                free_fsids(all.iter().map(|share| effective(&share.options))).next().unwrap_or_default();
+            let help = format!("give `{}` another one, such as `fsid={free}`", second.name);
+            both(
+                format!("have the same `fsid` on `{server}`, so clients of one get the files of the other"),
+                &help,
+            );
         }
         if let (Some(one), Some(other)) = (&first.mount, &second.mount)
             && let Some(node) = one.on.iter().find(|node| one.at == other.at && other.on.contains(node))

@@ -133,9 +133,9 @@ pub fn moved(node: &Node, interfaces: &[Interface], advertised: &str) -> Option<
     };
     Some(Finding::of(
         &node.name,
-        format!("{} advertises {ip}, {cause}; an advertised address is fixed when a node joins", node.name),
+        format!("{} advertises {ip}, {cause}", node.name),
         format!(
-            "give the host {ip} back, or let it join again with its new address: `skep swarm leave {}`, then `skep up`",
+            "give the host {ip} back; or write its new address to `advertise:` of {}, and run `skep up`",
             node.name
         ),
     ))

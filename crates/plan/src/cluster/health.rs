@@ -156,22 +156,24 @@ impl Health {
         let (inventory, membership) = (view.inventory, view.membership());
         let Some(roster) = &membership.ours else {
             let lost = membership.lost_state(view).or_else(|| membership.unused_backup(view));
-            return vec![(
-                FindingKind::NoLeader,
-                lost.unwrap_or_else(|| self.without_swarm(inventory, membership)),
-            )];
+            let general = || lost.unwrap_or_else(|| self.without_swarm(inventory, membership));
+            let is_explained = inventory.managers().any(|node| membership.causes.contains_key(&node.name));
+            let all = membership.causes.values().cloned().chain((!is_explained).then(general));
+            return Vec::from_iter(all.reduce(both).map(|finding| (FindingKind::NoLeader, finding)));
         };
         let of_managers = match self.tolerance {
-            _ if self.leader.is_none() => FindingKind::NoLeader,
+            _ if self.leader.is_none() || !self.managers.decide() => FindingKind::NoLeader,
             0 => FindingKind::NoSpareManager,
             _ => FindingKind::Other,
         };
-        let mut findings = Vec::from_iter(self.leadership(inventory).map(|finding| (of_managers, finding)));
+        let causes = membership.causes.values().map(|cause| (FindingKind::MemberDown, cause.clone()));
+        let mut findings =
+            Vec::from_iter(causes.chain(self.leadership(inventory).map(|finding| (of_managers, finding))));
         findings.extend(roster.old_name(inventory).map(|name| {
             let message = format!("the swarm is called {name}, but the inventory calls it {}", self.name);
             (FindingKind::Other, Finding::new(&[], message, other_name(name, &roster.cluster.id)))
         }));
-        for node in &inventory.nodes {
+        for node in inventory.nodes.iter().filter(|node| !membership.causes.contains_key(&node.name)) {
             let member = self.member(&node.name);
             let is_down = member.is_some_and(|member| !member.is_up());
             // The full disk is why `skep up` does not promote it.
@@ -205,7 +207,7 @@ impl Health {
     pub fn leadership(&self, inventory: &Inventory) -> Option<Finding> {
         let Managers { total, reachable } = self.managers;
         let (needed, spare, planned) = (self.quorum, self.tolerance, tolerance(inventory.managers().count()));
-        if self.leader.is_none() {
+        if self.leader.is_none() || reachable < needed {
             let message = format!(
                 "the swarm has no leader: {reachable} of {total} managers answer, {needed} are needed"
             );
@@ -228,6 +230,9 @@ impl Health {
     #[doc(hidden)]
     pub fn node_finding(&self, node: &Node, membership: &Membership) -> Option<Finding> {
         let name = &node.name;
+        if let Some(cause) = membership.causes.get(name) {
+            return Some(cause.clone());
+        }
         let (message, help) = match self.member(name) {
             None => (
                 format!("{name} is {}", missing_node(node, membership).why),
@@ -253,6 +258,15 @@ impl Health {
         };
         Some(Finding::of(name, message, help))
     }
+}
+
+/// A swarm without a leader has one finding, which names all causes.
+fn both(mut first: Finding, next: Finding) -> Finding {
+    first.message = format!("{}; {}", first.message, next.message);
+    first.nodes.extend(next.nodes);
+    let new: Vec<_> = next.remedy.into_iter().filter(|help| !first.remedy.contains(help)).collect();
+    first.remedy.extend(new);
+    first
 }
 
 fn node_health(name: Option<&NodeName>, record: &SwarmNode) -> NodeHealth {

@@ -17,6 +17,9 @@ use crate::words::list;
 pub(crate) fn help(membership: &Membership, managers: &BTreeSet<&String>) -> String {
     let own: Vec<(&NodeName, &OnDisk)> =
         membership.on_disk.iter().filter(|(_, files)| files.manager).collect();
+    if let Some(cause) = own.iter().find_map(|(name, _)| membership.causes.get(*name)) {
+        return cause.help();
+    }
     let total = managers.len().max(own.len());
     if total == 0 {
         return "bring back its managers".to_owned();
@@ -56,7 +59,7 @@ pub(crate) fn help(membership: &Membership, managers: &BTreeSet<&String>) -> Str
 
     let known = if known.is_empty() { String::new() } else { format!(" ({known})") };
     format!(
-        "bring back enough of its managers{known}: {} of {total} have to run; only if they are lost for good: {RECOVER}",
+        "bring back enough of its managers{known}: {} of {total} have to run. If they have new addresses, `skep scan` finds them; only if they are lost for good: {RECOVER}",
         quorum(total)
     )
 }
@@ -130,6 +133,7 @@ mod tests {
     fn membership(hosts: &[(&str, OnDisk, NodeStanding)]) -> Membership {
         let named = |name: &str| NodeName::from(name);
         Membership {
+            causes: Default::default(),
             obstacles: Default::default(),
             blocked_managers: Vec::new(),
             ours: None,
@@ -164,7 +168,7 @@ mod tests {
         let left = [("n1", n1, unplaced()), ("n2", n2, unplaced()), ("n3", files(false, 0), unplaced())];
         let told = told(&left, 5);
         assert!(
-            told.contains("3 of 5 have to run; only if they are lost for good: `skep swarm recover`"),
+            told.contains("3 of 5 have to run. If they have new addresses, `skep scan` finds them; only if they are lost for good: `skep swarm recover`"),
             "{told}"
         );
     }

@@ -60,7 +60,7 @@ impl Membership {
     }
 }
 
-fn restore(view: &View<'_>) -> String {
+pub(crate) fn restore(view: &View<'_>) -> String {
     match &view.history.backup {
         None => "restore a backup with `skep swarm restore FILE`; this computer knows none".to_owned(),
         Some((made, path)) => format!(

@@ -16,7 +16,9 @@ use standing::{
 
 use super::quorum::Managers;
 use crate::cluster::on_disk::OnDisk;
-use crate::cluster::{AVAILABILITY_LABEL, Host, Obstacles, SWARM_LABEL, View, labelled_name, leaderless};
+use crate::cluster::{
+    AVAILABILITY_LABEL, Finding, Host, Obstacles, SWARM_LABEL, View, labelled_name, leaderless,
+};
 use crate::facts::SwarmNode;
 use crate::facts::engine::Cluster;
 use crate::facts::unmounted::Unmounted;
@@ -43,6 +45,8 @@ pub struct Membership {
     pub(crate) obstacles: Obstacles,
     /// The managers of the inventory that have an obstacle.
     pub(crate) blocked_managers: Vec<NodeName>,
+    /// What is wrong on hosts themselves. It explains all else that is wrong with them.
+    pub(crate) causes: BTreeMap<NodeName, Finding>,
 }
 
 /// Our swarm as one of its managers knows it.
@@ -247,7 +251,20 @@ impl Membership {
         let obstacles = view.obstacles.clone();
         let managers = inventory.managers().map(|node| node.name.clone());
         let blocked_managers = managers.filter(|name| obstacles.contains_key(name)).collect();
-        Self { ours, others, standings, on_disk, split, addresses, hostnames, obstacles, blocked_managers }
+        let causes = BTreeMap::new();
+        let all = Self {
+            ours,
+            others,
+            standings,
+            on_disk,
+            split,
+            addresses,
+            hostnames,
+            obstacles,
+            blocked_managers,
+            causes,
+        };
+        Self { causes: all.find_causes(view), ..all }
     }
 
     /// The members of our swarm. Empty if no manager answers.
@@ -273,7 +290,11 @@ impl Membership {
         let by_id = self.standings.iter().find(
             |(_, standing)| matches!(standing, NodeStanding::Member { node_id, .. } if *node_id == member.id),
         );
-        by_id.map(|(name, _)| name).or_else(|| {
+        // A host that cannot work for a cause of its own still has the certificate of its membership.
+        let by_files = || {
+            self.causes.keys().find(|name| self.on_disk.get(*name).is_some_and(|it| it.node_id == member.id))
+        };
+        by_id.map(|(name, _)| name).or_else(by_files).or_else(|| {
             let label = labelled_name(member)?;
             let (name, standing) = self.standings.iter().find(|(name, _)| name.0 == *label)?;
             // The label counts only if the host or its engine is off. A host that answers reports its own node ID.

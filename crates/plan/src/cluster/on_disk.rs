@@ -52,7 +52,7 @@ impl OnDisk {
 }
 
 /// The IP address that a host advertises. Only its engine knows it if the user gave none when the node joined.
-fn address(host: &Host) -> &str {
+pub(super) fn address(host: &Host) -> &str {
     match (ip(&host.facts.swarm_files.address), &host.facts.engine) {
         ("", Engine::Running(running)) => &running.swarm.node_addr,
         (address, _) => address,

@@ -15,6 +15,9 @@ pub(crate) fn remedy_like(node: &NodeName, hosts: &str, membership: &Membership)
 /// What to do about `hosts`: one host, or several with the same problem. The advice is never to leave a swarm: skep
 /// cannot know who needs another one, and without a leader, a node may be the last one that knows ours.
 pub fn remedy(hosts: &str, standing: &NodeStanding, membership: &Membership) -> String {
+    if let Some(cause) = membership.causes.get(&hosts.into()) {
+        return cause.help();
+    }
     let has_leader = membership.ours.is_some();
     match standing {
         NodeStanding::Outside if membership.standings.iter().all(|(_, other)| other == standing) => {

@@ -21,7 +21,7 @@ use crate::plan::{Action, PhaseName, Plan, Step, validate};
 use crate::resource::{Change, Key, Resource, basics};
 use crate::words::list;
 
-/// Gives a host an identity of its own. A repair that was interrupted can be done again.
+/// Gives a host an identity of its own, or lets its engine start again. A repair that was interrupted can be done again.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Repair {
@@ -40,6 +40,13 @@ pub enum Repair {
         root: String,
         /// The swarm membership of another host that the engine has copied, if any.
         member: Option<CopiedMembership>,
+    },
+    /// A file with which the engine does not start is set aside.
+    DamagedFile {
+        /// Its path.
+        path: std::path::PathBuf,
+        /// The unit that reads it: `docker` or `containerd`.
+        unit: String,
     },
 }
 
@@ -74,6 +81,9 @@ impl Repair {
             Self::MachineId { .. } => "make a machine-id of its own".to_owned(),
             Self::Hostname(change) => change.describe().title,
             Self::HostKeys => "make SSH host keys of its own, and record them on this computer".to_owned(),
+            Self::DamagedFile { path, unit } => {
+                format!("rename {0} to {0}.damaged, and start {unit}", path.display())
+            }
             Self::Engine { member: None, .. } => OWN_ID.to_owned(),
             Self::Engine { member: Some(CopiedMembership { id, of }), .. } => {
                 format!("forget the copied membership of {id}, which {of} keeps, and {OWN_ID}")

@@ -149,11 +149,15 @@ pub fn nfs_clients(inventory: &Inventory, node: &Node, host: &Host) -> Result<Op
     Ok(Some(networks))
 }
 
-/// Whether a step outside `--limit` is needed, because its node would shut one of the chosen nodes out.
+/// Whether a step outside `--limit` is needed, because its node would shut one of the chosen nodes out, or would stay
+/// open to a machine that has left.
 pub(super) fn admits_chosen(view: &View<'_>, members: &Members, change: &own_unit::Change) -> bool {
     let Some(before) = change.before.get(&own_unit::folder(NAME).join(RULES)) else { return false };
     let mut needed = view.chosen().flat_map(|node| members.rules_of(&node.name.0));
-    !change.after.files.is_empty() && needed.any(|rule| !before.lines().any(|line| line.trim() == rule))
+    let admits = needed.any(|rule| !before.lines().any(|line| line.trim() == rule));
+    let is_gone =
+        |line: &str| line.ends_with(members::OTHERS) && members.rules().all(|rule| rule != line.trim());
+    !change.after.files.is_empty() && (admits || before.lines().any(is_gone))
 }
 
 /// What the firewall leaves open.

@@ -17,7 +17,7 @@ pub use places::{
 };
 #[doc(hidden)]
 pub use places::{GIVEN_FILES, KEY_REFUSED, LOGIN_KEY};
-pub use settings::{KnownNode, SETTINGS_VERSION, Settings, needs_agents, watches};
+pub use settings::{KnownNode, SETTINGS_VERSION, Settings, needs_agents, ports, watches};
 
 use super::{Action, PhaseName, Plan, Step};
 use crate::cluster::{Finding, Host};

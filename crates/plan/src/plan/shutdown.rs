@@ -96,6 +96,21 @@ pub fn start(view: &View<'_>) -> Plan {
     plan
 }
 
+/// The finding if skep has drained members that are ready. It also says whether no member takes tasks.
+#[doc(hidden)]
+pub fn not_started(view: &View<'_>) -> Option<(Finding, bool)> {
+    let membership = view.membership();
+    let waiting =
+        membership.records().filter(|it| it.labels.contains_key(AVAILABILITY_LABEL) && it.state == "ready");
+    let waiting = Vec::from_iter(waiting.filter_map(|record| membership.name_of(record).cloned()));
+    let is_whole = membership.records().all(|record| record.availability == "drain");
+    let message = match is_whole {
+        true => "the services have been stopped since `skep shutdown`".to_owned(),
+        false => format!("skep has drained {}, and has not made it available again", join(&waiting)),
+    };
+    (!waiting.is_empty()).then(|| (Finding::new(&[], message, "run `skep start`"), is_whole))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

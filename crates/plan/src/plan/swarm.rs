@@ -1,6 +1,7 @@
 //! Plans changes of the swarm, in an order that never loses its quorum. The functions are pure.
 
 mod action;
+mod addresses;
 pub mod interruption;
 mod joins;
 mod labels;

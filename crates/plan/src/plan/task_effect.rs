@@ -86,6 +86,8 @@ impl Action {
             Self::Repair(Repair::MachineId { .. } | Repair::Hostname(_) | Repair::HostKeys) => {
                 TaskEffect::None
             }
+            // Its engine does not run.
+            Self::Repair(Repair::DamagedFile { .. }) => TaskEffect::None,
             Self::Change(_) | Self::Local(_) | Self::FirstLogin(_) | Self::Serve(_) => TaskEffect::None,
         }
     }
@@ -108,7 +110,7 @@ impl SwarmAction {
             ResumeTasks { node_ids } => TaskEffect::Resumes(node_ids),
             PauseTasks => TaskEffect::DrainsAll(Absence::UntilStart),
             Dissolve { .. } => TaskEffect::DrainsAll(Absence::ForGood),
-            RestartEngine { .. } | SaveState { .. } | SetAside { .. } | Revive { .. } => {
+            RestartEngine { .. } | SaveState { .. } | SetAside { .. } | Revive { .. } | Readdress { .. } => {
                 TaskEffect::StopsEngine(Absence::Step)
             }
             Join { role, .. } | FinishJoin { role, .. } => TaskEffect::Joins(*role),

@@ -18,6 +18,7 @@ use crate::world::World;
 /// What is observed on a host that has nothing of what the inventory wants.
 pub(super) fn bare(key: &Key) -> Observed {
     match key {
+        Key::SwarmAddresses(()) => Observed::SwarmAddresses(()),
         Key::Packages(_) => Observed::Packages(packages::Observed::default()),
         Key::Directory(_) => Observed::Directory(directory::Observed::Absent),
         Key::File(_) => Observed::File(file::Observed::Absent),
@@ -41,7 +42,9 @@ pub(super) fn bare(key: &Key) -> Observed {
         Key::Sysctl(_) => {
             Observed::Sysctl(sysctl::Observed { running: Some("0".to_owned()), configured: None })
         }
-        Key::Daemon(()) => Observed::Daemon(daemon::Observed { text: None, running: false, stale: false }),
+        Key::Daemon(()) => {
+            Observed::Daemon(daemon::Observed { text: None, running: false, stale: false, written: vec![] })
+        }
         Key::Exports(_) => Observed::Exports(exports::Observed {
             text: None,
             served: Vec::new(),
@@ -89,6 +92,7 @@ fn as_told(mut entry: exports::ExportEntry) -> exports::ExportEntry {
 /// What is observed on a host where this resource is as wanted.
 pub(super) fn settled(resource: &Resource) -> Observed {
     match resource {
+        Resource::SwarmAddresses(_) => Observed::SwarmAddresses(()),
         Resource::Packages(packages::Desired { install, .. }) => Observed::Packages(packages::Observed {
             installed: install.iter().map(|name| (name.clone(), "1".to_owned())).collect(),
             ..Default::default()
@@ -131,6 +135,7 @@ pub(super) fn settled(resource: &Resource) -> Observed {
             text: serde_json::to_string(options).ok(),
             running: true,
             stale: false,
+            written: vec![],
         }),
         Resource::Exports(exports::Desired { text, entries, .. }) => Observed::Exports(exports::Observed {
             text: (!text.is_empty()).then(|| text.clone()),
@@ -283,7 +288,7 @@ fn options_are_written_before_the_engines_first_start_and_later_for_a_running_on
     let members = [("n1", crate::inventory::model::Role::Manager)];
     let mut world = on_settled_hosts(world.swarm("c1", Some("home"), &members));
     let host = world.hosts.get_mut(&NodeName::from("n1")).unwrap();
-    let before = daemon::Observed { text: None, running: true, stale: false };
+    let before = daemon::Observed { text: None, running: true, stale: false, written: vec![] };
     host.observed.insert(Key::Daemon(()), Ok(Observed::Daemon(before)));
     let plan = make(&world.view());
     assert!(titles(&plan)[0].starts_with("engine n1: "), "{:?}", titles(&plan));
@@ -297,7 +302,7 @@ fn options_that_no_swarm_works_with_are_named_where_skep_has_none_of_its_own() {
             Some("home"),
             &[("n1", crate::inventory::model::Role::Manager)],
         ));
-        let there = daemon::Observed { text: Some(text.to_owned()), running: true, stale };
+        let there = daemon::Observed { text: Some(text.to_owned()), running: true, stale, written: vec![] };
         let host = world.hosts.get_mut(&NodeName::from("n1")).unwrap();
         host.observed.insert(Key::Daemon(()), Ok(Observed::Daemon(there)));
         let plan = make(&world.view());

@@ -5,13 +5,34 @@ use serde_json::{Map, Value, json};
 
 use crate::cluster::Host;
 use crate::inventory::model::Inventory;
-use crate::resource::{Key, Observed};
+use crate::resource::{Key, Observed, daemon};
 
 /// The options of an engine, by their names in daemon.json.
 pub type Options = Map<String, Value>;
 
-/// Flags that have another name in daemon.json, where they are lists: `--host` is `hosts`.
-const REPEATED: [&str; 3] = ["host", "log-opt", "default-address-pool"];
+/// Flags that have another name in daemon.json.
+const OTHER_NAMES: [(&str, &str); 20] = [
+    ("host", "hosts"),
+    ("log-opt", "log-opts"),
+    ("default-address-pool", "default-address-pools"),
+    ("default-network-opt", "default-network-opts"),
+    ("default-ulimit", "default-ulimits"),
+    ("registry-mirror", "registry-mirrors"),
+    ("insecure-registry", "insecure-registries"),
+    ("authorization-plugin", "authorization-plugins"),
+    ("node-generic-resource", "node-generic-resources"),
+    ("add-runtime", "runtimes"),
+    ("exec-opt", "exec-opts"),
+    ("storage-opt", "storage-opts"),
+    ("dns-opt", "dns-opts"),
+    ("label", "labels"),
+    ("b", "bridge"),
+    ("D", "debug"),
+    ("G", "group"),
+    ("l", "log-level"),
+    ("p", "pidfile"),
+    ("s", "storage-driver"),
+];
 
 /// All options that the engine has after `skep up`. A plan does not know the command line, because only an audit reads
 /// it.
@@ -23,7 +44,8 @@ pub fn all(inventory: &Inventory, host: &Host) -> Options {
 
 /// The options of daemon.json and of the inventory, which come first.
 pub fn configured(inventory: &Inventory, host: &Host) -> Options {
-    let mut options = in_file(host);
+    let kept = file(host).and_then(|file| file.without_unwanted(&inventory.engine.options).options().ok());
+    let mut options = kept.unwrap_or_default();
     for (name, value) in &inventory.engine.options {
         match (options.get_mut(name), value) {
             (Some(Value::Object(there)), Value::Object(wanted)) => there.extend(wanted.clone()),
@@ -35,10 +57,17 @@ pub fn configured(inventory: &Inventory, host: &Host) -> Options {
 
 /// The options of daemon.json. Empty if the file cannot be read.
 pub fn in_file(host: &Host) -> Options {
-    match host.observed.get(&Key::Daemon(())) {
-        Some(Ok(Observed::Daemon(file))) => file.options().unwrap_or_default(),
-        _ => Options::new(),
-    }
+    file(host).and_then(|file| file.options().ok()).unwrap_or_default()
+}
+
+fn file(host: &Host) -> Option<&daemon::Observed> {
+    if let Ok(Observed::Daemon(file)) = host.observed.get(&Key::Daemon(()))? { Some(file) } else { None }
+}
+
+/// The option that a flag sets, by the flag's name: `--label` sets `labels`.
+pub(crate) fn of_flag(flag: &str) -> &str {
+    let name = flag.trim_start_matches('-');
+    OTHER_NAMES.iter().find(|(flag, _)| *flag == name).map_or(name, |(_, option)| option)
 }
 
 /// The options of the engine's command line.
@@ -74,8 +103,7 @@ fn flags(host: &Host) -> impl Iterator<Item = &str> {
 /// The option that a flag sets, and its value.
 fn option(flag: &str) -> Option<(String, &str)> {
     let (name, value) = flag.strip_prefix("--")?.split_once('=')?;
-    let plural = if REPEATED.contains(&name) { "s" } else { "" };
-    Some((format!("{name}{plural}"), value))
+    Some((of_flag(name).to_owned(), value))
 }
 
 /// A pool as in `--default-address-pool base=10.0.0.0/8,size=24`.

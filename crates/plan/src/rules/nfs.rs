@@ -6,6 +6,7 @@ pub mod directories;
 pub mod export;
 pub mod file_systems;
 pub mod files;
+mod fsids;
 pub mod root;
 
 use std::path::Path;

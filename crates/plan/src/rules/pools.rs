@@ -86,7 +86,19 @@ pub fn of_engine(view: &View<'_>, name: &NodeName, host: &Host) -> Option<(Troub
         };
     }
     if !written {
-        return None;
+        // The engine gives its bridges the first free networks, even if a router leads to one of them.
+        let bridges = host.facts.network.iter().filter(|it| ["docker0", GATEWAY].contains(&it.name.as_str()));
+        let made = bridges
+            .flat_map(|it| &it.addresses)
+            .filter_map(|(ip, prefix)| v4(&IpNet::new(*ip, *prefix).ok()?));
+        let all = pools.iter().filter_map(|(pool, size)| pool.subnets(*size).ok()).flatten();
+        let next = all.filter(|net| avoided.leave_room(&[(*net, net.prefix_len())], 1)).take(needed);
+        let hides = |bridge: Ipv4Net| {
+            let within = |(net, _): &(Ipv4Net, String)| bridge.contains(net);
+            Some((bridge.trunc(), neighbours(&host.facts).find(within)?.1))
+        };
+        let (bridge, who) = made.chain(next).find_map(hides)?;
+        return found(Trouble::Overlap, format!("a bridge of the engine takes {bridge}, and so hides {who}"));
     }
     let hidden = |pool: &Ipv4Net| neighbours(&host.facts).find(|(net, _)| overlap(net, pool));
     let (pool, (_, who)) = pools.iter().find_map(|(pool, _)| Some((pool, hidden(pool)?)))?;

@@ -109,6 +109,9 @@ fn stays_down(
             let when = if one.cause == Cause::Constraint { "afterwards" } else { "before this" };
             (format!("{volume} is on {home}"), format!("{when}, {}", how_to_move(input, volume, &other.0)))
         }
+        (None, _) if input.swarm.is_shut_down() => {
+            ("the swarm is shut down".to_owned(), "run `skep start` first".to_owned())
+        }
         (None, _) => (
             "none of its nodes takes tasks".to_owned(),
             "activate one first: `skep node activate NODE`".to_owned(),

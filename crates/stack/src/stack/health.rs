@@ -9,7 +9,7 @@ use super::placement::eligible;
 use super::plan::{Observed, advice};
 use super::replicas::{Replica, Replicas};
 use super::tasks::cause;
-use crate::cluster::Finding;
+use crate::cluster::{AVAILABILITY_LABEL, Finding};
 use crate::docker::Node;
 use crate::docker::Task;
 use crate::words::{count, list};
@@ -95,6 +95,16 @@ impl ServiceHealth {
             }
             (_, Some(stack)) => format!("see `skep stack ps {stack}` and `skep stack logs {}`", self.service),
         }
+    }
+}
+
+impl Observed {
+    /// Whether `skep shutdown` has stopped all services.
+    #[doc(hidden)]
+    pub fn is_shut_down(&self) -> bool {
+        let nodes = || self.nodes.iter().map(Node);
+        nodes().all(|node| node.is_drained())
+            && nodes().any(|node| node.labels().get(AVAILABILITY_LABEL).is_some())
     }
 }
 
@@ -185,6 +195,7 @@ impl Replicas<'_> {
             return String::new();
         }
         match (nodes.iter().find(|node| !node.is_down()), nodes.first()) {
+            _ if self.observed.is_shut_down() => "; no node takes tasks until `skep start`".to_owned(),
             (Some(idle), _) => format!("; {0} takes no tasks until `skep node activate {0}`", idle.name()),
             // A node that went down with a task is named anyway.
             (None, Some(down)) if self.about_lost_nodes().is_empty() => format!("; {} is down", down.name()),

@@ -28,6 +28,9 @@ pub struct HostAnswer {
     pub missing: BTreeSet<PathBuf>,
     /// Whether its kernel lacks IP_VS, which distributes requests to the tasks.
     pub lacks_ip_vs: bool,
+    /// Whether its kernel lacks ESP, which carries encrypted networks.
+    #[doc(hidden)]
+    pub lacks_esp: bool,
     /// The ports of its programs.
     pub listeners: BTreeSet<Listener>,
     /// The volume plugins that are programs beside its engine. None if that is not known.
@@ -145,6 +148,27 @@ pub(crate) fn findings_with_disks(
     (errors, warnings)
 }
 
+/// The nodes on which these services may run.
+#[doc(hidden)]
+pub fn nodes_of<'w>(work: impl Iterator<Item = &'w ServiceChange>, nodes: &[Value]) -> BTreeSet<NodeName> {
+    work.flat_map(|work| names(&work.spec, nodes)).collect()
+}
+
+/// Refuses an encrypted network between nodes of which one lacks ESP. The tasks would run, and reach no other node.
+pub(crate) fn without_esp(
+    network: &str,
+    on: &BTreeSet<NodeName>,
+    seen: &BTreeMap<NodeName, HostAnswer>,
+) -> Option<Finding> {
+    let without = Vec::from_iter(on.iter().filter(|name| seen.get(*name).is_some_and(|it| it.lacks_esp)));
+    let message = format!(
+        "the encrypted network `{network}` would carry nothing: the kernel of {} lacks CONFIG_INET_ESP",
+        list(&without)
+    );
+    let help = "boot a kernel that has it, or use a network without `encrypted`";
+    (on.len() > 1 && !without.is_empty()).then(|| advice(message, help))
+}
+
 fn unknown_plugins(
     work: &[ServiceChange],
     nodes: &[Value],
@@ -181,6 +205,11 @@ fn taken_ports(spec: &Value, nodes: &[Value], seen: &BTreeMap<NodeName, HostAnsw
         for (program, on) in programs {
             let (is_error, effect, help) = match program {
                 "sshd" => (true, "you could no longer log in", "publish another port, such as `2222:22`"),
+                // The kernel cuts the name of a program.
+                "systemd-resolve" if port.on_host => {
+                    (is_global(spec) || on.len() == all.len(), "tasks cannot start there", RESOLVED)
+                }
+                "systemd-resolve" => (false, "would get no more connections", RESOLVED),
                 _ if port.on_host => {
                     (is_global(spec) || on.len() == all.len(), "tasks cannot start there", OTHER_PORT)
                 }
@@ -193,6 +222,10 @@ fn taken_ports(spec: &Value, nodes: &[Value], seen: &BTreeMap<NodeName, HostAnsw
     }
     findings
 }
+
+const RESOLVED: &str = "on these nodes, write the lines `[Resolve]` and `DNSStubListener=no` to \
+    /etc/systemd/resolved.conf.d/no-stub.conf, then run `ln -sf /run/systemd/resolve/resolv.conf /etc/resolv.conf` and \
+    `systemctl restart systemd-resolved`; they keep their name servers";
 
 const OTHER_PORT: &str = "publish another port, or move that program to another port";
 
@@ -273,6 +306,24 @@ mod tests {
         assert!(errors[0].message.contains("no /srv/x on n2 and n3") && warnings.is_empty(), "{errors:?}");
         let (errors, warnings) = findings(&workers, &nodes, &seen(&HostAnswer::default()));
         assert!(warnings[0].message.contains("no /srv/x on n2,") && errors.is_empty(), "{warnings:?}");
+    }
+
+    #[test]
+    fn the_stub_of_resolved_is_switched_off_and_encryption_needs_esp() {
+        let nodes = [json!({"ID": "n1", "Spec": {"Labels": {NODE_LABEL: "n1"}}})];
+        let port = json!({"PublishMode": "host", "PublishedPort": 53, "Protocol": "udp"});
+        let dns = work(json!({"Name": "s_dns", "EndpointSpec": {"Ports": [port]}}));
+        let listeners = crate::stack::listeners::read(
+            r#"udp UNCONN 0 0 127.0.0.53%lo:53 0.0.0.0:* users:(("systemd-resolve",pid=1))"#,
+        );
+        let seen = BTreeMap::from([(
+            "n1".into(),
+            HostAnswer { listeners, lacks_esp: true, ..HostAnswer::default() },
+        )]);
+        assert!(findings(&dns, &nodes, &seen).0[0].help().contains("DNSStubListener=no"));
+        assert_eq!(without_esp("safe", &["n1".into()].into(), &seen), None, "nothing leaves the node");
+        let refusal = without_esp("safe", &["n1".into(), "n2".into()].into(), &seen).unwrap();
+        assert!(refusal.message.contains("of n1 lacks CONFIG_INET_ESP"));
     }
 
     #[test]

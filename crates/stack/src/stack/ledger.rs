@@ -57,6 +57,9 @@ pub struct CommitRecord {
     pub tries_left: u8,
     /// The parts of the inventory that wait for `skep up`, and the services that wait for those.
     pub waiting: Vec<String>,
+    /// Those of them that `skep up` or `skep node` has changed since, so the repository is what lacks something.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ahead: Vec<String>,
     /// How each service has compared with the commit, by stack and name. None if the files could not be read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compared: Option<BTreeMap<String, BTreeMap<String, ServiceRecord>>>,

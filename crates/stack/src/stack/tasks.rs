@@ -80,7 +80,11 @@ pub fn cause(task: &Value) -> String {
 /// What to do about a message of an engine or a program, if skep knows it.
 pub fn hint(message: &str) -> Option<&'static str> {
     const NO_NFS: &str = "the node's kernel lacks this file system; `skep audit` names the module";
-    const HINTS: [(&str, &str); 3] = [
+    const HINTS: [(&str, &str); 4] = [
+        (
+            "port is already allocated",
+            "another container has the port; if `docker ps` shows none, `skep up` frees it",
+        ),
         ("unknown filesystem type", NO_NFS),
         (": no such device", NO_NFS),
         (

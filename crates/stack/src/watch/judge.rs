@@ -83,6 +83,13 @@ pub fn judge(input: &LookInput<'_>) -> Look {
     let busy = busy(view, &troubles);
     let unfinished = volume_labels::unfinished(view).into_iter().filter(|_| busy.nodes.is_empty());
     problems.extend(unfinished.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
+    if let Some((finding, is_whole)) = plan::shutdown::not_started(view).filter(|_| busy.nodes.is_empty()) {
+        use ProblemKind::{Crashes, FewTasks, FloatingAddress, NoTask, NotAsCommitted};
+        problems.retain(|it| {
+            !is_whole || ![NoTask, FewTasks, Crashes, FloatingAddress, NotAsCommitted].contains(&it.kind)
+        });
+        problems.insert(0, Problem::new(ProblemKind::Differs, Subject::Swarm, finding));
+    }
     // The first one stays, and that is the one with the exact cause.
     problems.sort_by(|one, other| (one.kind, &one.subject).cmp(&(other.kind, &other.subject)));
     problems.dedup_by(|one, other| one.is_same(other));

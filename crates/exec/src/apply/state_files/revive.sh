@@ -49,5 +49,5 @@ my $engine = IO::Socket::UNIX->new("/var/run/docker.sock") or die "docker.sock: 
 print $engine "POST /swarm/init HTTP/1.0\r\nContent-Type: application/json\r\nContent-Length: ", length $body,
     "\r\n\r\n$body";
 my $answer = join "", <$engine>;
-$answer =~ m{^HTTP/1\.\d 200|\Q$options_kept\E} or die "$answer\n";
+$answer =~ m{^HTTP/1\.\d 200|\Q$options_kept\E} or die(($answer =~ /"message":"(.*)"/ ? $1 : "the engine refuses") . "\n");
 END

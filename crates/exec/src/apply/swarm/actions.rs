@@ -2,14 +2,15 @@
 
 use tokio::time::sleep;
 
-use super::{Attempt, PAUSE, StepError, labels_receipt};
+use super::{Attempt, PAUSE, StepError, keep_labels, labels_receipt};
 use crate::apply::Executor;
-use crate::apply::state_files::StateFiles;
-use crate::cluster::kept_labels;
+use crate::apply::state_files::{NODE_KEY, StateFiles};
 use crate::engine::{self, Engine, Error};
 use crate::host::Fault;
 use crate::inventory::model::{NodeName, Role};
 use crate::plan::swarm::{SwarmAction, SwarmReceipt};
+use crate::resource::Change;
+use crate::resource::swarm_addresses::Addresses;
 
 type Done = Result<Option<SwarmReceipt>, Fault>;
 
@@ -100,13 +101,7 @@ impl Executor<'_> {
                 self.tell(node, async |manager| manager.adopt(name).await).await
             }
             KeepLabels { name, labels } => {
-                let (key, value) =
-                    (format!("{}{name}", kept_labels::PREFIX), serde_json::json!(labels).to_string());
-                let keep = async |manager: &Engine| match labels.is_empty() {
-                    true => manager.unlabel_swarm(&key).await,
-                    false => manager.label_swarm(&key, &value).await,
-                };
-                self.tell(node, keep).await
+                self.tell(node, async |manager| keep_labels(manager, name, labels).await).await
             }
             Release { .. } => self.tell(node, Engine::release).await,
             Configure { task_history } => {
@@ -120,6 +115,16 @@ impl Executor<'_> {
                 .await
             }
             RestartEngine { node_id } => self.restart_engine(node, node_id).await.map(|()| None),
+            &Readdress { ref root, advertise, ref managers, log, locked } => {
+                let folder = root.join("swarm");
+                let own =
+                    || if locked { NODE_KEY.into() } else { folder.join("certificates/swarm-node.key") };
+                let key_file = log.then(own);
+                let addresses = Addresses { folder, own: advertise, managers: managers.clone(), key_file };
+                self.change(node, &Change::SwarmAddresses(addresses)).await?;
+                swarm.await_engine(node).await;
+                Ok(None)
+            }
             SaveState { root } => self.save_state(node, root).await.map(|()| None),
             SetAside { root } => self.set_aside(node, root).await.map(|()| None),
             &Revive { ref root, advertise, from_backup, locked } => {

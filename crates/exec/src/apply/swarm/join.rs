@@ -1,12 +1,12 @@
 //! Makes nodes members: of a new swarm, of ours, or of ours again.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
 use tokio::time::timeout;
 
-use super::{Attempt, StepError};
+use super::{Attempt, StepError, keep_labels};
 use crate::apply::Executor;
 use crate::cluster::membership::{is_ready, kept};
 use crate::cluster::waits;
@@ -182,6 +182,10 @@ impl Attempt<'_> {
             swarm.managers_reach(node, advertise).await?;
         }
         let (record, local) = (manager.record(old_id).await?, own.local().await?);
+        // A run that is killed before the node has its labels again must not lose them.
+        if let Some(record) = &record {
+            keep_labels(&manager, node, &kept(record).0).await?;
+        }
         // An engine reports no node ID if swarm mode does not work on it.
         if local.state != SwarmState::Inactive && (local.node_id.is_empty() || local.node_id == old_id) {
             if record.as_ref().is_some_and(is_ready)
@@ -209,6 +213,6 @@ impl Attempt<'_> {
         if availability != "active" {
             manager.set_availability(&new_id, &availability).await?;
         }
-        Ok(())
+        Ok(keep_labels(&manager, self.node, &BTreeMap::new()).await?)
     }
 }

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::UNIT;
 use crate::cluster::{Finding, Host, View};
 use crate::facts::Engine;
-use crate::facts::engine::setup::{Command, SNAP_DATA};
+use crate::facts::engine::setup::{Command, SNAP_DATA, UNFIT_FILE_SYSTEMS};
 use crate::inventory::model::NodeName;
 use crate::plan::draft::Draft;
 use crate::plan::swarm::SwarmAction;
@@ -92,9 +92,10 @@ fn obstacles(view: &View<'_>, host: &Host, steps: &[&Step]) -> Vec<Obstacle> {
     let program = setup.command.as_ref().and_then(|command| program(command, coming(host, steps)));
     let listening = listening(&hosts(view, host), setup.command.as_ref());
     let options = setup.options_link.as_deref().filter(|_| steps.iter().any(|step| writes_options(step)));
-    let options = options.map(link).into_iter().chain(feature(host, steps));
+    let options = options.map(link).into_iter().chain(feature(host, steps)).chain(unfit_root(host, steps));
     let options = options.map(|problem| Obstacle { stops: Stops::Options, problem });
-    masked.chain(shim).chain(program).chain(listening).map(start).chain(options).collect()
+    let twice = also_a_flag(view, host);
+    masked.chain(shim).chain(program).chain(listening).map(start).chain(options).chain(twice).collect()
 }
 
 /// Reports the package with podman's `docker` command, because no engine can be installed beside it.
@@ -210,14 +211,62 @@ fn listening(hosts: &[String], command: Option<&Command>) -> Option<Problem> {
     })
 }
 
+/// Reports an option that the engine's command line sets too, because dockerd does not start then.
+fn also_a_flag(view: &View<'_>, host: &Host) -> Option<Obstacle> {
+    let (setup, options) = (&host.facts.engine_setup, engine_options::configured(view.inventory, host));
+    let named = setup.flags.iter().map(|flag| (flag, engine_options::of_flag(flag)));
+    let (flag, option) =
+        named.into_iter().find(|(_, option)| *option != "hosts" && options.contains_key(*option))?;
+    let (stops, place) = match (
+        engine_options::in_file(host).contains_key(option),
+        view.inventory.engine.options.contains_key(option),
+    ) {
+        (false, _) => (Stops::Options, "`engine.options`"),
+        (true, true) => (Stops::Start, "`engine.options`"),
+        (true, false) => (Stops::Start, daemon::FILE),
+    };
+    let file = &setup.command.as_ref()?.file;
+    let command = match file.starts_with("/etc") {
+        true => {
+            format!("remove `{flag}` from {} and run `systemctl daemon-reload` on the host", file.display())
+        }
+        false => format!("remove `{flag}` from `DOCKER_OPTS` in /etc/default/docker, if it is there"),
+    };
+    let message = format!(
+        "the engine does not start with `{option}` in {place}, because its command line has `{flag}` too"
+    );
+    Some(Obstacle {
+        stops,
+        problem: Problem::new(message, format!("remove `{option}` from {place}; or {command}")),
+    })
+}
+
+/// Reports a new `data-root` on a file system that cannot hold the data.
+fn unfit_root(host: &Host, steps: &[&Step]) -> Option<Problem> {
+    let options = written_options(steps)?;
+    let root = Path::new(options.get("data-root")?.as_str()?);
+    // The map has a mount point before those below it.
+    let (at, kind) = host.facts.engine_setup.file_systems.iter().rfind(|(at, _)| root.starts_with(at))?;
+    let (root, at) = (root.display(), at.display());
+    UNFIT_FILE_SYSTEMS.contains(&kind.as_str()).then(|| Problem {
+        message: format!(
+            "the engine cannot keep its data in {root}: {at} has {kind}, which lacks owners and links"
+        ),
+        help: "choose a `data-root` on a disk with ext4 or xfs".to_owned(),
+    })
+}
+
+fn written_options(steps: &[&Step]) -> Option<engine_options::Options> {
+    steps.iter().find_map(|step| match &step.action {
+        Action::Change(Change::Daemon(change)) => serde_json::from_str(change.after.as_deref()?).ok(),
+        _ => None,
+    })
+}
+
 /// Reports options that work in a swarm only with newer engines.
 fn feature(host: &Host, steps: &[&Step]) -> Option<Problem> {
     let running = host.engine()?;
-    let written = steps.iter().find_map(|step| match &step.action {
-        Action::Change(Change::Daemon(change)) => change.after.as_deref(),
-        _ => None,
-    });
-    let options = serde_json::from_str(written?).ok()?;
+    let options = written_options(steps)?;
     let is_old = is_older(&running.version, daemon::swarm::FEATURE_SINCE);
     (is_old && daemon::swarm::needs_feature(&options)).then(|| Problem {
         message: format!(

@@ -4,13 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::{NAME, RULES};
+use crate::cluster::new_address::NewAddress;
 use crate::cluster::{View, advertise};
 use crate::facts::SwarmNode;
 use crate::inventory::model::{Node, NodeName};
+use crate::plan::floating;
 use crate::resource::own_unit;
 
 /// The name of all members that the inventory lacks. No node can have it.
-const OTHERS: &str = "(not in the inventory)";
+pub(super) const OTHERS: &str = "(not in the inventory)";
 
 /// What all nodes must know of the swarm.
 #[derive(Debug, Default)]
@@ -34,13 +36,18 @@ impl Members {
             addresses.insert(node.name.0.clone(), known.unwrap_or_else(guessed));
         }
         let is_other = |record: &&SwarmNode| membership.name_of(record).is_none();
-        let (others, data_path) = match membership.ours.is_none() && noted.data_path > 0 {
+        let (others, data_path): (BTreeSet<_>, _) = match membership.ours.is_none() && noted.data_path > 0 {
             true => (noted.addresses.remove(OTHERS).unwrap_or_default(), noted.data_path),
             false => (
                 membership.records().filter(is_other).filter_map(address).collect(),
                 membership.data_path_port(),
             ),
         };
+        // The old record of a node that joins again has the address of that node.
+        let others = others
+            .into_iter()
+            .filter(|ip| addresses.values().all(|own: &BTreeSet<_>| !own.contains(ip)))
+            .collect();
         addresses.insert(OTHERS.to_owned(), others);
         Self { addresses, data_path }
     }
@@ -76,7 +83,11 @@ impl Members {
 /// A node with a cable and Wi-Fi in one network may send from either, but only from the first address of each. Further ones may
 /// move to other machines, as those of the user's own keepalived do.
 fn seen(view: &View<'_>, node: &Node) -> Option<BTreeSet<IpAddr>> {
-    let facts = &view.hosts.get(&node.name)?.facts;
+    let host = view.hosts.get(&node.name)?;
+    let facts = &host.facts;
+    // VRRP comes from the address in the network of a floating one.
+    let floats =
+        floating::of_node(view.inventory, &node.name).filter_map(|it| floating::link(node, host, it.address));
     let advertised = advertise::current(node, facts).ok()?;
     let is_alike =
         |(ip, prefix): &&(IpAddr, u8)| advertised.contains(ip) && *prefix == advertised.prefix_len();
@@ -86,6 +97,8 @@ fn seen(view: &View<'_>, node: &Node) -> Option<BTreeSet<IpAddr>> {
         links
             .filter_map(|link| Some(link.addresses.iter().find(is_alike)?.0))
             .chain([advertised.addr()])
+            .chain(NewAddress::of(node, host).and_then(|moved| moved.new.ok()))
+            .chain(floats.map(|(_, own)| own.addr().into()))
             .collect(),
     )
 }

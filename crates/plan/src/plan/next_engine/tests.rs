@@ -54,7 +54,8 @@ fn the_next_store_follows_from_release_options_and_old_data() {
         let mut world = World::new("home").manager("n1").engine("n1", engine(version, has_containerd));
         let host = world.host_mut("n1");
         host.facts.swarm_files.has_classic_store = has_old_data;
-        let file = daemon::Observed { text: Some(options.to_owned()), running: true, stale: false };
+        let file =
+            daemon::Observed { text: Some(options.to_owned()), running: true, stale: false, written: vec![] };
         host.observed.insert(Key::Daemon(()), Ok(Observed::Daemon(file)));
         assert_eq!(
             changes_to_containerd(&plan(next), &"n1".into(), host),

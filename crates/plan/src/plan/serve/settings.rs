@@ -24,6 +24,22 @@ pub fn needs_agents(inventory: &Inventory) -> bool {
     watches(inventory) || inventory.serve.as_ref().is_some_and(|serve| updates(&serve.policy))
 }
 
+/// The ports on which other computers reach `skep serve`.
+#[doc(hidden)]
+pub fn ports(inventory: &Inventory) -> impl Iterator<Item = u16> {
+    inventory.serve.iter().flat_map(|serve| {
+        let is_open = serve.page_password.is_some() || serve.page_proxy_secret.is_some();
+        serve
+            .policy
+            .page
+            .as_ref()
+            .filter(|_| is_open)
+            .map(|page| page.port)
+            .into_iter()
+            .chain([serve.policy.port])
+    })
+}
+
 /// The content of `settings.json`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
@@ -46,7 +62,7 @@ pub struct Settings {
     /// The proxy of the engines, which `skep serve` uses too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proxy: Option<Proxy>,
-    /// What the gate needs for updates of images. None if there are none.
+    /// What the gate needs for updates of images, and the page for its floating addresses. None if neither needs it.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub layout: Option<Layout>,
@@ -64,7 +80,9 @@ impl Settings {
             policy: policy.clone(),
             host_sums,
             watches: watches(inventory),
-            layout: (!policy.images.is_empty()).then(|| Layout::of(inventory)),
+            layout: (!policy.images.is_empty()
+                || (policy.page.is_some() && !inventory.swarm.floating.is_empty()))
+            .then(|| Layout::of(inventory)),
             keep_images: inventory.swarm.keep_images,
             proxy: Some(inventory.engine.proxy.clone())
                 .filter(|proxy| proxy.http.is_some() || proxy.https.is_some()),

@@ -67,6 +67,17 @@ pub enum SwarmAction {
         role: Role,
         advertise: IpAddr,
     },
+    /// Writes addresses to the files of a member, while its engine is stopped. It keeps its node ID.
+    Readdress {
+        root: PathBuf,
+        advertise: IpAddr,
+        /// The addresses of the managers, by node ID.
+        managers: BTreeMap<String, IpAddr>,
+        /// Whether they are written to the log of this manager too.
+        log: bool,
+        /// Whether that needs a key file that skep has unlocked.
+        locked: bool,
+    },
     /// Restarts the engine of a member that is down for the managers, although its engine runs and believes that it is
     /// a member.
     RestartEngine { node_id: String },
@@ -171,6 +182,10 @@ impl SwarmAction {
             Rejoin { role, advertise, .. } => {
                 format!("leave the swarm and join again as {role}, advertised at {advertise}")
             }
+            Readdress { root, advertise, .. } => format!(
+                "write its address {advertise} and those of the managers to its files; the old state stays in {}/swarm.skep-old",
+                root.display()
+            ),
             RestartEngine { .. } => "restart docker: the managers do not hear from it".to_owned(),
             Remove { node_id, name, .. } if name.is_empty() => {
                 format!("remove the record {node_id}, which an interrupted join left behind")
@@ -238,7 +253,7 @@ impl SwarmAction {
             _ => Effect::None,
         };
         let exclusion = match self {
-            Drain { .. } | Undrain { .. } => Exclusion::Restart,
+            Drain { .. } | Undrain { .. } | Readdress { .. } => Exclusion::Restart,
             Forget { manager: true, .. } | Demote { .. } | Remove { .. } => Exclusion::Managers,
             _ if self.adds_manager() => Exclusion::Managers,
             _ => Exclusion::Swarm,
@@ -271,7 +286,9 @@ impl SwarmAction {
             }
             Drain { .. } | Undrain { .. } | PauseTasks | ResumeTasks { .. } => return None,
             ReplaceTokens | ReplaceRoot | SetLock { .. } | ReplaceUnlockKey => return None,
-            Recover { .. } | SaveState { .. } | SetAside { .. } | Revive { .. } => return None,
+            Recover { .. } | SaveState { .. } | SetAside { .. } | Revive { .. } | Readdress { .. } => {
+                return None;
+            }
         })
     }
 

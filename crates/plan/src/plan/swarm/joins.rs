@@ -32,6 +32,9 @@ impl Planner<'_> {
     pub(super) fn finish_joins(&mut self) {
         let (view, membership) = (self.view, self.membership);
         for node in view.chosen().filter(|node| *membership.standing(&node.name) == NodeStanding::Pending) {
+            if self.gets_address(node) {
+                continue;
+            }
             let host = &view.hosts[&node.name];
             let known = match OnDisk::read(host) {
                 None => Some(String::new()).filter(|_| host.facts.swarm_files.certificate.is_empty()),
@@ -49,8 +52,12 @@ impl Planner<'_> {
 
     /// Lets members join again if our swarm no longer accepts them, or if a change of their role failed half way.
     pub(super) fn rejoin_all(&mut self) {
+        let hosts = self.view.hosts;
+        let failure = |node: &Node| hosts.get(&node.name)?.facts.engine_setup.failure.as_ref();
+        let has_damaged_file = |node: &Node| failure(node).is_some_and(|it| it.damaged.is_some());
         for node in self.view.chosen() {
             let (id, why) = match self.membership.standing(&node.name) {
+                _ if self.gets_address(node) || has_damaged_file(node) => continue,
                 NodeStanding::CutOff { node_id, why } => match why {
                     CutOff::Removed => (node_id, "it was removed from the swarm"),
                     CutOff::Expired => (node_id, "its certificate has expired"),
@@ -79,7 +86,7 @@ impl Planner<'_> {
                 after.after(shift).ok_or_else(|| self.managers.too_few("renew the membership of", name))?;
         }
         self.managers = after;
-        let has_record = membership.record(name).is_some() || !membership.ghosts(name).is_empty();
+        let has_record = membership.by_id(id).is_some() || !membership.ghosts(name).is_empty();
         let help = match has_record || self.labels_before_removal(node).is_some() {
             true => "its labels and volumes stay; its tasks move to other nodes meanwhile",
             false => "its volumes stay; it gets only the labels in the inventory, because its record is gone",
@@ -100,8 +107,8 @@ impl Planner<'_> {
             let Some(record) = self.membership.record(name) else { continue };
             let is_needed =
                 self.managers.total > 1 && self.managers.spare() == 0 && self.membership.answers(record);
-            let changes_anyway = self.plan.steps.iter().any(|step| step.node == *name);
-            if record.state == "down" && !is_needed && !changes_anyway {
+            let is_explained = self.has_step(name) || self.membership.causes.contains_key(name);
+            if record.state == "down" && !is_needed && !is_explained {
                 self.plan
                     .steps
                     .push(Step::swarm(name, SwarmAction::RestartEngine { node_id: record.id.clone() }));
@@ -115,6 +122,14 @@ impl Planner<'_> {
         let Some(host) = self.view.hosts.get(&node.name) else { return false };
         let Some(through) = &host.facts.swarm_files.joined_through else { return false };
         !self.membership.records().any(|record| record.addr == ip(through) && self.membership.answers(record))
+    }
+
+    /// Whether a step gives the node its new address. The next plan does what is left then.
+    pub(super) fn gets_address(&self, node: &Node) -> bool {
+        let mut own = self.plan.steps.iter().filter(|step| step.node == node.name);
+        own.any(|step| {
+            matches!(step.action.of_swarm(), Some(SwarmAction::Readdress { .. } | SwarmAction::Rejoin { .. }))
+        })
     }
 
     /// Whether the managers have recorded another role for the node than the one that it has.

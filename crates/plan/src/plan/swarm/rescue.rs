@@ -9,9 +9,9 @@ use crate::cluster::membership::{Membership, NodeStanding, Unknown};
 use crate::cluster::obstacle::{self, why_unread};
 use crate::cluster::on_disk::{OnDisk, ip};
 use crate::cluster::quorum::quorum;
-use crate::cluster::{Finding, Host, View, disk, join, leaderless};
+use crate::cluster::{Finding, Host, View, advertise, disk, join, leaderless};
 use crate::inventory::model::{NodeName, Role};
-use crate::plan::swarm::SwarmAction;
+use crate::plan::swarm::{SwarmAction, addresses};
 use crate::plan::{Phase, PhaseName, Plan, Step, in_turn};
 use crate::resource::packages::version::is_older;
 
@@ -60,21 +60,20 @@ pub fn restore(view: &View<'_>, backup: &Manifest, locked: bool, node: &NodeName
     let Some(host) = view.hosts.get(node) else {
         let (state, help) = match view.obstacles.get(node) {
             Some(obstacle) => (format!("is {}", obstacle.state()), obstacle::help(&node.0)),
-            None => (
-                "does not answer".to_owned(),
-                "choose another node with `--node`; it needs the address of the old one".to_owned(),
-            ),
+            None => ("does not answer".to_owned(), "choose another node with `--node`".to_owned()),
         };
         refusals.push(Finding::of(node, format!("{node}, which the backup comes from, {state}"), help));
         return Plan::refused(refusals);
     };
     refusals.extend(disk::too_full_for_new_manager(view, node));
     let has_address = host.facts.network.iter().flat_map(|interface| &interface.addresses);
-    if !has_address.into_iter().any(|(address, _)| address.to_string() == backup.address) {
+    // An engine with one address starts the swarm without the old one, and `skep up` then gives the swarm the new one.
+    let has_one = advertise::own(&host.facts.network).filter(|own| own.addr().is_ipv4()).count() == 1;
+    if !has_one && !has_address.into_iter().any(|(address, _)| address.to_string() == backup.address) {
         let address = &backup.address;
         refusals.push(Finding::of(node,
             format!("{node} does not have the address {address}, at which the swarm of the backup looks for its manager"),
-            format!("give {node} this address as a second one, until others are managers: `ip addr add {address}/24 dev eth0`"),
+            format!("give {node} this address as a second one: `ip addr add {address}/32 dev eth0`; remove it after the restore, and run `skep up`"),
         ));
     }
     match host.engine().map(|running| &running.version) {
@@ -123,17 +122,27 @@ fn recovery(view: &View<'_>, lost: &BTreeSet<NodeName>) -> Result<Plan, Finding>
         let help = "`skep status` shows it; `skep up` repairs single nodes, and finishes a rescue that was interrupted";
         return Err(Finding::new(&[], message, help));
     }
+    if addresses::are_healed_by_up(view) {
+        let message = "the swarm is not lost: its managers only have new addresses";
+        return Err(Finding::new(&[], message, "run `skep up`, which gives them to the swarm"));
+    }
     // One that answers may be lost too: if it lost power while it joined, it counts but never takes part.
+    let is_usable = |name: &NodeName| !lost.contains(name) && !membership.has_damaged_log(name);
     let managers: Vec<(&NodeName, &OnDisk)> =
-        membership.on_disk.iter().filter(|(name, files)| files.manager && !lost.contains(*name)).collect();
+        membership.on_disk.iter().filter(|(name, files)| files.manager && is_usable(name)).collect();
     let Some((best, files)) = managers.iter().max_by_key(|(_, files)| files.log).copied() else {
-        let help = "bring back a manager, or restore a backup: `skep swarm restore`";
+        let help = format!("bring back a manager, or {}", crate::cluster::lost::restore(view));
         return Err(Finding::new(&[], "no host that answers has the state of the swarm", help));
     };
     let known = known_managers(membership);
     let total = known.len().max(managers.len());
     // The only manager of a swarm may have an expired certificate, or swarm mode may fail on it for another reason.
-    let voters = managers.iter().filter(|(_, own)| leaderless::can_vote(own.log, files.log)).count();
+    let is_heard =
+        |name: &NodeName| !membership.causes.contains_key(name) || view.hosts[name].engine().is_none();
+    let voters = managers
+        .iter()
+        .filter(|(name, own)| leaderless::can_vote(own.log, files.log) && is_heard(name))
+        .count();
     if total > 1 && voters >= quorum(total) && !files.expired {
         let message = format!("{voters} of {total} managers answer, which is enough for a quorum");
         return Err(Finding::new(&[], message, leaderless::help(membership, &known.iter().collect())));

@@ -10,6 +10,7 @@ use ipnet::IpNet;
 
 use crate::cluster::advertise::{self, Address};
 use crate::cluster::membership::{Membership, NodeStanding, OurSwarm};
+use crate::cluster::new_address::NewAddress;
 use crate::cluster::quorum::{Managers, check_inventory};
 use crate::cluster::{Finding, View, disk, leaderless};
 use crate::inventory::model::{Inventory, Node, NodeName, Role};
@@ -73,7 +74,9 @@ fn steps_with(view: &View<'_>, parity: Parity) -> (SwarmPlan, Option<Parity>) {
         plan,
     };
     planner.choose_addresses();
+    let comes_later = planner.follow_addresses();
     match &membership.ours {
+        _ if comes_later => {}
         Some(roster) => planner.converge(roster),
         None => planner.make_swarm(),
     }
@@ -110,6 +113,10 @@ impl<'a> Planner<'a> {
         }
     }
 
+    pub(super) fn has_step(&self, node: &NodeName) -> bool {
+        self.plan.steps.iter().any(|step| step.node == *node)
+    }
+
     /// Hosts that answer, are in no swarm and may be changed, in the order of the inventory.
     pub(super) fn newcomers(&self) -> Vec<&'a Node> {
         self.view
@@ -132,8 +139,11 @@ impl<'a> Planner<'a> {
                 continue;
             };
             let network = &host.facts.network;
-            self.plan.warnings.extend(advertise::moved(node, network, &record.addr));
-            self.addresses.extend(advertise::held(&record.addr, network).map(|own| (name.clone(), own)));
+            let moved = advertise::moved(node, network, &record.addr);
+            self.plan.warnings.extend(moved.filter(|_| !membership.causes.contains_key(name)));
+            let wanted = NewAddress::of(node, host).and_then(|moved| moved.new.ok());
+            let wanted = wanted.map_or(record.addr.clone(), |ip| ip.to_string());
+            self.addresses.extend(advertise::held(&wanted, network).map(|own| (name.clone(), own)));
         }
         self.plan.refusals.extend(advertise::duplicates(&self.addresses));
         self.plan.warnings.extend(advertise::apart(&self.addresses, membership.data_path_port()));

@@ -92,9 +92,12 @@ fn as_left(mut world: World, past_run: &PastRun) -> World {
 fn left(key: &Key) -> Observed {
     match key {
         Key::File(_) => Observed::File(file::Observed::File(state("ours"))),
-        Key::Daemon(()) => {
-            Observed::Daemon(daemon::Observed { text: Some("{}".into()), running: true, stale: false })
-        }
+        Key::Daemon(()) => Observed::Daemon(daemon::Observed {
+            text: Some("{}".into()),
+            running: true,
+            stale: false,
+            written: vec![],
+        }),
         Key::Packages(packages::Asked { names, .. }) => Observed::Packages(packages::Observed {
             installed: names.iter().map(|name| (name.clone(), "1".to_owned())).collect(),
             ..Default::default()

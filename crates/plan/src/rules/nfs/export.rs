@@ -81,6 +81,14 @@ pub(super) fn all(subject: &InspectedHost<'_>) -> Vec<Export> {
     all
 }
 
+/// The exports after `skep up`: those of the inventory, and those of other files than skep's.
+pub(super) fn planned(subject: &InspectedHost<'_>) -> Vec<Export> {
+    let others = subject.host.exports().into_iter().flat_map(|exports| &exports.other);
+    let others =
+        others.map(|it| Export::new(it.entry.clone(), format!("{}:{}", it.file.display(), it.line), false));
+    all(subject).into_iter().filter(|export| export.wanted).chain(others).collect()
+}
+
 /// The exports in the files.
 pub(super) fn written(subject: &InspectedHost<'_>) -> Vec<Export> {
     let files = subject.nfs().files.iter();

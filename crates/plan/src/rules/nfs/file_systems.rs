@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use super::export::{self, Export};
+use super::fsids;
 use crate::cluster::Finding;
 use crate::facts::inspection::nfs::declared::Declared;
 use crate::facts::inspection::nfs::is_nfs;
@@ -12,7 +13,8 @@ use crate::rules::InspectedHost;
 
 pub fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let exports = export::all(subject);
-    export::one_a_directory(&exports).into_iter().flat_map(|export| judge_export(subject, export)).collect()
+    let each = export::one_a_directory(&exports).into_iter().flat_map(|export| judge_export(subject, export));
+    each.chain(fsids::twice(subject)).collect()
 }
 
 /// Judges the shares whose file system cannot be exported, or loses files.
@@ -23,7 +25,7 @@ pub(super) fn unfit(subject: &InspectedHost<'_>) -> Vec<Finding> {
         let on = place.on.as_ref()?;
         kind(subject, &export, place, on).map(|finding| seen(finding, place, on))
     };
-    wanted.filter_map(judge).collect()
+    wanted.filter_map(judge).chain(fsids::twice(subject)).collect()
 }
 
 fn judge_export(subject: &InspectedHost<'_>, export: &Export) -> Vec<Finding> {
@@ -75,8 +77,10 @@ fn kind(subject: &InspectedHost<'_>, export: &Export, place: &InspectedPath, on:
         _ if is_far && has_id => {
             Finding::warning(format!("{far}, which may be unavailable")).remedy(elsewhere)
         }
-        _ if is_far => Finding::error(format!("{far}, which cannot be exported without `fsid=`"))
-            .remedies([elsewhere, export.fix("add `fsid=1` (or another free number) to the options")]),
+        _ if is_far => Finding::error(format!("{far}, which cannot be exported without `fsid=`")).remedies([
+            elsewhere,
+            export.fix(&format!("add `fsid={}` to the options", fsids::proposal(subject, export))),
+        ]),
         "vfat" | "msdos" | "exfat" | "ntfs" | "ntfs3" => {
             let copy = format!(
                 "copy it to a disc with ext4; `mkfs.ext4` would delete everything on {}",

@@ -23,6 +23,8 @@ pub enum Standing {
     AsCommitted,
     /// It needs files that only `skep up` gives the hosts.
     Waiting,
+    /// The hosts have a newer version of this part of the inventory than the commit. No service has this standing.
+    Ahead,
     Failed,
     Paused,
     ChangedByHand,
@@ -51,6 +53,7 @@ impl fmt::Display for Standing {
         f.write_str(match self {
             Self::AsCommitted => "is as in the commit",
             Self::Waiting => "waits for `skep up`",
+            Self::Ahead => "has changed, and waits for a push of the inventory",
             Self::Failed => "has failed",
             Self::Paused => "is paused",
             Self::ChangedByHand => "was changed by hand",
@@ -68,6 +71,14 @@ pub fn fingerprint(service: &Value) -> String {
     EditSpec(&mut spec).set_image(&image, Value::Null);
     EditSpec(&mut spec).keep_forced_updates(Spec(&Value::Null));
     sha256(usual(&spec, &BTreeMap::new()).to_string().as_bytes())[..16].to_owned()
+}
+
+impl super::CommitRecord {
+    /// The parts of the inventory in which the hosts differ from the commit, and who is behind.
+    pub fn waiting_parts(&self) -> impl Iterator<Item = (&str, Standing)> {
+        let standing = |part| if self.ahead.contains(part) { Standing::Ahead } else { Standing::Waiting };
+        self.waiting.iter().map(move |part| (part.as_str(), standing(part)))
+    }
 }
 
 impl Ledger {
@@ -136,7 +147,8 @@ mod tests {
         };
         let compared = Some([("web".to_owned(), ["web_a", "web_b", "web_c"].map(record).into())].into());
         let (id, at, basis, problems, waiting) = Default::default();
-        let commit = Some(CommitRecord { id, at, basis, problems, tries_left: 0, waiting, compared });
+        let commit =
+            Some(CommitRecord { id, at, basis, problems, ahead: vec![], tries_left: 0, waiting, compared });
         let ledger = Ledger { commit, stacks: ["web", "old"].map(String::from).into(), ..Ledger::default() };
         let services = vec![
             service("web_a", "app:1@sha256:2", 3),

@@ -3,7 +3,7 @@
 
 use super::LookInput;
 use crate::cluster::certificate::Certificate;
-use crate::cluster::{Finding, Host, Severity, View, disk, hardware, volume_backups};
+use crate::cluster::{Finding, Host, Severity, View, causes, disk, hardware, volume_backups};
 use crate::inventory::model::NodeName;
 use crate::watch::usage::NodeUsage;
 use crate::watch::{Problem, ProblemKind, Subject};
@@ -26,6 +26,12 @@ pub(super) fn problems(input: &LookInput<'_>, name: &NodeName) -> Vec<Problem> {
             .get(name)
             .and_then(|host| crate::plan::firewall::stopped(name, host))
             .map(|finding| (ProblemKind::FirewallOff, finding)),
+        input
+            .view
+            .hosts
+            .get(name)
+            .and_then(|host| causes::kept_ports(name, host))
+            .map(|it| (ProblemKind::NoTask, it)),
         failed_disk(input, name).map(|finding| (ProblemKind::DiskFailed, finding)),
         usage.and_then(|usage| full_disk(input.view, usage, name)),
         input

@@ -103,15 +103,15 @@ pub(super) fn compare_with_commit(problems: &mut Vec<Problem>, ledger: &Ledger, 
     problems.retain(|problem| {
         !matches!(&problem.subject, Subject::Service(own) if problem.kind == ProblemKind::RolledBack && is_accepted(own))
     });
-    let waiting = commit.waiting.iter().filter(|part| !differences.contains_key(part.as_str()));
-    let all: Vec<_> =
-        waiting.map(|part| (part.as_str(), Standing::Waiting)).chain(differences.clone()).collect();
+    let waiting = commit.waiting_parts().filter(|(part, _)| !differences.contains_key(part));
+    let all: Vec<_> = waiting.chain(differences.clone()).collect();
     let kinds = [
         (
             Standing::Waiting,
             ProblemKind::NotAsCommitted,
             "run `git pull` and `skep up`; if you have changed the inventory since that commit, push it",
         ),
+        (Standing::Ahead, ProblemKind::NotAsCommitted, "commit the inventory, and push it"),
         (Standing::ChangedByHand, ProblemKind::NotAsCommitted, Standing::APPLY_AGAIN),
         (Standing::Paused, ProblemKind::Differs, "`skep serve resume` deploys it"),
         (Standing::Left, ProblemKind::Differs, "`skep stack rm STACK` removes it"),

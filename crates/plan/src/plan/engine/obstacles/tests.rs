@@ -194,3 +194,25 @@ fn a_users_own_engine_is_told_apart() {
     );
     assert!(!told(&member(setup, "{}").warnings).contains("rootless"));
 }
+
+#[test]
+fn options_that_would_stop_a_running_engine_are_not_written() {
+    let file_systems =
+        [("/mnt/usb", "fuseblk"), ("/mnt/usb/linux", "ext4")].map(|(at, kind)| (at.into(), kind.to_owned()));
+    let (command, flags) = (Some(command("/opt/dockerd", true, &[])), vec!["--label".to_owned()]);
+    let setup = Setup { command, flags, file_systems: file_systems.into(), ..Setup::default() };
+    for (name, value, expected) in [
+        ("labels", "a", Some("its command line has `--label` too")),
+        ("data-root", "/mnt/usb/docker", Some("/mnt/usb has fuseblk")),
+        ("data-root", "/mnt/usb/linux/docker", None),
+        ("data-root", "/mnt/usb2", None),
+    ] {
+        let swarm = World::new("home").manager("n1").swarm("c1", Some("home"), &[("n1", Role::Manager)]);
+        let mut world = on_settled_hosts(swarm);
+        world.facts_mut("n1").engine_setup = setup.clone();
+        world.inventory.engine.options.insert(name.to_owned(), value.into());
+        let plan = make(&world.view());
+        assert_eq!(plan.is_empty(), expected.is_some(), "{value}: {plan:?}");
+        assert!(told(&plan.problems).contains(expected.unwrap_or_default()), "{plan:?}");
+    }
+}

@@ -1,0 +1,140 @@
+//! The addresses in the files of a swarm's member: its own, and those of the managers.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use rustix::fs::{CWD, RenameFlags, renameat_with};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::Effect;
+use super::daemon::engine;
+use crate::docker::member_file::{known_managers, readdressed, with_host};
+use crate::host::{Fault, Host, systemd, text};
+use crate::raft::Readdresser;
+use crate::resource::{Description, Kind, Problem, Progress, Remainder};
+
+/// The addresses in the files of a member. A second change with the same addresses only restarts the engine.
+#[derive(Debug)]
+pub enum SwarmAddresses {}
+
+/// The addresses that the files should have.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Addresses {
+    /// The folder with the state of the swarm.
+    pub folder: PathBuf,
+    /// The address that the member advertises.
+    pub own: IpAddr,
+    /// The addresses of the managers, by node ID.
+    pub managers: BTreeMap<String, IpAddr>,
+    /// The key file, without a lock, that opens the log of a manager. None if the log stays as it is.
+    pub key_file: Option<PathBuf>,
+}
+
+/// A slow card may need minutes for a large state.
+const COPY_LIMIT: Duration = Duration::from_secs(900);
+
+impl Kind for SwarmAddresses {
+    type Key = ();
+    type Desired = Addresses;
+    type Observed = ();
+    type Change = Addresses;
+    type Receipt = ();
+
+    fn key(_: &Addresses) {}
+
+    fn observe(keys: &[()], _: &Host) -> Result<Vec<()>, Fault> {
+        Ok(keys.to_vec())
+    }
+
+    fn diff(desired: &Addresses, (): &()) -> Result<Option<Addresses>, Problem> {
+        Ok(Some(desired.clone()))
+    }
+
+    fn apply(change: &Addresses, host: &Host, progress: &mut dyn FnMut(Progress)) -> Result<(), Fault> {
+        progress(Progress::text("stopping docker"));
+        systemd::turn(host, "stop", "docker.socket")?;
+        systemd::turn(host, "stop", engine::UNIT)?;
+        let changed = change.replace_folder(host);
+        progress(Progress::text("starting docker"));
+        changed.and(engine::restart(host))
+    }
+
+    fn key_of(_: &Addresses) -> Option<()> {
+        None
+    }
+
+    fn rest(change: &Addresses, (): &()) -> Remainder<Addresses> {
+        Remainder::of(Some(change.clone()))
+    }
+
+    fn describe(change: &Addresses) -> Description {
+        let title = format!("write the addresses of the swarm to {}", change.folder.display());
+        Description { effect: Effect::RestartsEngine, ..Description::line(title) }
+    }
+}
+
+impl Addresses {
+    /// Changes a copy, and exchanges the two folders in one step. So a power cut leaves the old state or the new one.
+    fn replace_folder(&self, host: &Host) -> Result<(), Fault> {
+        let [new, old] = ["skep-new", "skep-old"].map(|end| self.folder.with_extension(end));
+        let fault = |error: std::io::Error| Fault::new(self.folder.display(), error);
+        let run = |program: &str, flags: &[&str], paths: &[&Path]| {
+            let paths = paths.iter().map(|path| host.path(path).to_string_lossy().into_owned());
+            let output = host.command(program).args(flags).args(paths).limit(COPY_LIMIT).run()?;
+            output.expect_success("copying the state of the swarm").map(drop)
+        };
+        let remove = |folder: &Path| run("rm", &["-rf", "--"], &[folder]);
+        remove(&new)?;
+        let prepared = run("cp", &["-a", "--sparse=always", "--"], &[&self.folder, &new])
+            .and_then(|()| self.change_log(host, &new))
+            .and_then(|()| self.change_lists(host, &new))
+            .and_then(|()| run("sync", &["-f", "--"], &[&new]));
+        prepared.inspect_err(|_| drop(remove(&new)))?;
+        renameat_with(CWD, host.path(&new), CWD, host.path(&self.folder), RenameFlags::EXCHANGE)
+            .map_err(|error| fault(error.into()))?;
+        remove(&old)?;
+        fs::rename(host.path(&new), host.path(&old)).map_err(fault)
+    }
+
+    fn change_log(&self, host: &Host, copy: &Path) -> Result<(), Fault> {
+        let Some(key_file) = &self.key_file else { return Ok(()) };
+        let mut readdresser = Readdresser::new(&text(host, &key_file.to_string_lossy()), &self.managers);
+        for (folder, end) in [("raft/snap-v3-encrypted", ".snap"), ("raft/wal-v3-encrypted", ".wal")] {
+            let mut names = host.names(&copy.join(folder).to_string_lossy())?;
+            names.retain(|name| name.ends_with(end));
+            names.sort_unstable();
+            for name in &names {
+                let path = copy.join(folder).join(name);
+                let old = host.read(&path)?.unwrap_or_default();
+                let new = if end == ".wal" { readdresser.segment(&old) } else { readdresser.snapshot(&old) };
+                // An earlier snapshot may have a key that is gone.
+                let is_replaced = end == ".snap" && Some(name) != names.last();
+                let new = new.or(is_replaced.then_some(old)).ok_or_else(|| {
+                    let cause = "is damaged, or its key does not fit; the swarm keeps its old addresses";
+                    Fault::new(self.folder.join(folder).join(name).display(), cause).help(
+                        "give the managers their old addresses again; `skep status` then says what to do",
+                    )
+                })?;
+                host.write_private(&path, &new)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn change_lists(&self, host: &Host, copy: &Path) -> Result<(), Fault> {
+        let [list, own] = ["state.json", "docker-state.json"].map(|name| copy.join(name));
+        let mut managers = known_managers(&text(host, &list.to_string_lossy()));
+        for (id, ip) in &self.managers {
+            let address = managers.entry(id.clone()).or_default();
+            *address = with_host(address, *ip);
+        }
+        let peers = managers.iter().map(|(id, address)| json!({ "node_id": id, "addr": address }));
+        host.write_private(&list, Value::from_iter(peers).to_string().as_bytes())?;
+        let settings = readdressed(&text(host, &own.to_string_lossy()), self.own);
+        host.write_private(&own, settings.as_bytes())
+    }
+}

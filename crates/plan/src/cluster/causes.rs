@@ -1,0 +1,112 @@
+//! What is wrong on a host itself, and explains why its swarm misses it: a new address, or a damaged file.
+
+use std::collections::BTreeMap;
+
+use crate::cluster::membership::{Membership, NodeStanding};
+use crate::cluster::new_address::NewAddress;
+use crate::cluster::quorum::quorum;
+use crate::cluster::{Finding, Host, View, lost};
+use crate::facts::engine::failure::{Damaged, Failure};
+use crate::inventory::model::{Node, NodeName, Role};
+use crate::words::{list, typed_word};
+
+impl Membership {
+    /// The cause for each host that has one.
+    pub(super) fn find_causes(&self, view: &View<'_>) -> BTreeMap<NodeName, Finding> {
+        let cause = |node: &Node, host: &Host| {
+            let is_ours =
+                !matches!(self.standing(&node.name), NodeStanding::Foreign { .. } | NodeStanding::Outside);
+            let moved = || Some(NewAddress::of(node, host).filter(|_| is_ours)?.finding(node));
+            no_start(&node.name, host).or_else(|| self.damaged_log(view, &node.name)).or_else(moved)
+        };
+        view.seen().filter_map(|(node, host)| Some((node.name.clone(), cause(node, host)?))).collect()
+    }
+
+    /// Whether waiting does not help: each unsettled node has a cause, or too few managers have none.
+    #[doc(hidden)]
+    pub fn is_explained(&self) -> bool {
+        let has_cause = |node: &NodeName| self.causes.contains_key(node);
+        let managers =
+            Vec::from_iter(self.on_disk.iter().filter(|(_, files)| files.manager).map(|(node, _)| node));
+        match self.ours {
+            _ if self.causes.is_empty() => false,
+            Some(_) => self.unsettled_nodes().iter().all(has_cause),
+            None => managers.iter().filter(|node| !has_cause(node)).count() < quorum(managers.len()),
+        }
+    }
+
+    /// Whether the node is a manager whose engine cannot read its log.
+    pub(crate) fn has_damaged_log(&self, node: &NodeName) -> bool {
+        matches!(self.standing(node), NodeStanding::Error { cause } if cause.contains("can't initialize raft node"))
+    }
+
+    /// If the swarm has a leader, the manager only has to join again.
+    fn damaged_log(&self, view: &View<'_>, node: &NodeName) -> Option<Finding> {
+        let NodeStanding::Error { cause } = self.standing(node) else { return None };
+        let is_other_manager = |other: &Node| {
+            let is_off = !view.hosts.contains_key(&other.name)
+                && view.hosts[node].facts.swarm_files.managers.len() > 1;
+            (is_off && other.role == Role::Manager)
+                || self
+                    .on_disk
+                    .get(&other.name)
+                    .is_some_and(|files| files.manager && !self.has_damaged_log(&other.name))
+        };
+        let help = match view.inventory.nodes.iter().any(is_other_manager) {
+            true => {
+                "bring back the other managers, then run `skep up`; if they are too few: `skep swarm recover`"
+                    .to_owned()
+            }
+            false => format!("no other manager has a log, so only a backup helps: {}", lost::restore(view)),
+        };
+        let message =
+            format!("the log of the manager {node} is damaged: {}", cause.rsplit("raft node: ").next()?);
+        (self.ours.is_none() && self.has_damaged_log(node)).then(|| Finding::of(node, message, help))
+    }
+}
+
+/// Whether `skep up` cures it. It does not if something would be lost that the file may still hold.
+pub(crate) fn is_curable(damaged: Damaged, host: &Host) -> bool {
+    damaged != Damaged::Containerd || host.facts.swarm_files.has_classic_store
+}
+
+fn no_start(node: &NodeName, host: &Host) -> Option<Finding> {
+    let Failure { unit, line, damaged } = host.facts.engine_setup.failure.as_ref()?;
+    let Some((damaged, path)) = damaged else {
+        let help = format!("look at `journalctl -u {unit} -e` on {node}; `skep up` starts it again");
+        return Some(Finding::of(node, format!("{unit} does not start on {node}: {line}"), help));
+    };
+    let file = typed_word(&path.to_string_lossy());
+    let help = match damaged {
+        Damaged::Addresses => "run `skep up`, which writes it again".to_owned(),
+        Damaged::Tasks => "run `skep up`, which sets it aside; the managers send its tasks again".to_owned(),
+        Damaged::Networks => {
+            "run `skep up`, which sets it aside; the networks of the swarm come back by themselves, \
+                              and `docker compose up --force-recreate` makes those of other containers again"
+                .to_owned()
+        }
+        Damaged::Containerd if is_curable(*damaged, host) => {
+            "run `skep up`, which sets it aside; the engine has its own list of images and containers"
+                .to_owned()
+        }
+        Damaged::Containerd => format!(
+            "on {node}, run `mv {file} {file}.damaged`, then `skep up`; the volumes stay, but the node has to get all \
+             its images again"
+        ),
+    };
+    Some(Finding::of(
+        node,
+        format!("{unit} does not work on {node}, because {file} is damaged: {line}"),
+        help,
+    ))
+}
+
+/// The finding if the engine of a node keeps ports for tasks that are gone.
+pub fn kept_ports(node: &NodeName, host: &Host) -> Option<Finding> {
+    let ports = &host.facts.engine_setup.kept_ports;
+    let message = format!(
+        "the engine of {node} keeps {} for a task that is gone, so no other task gets it",
+        list(ports)
+    );
+    (!ports.is_empty()).then(|| Finding::of(node, message, "run `skep up`, which restarts that engine"))
+}

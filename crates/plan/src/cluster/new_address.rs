@@ -1,0 +1,63 @@
+//! Members whose address is no longer the one that their swarm knows.
+
+use std::net::IpAddr;
+
+use crate::cluster::on_disk::{OnDisk, address, ip};
+use crate::cluster::{Finding, Host, advertise};
+use crate::inventory::model::Node;
+use crate::subnets::is_public;
+
+/// The address that the swarm knows of a member, and the one that it should know.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NewAddress {
+    /// What the member advertises.
+    pub old: IpAddr,
+    /// The new address, or what the user has to write to the inventory first.
+    pub new: Result<IpAddr, String>,
+}
+
+impl NewAddress {
+    /// None if the host is in no swarm, or has the address that it advertises.
+    pub fn of(node: &Node, host: &Host) -> Option<Self> {
+        let (old, network) = (advertised(host)?, &host.facts.network);
+        advertise::moved(node, network, &old.to_string())?;
+        let is_in_inventory = node.address.parse() == Ok(old);
+        // A host behind a NAT never has the address at which the others reach it.
+        let is_forwarded = (is_in_inventory && node.mac.is_none()) || (old.is_ipv4() && is_public(old));
+        if node.advertise.is_none() && (is_forwarded || old.is_loopback()) {
+            return None;
+        }
+        let new = match advertise::choose(node, network) {
+            Ok(new) if is_in_inventory && node.advertise.is_none() => {
+                Err(format!("write `address: {}` to {} in the inventory", new.addr(), node.name))
+            }
+            chosen => chosen.map(|new| new.addr()).map_err(|finding| finding.help()),
+        };
+        Some(Self { old, new })
+    }
+
+    /// The finding for this node.
+    pub fn finding(&self, Node { name, .. }: &Node) -> Finding {
+        const HEAL: &str =
+            "run `skep up`, which gives the swarm the new addresses and keeps all that it holds";
+        let (now, help) = match &self.new {
+            Ok(new) => (format!("the address {new}"), HEAL.to_owned()),
+            Err(first) => ("a new address".to_owned(), format!("{first}; then run `skep up`")),
+        };
+        Finding::of(name, format!("{name} has {now}, but the swarm knows it as {}", self.old), help)
+    }
+}
+
+/// The address that a member advertises. If that file is damaged, a manager still finds itself in its list.
+pub(crate) fn advertised(host: &Host) -> Option<IpAddr> {
+    let listed = || ip(host.facts.swarm_files.managers.get(&OnDisk::read(host)?.node_id)?).parse().ok();
+    address(host).parse().ok().or_else(listed)
+}
+
+/// The address that a member should advertise. None if the user has to name it first.
+pub(crate) fn wanted(node: &Node, host: &Host) -> Option<IpAddr> {
+    match NewAddress::of(node, host) {
+        Some(moved) => moved.new.ok(),
+        None => advertised(host).or_else(|| Some(advertise::choose(node, &host.facts.network).ok()?.addr())),
+    }
+}

@@ -1,0 +1,94 @@
+//! Names first what is wrong on hosts themselves, and sets damaged files aside.
+
+use super::draft::Draft;
+use super::swarm::SwarmAction;
+use super::{Action, PhaseName, Repair, Step};
+use crate::cluster::causes::{is_curable, kept_ports};
+use crate::cluster::{Finding, Severity, View};
+use crate::facts::engine::failure::Damaged;
+use crate::inventory::model::NodeName;
+use crate::resource::{Change, daemon};
+
+/// Restarts the engines that keep ports for tasks that are gone.
+pub(super) fn free_ports(view: &View<'_>, draft: &mut Draft) {
+    for finding in view.hosts.iter().filter_map(|(node, host)| kept_ports(node, host)) {
+        let node = &finding.nodes[0];
+        if !draft
+            .phase(PhaseName::Engine)
+            .iter()
+            .any(|step| step.node == *node && step.action.effect().stops_engine())
+        {
+            draft.add(PhaseName::Engine, node, Action::Change(Change::Daemon(daemon::Change::restart())));
+        }
+        draft
+            .plan
+            .warnings
+            .insert(0, Finding::warning_of(node, &finding.message, "a restart of the engine frees it"));
+    }
+}
+
+/// A cause is a warning if the plan cures it, and a problem otherwise. It replaces the problems that follow from it.
+pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
+    // These come before any step that would try to start the engine.
+    let is_for_stopped = |step: &Step| {
+        matches!(step.action, Action::Swarm(SwarmAction::Readdress { .. }))
+            && view.hosts[&step.node].engine().is_none()
+    };
+    let early = Vec::from_iter(draft.phase(PhaseName::Swarm).extract_if(.., |step| is_for_stopped(step)));
+    let repairs = view.hosts.iter().filter_map(|(node, host)| {
+        let failure = host.facts.engine_setup.failure.as_ref()?;
+        let (damaged, path) = failure.damaged.clone()?;
+        let action = Action::Repair(Repair::DamagedFile { path, unit: failure.unit.clone() });
+        (damaged != Damaged::Addresses && is_curable(damaged, host))
+            .then(|| Step { node: node.clone(), action })
+    });
+    draft.phase(PhaseName::Engine).splice(..0, repairs.chain(early));
+
+    for (node, cause) in view.membership().causes.iter().rev() {
+        let failure = view.hosts[node].facts.engine_setup.failure.as_ref();
+        let is_cured = draft.phases.values().flatten().any(|step| step.node == *node && cures(step));
+        // Other steps, such as new options, may help an engine that has no damaged file.
+        if !is_cured && failure.is_some_and(|it| it.damaged.is_none()) {
+            draft.plan.warnings.insert(0, cause.clone().counted_as(Severity::Warning));
+            continue;
+        }
+        let follows = |problem: &Finding| problem.nodes.contains(node) && problem.help() == cause.help();
+        draft.plan.problems.retain(|problem| !follows(problem));
+        if is_cured {
+            let note = if failure.is_some() {
+                cause.help().replace("run `skep up`, which", "this plan")
+            } else {
+                KEPT.to_owned()
+            };
+            draft.plan.warnings.insert(0, Finding::warning_of(node, &cause.message, note));
+        } else {
+            // Another problem of the node says why the plan has no cure.
+            let at = draft.plan.problems.iter().position(|it| it.nodes.contains(node) && failure.is_none());
+            draft.plan.problems.insert(at.map_or(0, |at| at + 1), cause.clone());
+            draft.phase(PhaseName::Engine).retain(|step| failure.is_none() || !starts_engine(step, node));
+        }
+    }
+}
+
+const KEPT: &str = "this plan gives the swarm the new address; services, secrets, labels and volumes stay";
+
+fn cures(step: &Step) -> bool {
+    use SwarmAction::{Readdress, Rejoin};
+    matches!(
+        step.action,
+        Action::Swarm(Readdress { .. } | Rejoin { .. }) | Action::Repair(Repair::DamagedFile { .. })
+    )
+}
+
+fn starts_engine(step: &Step, node: &NodeName) -> bool {
+    step.node == *node
+        && matches!(&step.action, Action::Change(Change::Unit(unit)) if unit.name == super::engine::UNIT)
+}
+
+impl super::Plan {
+    /// Whether skep can only plan the rest after these steps, because they change addresses or start engines.
+    #[doc(hidden)]
+    pub fn has_cures(&self) -> bool {
+        self.steps().any(|(_, step)| cures(step))
+    }
+}
