@@ -20,8 +20,8 @@ pub(super) fn truth() {
     changes_by_hand_are_listed(house);
     an_old_checkout_is_refused(house);
     what_git_lacks_is_not_deployed(house);
-    only_needed_files_are_written(house);
     a_newer_inventory_is_to_be_pushed(house);
+    only_needed_files_are_written(house);
     inventory(house, &format!("{STACKS}\nnotify: ntfy+http://127.0.0.1:1/topic"), "files: [.env]");
     commit(house, "");
     house.skep("serve now").prints("notify");
