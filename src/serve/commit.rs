@@ -145,10 +145,10 @@ async fn deploy(reconciler: &Reconciler, repository: &GitRepository, key: &Key) 
     }
     let Findings { problems, may_pass, waiting } = findings;
     let is_ahead = |part: &&String| {
-        ledger
-            .commit
-            .as_ref()
-            .is_some_and(|last| last.ahead.contains(part) || (last.id == id && !last.waiting.contains(part)))
+        ledger.commit.as_ref().is_some_and(|last| {
+            last.ahead.contains(part)
+                || (last.id == id && last.compared.is_some() && !last.waiting.contains(part))
+        })
     };
     let ahead = Vec::from_iter(waiting.iter().filter(is_ahead).cloned());
     if !ahead.is_empty() {

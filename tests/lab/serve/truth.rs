@@ -207,10 +207,12 @@ fn changes_by_hand_are_listed(house: &House) {
 }
 
 fn a_newer_inventory_is_to_be_pushed(house: &House) {
-    house.skep("serve now");
+    commit(house, "");
+    house.skep("serve now").exits(0);
     inventory(house, &format!("{STACKS}\nswarm: {{task_history: 3}}"), "files: [.env]");
     house.skep("up --yes").exits(0);
-    house.skep("serve now").prints("waiting for a push of the inventory: swarm");
+    house.skep("serve now").exits(0);
+    house.skep("serve status").prints("waits for a push of the inventory");
     house.skep("status --json").prints("commit the inventory, and push it").never("git pull");
     commit(house, "");
     house.skep("serve now").exits(0).never("waiting");
