@@ -21,6 +21,9 @@ pub fn plan(catalog: &Catalog, via: &NodeName) -> Plan {
         steps.extend(tie(catalog, node, &volumes, via));
         steps.extend(release(catalog, node, &volumes, via));
     }
+    // A node without backups may have left the swarm and joined again.
+    let others = catalog.volumes.keys().filter(|node| !catalog.ready.contains(node));
+    steps.extend(others.filter_map(|node| release(catalog, node, &[], via)));
     Plan::of(PhaseName::Labels, steps)
 }
 
@@ -34,7 +37,7 @@ fn release(catalog: &Catalog, node: &NodeName, tied: &[String], via: &NodeName) 
         _ if !catalog.is_single(one) => catalog.copies(one).contains(node),
         Whereabouts::OnOtherNode(own) if own == *node => true,
         Whereabouts::Away(..) => false,
-        _ => catalog.may_be_lost(one),
+        _ => catalog.ready.contains(node) && catalog.may_be_lost(one),
     });
     Hold::of(catalog, &volumes, via).label(member, Some(Place::Here))
 }
