@@ -186,7 +186,7 @@ impl<'h> Restic<'h> {
         Ok(self.try_read(node, &["cat", "config"], SHORT)?.is_some())
     }
 
-    /// The snapshots of a repository, if the target answers soon. None if there is no such repository.
+    /// The snapshots of a repository, if the target answers soon. None if the repository does not exist.
     pub(super) fn glance(&self, node: &str) -> Result<Option<Vec<Tagged>>, Fault> {
         let parse = |text: String| http::json(text.as_bytes()).map_err(|cause| self.fault(node, &cause));
         let list = self.try_read(node, &["snapshots", "--json"], GLANCE)?.map(parse).transpose()?;

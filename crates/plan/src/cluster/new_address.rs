@@ -1,4 +1,4 @@
-//! Members whose address is no longer the one that their swarm knows.
+//! Members whose address differs from the one that their swarm knows.
 
 use std::net::IpAddr;
 

@@ -104,7 +104,7 @@ fn the_table_says_what_happens() {
         ["app moves to n3", "db waits until n2 is back", "dns loses its task on n2"]
     );
     assert_eq!(table(&home.input(), &[relabel("n2")])[1], "db stays down: /srv/db is on n2");
-    // n1 still has the label, but is no worker.
+    // n1 still has the label, but is not a worker.
     assert_eq!(
         table(&home.input(), &["n2", "n3"].map(relabel))[0],
         "app stays down: no node meets all its constraints"

@@ -26,7 +26,7 @@ pub(super) fn twice(subject: &InspectedHost<'_>) -> Vec<Finding> {
     found
 }
 
-/// A number for an export without `fsid`. No other export of the server has it, or is told to take it.
+/// A number for an export without `fsid`. No other export of the server has it, or gets it as a proposal.
 pub(super) fn proposal(subject: &InspectedHost<'_>, export: &Export) -> u32 {
     let all = export::all(subject);
     let without = export::one_a_directory(all.iter().filter(|other| !other.options.contains_key("fsid")));

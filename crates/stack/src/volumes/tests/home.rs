@@ -135,7 +135,7 @@ impl Home {
         self.store(&node, &["state", &format!("machine={id}")], Some(state));
     }
 
-    /// The state in a repository, with all its backups. None if there is no repository.
+    /// The state in a repository, with all its backups. None if the repository does not exist.
     fn inherited(&self, node: &str) -> Option<State> {
         let repository = self.repositories.get(node)?;
         Some(repository.stored().unwrap_or_default().with_all_backups(&repository.snapshots))
