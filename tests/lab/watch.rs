@@ -139,9 +139,8 @@ fn messages(bench: &Bench, browser: &mut Browser, phone: &Phone) {
     phone.gets("GET /beat");
     bench.skep(&["serve", "--test-notify"]).exits(0).says("from n1").never("secret-topic");
     phone.gets("test message");
-    // Engine 20.10 may replace a task's error by one of its own clean-up.
     browser.wait_until(&format!(
-        "/web_app: its update was rolled back.*({}|ended early|while removing network)/.test(text('#problems'))",
+        "/web_app: its update was rolled back.*({}|ended early)/.test(text('#problems'))",
         &MARKUP[..10]
     ));
     phone.gets("the update of web_app was rolled back");

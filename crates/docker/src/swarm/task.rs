@@ -98,6 +98,12 @@ impl<'a> Task<'a> {
         self.state() == "rejected" && self.error() == Some("assigned node no longer meets constraints")
     }
 
+    /// Whether it has stopped as it should, and the engine could then not remove its network. Two tasks that stop at once
+    /// both try that.
+    pub fn failed_in_clean_up(self) -> bool {
+        !self.should_run() && self.error().is_some_and(|error| error.contains("while removing network"))
+    }
+
     /// What went wrong.
     pub fn error(self) -> Option<&'a str> {
         filled(&self.0["Status"]["Err"])

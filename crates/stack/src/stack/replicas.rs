@@ -189,6 +189,7 @@ impl<'a> Replicas<'a> {
         ["failed", "rejected", "complete"].contains(&task.state())
             && !self.has_succeeded(task)
             && !task.is_evicted()
+            && !task.failed_in_clean_up()
     }
 
     /// Why a task gets no addresses. None unless one of its networks has none.

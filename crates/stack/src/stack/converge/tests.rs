@@ -233,6 +233,20 @@ fn a_rollback_keeps_its_cause_if_the_old_version_fails_to_start_once() {
 }
 
 #[test]
+fn a_rollback_keeps_its_cause_if_the_next_try_fails_in_its_clean_up() {
+    let new = |second| with(task(second, 1, "failed"), "Spec", json!({"ForceUpdate": 9}));
+    let status =
+        json!({"State": "rejected", "Err": "error while removing network: unknown network web id 1"});
+    let seen = swarm(
+        1,
+        "rollback_completed",
+        &[new(900), with(new(901), "Status", status), task(910, 1, "running")],
+    );
+    let troubles = crate::stack::troubles::Troubles::of(&seen.services[0], &seen);
+    assert_eq!(troubles.rolled_back.map(|(_, why)| why).as_deref(), Some("non-zero exit (3)"));
+}
+
+#[test]
 fn a_rollback_without_a_failure_is_seen_unless_somebody_asked_for_it() {
     let new = with(task(900, 1, "shutdown"), "Spec", json!({"ForceUpdate": 9}));
     for (began, why) in [(899, Some("a new task ended early")), (909, None)] {
