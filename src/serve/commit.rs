@@ -79,10 +79,11 @@ pub(super) async fn show_diff(reconciler: &Reconciler) -> Result<u8, Failure> {
     Ok(code)
 }
 
-/// A look that the user has asked for names what is not as the commit says.
+/// A look that the user has asked for names what is not as the commit says, whichever look has taken the commit.
 async fn say_differences(reconciler: &Reconciler) -> Result<(), Failure> {
     if reconciler.scope.again {
         let (ledger, swarm) = (reconciler.ledger().await?, reconciler.manager.running().await?);
+        ledger.commit.iter().for_each(|commit| say_waiting(reconciler, commit));
         let differences = ledger.differences(&swarm);
         differences.iter().for_each(|(service, standing)| reconciler.say(&format!("{service} {standing}")));
         if differences.values().any(|standing| *standing == Standing::ChangedByHand) {
@@ -90,6 +91,14 @@ async fn say_differences(reconciler: &Reconciler) -> Result<(), Failure> {
         }
     }
     Ok(())
+}
+
+fn say_waiting(reconciler: &Reconciler, CommitRecord { waiting, ahead, .. }: &CommitRecord) {
+    if !ahead.is_empty() {
+        reconciler.say(&format!("waiting for a push of the inventory: {}", ahead.join(", ")));
+    } else if !waiting.is_empty() {
+        reconciler.say(&format!("waiting for `skep up`: {}", waiting.join(", ")));
+    }
 }
 
 fn key() -> Result<Key, Failure> {
@@ -151,11 +160,6 @@ async fn deploy(reconciler: &Reconciler, repository: &GitRepository, key: &Key) 
         })
     };
     let ahead = Vec::from_iter(waiting.iter().filter(is_ahead).cloned());
-    if !ahead.is_empty() {
-        reconciler.say(&format!("waiting for a push of the inventory: {}", ahead.join(", ")));
-    } else if !waiting.is_empty() {
-        reconciler.say(&format!("waiting for `skep up`: {}", waiting.join(", ")));
-    }
     let tries_left = if may_pass { tries_left } else { 0 };
     let code = if tries_left > 0 { exit::UNREACHABLE } else { exit::of(problems.is_empty()) };
     let record = CommitRecord {
@@ -168,6 +172,9 @@ async fn deploy(reconciler: &Reconciler, repository: &GitRepository, key: &Key) 
         ahead,
         compared,
     };
+    if !reconciler.scope.again {
+        say_waiting(reconciler, &record);
+    }
     reconciler.note(|ledger| ledger.commit = Some(record.clone())).await?;
     Ok(code)
 }

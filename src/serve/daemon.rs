@@ -59,6 +59,10 @@ struct Due {
     hints: Vec<Webhook>,
 }
 
+impl Due {
+    const ASKED: Self = Self { scope: Scope { again: true, ..Scope::ALL }, hints: Vec::new() };
+}
+
 struct Daemon {
     installation: Installation,
     due: Mutex<Due>,
@@ -123,9 +127,10 @@ pub(crate) async fn run() -> Result<u8, Failure> {
 async fn update(daemon: &Daemon, journal: &Arc<Journal>, mut asked: tokio::signal::unix::Signal) {
     let interval = daemon.installation.settings.policy.interval();
     let (mut regular, mut retry, mut failures, mut last) = (Instant::now(), None, 0, LastLooks::default());
+    let mut answer = Vec::<String>::new();
     loop {
         tokio::select! {
-            _ = asked.recv() => daemon.add(Due { scope: Scope { again: true, ..Scope::ALL }, hints: Vec::new() }),
+            _ = asked.recv() => daemon.add(Due::ASKED),
             () = sleep_until(regular) => {
                 regular = Instant::now() + with_jitter(interval);
                 daemon.add(Due { scope: Scope::ALL, hints: Vec::new() });
@@ -139,6 +144,21 @@ async fn update(daemon: &Daemon, journal: &Arc<Journal>, mut asked: tokio::signa
         }
         let outcome = daemon.work(&due, &mut last).await;
         remember(journal, &due, &outcome, &mut last).await;
+        // This look may have done what `skep serve now` asks for, or have begun before the push. The answer has both.
+        let is_awaited = asked.recv().now_or_never().is_some();
+        if is_awaited || due.scope.again {
+            let new = outcome.text.lines().filter(|new| answer.iter().all(|old| old != new));
+            answer.extend(Vec::from_iter(new.map(str::to_owned)));
+        }
+        if is_awaited {
+            daemon.add(Due::ASKED);
+            daemon.arrived.notify_one();
+        } else if due.scope.again {
+            let (went_well, text) = (outcome.went_well, std::mem::take(&mut answer).join("\n"));
+            last.asked = Some(JournalLine::now(ServeEvent::Looked { went_well, text }));
+        }
+        let _ =
+            atomic::write(&Path::new(RUNTIME).join(LAST_LOOKS), serde_json::json!(last).to_string(), 0o600);
         locked(&daemon.last).clone_from(&last);
         failures = if outcome.may_pass && outcome.has_looked { failures + 1 } else { 0 };
         if outcome.has_looked && (failures > PAUSES.len() || (failures == 0 && due.scope.commit)) {
@@ -236,10 +256,6 @@ async fn remember(journal: &Arc<Journal>, due: &Due, outcome: &Outcome, last: &m
     if is_news || due.scope.again || (!due.hints.is_empty() && outcome.went_well) {
         let _ = journal.record(line.event.clone()).await;
     }
-    if due.scope.again {
-        last.asked = Some(line);
-    }
-    let _ = atomic::write(&Path::new(RUNTIME).join(LAST_LOOKS), serde_json::json!(last).to_string(), 0o600);
 }
 
 /// Lets the status and the messages know why looks keep failing. The first cause stays until a look succeeds.

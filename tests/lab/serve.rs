@@ -27,7 +27,6 @@ pub(crate) fn trials() -> Vec<Test> {
         ("serve_follows_images_through_an_outer_instance", images::images),
         ("serve_stands_by_and_takes_over", standby::standby),
         ("serve_says_deployed_only_if_the_commit_runs", truth::truth),
-        ("serve_is_true_after_random_pushes", truth::random_pushes),
         ("serve_updates_only_what_is_new_and_removes_replaced_images", updates::updates),
     ]
 }

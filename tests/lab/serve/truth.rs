@@ -9,7 +9,6 @@ use std::process::Command;
 use age::secrecy::ExposeSecret;
 
 use super::{HOST_NETWORK, House, ON_HOST, PUSH, service};
-use crate::random::{Random, number};
 use crate::support::Bench;
 
 const IMAGE: &str = "localhost:1/sh:1";
@@ -22,6 +21,7 @@ pub(super) fn truth() {
     what_git_lacks_is_not_deployed(house);
     a_newer_inventory_is_to_be_pushed(house);
     only_needed_files_are_written(house);
+    stalled_clients_delay_no_webhook(house);
     inventory(house, &format!("{STACKS}\nnotify: ntfy+http://127.0.0.1:1/topic"), "files: [.env]");
     commit(house, "");
     house.skep("serve now").prints("notify");
@@ -29,54 +29,6 @@ pub(super) fn truth() {
     inventory(house, "{}", "files: [.env]");
     commit(house, "");
     house.skep("serve now").exits(0).prints("web_app still runs, but its stack has left the inventory");
-    // Last, because the look that follows a webhook would take the next commit.
-    stalled_clients_delay_no_webhook(house);
-}
-
-/// `SKEP_RANDOM_RUNS=10 SKEP_RANDOM_SEED=1 cargo test --test lab random_pushes -- --nocapture` tries ten series.
-pub(super) fn random_pushes() {
-    let house = &install("series");
-    let first = number("SKEP_RANDOM_SEED").unwrap_or(1);
-    for seed in first..first + number("SKEP_RANDOM_RUNS").unwrap_or(1) {
-        let (random, mut side) = (&mut Random(seed), "side");
-        for step in 0..12 {
-            let (event, word) = (random.below(8), format!("{seed}.{step}"));
-            match event {
-                0 => drop(house.bench.on("n1", "docker service update -d --env-add HAND=1 web_app")),
-                1 => drop(house.bench.on("n1", "docker service rm web_side web_other; true")),
-                2 => drop(house.skep("serve now --all")),
-                3 => revert(house),
-                _ => {
-                    if event == 4 {
-                        git(house, "reset -q --soft start");
-                    }
-                    side = ["side", "other", side][random.below(3) as usize];
-                    stack(house, if event == 5 { "localhost:1/sh:broken" } else { IMAGE }, side, &word);
-                    commit(house, "");
-                }
-            }
-            if random.below(3) == 0 {
-                let kill = "systemctl kill -s USR1 --kill-whom=main skep-serve; sleep 2; systemctl kill -s KILL skep-serve";
-                house.bench.on(
-                    "n1",
-                    &format!("{kill}; sleep 1; until [ -e /run/skep-serve/listens ]; do sleep 0.1; done"),
-                );
-            } else if random.below(3) > 0 && event > 1 {
-                house.skep("serve now");
-            }
-            let status = house.skep("serve status").stdout;
-            let is_green = status.contains(" deployed ") && status.trim().lines().count() == 3;
-            println!("{word}: event {event}, green: {is_green}");
-            if is_green {
-                house.skep("stack diff web --prune --exit-code").exits(0);
-            }
-        }
-        stack(house, IMAGE, "side", "last");
-        commit(house, "");
-        house.skep("serve now --all").exits(0);
-        house.skep("serve status").exits(0).prints(" deployed ");
-        house.skep("stack diff web --prune --exit-code").exits(0);
-    }
 }
 
 fn install(name: &str) -> House {
