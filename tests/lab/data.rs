@@ -46,21 +46,24 @@ fn moved() {
     }
     bench.skep(&["plan", "--exit-code"]).exits(0);
 
+    // While the managers choose a leader, the list is empty.
+    let list = "docker node ls -q 2>/dev/null | sort";
+    let members = bench.on("n1", list);
+
     // The new disk is missing after a boot: the engine knows of no swarm, and is not taken for a stranger.
     bench.on(
         "n3",
         "systemctl stop docker docker.socket; mv /srv/ssd /srv/away; mkdir /srv/ssd
          echo 'UUID=0 /srv/ssd ext4 nofail 0 2' >>/etc/fstab; systemctl start docker",
     );
-    let members = bench.on("n1", "docker node ls -q | sort");
     bench.skep(&["up", "--yes"]).exits(1).prints("/etc/fstab:").prints("mount /srv/ssd");
     assert_eq!(bench.on("n3", "docker info -f '{{.Swarm.LocalNodeState}}'").trim(), "inactive");
-    assert_eq!(bench.on("n1", "docker node ls -q | sort"), members);
+    bench.settles_to("n1", list, members.trim());
     bench.on(
         "n3",
         "systemctl stop docker docker.socket; rm -rf /srv/ssd; mv /srv/away /srv/ssd; sed -i '/nofail/d' /etc/fstab
          systemctl start docker",
     );
     bench.skep(&["up", "--yes"]).exits(0);
-    assert_eq!(bench.on("n1", "docker node ls -q | sort"), members);
+    bench.settles_to("n1", list, members.trim());
 }
