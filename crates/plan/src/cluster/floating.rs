@@ -32,6 +32,12 @@ pub(crate) const REFUSED_HELP: &str = "the interface must exist, and only root m
 
 /// The nodes whose keepalived does not start, and the addresses that have no holder, or several.
 pub fn findings(view: &View<'_>) -> Vec<Finding> {
+    findings_with(view, &|_| false)
+}
+
+/// `awaits_deployment` says whether no service publishes a port, while a stack of the inventory is missing in the swarm.
+#[doc(hidden)]
+pub fn findings_with(view: &View<'_>, awaits_deployment: &dyn Fn(u16) -> bool) -> Vec<Finding> {
     let refusals = view.hosts.iter().filter_map(|(node, host)| {
         let cause = host.facts.surroundings.floating.refusal.as_ref()?;
         let message = format!(
@@ -39,10 +45,16 @@ pub fn findings(view: &View<'_>) -> Vec<Finding> {
         );
         Some(Finding::of(node, message, REFUSED_HELP))
     });
-    refusals.chain(sockets(view).into_iter().filter_map(|socket| finding(view, socket))).collect()
+    refusals
+        .chain(sockets(view).into_iter().filter_map(|socket| finding(view, socket, awaits_deployment)))
+        .collect()
 }
 
-fn finding(view: &View<'_>, socket: SocketAddrV4) -> Option<Finding> {
+fn finding(
+    view: &View<'_>,
+    socket: SocketAddrV4,
+    awaits_deployment: &dyn Fn(u16) -> bool,
+) -> Option<Finding> {
     let (address, holders) = (*socket.ip(), holders_of(view, *socket.ip()));
     if holders.len() > 1 {
         let help = "they do not hear each other's VRRP: `skep up` renews an old firewall of skep; with ufw, run \
@@ -74,6 +86,10 @@ fn finding(view: &View<'_>, socket: SocketAddrV4) -> Option<Finding> {
         Some(floating) if is_drained(view, floating) => {
             "all of its nodes are drained: run `skep node activate` for one".to_owned()
         }
+        _ if awaits_deployment(socket.port()) => format!(
+            "no service publishes port {}: `skep up` deploys the stacks of the inventory that do not run",
+            socket.port()
+        ),
         _ => format!(
             "a node takes it while port {} answers there{}: `skep stack ls` shows whether the service runs, and \
              `journalctl -u skep-floating` on a node what keepalived does",

@@ -260,7 +260,11 @@ impl<'a> Question<'a> {
             .or(newest.map(|(node, _)| node).filter(answers))
             .or(with_dump)
             .map_or_else(free, |node| node.0.clone());
-        let lacks = real.map_or("no node has".to_owned(), |node| format!("{node} does not have"));
+        let lacks = match real {
+            Some(node) if answers(&node) => format!("{node} does not have"),
+            Some(_) => "no node that answers has".to_owned(),
+            None => "no node has".to_owned(),
+        };
         let found = match catalog.whereabouts(volume) {
             Whereabouts::Away(node, Some(disk)) => {
                 let message = format!("{volume} is on a disk of {node} that is not mounted");

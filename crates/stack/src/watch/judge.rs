@@ -14,12 +14,13 @@ pub use {data::doubled, nodes::certificate};
 use super::{Busy, Look, Meter, Problem, ProblemKind, Subject};
 use crate::cluster::health::{FindingKind, Health};
 use crate::cluster::{BACKUP_LABEL, Finding, Severity, View, hardware, open_hosts, volume_labels};
+use crate::docker::Service;
 use crate::host::Fault;
 use crate::inventory::model::NodeName;
 use crate::plan::{self, firewall};
 use crate::stack::health::Condition;
 use crate::stack::ledger::Ledger;
-use crate::stack::plan::Observed;
+use crate::stack::plan::{Observed, of_stack};
 use crate::stack::troubles::Troubles;
 
 /// A weekly backup may be a day late.
@@ -64,7 +65,7 @@ pub fn judge(input: &LookInput<'_>) -> Look {
     problems.extend(services::of_serve(view, input.ledger, input.at));
     observed.iter().for_each(|observed| services::compare_with_commit(&mut problems, input.ledger, observed));
     problems.extend(old_backup(view, input.at));
-    problems.extend(floating(view));
+    problems.extend(floating(view, observed));
     problems.extend(
         hardware::of_devices(view).map(|finding| {
             Problem::new(ProblemKind::Differs, Subject::Node(finding.nodes[0].clone()), finding)
@@ -140,8 +141,15 @@ pub fn backup(view: &View<'_>) -> Option<Timestamp> {
 }
 
 /// One problem for all addresses, because a kind and a subject identify it.
-fn floating(view: &View<'_>) -> Option<Problem> {
-    let all = crate::cluster::floating::findings(view).into_iter();
+fn floating(view: &View<'_>, observed: Option<&Observed>) -> Option<Problem> {
+    let awaits_deployment = |port: u16| {
+        observed.is_some_and(|Observed { services, .. }| {
+            let mut ports = services.iter().flat_map(|service| Service(service).spec().ports());
+            ports.all(|own| own.number != u64::from(port))
+                && view.inventory.stacks.iter().any(|stack| of_stack(services, &stack.name).next().is_none())
+        })
+    };
+    let all = crate::cluster::floating::findings_with(view, &awaits_deployment).into_iter();
     let finding = all
         .reduce(|first, next| Finding { message: format!("{}; {}", first.message, next.message), ..first })?;
     Some(Problem::new(ProblemKind::FloatingAddress, Subject::Swarm, finding))
