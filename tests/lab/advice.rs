@@ -79,7 +79,7 @@ fn report(printed: &str, fault: &str) -> Option<String> {
 }
 
 /// The first command or option of a help, and those that it names after "then".
-fn commands(report: &str) -> Vec<String> {
+pub(crate) fn commands(report: &str) -> Vec<String> {
     let parts: Vec<_> = report.split_once("help:").map_or("", |(_, help)| help).split('`').collect();
     let is_command =
         |code: &str| code.starts_with("--") || PROGRAMS.iter().any(|start| code.starts_with(start));
@@ -90,7 +90,7 @@ fn commands(report: &str) -> Vec<String> {
         .collect()
 }
 
-fn next(printed: &str) -> Vec<String> {
+pub(crate) fn next(printed: &str) -> Vec<String> {
     let lines = printed.lines().skip_while(|line| *line != "next:").skip(1);
     lines.map_while(|line| line.strip_prefix("  ")).map(str::to_owned).collect()
 }

@@ -14,6 +14,7 @@ mod audit_network;
 mod audit_nfs;
 mod bare;
 mod boot;
+mod checker;
 mod clones;
 mod data;
 mod deploys;
@@ -33,6 +34,7 @@ mod interrupted;
 mod journey;
 mod laptop;
 mod lifecycle;
+mod lives;
 mod members;
 mod obstacles;
 mod placed;
@@ -63,10 +65,15 @@ use std::time::Duration;
 use harness::{Program, Suite};
 use skep::lab;
 
+/// Each test ends with the rules of the checker.
+fn broken_at_the_end(bench: &support::Bench) -> Option<String> {
+    checker::at_the_end(bench).map(|broken| broken.to_string())
+}
+
 fn main() -> ExitCode {
     // The long tests come first, and those that wait take turns with those that install packages.
     let rooms = [
-        random::trials(),
+        lives::trials(),
         home::trials(),
         volumes::trials(),
         downloads::trials(),

@@ -315,11 +315,13 @@ impl Drop for Bench {
         if thread::panicking() {
             self.show_crashes();
         }
+        let broken = (!thread::panicking()).then(|| crate::broken_at_the_end(self)).flatten();
         if let Some(lab) = self.lab.take()
             && let Err(error) = lab.down()
         {
             eprintln!("the lab did not go down: {error}");
         }
+        assert_eq!(broken, None, "at the end of the test");
     }
 }
 

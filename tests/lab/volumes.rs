@@ -4,7 +4,6 @@ mod contents;
 mod databases;
 mod history;
 mod house;
-mod life;
 mod real_copy;
 mod store;
 
@@ -25,7 +24,6 @@ pub(crate) fn trials() -> Vec<Test> {
         ("no_service_starts_on_the_wrong_copy_of_a_volume", real_copy::run),
         ("all_data_are_copied_and_damage_is_repaired_with_restic_0_14", || contents::run(Some(OLDER))),
         ("all_data_are_copied_and_damage_is_repaired_with_the_newest_restic", || contents::run(Some(NEWEST))),
-        ("a_service_keeps_its_data_through_a_random_life", life::run),
         ("the_backups_of_a_removed_node_are_found_and_closed", history::removed),
         ("what_a_replaced_machine_writes_is_never_restored", history::replaced),
         ("a_disk_is_carried_over_goes_missing_and_is_replaced", history::disks),

@@ -28,6 +28,11 @@ use std::time::Duration;
 use harness::{Program, Suite};
 use skep::lab::{self, Arch};
 
+/// The checker reads nodes through `/proc`, which does not show the inside of a machine.
+fn broken_at_the_end(_: &support::Bench) -> Option<String> {
+    None
+}
+
 fn main() -> ExitCode {
     harness::run(Suite {
         program: Program::Machines,

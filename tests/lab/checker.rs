@@ -1,0 +1,124 @@
+//! The rules that always hold. The checker reads engines and hosts by itself, and takes nothing from skep's judgement.
+
+pub(crate) mod view;
+
+use std::fmt;
+use std::fs;
+use std::path::Path;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use crate::support::Bench;
+use view::View;
+
+/// `docs/contributing.md` says when each holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Rule {
+    Data,
+    Truth,
+    Plan,
+    Swarm,
+    Address,
+    Advice,
+    Secrets,
+}
+
+/// A rule that does not hold.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Broken {
+    pub(crate) rule: Rule,
+    pub(crate) what: String,
+}
+
+impl Rule {
+    pub(crate) fn broken(self, what: impl Into<String>) -> Broken {
+        Broken { rule: self, what: what.into() }
+    }
+}
+
+impl fmt::Display for Broken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the rule {:?} is broken: {}", self.rule, self.what)
+    }
+}
+
+/// Each item with the next one.
+pub(crate) fn neighbours<T>(items: &[T]) -> impl Iterator<Item = [&T; 2]> {
+    items.windows(2).map(|pair| [&pair[0], &pair[1]])
+}
+
+/// Asks until there is no complaint. Returns the last one if the time is up.
+pub(crate) fn lasting<T>(seconds: u64, mut complaint: impl FnMut() -> Option<T>) -> Option<T> {
+    let deadline = Instant::now() + Duration::from_secs(seconds);
+    loop {
+        let is_last = Instant::now() > deadline;
+        let found = complaint()?;
+        if is_last {
+            return Some(found);
+        }
+        thread::sleep(Duration::from_secs(1));
+    }
+}
+
+/// What a green status of these hosts must not hide.
+pub(crate) fn against_green(view: &View, hosts: &[String]) -> Option<Broken> {
+    let Some(swarm) = &view.swarm else {
+        return Some(Rule::Truth.broken("the status is green, but no manager answers"));
+    };
+    let stranger = hosts.iter().find(|host| !view.member(host).is_some_and(|member| member.is_ready));
+    let stranger = stranger.map(|host| format!("{host} is not a working member"));
+    let down = swarm.services.iter().find(|service| service.restarts && !view.runs(service));
+    let wrong = stranger.or(down.map(|service| format!("{} does not run", service.name)))?;
+    Some(Rule::Truth.broken(format!("the status is green, but {wrong}")))
+}
+
+pub(crate) fn second_swarm(view: &View, hosts: &[String]) -> Option<Broken> {
+    let swarm = |host: &String| Some((host.clone(), view.hosts.get(host)?.identity.clone()?.swarm));
+    let swarms = Vec::from_iter(hosts.iter().filter_map(swarm));
+    let [one, other] = neighbours(&swarms).find(|[one, other]| one.1 != other.1)?;
+    Some(Rule::Swarm.broken(format!("{} and {} are in different swarms", one.0, other.0)))
+}
+
+pub(crate) fn second_holder(view: &View, address: &str) -> Option<Broken> {
+    let holders = view.holders(address);
+    (holders.len() > 1).then(|| Rule::Address.broken(format!("{holders:?} hold the floating address")))
+}
+
+/// A secret in a text. The message does not repeat it.
+pub(crate) fn leak(place: &str, text: &str, secrets: &[String]) -> Option<Broken> {
+    let number = secrets.iter().position(|secret| text.contains(secret))?;
+    Some(Rule::Secrets.broken(format!("secret {number} is in {place}")))
+}
+
+/// Searches the journals of skep's runs, and the logs of the hosts that are on.
+pub(crate) fn stored_leak(bench: &Bench, view: &View, secrets: &[String]) -> Option<Broken> {
+    let in_file = |path: &Path| leak("a journal of skep", &fs::read_to_string(path).ok()?, secrets);
+    let mut journals = fs::read_dir(bench.state().join("skep/runs")).into_iter().flatten().flatten();
+    let in_log = |host: &String| {
+        let log = bench.lab().enter_within(host, &["journalctl", "-qao", "cat"], Duration::from_secs(20));
+        leak(&format!("the log of {host}"), &String::from_utf8_lossy(&log.ok()?.stdout), secrets)
+    };
+    journals.find_map(|file| in_file(&file.path())).or_else(|| view.hosts.keys().find_map(in_log))
+}
+
+/// The rules that need no knowledge of what a test has done. A test may end with a fault, but not with a green status then.
+pub(crate) fn at_the_end(bench: &Bench) -> Option<Broken> {
+    let read = || View::read(&bench.lab().nodes());
+    let before = read();
+    let leak = stored_leak(bench, &before, &before.swarm.as_ref()?.tokens);
+    let status = bench.skep(&["status", "--json", "--connect-timeout=2", "--wait=0"]);
+    if leak.is_some() || status.code != 0 {
+        return leak;
+    }
+    let inventory = fs::read_to_string(bench.inventory_path()).expect("the inventory");
+    let is_named = |address: &String| inventory.contains(&format!("{{address: {address}, role"));
+    let hosts = before.hosts.iter().filter(|(_, host)| host.addresses.iter().any(is_named));
+    let hosts = Vec::from_iter(hosts.map(|(name, _)| name.clone()));
+    let events = status.events();
+    let floating = events.iter().filter_map(|event| event["floating"].as_object()).flat_map(|it| it.keys());
+    let broken = |view: &View| {
+        let holder = || floating.clone().find_map(|address| second_holder(view, address));
+        second_swarm(view, &hosts).or_else(|| against_green(view, &hosts)).or_else(holder)
+    };
+    broken(&before).and_then(|_| lasting(5, || broken(&read())))
+}

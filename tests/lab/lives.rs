@@ -1,0 +1,126 @@
+//! Random lives of a home: commands, edits and faults in any order, with the rules of the checker after each step.
+//!
+//! `docs/contributing.md` says how to run more of them, how to repeat and shrink one, and how to add a kind of step.
+
+mod advice;
+mod calm;
+mod commands;
+mod edits;
+mod faults;
+mod files;
+mod home;
+mod judge;
+mod kinds;
+mod life;
+mod machines;
+mod pairs;
+mod planted;
+mod rows;
+
+use std::fs;
+use std::path::PathBuf;
+
+use crate::random::number;
+use crate::support::Test;
+use home::{Failure, Home};
+use life::{Feature, Life, Setting};
+use machines::Machines;
+use pairs::Pairs;
+
+pub(crate) fn trials() -> Vec<Test> {
+    vec![
+        ("a_short_life_keeps_all_rules", || live(vec![Life::of(&SHORT, 1)])),
+        ("lives_of_a_home_keep_all_rules", || run(&HOME)),
+        ("lives_of_a_disturbed_swarm_keep_all_rules", || run(&SWARM)),
+        ("lives_of_volumes_keep_all_rules", || run(&VOLUMES)),
+        ("lives_of_pushes_keep_all_rules", || run(&PUSHES)),
+        ("the_checker_finds_planted_faults", planted::run),
+    ]
+}
+
+const HOME: Setting =
+    Setting { nodes: &[3, 4], always: &[], sometimes: &Feature::ALL, kinds: &[], steps: 30 };
+const SHORT: Setting = Setting { nodes: &[3], always: &[Feature::Backup], sometimes: &[], steps: 6, ..HOME };
+const SWARM: Setting =
+    Setting { nodes: &[5], always: &[], sometimes: &[], kinds: &["disturb", "up", "role", "add"], steps: 12 };
+const VOLUMES: Setting = Setting {
+    nodes: &[3],
+    always: &[Feature::Backup],
+    sometimes: &[Feature::Folder, Feature::Disk],
+    kinds: &[
+        "up", "drain", "activate", "remove", "stack-rm", "backup", "move", "restore", "advice", "rename",
+        "night", "power", "blank", "disk", "replace", "heal",
+    ],
+    steps: 15,
+};
+const PUSHES: Setting = Setting {
+    nodes: &[1],
+    always: &[Feature::Serve],
+    sometimes: &[],
+    kinds: &["push", "by-hand", "version", "kill-serve", "advice"],
+    steps: 12,
+};
+
+/// Where runs keep the pairs that they have seen, and the scripts and logs of their lives.
+fn folder() -> PathBuf {
+    let usual = || PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("lives");
+    let folder = std::env::var_os("SKEP_LIFE_DIR").map_or_else(usual, PathBuf::from);
+    fs::create_dir_all(&folder).expect("a folder for the lives");
+    folder
+}
+
+/// Without variables, the life of seed 1. `SKEP_RANDOM_RUNS` alone chooses the seeds that have the most new pairs.
+fn run(setting: &Setting) {
+    if let Ok(text) = std::env::var("SKEP_LIFE") {
+        let life = Life::read(&text);
+        return if number("SKEP_SHRINK").is_some() { shrink(life) } else { live(vec![life]) };
+    }
+    let mut lives = match (number("SKEP_RANDOM_SEED"), number("SKEP_RANDOM_RUNS")) {
+        (None, Some(runs)) => Pairs::read().choose(setting, runs),
+        (first, runs) => (first.unwrap_or(1)..)
+            .take(runs.unwrap_or(1) as usize)
+            .map(|seed| Life::of(setting, seed))
+            .collect(),
+    };
+    lives.sort_by(|one, other| one.release.cmp(&other.release));
+    live(lives);
+}
+
+/// Lives of one release share a lab. Each begins with blank cards.
+fn live(lives: Vec<Life>) {
+    let mut failed = Vec::new();
+    for lives in lives.chunk_by(|one, other| one.release == other.release) {
+        let mut machines = Machines::new(&lives[0].release);
+        for life in lives {
+            let (done, failures) = Home::live(&mut machines, life, 5);
+            Pairs::add(life.seed, &done);
+            for Failure { step, broken } in &failures {
+                println!("seed {}, step {step}: {broken}", life.seed);
+            }
+            if let Some(first) = failures.first() {
+                println!("{}", keep(&done.until(first.step)));
+                failed.push(life.seed);
+            }
+        }
+    }
+    println!("{}", Pairs::read());
+    assert!(failed.is_empty(), "the lives of these seeds have broken rules: {failed:?}");
+}
+
+/// Writes the script of a life to a file. Returns it, with the command that shrinks it.
+fn keep(life: &Life) -> String {
+    let file = folder().join(format!("{}.sh", life.seed));
+    fs::write(&file, life.script()).expect("the script is written");
+    format!("{}\nto shrink it: SKEP_SHRINK=1 sh {}", life.script(), file.display())
+}
+
+fn shrink(life: Life) {
+    let mut machines = Machines::new(&life.release);
+    let mut fails = |life: &Life| {
+        let (done, failures) = Home::live(&mut machines, life, 1);
+        failures.first().map(|first| (done.until(first.step), first.broken.clone()))
+    };
+    let (life, broken) = fails(&life).expect("this life breaks no rule, so it cannot be shrunk");
+    let same = |life: &Life| fails(life).filter(|(_, other)| other.rule == broken.rule).map(|(life, _)| life);
+    panic!("{broken}\nthe fewest steps:\n{}", keep(&life.shrunk(same)));
+}

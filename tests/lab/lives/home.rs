@@ -1,0 +1,226 @@
+//! A home during its life: it takes the steps, and runs skep as its user would.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::Write;
+use std::process::{Child, Stdio};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use super::faults::Disturbance;
+use super::files::{Compose, PLANTED};
+use super::life::{Feature, Life};
+use super::machines::{BOARDS, Machines, SERVER};
+use super::rows::Store;
+use crate::checker::view::{Member, Service};
+use crate::checker::{self, Broken, Rule};
+use crate::random::Random;
+use crate::support::Run;
+
+/// No command of these small homes has a reason to take longer.
+const LIMIT: Duration = Duration::from_secs(300);
+
+pub(super) struct Failure {
+    /// From 1. The set-up is 0, and the end follows the last step.
+    pub(super) step: usize,
+    pub(super) broken: Broken,
+}
+
+pub(super) struct Home<'m> {
+    pub(super) machines: &'m mut Machines,
+    pub(super) features: Vec<Feature>,
+    pub(super) compose: Compose,
+    /// The stack's name and file at the head of the branch.
+    pub(super) pushed: Option<(String, Compose)>,
+    pub(super) edits: u64,
+    /// Whether `up` has succeeded since the last edit of the inventory, and nothing has taken its work back.
+    pub(super) is_applied: bool,
+    /// A word for each job that has failed on a node and may be reported until it succeeds.
+    pub(super) failed_jobs: BTreeSet<&'static str>,
+    pub(super) stores: Vec<Store>,
+    pub(super) secrets: Vec<String>,
+    /// As the last leader has listed them.
+    pub(super) last_members: Vec<Member>,
+    pub(super) last_services: Vec<Service>,
+    pub(super) stuck: BTreeSet<String>,
+    /// What happens during the next command.
+    pub(super) disturbance: Option<Disturbance>,
+    pub(super) failures: Vec<Failure>,
+    step: usize,
+    done: Vec<String>,
+    log: File,
+    began: Instant,
+}
+
+impl<'m> Home<'m> {
+    /// Returns the life with what its steps have done. It ends early after so many failures.
+    pub(super) fn live(machines: &'m mut Machines, life: &Life, most: usize) -> (Life, Vec<Failure>) {
+        println!("life {}", life.head());
+        let (mut home, mut life) = (Self::set_up(machines, life), life.clone());
+        life.steps.iter_mut().for_each(|step| step.done.clear());
+        let has_begun = !home.last_members.is_empty();
+        for step in &mut life.steps {
+            if !has_begun || home.failures.len() >= most {
+                break;
+            }
+            let began = Instant::now();
+            home.begin(step.kind.name);
+            if (step.kind.action)(&mut home, &mut Random(step.number)).is_some() {
+                home.check();
+                step.done = home.done.join("; ");
+                let (seed, took) = (life.seed, began.elapsed().as_secs());
+                println!("{seed}.{:<2} {took:3} s  {:10} {}", home.step, step.kind.name, step.done);
+            }
+        }
+        if has_begun && home.failures.len() < most {
+            home.begin("the end");
+            home.recover();
+        }
+        let leak = checker::stored_leak(&home.machines.bench, &home.machines.hosts(), &home.secrets);
+        home.report(leak);
+        (life, home.failures)
+    }
+
+    pub(super) fn set_up(machines: &'m mut Machines, life: &Life) -> Self {
+        machines.reset();
+        let has = |feature| life.features.contains(&feature);
+        machines.disk.1 = has(Feature::Disk).then_some(BOARDS[life.nodes - 1]);
+        machines.switch_on(&BOARDS[..life.nodes]);
+        let stores = [
+            ("web_rows", true),
+            ("/srv/notes", has(Feature::Folder)),
+            ("/mnt/disk/films", has(Feature::Disk)),
+        ];
+        let mut home = Self {
+            machines,
+            features: life.features.clone(),
+            compose: Compose::default(),
+            pushed: None,
+            edits: 0,
+            is_applied: false,
+            failed_jobs: BTreeSet::new(),
+            stores: stores.into_iter().filter(|it| it.1).map(|it| Store::new(it.0)).collect(),
+            secrets: PLANTED.map(str::to_owned).to_vec(),
+            last_members: Vec::new(),
+            last_services: Vec::new(),
+            stuck: BTreeSet::new(),
+            disturbance: None,
+            failures: Vec::new(),
+            step: 0,
+            done: Vec::new(),
+            log: File::create(super::folder().join(format!("{}.log", life.seed))).expect("a log"),
+            began: Instant::now(),
+        };
+        home.write_first_files(life.nodes, life.managers);
+        if home.machines.disk.1.is_some() {
+            let format = format!("d=$(mktemp -d); mkdir $d/films; mkfs.ext4 -qd $d {}", home.machines.disk.0);
+            home.machines.bench.on(SERVER, &format);
+        }
+        if has(Feature::Serve) {
+            home.commit("");
+        }
+        if home.skep("up").code != 0 {
+            home.report(Some(Rule::Truth.broken("`skep up` fails on new boards")));
+            home.last_members.clear();
+            return home;
+        }
+        if has(Feature::Serve) {
+            home.register_deploy_key();
+            home.serve_now("");
+        }
+        home.check();
+        if has(Feature::Backup) && !life.seed.is_multiple_of(3) {
+            super::commands::back_up(&mut home, &mut Random(0));
+        }
+        home
+    }
+
+    pub(super) fn register_deploy_key(&mut self) {
+        let answer = self.ask("serve webhook").stdout;
+        if let Some(key) = answer.find("ssh-ed25519").and_then(|at| answer[at..].lines().next()) {
+            self.machines.bench.on(SERVER, &format!("echo 'restrict {key}' >>/root/.ssh/authorized_keys"));
+        }
+    }
+
+    fn begin(&mut self, name: &str) {
+        self.step += 1;
+        self.done.clear();
+        self.log(&format!("======== step {}: {name}", self.step));
+    }
+
+    pub(super) fn log(&self, text: &str) {
+        writeln!(&self.log, "[{:4} s] {text}", self.began.elapsed().as_secs()).expect("the log is written");
+    }
+
+    /// Says what the step does, for its line in the script.
+    pub(super) fn note(&mut self, what: &str) {
+        self.log(what);
+        self.done.push(what.to_owned());
+    }
+
+    pub(super) fn report(&mut self, broken: Option<Broken>) {
+        if let Some(broken) = broken.filter(|new| self.failures.iter().all(|old| old.broken != *new)) {
+            self.log(&format!("!!!!!!!! {broken}"));
+            self.failures.push(Failure { step: self.step, broken });
+        }
+    }
+
+    /// Runs a command that may change something, and judges it by the state before and after.
+    pub(super) fn skep(&mut self, command: &str) -> Run {
+        let (before, inventory) = (self.calm(), self.inventory_text());
+        self.note(&format!("skep {command}"));
+        let disturbance = self.disturbance.take();
+        let run = self.start_and_wait(command, disturbance);
+        self.hear_of_data(command, &run.stdout);
+        self.judge(command, &run, (&before, &inventory), disturbance);
+        run
+    }
+
+    /// Runs a command that only reads.
+    pub(super) fn ask(&mut self, command: &str) -> Run {
+        self.start_and_wait(command, None)
+    }
+
+    fn start_and_wait(&mut self, command: &str, disturbance: Option<Disturbance>) -> Run {
+        let bench = &self.machines.bench;
+        let files = ["stdout", "stderr"].map(|name| bench.file(name));
+        let [stdout, stderr] =
+            files.each_ref().map(|file| File::create(file).expect("a file for the output"));
+        let mut skep = bench.command(&["--yes", "--connect-timeout=4", "--reconnect=40"]);
+        // A board that is off is not booting.
+        skep.args(self.machines.faults.iter().take(1).map(|_| "--wait=0"));
+        skep.args(command.split(' ')).env("DOCKER_CONFIG", bench.file("")).current_dir(bench.file(""));
+        let mut child = skep.stdin(Stdio::null()).stdout(stdout).stderr(stderr).spawn().expect("skep starts");
+        if let Some(disturbance) = disturbance {
+            let has_no_plan = || fs::metadata(&files[0]).is_ok_and(|file| file.len() == 0);
+            while has_no_plan() && child.try_wait().is_ok_and(|end| end.is_none()) {
+                thread::sleep(Duration::from_millis(50));
+            }
+            disturbance.happen(self, &mut child);
+        }
+        let code = self.wait_for(command, child);
+        let [stdout, stderr] = files.map(|file| fs::read_to_string(file).expect("the output"));
+        self.log(&format!("$ skep {command}: exit code {code}\n{stderr}--\n{stdout}"));
+        let place = format!("the output of `skep {command}`");
+        self.report(checker::leak(&place, &format!("{stdout}{stderr}"), &self.secrets));
+        Run { code, stdout, stderr }
+    }
+
+    fn wait_for(&mut self, command: &str, mut child: Child) -> i32 {
+        let began = Instant::now();
+        for round in 1.. {
+            if let Some(end) = child.try_wait().expect("skep is a child") {
+                return end.code().unwrap_or(-1);
+            }
+            if began.elapsed() > LIMIT {
+                self.report(Some(Rule::Truth.broken(format!("`skep {command}` does not end"))));
+                child.kill().expect("skep is killed");
+            }
+            if round % 20 == 0 {
+                self.check_writers(&self.machines.hosts());
+            }
+            thread::sleep(Duration::from_millis(50));
+        }
+        unreachable!("the rounds have no end")
+    }
+}

@@ -1,0 +1,68 @@
+//! The kinds of steps.
+
+use super::home::Home;
+use super::life::Feature::{self, Backup, Disk, Serve};
+use super::{advice, commands, edits, faults};
+use crate::random::Random;
+
+/// Makes its choices and does them. Returns None, and has done nothing, if the home has nothing for it to work on.
+pub(super) type Action = fn(&mut Home, &mut Random) -> Option<()>;
+
+pub(super) struct Kind {
+    pub(super) name: &'static str,
+    pub(super) role: Role,
+    pub(super) needs: Option<Feature>,
+    pub(super) action: Action,
+}
+
+/// What a step leaves behind. It decides how likely the next steps are.
+#[derive(Clone, Copy)]
+pub(super) enum Role {
+    Plain,
+    /// A fault that lasts until it is healed.
+    Lasting,
+    Heals,
+    /// Something that waits for `up`, or for advice.
+    Debt,
+    Repairs,
+}
+
+const fn kind(name: &'static str, role: Role, needs: Option<Feature>, action: Action) -> Kind {
+    Kind { name, role, needs, action }
+}
+
+pub(super) const KINDS: &[Kind] = &[
+    kind("up", Role::Repairs, None, commands::up),
+    kind("advice", Role::Repairs, None, advice::step),
+    kind("drain", Role::Debt, None, commands::drain),
+    kind("activate", Role::Plain, None, commands::activate),
+    kind("role", Role::Plain, None, commands::role),
+    kind("remove", Role::Plain, None, commands::remove),
+    kind("leave", Role::Debt, None, commands::leave),
+    kind("restart", Role::Plain, None, commands::restart),
+    kind("stack-rm", Role::Debt, None, commands::remove_stack),
+    kind("backup", Role::Plain, Some(Backup), commands::back_up),
+    kind("move", Role::Plain, Some(Backup), commands::move_data),
+    kind("restore", Role::Plain, Some(Backup), commands::restore),
+    kind("shutdown", Role::Debt, None, commands::shut_down),
+    kind("keys", Role::Plain, None, commands::keys),
+    kind("undo", Role::Debt, None, commands::undo),
+    kind("add", Role::Plain, None, edits::add),
+    kind("setting", Role::Plain, None, edits::setting),
+    kind("version", Role::Plain, None, edits::version),
+    kind("rename", Role::Plain, None, edits::rename),
+    kind("push", Role::Plain, Some(Serve), edits::push),
+    kind("by-hand", Role::Debt, None, faults::by_hand),
+    kind("night", Role::Plain, Some(Backup), faults::night),
+    kind("power", Role::Lasting, None, faults::power),
+    kind("reboot", Role::Plain, None, faults::reboot),
+    kind("cable", Role::Lasting, None, faults::cable),
+    kind("disturb", Role::Debt, None, faults::disturb),
+    kind("kill-serve", Role::Plain, Some(Serve), faults::kill_serve),
+    kind("address", Role::Debt, None, faults::address),
+    kind("blank", Role::Debt, None, faults::blank),
+    kind("replace", Role::Plain, None, faults::replace),
+    kind("disk", Role::Lasting, Some(Disk), faults::disk),
+    kind("away", Role::Lasting, None, faults::away),
+    kind("heal", Role::Heals, None, faults::heal),
+];

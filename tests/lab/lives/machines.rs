@@ -1,0 +1,245 @@
+//! The hardware of a home: power, cables, cards, a disk, and a server outside the swarm with registry, backups and git.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+use std::thread;
+
+use skep::lab::{NodeStatus, Spec};
+
+use crate::checker::lasting;
+use crate::checker::view::View;
+use crate::support::{Bench, Run};
+use crate::{hardware, laptop, registry};
+
+pub(super) const SERVER: &str = "n1";
+pub(super) const BOARDS: [&str; 5] = ["n2", "n3", "n4", "n5", "n6"];
+/// The tags of each image. The service `side` ends at once with the last one.
+pub(super) const TAGS: [&str; 4] = ["v1", "v2", "v3", "broken"];
+
+/// What a blank card has.
+const CARD: &str = "etc/hostname etc/hosts etc/ssh/ssh_host_ed25519_key* root/.ssh/authorized_keys";
+
+/// A fault that lasts until it is healed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Fault {
+    Power(&'static str),
+    Cable(&'static str),
+    Disk,
+    Registry,
+    /// The server's SSH, so backups and git.
+    Target,
+}
+
+pub(super) struct Machines {
+    pub(super) bench: Bench,
+    pub(super) faults: BTreeSet<Fault>,
+    /// The device of the disk, and the board that it belongs to.
+    pub(super) disk: (String, Option<&'static str>),
+    /// The boards that have their second address.
+    moved: BTreeSet<&'static str>,
+    /// The boards that are on. Asking the lab takes longer than reading them.
+    nodes: Vec<NodeStatus>,
+    network: String,
+}
+
+pub(super) fn shell(folder: PathBuf, script: &str) -> String {
+    let output = Command::new("sh").args(["-ec", script]).current_dir(folder).output();
+    Run::of(&output.expect("a shell runs")).exits(0).stdout
+}
+
+impl Machines {
+    pub(super) fn new(release: &str) -> Self {
+        let mut bench = Bench::up("lives", laptop::spec());
+        let packages = &["restic", "keepalived", "nftables", "git", "e2fsprogs"];
+        let release = Some(release.to_owned());
+        bench.grow_to(Spec { nodes: 1 + BOARDS.len(), engine: true, release, packages, ..Spec::default() });
+        BOARDS.iter().for_each(|board| bench.lab().stop_node(board).expect("the board goes off"));
+        registry::start(&bench, SERVER);
+        bench.on(
+            SERVER,
+            "mkdir -p /tmp/i/bin; cd /tmp/i; cp /bin/busybox bin; bin/busybox --install -s bin
+             for link in bin/*; do [ -L $link ] && ln -sf busybox $link; done
+             for name in db app side; do tar -cf /srv/$name.tar bin; done",
+        );
+        for (name, tag) in ["db", "app", "side"].into_iter().flat_map(|name| TAGS.map(|tag| (name, tag))) {
+            registry::publish(&bench, SERVER, &format!("{name}/{tag}"), tag);
+        }
+        let disk = (hardware::attach(&bench, SERVER, "300M", "e2fsprogs git"), None);
+        let network = bench.address(SERVER).rsplit_once('.').expect("an address").0.to_owned();
+        let (faults, moved) = Default::default();
+        let machines = Self { bench, faults, disk, moved, nodes: Vec::new(), network };
+        let mut known = fs::read_to_string(machines.bench.lab().known_hosts()).expect("the host keys");
+        for board in BOARDS {
+            shell(machines.folder(board), &format!("cd upper; tar -cf ../card.tar {CARD}"));
+            let key =
+                fs::read_to_string(machines.folder(board).join("upper/etc/ssh/ssh_host_ed25519_key.pub"));
+            known += &format!("{} {}", machines.ip(110 + number(board)), key.expect("a host key"));
+        }
+        fs::write(machines.bench.lab().known_hosts(), known).expect("the host keys are written");
+        machines
+    }
+
+    /// All boards are off and blank afterwards, and so are the disk, the server's folders and the user's.
+    pub(super) fn reset(&mut self) {
+        BOARDS.into_iter().for_each(|board| self.flash(board));
+        self.faults.retain(|fault| matches!(fault, Fault::Registry | Fault::Target));
+        self.heal();
+        (self.moved, self.disk.1) = Default::default();
+        let disk = &self.disk.0;
+        self.bench
+            .on(SERVER, &format!("rm -rf /srv/backup /srv/git; mkdir /srv/backup; blkdiscard -f {disk}"));
+        shell(self.bench.file(""), "find . -mindepth 1 -maxdepth 1 ! -name cache -exec rm -r {} +");
+    }
+
+    /// The files of a node on this computer.
+    pub(super) fn folder(&self, node: &str) -> PathBuf {
+        self.bench.lab().dir().join("nodes").join(node)
+    }
+
+    pub(super) fn ip(&self, number: u8) -> String {
+        format!("{}.{number}", self.network)
+    }
+
+    pub(super) fn address(&self, node: &str) -> String {
+        self.ip(number(node) + if self.moved.contains(node) { 110 } else { 10 })
+    }
+
+    /// The board that has or had this address.
+    pub(super) fn board(&self, address: &str) -> Option<&'static str> {
+        BOARDS
+            .into_iter()
+            .find(|board| [10, 110].iter().any(|first| self.ip(first + number(board)) == address))
+    }
+
+    pub(super) fn is_on(&self, board: &str) -> bool {
+        self.nodes.iter().any(|node| node.name == board)
+    }
+
+    pub(super) fn answers(&self, board: &'static str) -> bool {
+        self.is_on(board) && !self.faults.contains(&Fault::Cable(board))
+    }
+
+    pub(super) fn view(&self) -> View {
+        View::read(&self.nodes)
+    }
+
+    pub(super) fn hosts(&self) -> View {
+        View::of_hosts(&self.nodes)
+    }
+
+    /// Runs a script on a board, which may be going down. Returns whether it has succeeded.
+    pub(super) fn try_on(&self, board: &str, script: &str) -> bool {
+        self.bench.lab().enter(board, &["sh", "-c", script]).is_ok_and(|output| output.status.success())
+    }
+
+    pub(super) fn switch_off(&mut self, board: &'static str) {
+        self.bench.lab().stop_node(board).expect("the board goes off");
+        self.nodes.retain(|node| node.name != board);
+        self.faults.remove(&Fault::Cable(board));
+    }
+
+    /// Switches a board off, and gives it a blank card with an engine and the same host key.
+    pub(super) fn flash(&mut self, board: &'static str) {
+        self.switch_off(board);
+        let options = serde_json::json!({"insecure-registries": [format!("{}:5000", self.address(SERVER))]});
+        shell(
+            self.folder(board),
+            &format!(
+                "all='upper work docker containerd srv'; rm -rf $all || {{ chattr -Rf -i $all || true; rm -rf $all; }}
+                 mkdir $all srv/notes; cd upper; tar -xf ../card.tar; mkdir etc/docker etc/network
+                 mkdir -p etc/systemd/system.conf.d etc/systemd/system/systemd-udevd.service.d
+                 printf '[Manager]\\nDefaultDeviceTimeoutSec=10s\\n' >etc/systemd/system.conf.d/disk.conf
+                 echo '{options}' >etc/docker/daemon.json"
+            ),
+        );
+    }
+
+    /// Switches a board off. It gets its other address at the next boot.
+    pub(super) fn readdress(&mut self, board: &'static str) {
+        self.switch_off(board);
+        if !self.moved.remove(board) {
+            self.moved.insert(board);
+        }
+    }
+
+    /// Waits until they accept logins, and their engines have tried to start.
+    pub(super) fn switch_on(&mut self, boards: &[&'static str]) {
+        for &board in boards {
+            let (address, gateway, disk) = (self.address(board), self.ip(1), &self.disk.0);
+            let network = format!(
+                "auto lo\niface lo inet loopback\nauto host0\niface host0 inet static\n address {address}/24\n gateway {gateway}\n"
+            );
+            let has_disk = self.disk.1 == Some(board) && !self.faults.contains(&Fault::Disk);
+            // The kernel does not announce the disk to a node that boots.
+            let number = disk.trim_start_matches("/dev/loop");
+            let device = format!(
+                "[Service]\nExecStartPost=-+/bin/sh -c 'mknod {disk} b 7 {number}; echo add >/sys/block/loop{number}/uevent'\n"
+            );
+            let etc = self.folder(board).join("upper/etc");
+            fs::write(etc.join("network/interfaces"), network).expect("the address is written");
+            fs::write(
+                etc.join("systemd/system/systemd-udevd.service.d/disk.conf"),
+                if has_disk { &device } else { "" },
+            )
+            .expect("the disk");
+            self.faults.remove(&Fault::Power(board));
+            // The lab waits at the first address of a node, so this may only end by its time limit.
+            let lab = self.bench.lab().clone();
+            thread::spawn(move || lab.start_node(board));
+        }
+        for board in boards {
+            let boot = "timeout 90 systemctl is-system-running --wait; systemctl is-active ssh";
+            let has_failed = lasting(120, || (!self.try_on(board, boot)).then_some(()));
+            assert!(has_failed.is_none(), "{board} does not boot");
+        }
+        self.nodes = self.bench.lab().nodes();
+        self.nodes.retain(|node| node.pid.is_some() && node.name != SERVER);
+    }
+
+    pub(super) fn reboot(&mut self, boards: &[&'static str]) {
+        boards.iter().for_each(|board| self.switch_off(board));
+        self.switch_on(boards);
+    }
+
+    fn set_link(&self, board: &str, state: &str) {
+        let peer = fs::read_to_string(self.bench.path_on(board, "/sys/class/net/host0/iflink"));
+        let find = format!("grep -lx {} */ifindex | cut -d/ -f1", peer.expect("the other end").trim());
+        shell("/sys/class/net".into(), &format!("ip link set $({find}) {state}"));
+    }
+
+    /// A board only notices its disk at a boot.
+    fn reboot_with_the_disk(&mut self) {
+        self.reboot(&Vec::from_iter(self.disk.1.filter(|board| self.is_on(board))));
+    }
+
+    pub(super) fn cause(&mut self, fault: Fault) {
+        self.faults.insert(fault);
+        match fault {
+            Fault::Power(board) => self.switch_off(board),
+            Fault::Cable(board) => self.set_link(board, "down"),
+            Fault::Disk => self.reboot_with_the_disk(),
+            Fault::Registry => drop(self.bench.on(SERVER, "systemctl stop docker-registry")),
+            Fault::Target => drop(self.bench.on(SERVER, "systemctl stop ssh")),
+        }
+    }
+
+    pub(super) fn heal(&mut self) {
+        let mut off = Vec::new();
+        for fault in std::mem::take(&mut self.faults) {
+            match fault {
+                Fault::Power(board) => off.push(board),
+                Fault::Cable(board) => self.set_link(board, "up"),
+                Fault::Disk => self.reboot_with_the_disk(),
+                Fault::Registry => registry::configure(&self.bench, SERVER, ""),
+                Fault::Target => drop(self.bench.on(SERVER, "systemctl reset-failed; systemctl start ssh")),
+            }
+        }
+        self.switch_on(&off);
+    }
+}
+
+fn number(node: &str) -> u8 {
+    node[1..].parse().expect("the name of a lab node")
+}

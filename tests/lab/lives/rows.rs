@@ -1,0 +1,151 @@
+//! The rule about data. Each stateful service writes numbered rows, and the checker remembers the last confirmed one.
+
+use std::fs;
+use std::path::PathBuf;
+use std::thread;
+use std::time::Duration;
+
+use super::home::Home;
+use crate::checker::view::{Container, View};
+use crate::checker::{Rule, neighbours};
+
+/// A volume or a folder, and what it must have.
+#[derive(Default)]
+pub(super) struct Store {
+    /// Its name in skep's commands.
+    pub(super) name: &'static str,
+    confirmed: String,
+    /// The board with the confirmed rows. None if a fault or the user has destroyed them.
+    pub(super) board: Option<String>,
+    /// The rows of the last backup that has succeeded. One that has failed may have stored more.
+    saved: Option<String>,
+    /// A plan has named a backup since the last row.
+    is_restored: bool,
+    /// A node has failed while the service had no constraint, so the swarm may have moved it. The manual names that limit.
+    may_stray: bool,
+    /// That has happened, so it is up to the user which copy counts.
+    has_rivals: bool,
+    is_chosen: bool,
+}
+
+impl Store {
+    pub(super) fn new(name: &'static str) -> Self {
+        Self { name, ..Self::default() }
+    }
+
+    /// A backup on this board has succeeded.
+    pub(super) fn save(&mut self, board: &str) {
+        if self.board.as_deref() == Some(board) && !self.is_restored && !self.may_stray {
+            self.saved = Some(self.confirmed.clone());
+        }
+    }
+
+    fn writers<'v>(&self, view: &'v View) -> Vec<(&'v str, &'v Container)> {
+        view.containers().filter(|(_, container)| container.labels["store"] == self.name).collect()
+    }
+
+    fn accepts(&self, rows: &str) -> bool {
+        let is_own = self.confirmed.starts_with(rows);
+        let is_backup = self.is_restored && is_own && rows.starts_with(self.saved.as_deref().unwrap_or(""));
+        let is_nowhere = self.board.is_none() && self.saved.is_none();
+        rows.starts_with(&self.confirmed) || is_backup || is_nowhere || self.may_stray || self.is_chosen
+    }
+}
+
+fn count(rows: &str) -> usize {
+    rows.lines().count()
+}
+
+impl Home<'_> {
+    /// Two containers on one node never have the same store, and during a command not even for a moment.
+    pub(super) fn check_writers(&mut self, view: &View) {
+        let shared = |store: &Store| {
+            let writers = store.writers(view);
+            let [(host, one), (_, other)] = neighbours(&writers).find(|[one, other]| one.0 == other.0)?;
+            Some(format!("{} and {} both write to {} on {host}", one.service, other.service, store.name))
+        };
+        self.report(self.stores.iter().find_map(shared).map(|what| Rule::Data.broken(what)));
+    }
+
+    /// Call this before a fault.
+    pub(super) fn let_untied_stray(&mut self) {
+        for store in &mut self.stores {
+            let specs = self.last_services.iter().map(|service| &service.spec["TaskTemplate"]);
+            let mut own = specs.filter(|spec| spec["ContainerSpec"]["Labels"]["store"] == store.name);
+            store.may_stray |= own.any(|spec| !spec["Placement"].to_string().contains("skep.volume."));
+        }
+    }
+
+    /// Notes what the plan of a command has announced.
+    pub(super) fn hear_of_data(&mut self, command: &str, plan: &str) {
+        let steps =
+            Vec::from_iter(plan.lines().filter(|line| line.starts_with("  ") && !line.contains("help:")));
+        for store in &mut self.stores {
+            let is_named = |line: &&str| line.contains(store.name) || line.contains("volumes");
+            store.is_restored |= steps
+                .iter()
+                .copied()
+                .filter(is_named)
+                .any(|line| line.contains("restore") || line.contains("as it was"));
+            store.is_chosen |= store.has_rivals && command.starts_with(&format!("volume use {}", store.name));
+        }
+    }
+
+    /// Compares the rows of each running service with the confirmed ones, and lets it write the next one.
+    pub(super) fn check_rows(&mut self, view: &View) {
+        let boards = Vec::from_iter(self.nodes().into_iter().map(|node| node.board));
+        for place in 0..self.stores.len() {
+            let store = &mut self.stores[place];
+            store.board.take_if(|board| !boards.contains(&board.as_str()));
+            let mut writers = store.writers(view);
+            writers.retain(|(host, _)| view.member(host).is_some_and(|member| member.is_ready));
+            match writers[..] {
+                [] => {}
+                [(host, container)] => self.next_row(place, view, host, container),
+                _ => {
+                    let what = format!("{} has writers on {} and {}", store.name, writers[0].0, writers[1].0);
+                    self.report(Some(Rule::Data.broken(what)));
+                }
+            }
+        }
+    }
+
+    /// Does nothing if the container has just ended.
+    fn next_row(&mut self, place: usize, view: &View, host: &str, container: &Container) {
+        let found = view.hosts[host].get(&format!("/containers/{}/json", container.id));
+        let Some(pid) = found.and_then(|it| it["State"]["Pid"].as_u64()).filter(|pid| *pid > 0) else {
+            return;
+        };
+        let file: PathBuf = view.hosts[host].root.join(format!("proc/{pid}/root/data/rows"));
+        let Ok(rows) = fs::read_to_string(&file) else { return };
+        let name = self.stores[place].name;
+        let is_misplaced = name.starts_with("/mnt/disk") && self.machines.disk.1 != Some(host);
+        self.report(is_misplaced.then(|| Rule::Data.broken(format!("{name} is on the card of {host}"))));
+        let store = &mut self.stores[place];
+        let is_accepted = store.accepts(&rows);
+        let what = format!(
+            "{name} has {} rows on {host}, but {} are confirmed and {:?} saved; a plan has named a backup: {}",
+            count(&rows),
+            count(&store.confirmed),
+            store.saved.as_deref().map(count),
+            store.is_restored
+        );
+        if !rows.starts_with(&store.confirmed) {
+            store.has_rivals |= store.may_stray;
+            store.saved = (store.is_restored && is_accepted).then(|| rows.clone());
+        }
+        (store.is_restored, store.is_chosen, store.may_stray) = (false, false, false);
+        (store.confirmed, store.board) = (rows, Some(host.to_owned()));
+        self.machines.try_on(host, &format!("kill -USR1 {pid}"));
+        for _ in 0..40 {
+            match fs::read_to_string(&file) {
+                Ok(rows) if rows.len() > store.confirmed.len() => {
+                    store.confirmed = rows;
+                    break;
+                }
+                _ => thread::sleep(Duration::from_millis(50)),
+            }
+        }
+        self.report((!is_accepted).then(|| Rule::Data.broken(what)));
+    }
+}
