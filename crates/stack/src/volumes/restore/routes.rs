@@ -13,6 +13,7 @@ use crate::stack::tasks::node_name;
 use crate::volumes::catalog::only;
 use crate::volumes::copies::{is_unique, warning};
 use crate::volumes::{Catalog, Repositories, Whereabouts};
+use crate::words::typed_word;
 
 /// Where each volume comes from and goes to, or why that is not clear.
 pub fn routes(catalog: &Catalog, wanted: &Restore) -> Vec<Result<Route, Finding>> {
@@ -219,9 +220,17 @@ pub fn source_of(
     }
     let Some((of, last)) = newest else {
         let unknown = catalog.unknown(volume, format!("no repository has a backup of {volume}"));
-        let way = on
-            .filter(|_| !catalog.services(volume).is_empty())
-            .map(|on| catalog.way_back(volume, home.as_ref(), &on.0));
+        let way =
+            on.filter(|_| !catalog.services(volume).is_empty()).map(|on| match catalog.whereabouts(volume) {
+                Whereabouts::OnItsNode(node) => {
+                    format!(
+                        "its files are on {node}; `skep volume backup {}` makes its first backup",
+                        typed_word(volume)
+                    )
+                }
+                Whereabouts::Away(..) => catalog.way_back(volume, home.as_ref(), &on.0),
+                found => catalog.words_for(volume, &found, &on.0),
+            });
         return Err(way.map_or(unknown.clone(), |way| Finding { remedy: vec![way], ..unknown }));
     };
     let is_restoring = catalog.labelled(volume).iter().any(|(_, place)| *place == Place::Restoring);

@@ -122,3 +122,11 @@ fn a_restored_swarm_follows_the_volumes_and_not_its_old_labels() {
     assert_eq!(follow(house().pinned().label("n2", "here")), "");
     assert_eq!(follow(house().backup("n3", "data", Presence::Restored)), "", "each node has its own");
 }
+
+#[test]
+fn without_a_backup_the_files_that_are_there_are_not_given_up() {
+    let mut catalog = database().pinned().label("n2", "here");
+    catalog.states.clear();
+    let help = planned(&catalog, &data()).refusals[0].help();
+    assert_eq!(help, "its files are on n2; `skep volume backup data` makes its first backup");
+}
