@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::process::Stdio;
 
-use crate::support::{Bench, Run, Test};
+use crate::support::{Bench, Run, Test, at_once as skep};
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
@@ -47,10 +47,6 @@ const ASK: &str = r#"docker exec $(docker ps -qf name=web_app) python3 -c '
 import socket
 for ip in socket.gethostbyname_ex("tasks.app")[2]:
     task = socket.create_connection((ip, 80), 2); task.send(b"\n"); print(task.recv(9).decode())' 2>/dev/null | sort | xargs"#;
-
-fn skep(bench: &Bench, arguments: &str) -> Run {
-    bench.skep(&Vec::from_iter(arguments.split(' ').chain(["--yes", "--wait=0"])))
-}
 
 fn ip(bench: &Bench, number: u8) -> String {
     format!("{}.{number}", bench.address("n1").rsplit_once('.').unwrap().0)

@@ -5,7 +5,7 @@ mod floating;
 
 use std::fs;
 
-use crate::support::{Bench, Run, Test};
+use crate::support::{Bench, Test, confirmed as skep};
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
@@ -45,10 +45,6 @@ fn lab(test: &str) -> Bench {
     fs::write(bench.file("web.yml"), STACK).unwrap();
     fs::write(bench.file("app.py"), include_str!("edge/app.py")).unwrap();
     bench
-}
-
-fn skep(bench: &Bench, arguments: &str) -> Run {
-    bench.skep(&arguments.split(' ').chain(["--yes"]).collect::<Vec<_>>())
 }
 
 /// An address of the lab's network that no node has.

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::support::{Bench, Run, Test};
+use crate::support::{Bench, Run, Test, confirmed as skep};
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
@@ -43,10 +43,6 @@ fn backup(bench: &Bench, volumes: &str) -> String {
         "backup: {{to: 'sftp:root@{to}:/srv/backup', password: {{file: password}}, credentials: {}, volumes: {{{volumes}}}}}\n",
         key.display()
     )
-}
-
-fn skep(bench: &Bench, words: &str) -> Run {
-    bench.skep(&Vec::from_iter(words.split(' ').chain(["--yes"])))
 }
 
 /// A service that notes each start, and whether another one has its files then. It takes three seconds to stop.

@@ -4,7 +4,7 @@
 use std::fs;
 
 use crate::repository::Repository;
-use crate::support::{Bench, NEWEST, OLDER, Run, Test};
+use crate::support::{Bench, NEWEST, OLDER, Test, confirmed as skep};
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
@@ -29,10 +29,6 @@ services:
   app: {<<: *task, user: "1000", devices: ["/dev/stick:/dev/stick"], volumes: [/usr:/usr:ro], deploy: {mode: global, update_config: {monitor: 1s}}}
   spy: {<<: *task, volumes: [/usr:/usr:ro, "/dev:/host"], deploy: {mode: global, update_config: {monitor: 1s}}}
 "#;
-
-fn skep(bench: &Bench, arguments: &str) -> Run {
-    bench.skep(&arguments.split(' ').chain(["--yes"]).collect::<Vec<_>>())
-}
 
 /// Gives these nodes more keys.
 fn inventory(bench: &Bench, nodes: &[(&str, &str)], keys: &str, rest: &str) {

@@ -48,7 +48,7 @@ const VOLUMES: Setting = Setting {
     always: &[Feature::Backup],
     sometimes: &[Feature::Folder, Feature::Disk],
     kinds: &[
-        "up", "drain", "activate", "remove", "stack-rm", "backup", "move", "restore", "advice", "rename",
+        "up", "drain", "activate", "remove", "leave", "stack-rm", "backup", "move", "restore", "advice", "rename",
         "night", "power", "blank", "disk", "replace", "heal",
     ],
     steps: 15,

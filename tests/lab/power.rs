@@ -1,6 +1,6 @@
 //! What a shutdown or a power cut leaves behind, and skep's way back. Only its advice is followed.
 
-use crate::support::{Bench, OLDER, Run, Test};
+use crate::support::{Bench, OLDER, Test, at_once as skep};
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
@@ -14,10 +14,6 @@ pub(crate) fn trials() -> Vec<Test> {
 const TWO: [(&str, &str); 2] = [("n1", "manager"), ("n2", "worker")];
 const CREATE: &str = "docker service create -q --no-resolve-image --stop-grace-period 0s --restart-delay 1s --name web --mode global";
 const REPLICAS: &str = "docker service ls --format '{{.Replicas}}' 2>/dev/null; true";
-
-fn skep(bench: &Bench, arguments: &str) -> Run {
-    bench.skep(&Vec::from_iter(arguments.split(' ').chain(["--yes", "--wait=0"])))
-}
 
 fn swarm(bench: &Bench, nodes: &[(&str, &str)], rest: &str, flags: &str) {
     bench.inventory(nodes, rest);

@@ -281,6 +281,16 @@ impl Bench {
     }
 }
 
+/// Runs skep with these words, and without questions.
+pub(crate) fn confirmed(bench: &Bench, words: &str) -> Run {
+    bench.skep(&Vec::from_iter(words.split(' ').chain(["--yes"])))
+}
+
+/// The same, without waiting for nodes that may be booting.
+pub(crate) fn at_once(bench: &Bench, words: &str) -> Run {
+    confirmed(bench, &format!("{words} --wait=0"))
+}
+
 /// Nodes without a release run the usual one. If this computer has no sources for it, they run its own.
 fn start_lab(spec: &Spec) -> Result<Lab, LabError> {
     let release = spec.release.clone().or_else(|| Some(USUAL.to_owned()));

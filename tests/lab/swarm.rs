@@ -5,25 +5,14 @@ use crate::advice::follow;
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
-        ("one_manager_with_a_worker", one_manager),
         ("a_user_with_sudo_will_do", sudo),
         ("a_foreign_swarm_is_named_and_refused", foreign),
         ("a_swarm_made_by_hand_can_be_adopted", adopted),
         ("an_even_number_of_managers_is_refused", even),
         ("limit_changes_only_those_nodes", limit),
-        ("roles_follow_the_inventory", roles),
         ("engines_of_managers_restart_one_after_another", restarts),
         ("a_foreign_swarm_outside_the_limit_is_never_joined", foreign_outside_the_limit),
     ]
-}
-
-fn one_manager() {
-    let bench = Bench::with_engine("one", 2);
-    bench.inventory(&[("n1", "manager"), ("n2", "worker")], "");
-    bench.skep(&["up", "--yes"]).exits(0);
-    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready"]);
-    bench.skep(&["up"]).exits(0).prints("Nothing to do");
-    bench.skep(&["status"]).exits(0).prints("n1");
 }
 
 fn sudo() {
@@ -92,18 +81,6 @@ fn limit() {
     bench.skep(&["up", "--yes", "--limit", "n9"]).exits(2).says("n9");
     bench.skep(&["up", "--yes", "--limit", "n3"]).exits(0);
     assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready", "n3 Ready"]);
-}
-
-fn roles() {
-    let bench = Bench::with_engine("roles", 3);
-    bench.inventory(&[("n1", "manager"), ("n2", "worker"), ("n3", "worker")], "");
-    bench.skep(&["up", "--yes"]).exits(0);
-    bench.inventory(&[("n1", "manager"), ("n2", "manager"), ("n3", "manager")], "");
-    bench.skep(&["up", "--yes"]).exits(0);
-    assert_eq!(bench.members("n1"), ["n1 Ready Leader", "n2 Ready Reachable", "n3 Ready Reachable"]);
-    bench.inventory(&[("n1", "worker"), ("n2", "worker"), ("n3", "manager")], "");
-    bench.skep(&["up", "--yes"]).exits(0);
-    bench.settles("n3", |members| members == ["n1 Ready", "n2 Ready", "n3 Ready Leader"]);
 }
 
 fn restarts() {

@@ -152,6 +152,11 @@ impl Sshd {
             let _ = kill(process, Signal::SIGKILL);
         }
         let _ = self.child.wait();
+        // On a busy computer, a killed child keeps the port for a while, and would pass for the next server.
+        let deadline = Instant::now() + Duration::from_secs(10);
+        while TcpListener::bind(("127.0.0.1", self.port)).is_err() && Instant::now() < deadline {
+            std::thread::sleep(Duration::from_millis(20));
+        }
     }
 
     /// Halts the server and all its connections, as if the host hung.

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use jiff::Timestamp;
 use serde_json::Value;
 use skep::lab::NodeStatus;
 
@@ -78,7 +79,7 @@ pub(crate) struct Service {
     pub(crate) spec: Value,
 }
 
-#[derive(Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Task {
     pub(crate) id: String,
     pub(crate) service: String,
@@ -86,6 +87,7 @@ pub(crate) struct Task {
     pub(crate) state: String,
     pub(crate) is_wanted: bool,
     pub(crate) error: String,
+    pub(crate) since: Timestamp,
 }
 
 impl View {
@@ -250,6 +252,7 @@ impl Host {
             state: text(&task["Status"]["State"]),
             is_wanted: task["DesiredState"] == "running" || task["DesiredState"] == "ready",
             error: text(&task["Status"]["Err"]),
+            since: text(&task["Status"]["Timestamp"]).parse().unwrap_or_default(),
         };
         let tokens = self.get("/swarm")?["JoinTokens"].as_object()?.values().map(text).collect();
         Some(Swarm {

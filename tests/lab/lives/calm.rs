@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use jiff::Timestamp;
+
 use super::home::Home;
 use crate::checker::view::{Member, Swarm, View};
 
@@ -26,12 +28,16 @@ impl Home<'_> {
             if pending.is_subset(&self.stuck) || Instant::now() > deadline {
                 if !pending.is_subset(&self.stuck) {
                     self.log(&format!("not waiting any longer: {pending:?}"));
+                    let tasks = view.swarm.iter().flat_map(|swarm| &swarm.tasks);
+                    tasks.for_each(|task| self.log(&format!("{task:?}")));
                 }
                 self.stuck = pending;
                 self.check_writers(&view);
                 return view;
             }
-            thread::sleep(Duration::from_secs(1));
+            // The swarm needs many seconds to notice a node, and each question costs the engines time.
+            let is_slow = pending.iter().any(|what| what.starts_with("the "));
+            thread::sleep(Duration::from_secs(if is_slow { 3 } else { 1 }));
         }
     }
 
@@ -89,7 +95,9 @@ fn busy_services(view: &View, swarm: &Swarm) -> Vec<String> {
         let wanted = || tasks.iter().filter(|task| task.is_wanted);
         let has_no_place = wanted().any(|task| task.state == "pending" && is_final(&task.error));
         let failures = tasks.iter().filter(|task| ["failed", "rejected"].contains(&task.state.as_str()));
-        let fails = failures.filter(|task| !task.error.contains("No such container")).count() > 2;
+        let fails =
+            failures.filter(|task| Timestamp::now().duration_since(task.since).as_secs() < 20).count()
+                > wanted().count().max(1);
         let is_updating = ["updating", "rollback_started"].contains(&service.update.as_str());
         let is_lost = wanted().any(|task| !task.node.is_empty() && !is_ready(&task.node));
         if !has_no_place && (is_updating || is_lost || !(view.runs(service) || fails)) {

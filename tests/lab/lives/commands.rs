@@ -87,11 +87,7 @@ pub(super) fn remove_stack(home: &mut Home, _: &mut Random) -> Option<()> {
 }
 
 pub(super) fn back_up(home: &mut Home, _: &mut Random) -> Option<()> {
-    if home.skep("volume backup").code == 0 {
-        home.failed_jobs.remove("backup");
-        home.nodes().iter().for_each(|node| home.stores.iter_mut().for_each(|store| store.save(node.board)));
-    }
-    Some(())
+    run(home, "volume backup")
 }
 
 pub(super) fn move_data(home: &mut Home, random: &mut Random) -> Option<()> {

@@ -107,7 +107,7 @@ pub(super) fn rename(home: &mut Home, random: &mut Random) -> Option<()> {
             deploy(home);
         }
         // Under a new name, the volume would be empty. So this must be refused, and the user takes it back.
-        1 if is_deployed => {
+        1 if is_deployed && home.stores[0].board.is_some() => {
             home.write_compose(Compose { volume: "data", ..before.clone() });
             home.note("rename the volume");
             deploy(home);

@@ -139,6 +139,7 @@ impl Home<'_> {
                 Feature::Disk => {
                     let disk = json!({"id": self.machines.disk.0, "format": "ext4"});
                     all["nodes"][BOARDS[nodes - 1]]["disks"] = json!({"/mnt/disk": disk});
+                    all["nodes"][BOARDS[nodes - 1]]["labels"]["disk"] = json!("large");
                 }
             }
         }
@@ -174,6 +175,10 @@ impl Home<'_> {
             services[name] = service("db", compose.db_tag, STORE);
             services[name]["labels"] = json!({"store": store.name});
             services[name]["volumes"] = json!([format!("{source}:/data")]);
+        }
+        // Without backups, skep asks the user to give it a place.
+        if self.features.contains(&Feature::Disk) && !self.features.contains(&Feature::Backup) {
+            services["films"]["deploy"]["placement"] = json!({"constraints": ["node.labels.disk == large"]});
         }
         if self.features.contains(&Feature::Floating) {
             let mut app = service("app", compose.db_tag, &format!("httpd -h /; {idle}"));

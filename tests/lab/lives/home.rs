@@ -130,7 +130,7 @@ impl<'m> Home<'m> {
         }
         home.check();
         if has(Feature::Backup) && !life.seed.is_multiple_of(3) {
-            super::commands::back_up(&mut home, &mut Random(0));
+            home.skep("volume backup");
         }
         home
     }
@@ -171,7 +171,7 @@ impl<'m> Home<'m> {
         self.note(&format!("skep {command}"));
         let disturbance = self.disturbance.take();
         let run = self.start_and_wait(command, disturbance);
-        self.hear_of_data(command, &run.stdout);
+        self.hear_of_data(command, &run);
         self.judge(command, &run, (&before, &inventory), disturbance);
         run
     }
@@ -203,6 +203,7 @@ impl<'m> Home<'m> {
         self.log(&format!("$ skep {command}: exit code {code}\n{stderr}--\n{stdout}"));
         let place = format!("the output of `skep {command}`");
         self.report(checker::leak(&place, &format!("{stdout}{stderr}"), &self.secrets));
+        self.check_advice(&stdout);
         Run { code, stdout, stderr }
     }
 

@@ -23,7 +23,11 @@ fn names(text: &str, service: &str) -> bool {
 
 fn names_as_down(run: &Run, service: &str) -> bool {
     let mut lines = run.stdout.lines().chain(run.stderr.lines().filter(|_| run.code != 0));
-    lines.any(|line| names(line, service) && DOWN.iter().any(|word| line.contains(word)))
+    lines.any(|line| {
+        names(line, service)
+            && !line.ends_with("a part of this run")
+            && DOWN.iter().any(|word| line.contains(word))
+    })
 }
 
 impl Home<'_> {

@@ -117,8 +117,9 @@ impl Machines {
         self.nodes.iter().any(|node| node.name == board)
     }
 
-    pub(super) fn answers(&self, board: &'static str) -> bool {
-        self.is_on(board) && !self.faults.contains(&Fault::Cable(board))
+    pub(super) fn answers(&self, board: &str) -> bool {
+        self.is_on(board)
+            && !self.faults.iter().any(|fault| matches!(fault, Fault::Cable(own) if *own == board))
     }
 
     pub(super) fn view(&self) -> View {
@@ -149,7 +150,7 @@ impl Machines {
             &format!(
                 "all='upper work docker containerd srv'; rm -rf $all || {{ chattr -Rf -i $all || true; rm -rf $all; }}
                  mkdir $all srv/notes; cd upper; tar -xf ../card.tar; mkdir etc/docker etc/network
-                 mkdir -p etc/systemd/system.conf.d etc/systemd/system/systemd-udevd.service.d
+                 mkdir -p etc/systemd/system.conf.d
                  printf '[Manager]\\nDefaultDeviceTimeoutSec=10s\\n' >etc/systemd/system.conf.d/disk.conf
                  echo '{options}' >etc/docker/daemon.json"
             ),
@@ -167,27 +168,27 @@ impl Machines {
     /// Waits until they accept logins, and their engines have tried to start.
     pub(super) fn switch_on(&mut self, boards: &[&'static str]) {
         for &board in boards {
-            let (address, gateway, disk) = (self.address(board), self.ip(1), &self.disk.0);
+            let (address, gateway) = (self.address(board), self.ip(1));
             let network = format!(
                 "auto lo\niface lo inet loopback\nauto host0\niface host0 inet static\n address {address}/24\n gateway {gateway}\n"
             );
-            let has_disk = self.disk.1 == Some(board) && !self.faults.contains(&Fault::Disk);
-            // The kernel does not announce the disk to a node that boots.
-            let number = disk.trim_start_matches("/dev/loop");
-            let device = format!(
-                "[Service]\nExecStartPost=-+/bin/sh -c 'mknod {disk} b 7 {number}; echo add >/sys/block/loop{number}/uevent'\n"
-            );
-            let etc = self.folder(board).join("upper/etc");
-            fs::write(etc.join("network/interfaces"), network).expect("the address is written");
-            fs::write(
-                etc.join("systemd/system/systemd-udevd.service.d/disk.conf"),
-                if has_disk { &device } else { "" },
-            )
-            .expect("the disk");
+            fs::write(self.folder(board).join("upper/etc/network/interfaces"), network)
+                .expect("the address is written");
             self.faults.remove(&Fault::Power(board));
             // The lab waits at the first address of a node, so this may only end by its time limit.
             let lab = self.bench.lab().clone();
             thread::spawn(move || lab.start_node(board));
+        }
+        if let Some(board) =
+            self.disk.1.filter(|it| boards.contains(it) && !self.faults.contains(&Fault::Disk))
+        {
+            // The kernel does not announce the disk to a node that boots.
+            let number = self.disk.0.trim_start_matches("/dev/loop");
+            let plug = format!(
+                "mknod /dev/loop{number} b 7 {number}; echo add >/sys/block/loop{number}/uevent; sleep 1
+                 systemctl is-active dev-loop{number}.device && {{ ! systemctl is-enabled mnt-disk.mount || mountpoint /mnt/disk; }}"
+            );
+            lasting(30, || (!self.try_on(board, &plug)).then_some(()));
         }
         for board in boards {
             let boot = "timeout 90 systemctl is-system-running --wait; systemctl is-active ssh";

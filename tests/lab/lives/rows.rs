@@ -6,8 +6,10 @@ use std::thread;
 use std::time::Duration;
 
 use super::home::Home;
+use super::machines::Fault;
 use crate::checker::view::{Container, View};
 use crate::checker::{Rule, neighbours};
+use crate::support::Run;
 
 /// A volume or a folder, and what it must have.
 #[derive(Default)]
@@ -72,23 +74,43 @@ impl Home<'_> {
         for store in &mut self.stores {
             let specs = self.last_services.iter().map(|service| &service.spec["TaskTemplate"]);
             let mut own = specs.filter(|spec| spec["ContainerSpec"]["Labels"]["store"] == store.name);
-            store.may_stray |= own.any(|spec| !spec["Placement"].to_string().contains("skep.volume."));
+            store.may_stray |= own.any(|spec| !spec["Placement"].to_string().contains("labels.skep."));
         }
     }
 
-    /// Notes what the plan of a command has announced.
-    pub(super) fn hear_of_data(&mut self, command: &str, plan: &str) {
-        let steps =
-            Vec::from_iter(plan.lines().filter(|line| line.starts_with("  ") && !line.contains("help:")));
+    /// Notes the backups that a command has made, and those that its plan has named.
+    pub(super) fn hear_of_data(&mut self, command: &str, run: &Run) {
+        let steps = run.stdout.lines().filter(|line| line.starts_with("  ") && !line.contains("help:"));
+        let restores =
+            Vec::from_iter(steps.filter(|line| line.contains("restore") || line.contains("as it was")));
+        let is_backup = command == "volume backup" && run.code == 0;
+        self.failed_jobs.retain(|job| *job != "backup" || !is_backup);
         for store in &mut self.stores {
+            let is_about = |verb: &str| command.starts_with(&format!("volume {verb} {} ", store.name));
+            let (is_move, is_choice) = (is_about("move"), is_about("use"));
+            if let Some(board) = store.board.clone().filter(|_| is_backup || (is_move && run.code == 0)) {
+                store.save(&board);
+            }
             let is_named = |line: &&str| line.contains(store.name) || line.contains("volumes");
-            store.is_restored |= steps
-                .iter()
-                .copied()
-                .filter(is_named)
-                .any(|line| line.contains("restore") || line.contains("as it was"));
-            store.is_chosen |= store.has_rivals && command.starts_with(&format!("volume use {}", store.name));
+            store.is_restored |= !command.starts_with("volume move") && restores.iter().any(is_named);
+            store.is_chosen |= store.has_rivals && is_choice;
         }
+    }
+
+    /// Advice to start without data must not be about data that are at hand, or in a backup.
+    pub(super) fn check_advice(&mut self, printed: &str) {
+        let is_discarded = |store: &&Store| {
+            let is_at_hand = store.board.as_deref().is_some_and(|board| self.machines.answers(board))
+                && !self.machines.faults.contains(&Fault::Disk)
+                && !store.confirmed.is_empty();
+            let mut commands = printed.split('`').filter(|code| code.ends_with(" --empty"));
+            (is_at_hand || store.saved.as_ref().is_some_and(|rows| !rows.is_empty()))
+                && !store.may_stray
+                && commands.any(|command| command.starts_with(&format!("skep volume use {} ", store.name)))
+        };
+        let what =
+            self.stores.iter().find(is_discarded).map(|it| format!("`--empty` would discard {}", it.name));
+        self.report(what.map(|what| Rule::Advice.broken(what)));
     }
 
     /// Compares the rows of each running service with the confirmed ones, and lets it write the next one.
