@@ -21,11 +21,19 @@ pub fn needed_disks<'h>(
 ) -> Vec<&'h DataDisk> {
     let (listed, root) = (&hardware::of(view.inventory, node).disks, host.facts.swarm_files.data_directory());
     let shares = served(view.inventory, node).map(|share| share.path.as_path());
-    let paths: Vec<&Path> =
-        shares.chain(bound.iter().chain(listed.keys()).map(PathBuf::as_path)).chain([root]).collect();
-    let disks = host.facts.surroundings.hardware.disks.iter();
-    let is_used = |at: &PathBuf| paths.iter().any(|path| path.starts_with(at));
-    disks.filter(|disk| disk.is_own || is_used(&disk.at) || disk.pool.iter().any(is_used)).collect()
+    let own: Vec<&Path> = shares.chain(listed.keys().map(PathBuf::as_path)).chain([root]).collect();
+    let has = |disk: &DataDisk, path: &Path| {
+        [&disk.at].into_iter().chain(&disk.pool).any(|at| path.starts_with(at))
+    };
+    let is_needed = |disk: &&DataDisk| {
+        own.iter().any(|path| has(disk, path))
+            || match disk.is_own {
+                // skep's unit stays after the disk has left the inventory, and the disk may be in another node.
+                true => disk.state != DiskState::Missing,
+                false => bound.iter().any(|path| has(disk, path)),
+            }
+    };
+    host.facts.surroundings.hardware.disks.iter().filter(is_needed).collect()
 }
 
 /// None if the disk works.
