@@ -262,7 +262,9 @@ async fn remember(journal: &Arc<Journal>, due: &Due, outcome: &Outcome, last: &m
 async fn note_failure(printed: Option<&String>) {
     let cause = printed.map(|printed| {
         let error = printed.lines().find_map(|line| line.strip_prefix("error: "));
-        shortened(error.or(printed.lines().last()).unwrap_or_default(), 300)
+        let help = printed.lines().find(|line| line.starts_with("  help: ")).filter(|_| error.is_some());
+        let lines = error.or(printed.lines().last()).into_iter().chain(help);
+        Vec::from_iter(lines.map(|line| shortened(line, 300))).join("\n")
     });
     let note =
         |ledger: &mut Ledger| ledger.failure = cause.as_ref().and(ledger.failure.take().or(cause.clone()));

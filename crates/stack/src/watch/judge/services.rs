@@ -74,14 +74,16 @@ pub(super) fn of_serve(view: &View<'_>, ledger: &Ledger, now: Timestamp) -> Vec<
     let commit = ledger.commit.as_ref().filter(|commit| commit.tries_left == 0).and_then(|commit| {
         Some(format!("commit {:.7} has failed: {}", commit.id, first_line(commit.problems.first()?)))
     });
-    let look = ledger
-        .failure
-        .as_ref()
-        .map(|why| format!("`skep serve` cannot look for updates: {}", first_line(why)));
+    let look = ledger.failure.as_ref().map(|why| {
+        let help = why.split_once("\n  help: ").map(|(_, help)| format!("{help}; then `skep serve now`"));
+        let message = format!("`skep serve` cannot look for updates: {}", first_line(why));
+        Finding::new(&[], message, help.unwrap_or(AGAIN.to_owned()))
+    });
     let unchecked = ledger.unchecked.as_ref().filter(|(since, _)| now.duration_since(*since) > UNCHECKED);
     let unchecked = unchecked.map(|(_, why)| format!("`skep serve` {}", first_line(why)));
-    let whole =
-        look.or(commit).or(unchecked).map(|message| (Subject::Swarm, Finding::new(&[], message, AGAIN)));
+    let whole = look
+        .or(commit.or(unchecked).map(|message| Finding::new(&[], message, AGAIN)))
+        .map(|it| (Subject::Swarm, it));
     let images = ledger.images.iter().filter_map(|(service, record)| {
         let ImageState::Failed(why) = &record.state else { return None };
         let message = format!("{service}: {} has a newer image, but {}", record.image, first_line(why));

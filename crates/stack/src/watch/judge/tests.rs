@@ -201,8 +201,10 @@ fn a_certificate_is_a_problem_in_its_last_14_days() {
 
 #[test]
 fn what_serve_could_not_do_is_a_problem() {
-    let ledger = Ledger { failure: Some("git: no route\nhelp".to_owned()), ..Ledger::default() };
+    let ledger =
+        Ledger { failure: Some("git: no route\n  help: plug it in".to_owned()), ..Ledger::default() };
     let look = look_at(&three(), Some(Observed::default()), &ledger);
     assert_eq!(kinds(&look), [DeployFailed]);
     assert_eq!(look.problems[0].finding.message, "`skep serve` cannot look for updates: git: no route");
+    assert_eq!(look.problems[0].finding.help(), "plug it in; then `skep serve now`");
 }
