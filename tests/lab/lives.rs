@@ -48,8 +48,8 @@ const VOLUMES: Setting = Setting {
     always: &[Feature::Backup],
     sometimes: &[Feature::Folder, Feature::Disk],
     kinds: &[
-        "up", "drain", "activate", "remove", "leave", "stack-rm", "backup", "move", "restore", "advice", "rename",
-        "night", "power", "blank", "disk", "replace", "heal",
+        "up", "drain", "activate", "remove", "leave", "stack-rm", "backup", "move", "restore", "advice",
+        "rename", "night", "power", "blank", "disk", "replace", "heal",
     ],
     steps: 15,
 };

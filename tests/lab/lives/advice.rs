@@ -4,7 +4,7 @@ use super::faults;
 use super::home::Home;
 use super::life::Feature;
 use super::machines::Fault;
-use crate::advice::{commands, next};
+use crate::advice::next;
 use crate::checker::Rule;
 use crate::random::Random;
 use crate::support::Run;
@@ -20,6 +20,12 @@ pub(super) fn errors(run: &Run) -> Vec<String> {
         (0..lines.len()).filter(|at| lines[*at].starts_with("error") || lines[*at].starts_with("refused"));
     let below = |at: usize| lines[at + 1..].iter().take_while(|line| line.starts_with("  "));
     starts.map(|at| below(at).fold(lines[at].to_owned(), |all, line| all + "\n" + line)).collect()
+}
+
+/// The commands of a help. Those that only show more are skipped.
+fn commands(report: &str) -> Vec<String> {
+    let plain = |text: String, reader: &&str| text.replace(&format!("`skep {reader}"), "`it");
+    crate::advice::commands(&READERS.iter().fold(report.to_owned(), plain))
 }
 
 /// The commands of skep that change something and need no word from the user.
@@ -38,7 +44,7 @@ fn fixes(commands: Vec<String>) -> Vec<String> {
 pub(super) fn step(home: &mut Home, random: &mut Random) -> Option<()> {
     let mut status = Some(home.ask("status"));
     if home.give_side_a_place() || status.as_ref()?.code == 0 {
-        home.up();
+        home.skep("up");
         return Some(());
     }
     for _ in 0..3 {
@@ -68,26 +74,29 @@ impl Home<'_> {
         };
         let finding = report.lines().next().unwrap_or_default().to_owned();
         let (mut printed, mut gives_up) = (status.stdout.clone(), random.one_in(2));
-        for _ in 0..3 {
-            let commands = Some(fixes(commands(&report))).filter(|all| !all.is_empty());
-            let is_about_hardware = commands.is_none() || !gives_up;
-            let commands = commands.unwrap_or_else(|| fixes(next(&printed)));
+        // Hardware that is plugged in again is not one of the steps.
+        let mut steps = 0;
+        while steps < 3 {
+            steps += 1;
+            let advised = Some(fixes(commands(&report))).filter(|all| !all.is_empty());
+            let is_about_hardware = advised.is_none() || !gives_up;
+            let advised = advised.unwrap_or_else(|| fixes(next(&printed)));
             let mut failed = None;
             if is_about_hardware && faults::heal(self, random).is_some() {
-                self.calm();
+                steps -= 1;
             } else if report.contains("push it") && self.features.contains(&Feature::Serve) {
                 self.commit("");
                 self.serve_now("");
-            } else if commands.is_empty() {
+            } else if advised.is_empty() {
                 self.report(Some(Rule::Advice.broken(format!("no command helps against: {report}"))));
                 return None;
             } else {
-                failed = commands.iter().map(|command| self.obey(command)).find(|run| run.code != 0);
+                failed = advised.iter().map(|command| self.obey(command)).find(|run| run.code != 0);
             }
             let status = self.check();
             let again = errors(&status).into_iter().find(|error| error.starts_with(&finding));
             let Some(again) = again else { return Some(status) };
-            let own = failed.iter().flat_map(errors).find(|error| !fixes(self::commands(error)).is_empty());
+            let own = failed.iter().flat_map(errors).find(|error| !fixes(commands(error)).is_empty());
             (report, printed, gives_up) = (own.unwrap_or(again), status.stdout, false);
         }
         self.report(Some(Rule::Advice.broken(format!("three steps have not ended: {finding}"))));
@@ -104,7 +113,7 @@ impl Home<'_> {
                 }
             }
         }
-        if command == "up" { self.up() } else { self.skep(command) }
+        self.skep(command)
     }
 
     /// Heals all faults. Then two runs of `up` and the printed advice must lead to a green status.
@@ -114,13 +123,13 @@ impl Home<'_> {
         self.give_side_a_place();
         let mut last = String::new();
         for _ in 0..2 {
-            let mut up = self.up();
+            let mut up = self.skep("up");
             // Its errors end with "then deploy again", one for each volume.
             for _ in 0..=self.stores.len() {
                 let mut advised = errors(&up).into_iter().map(|error| fixes(commands(&error)));
                 let Some(commands) = advised.find(|all| all.iter().any(|it| it != "up")) else { break };
                 commands.iter().for_each(|command| drop(self.obey(command)));
-                up = self.up();
+                up = self.skep("up");
             }
             let mut status = Some(self.check());
             if up.code == 0 && status.as_ref().is_some_and(|status| status.code == 0) {

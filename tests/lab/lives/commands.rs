@@ -2,7 +2,6 @@
 
 use super::files::Node;
 use super::home::Home;
-use super::life::Feature;
 use crate::checker::lasting;
 use crate::random::Random;
 
@@ -28,8 +27,7 @@ pub(super) fn node(home: &Home, random: &mut Random, fits: impl Fn(&Node) -> boo
 }
 
 pub(super) fn up(home: &mut Home, _: &mut Random) -> Option<()> {
-    home.up();
-    Some(())
+    run(home, "up")
 }
 
 pub(super) fn drain(home: &mut Home, random: &mut Random) -> Option<()> {
@@ -137,15 +135,4 @@ pub(super) fn undo(home: &mut Home, _: &mut Random) -> Option<()> {
     (!home.ask("undo last --plan").stdout.contains("end the swarm")).then_some(())?;
     home.is_applied = false;
     run(home, "undo last")
-}
-
-impl Home<'_> {
-    /// A manager with a new card has a new deploy key, which the user registers.
-    pub(super) fn up(&mut self) -> crate::support::Run {
-        let run = self.skep("up");
-        if self.features.contains(&Feature::Serve) && run.stdout.contains("ssh-ed25519") {
-            self.register_deploy_key();
-        }
-        run
-    }
 }

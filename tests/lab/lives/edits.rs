@@ -33,7 +33,7 @@ pub(super) fn add(home: &mut Home, random: &mut Random) -> Option<()> {
     let name = if is_taken { format!("{board}x{}", home.edits) } else { board.to_owned() };
     let keys = json!({"address": home.machines.address(board), "role": "worker", "labels": {"room": "hall"}});
     home.edit(&format!("add {name}"), |inventory| inventory["nodes"][&name] = keys);
-    home.up();
+    home.skep("up");
     Some(())
 }
 
@@ -50,7 +50,7 @@ pub(super) fn setting(home: &mut Home, random: &mut Random) -> Option<()> {
             *room = other(room.as_str().unwrap_or_default(), ["hall", "cellar"]).into();
         }),
     }
-    home.up();
+    home.skep("up");
     Some(())
 }
 
@@ -123,7 +123,7 @@ pub(super) fn rename(home: &mut Home, random: &mut Random) -> Option<()> {
                     all["stacks"][new]["was"] = "web".into();
                 }
             });
-            home.up();
+            home.skep("up");
         }
         _ => {
             let old = random.pick(home.nodes())?.name;
@@ -134,7 +134,7 @@ pub(super) fn rename(home: &mut Home, random: &mut Random) -> Option<()> {
                     all["serve"]["on"] = new.clone().into();
                 }
             });
-            home.up();
+            home.skep("up");
         }
     }
     Some(())

@@ -112,7 +112,8 @@ pub(super) fn disk(home: &mut Home, _: &mut Random) -> Option<()> {
 pub(super) fn away(home: &mut Home, random: &mut Random) -> Option<()> {
     let has_target = home.features.iter().any(|it| [Feature::Backup, Feature::Serve].contains(it));
     let fault = if has_target && random.one_in(2) { Fault::Target } else { Fault::Registry };
-    home.failed_jobs.extend(["backup", "commit"].into_iter().filter(|_| fault == Fault::Target));
+    home.failed_jobs
+        .extend(["backup", "commit", "skep serve"].into_iter().filter(|_| fault == Fault::Target));
     (!home.machines.faults.contains(&fault)).then_some(())?;
     home.note(&format!("{fault:?} is gone"));
     home.machines.cause(fault);
@@ -189,7 +190,7 @@ pub(super) fn blank(home: &mut Home, random: &mut Random) -> Option<()> {
     if is_all {
         std::fs::remove_dir_all(home.machines.bench.state()).expect("the journals are lost");
         (home.last_members, home.last_services) = Default::default();
-        home.up();
+        home.skep("up");
     }
     Some(())
 }

@@ -125,7 +125,6 @@ impl<'m> Home<'m> {
             return home;
         }
         if has(Feature::Serve) {
-            home.register_deploy_key();
             home.serve_now("");
         }
         home.check();
@@ -135,8 +134,9 @@ impl<'m> Home<'m> {
         home
     }
 
-    pub(super) fn register_deploy_key(&mut self) {
+    fn register_deploy_key(&mut self) {
         let answer = self.ask("serve webhook").stdout;
+        self.failed_jobs.insert("skep serve");
         if let Some(key) = answer.find("ssh-ed25519").and_then(|at| answer[at..].lines().next()) {
             self.machines.bench.on(SERVER, &format!("echo 'restrict {key}' >>/root/.ssh/authorized_keys"));
         }
@@ -171,6 +171,12 @@ impl<'m> Home<'m> {
         self.note(&format!("skep {command}"));
         let disturbance = self.disturbance.take();
         let run = self.start_and_wait(command, disturbance);
+        // A manager with a new card has a new deploy key.
+        if self.features.contains(&Feature::Serve)
+            && [&run.stdout, &run.stderr].iter().any(|it| it.contains("ssh-ed25519"))
+        {
+            self.register_deploy_key();
+        }
         self.hear_of_data(command, &run);
         self.judge(command, &run, (&before, &inventory), disturbance);
         run

@@ -138,10 +138,10 @@ impl Home<'_> {
     pub(super) fn check_serve(&mut self) {
         let status = self.ask("serve status");
         if status.code != 0 || !status.stdout.contains(" deployed ") {
-            self.failed_jobs.insert("commit");
+            self.failed_jobs.extend(["commit", "skep serve"]);
             return;
         }
-        self.failed_jobs.remove("commit");
+        self.failed_jobs.retain(|job| *job == "backup");
         let (view, is_behind) = (self.calm(), status.stdout.contains("is new"));
         let pushed = self.pushed.as_ref().filter(|_| !is_behind && view.swarm.is_some());
         let wrong = pushed.and_then(|(stack, compose)| self.difference(&view, stack, compose));

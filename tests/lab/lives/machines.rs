@@ -11,7 +11,7 @@ use skep::lab::{NodeStatus, Spec};
 use crate::checker::lasting;
 use crate::checker::view::View;
 use crate::support::{Bench, Run};
-use crate::{hardware, laptop, registry};
+use crate::{hardware, registry};
 
 pub(super) const SERVER: &str = "n1";
 pub(super) const BOARDS: [&str; 5] = ["n2", "n3", "n4", "n5", "n6"];
@@ -51,7 +51,8 @@ pub(super) fn shell(folder: PathBuf, script: &str) -> String {
 
 impl Machines {
     pub(super) fn new(release: &str) -> Self {
-        let mut bench = Bench::up("lives", laptop::spec());
+        let packages = &["busybox-static", "docker-registry", "python3", "git", "e2fsprogs"];
+        let mut bench = Bench::up("lives", Spec { nodes: 1, packages, ..Spec::default() });
         let packages = &["restic", "keepalived", "nftables", "git", "e2fsprogs"];
         let release = Some(release.to_owned());
         bench.grow_to(Spec { nodes: 1 + BOARDS.len(), engine: true, release, packages, ..Spec::default() });
@@ -66,7 +67,7 @@ impl Machines {
         for (name, tag) in ["db", "app", "side"].into_iter().flat_map(|name| TAGS.map(|tag| (name, tag))) {
             registry::publish(&bench, SERVER, &format!("{name}/{tag}"), tag);
         }
-        let disk = (hardware::attach(&bench, SERVER, "300M", "e2fsprogs git"), None);
+        let disk = (hardware::attach(&bench, SERVER, "300M", "e2fsprogs"), None);
         let network = bench.address(SERVER).rsplit_once('.').expect("an address").0.to_owned();
         let (faults, moved) = Default::default();
         let machines = Self { bench, faults, disk, moved, nodes: Vec::new(), network };
