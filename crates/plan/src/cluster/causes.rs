@@ -1,9 +1,11 @@
-//! What is wrong on a host itself, and explains why its swarm misses it: a new address, or a damaged file.
+//! What is wrong on a host itself, and explains why its swarm misses it: a new address, a damaged file, or an old list
+//! of managers.
 
 use std::collections::BTreeMap;
 
-use crate::cluster::membership::{Membership, NodeStanding};
+use crate::cluster::membership::{Membership, NodeStanding, is_manager};
 use crate::cluster::new_address::NewAddress;
+use crate::cluster::on_disk::OnDisk;
 use crate::cluster::quorum::quorum;
 use crate::cluster::{Finding, Host, View, lost};
 use crate::facts::engine::failure::{Damaged, Failure};
@@ -17,9 +19,27 @@ impl Membership {
             let is_ours =
                 !matches!(self.standing(&node.name), NodeStanding::Foreign { .. } | NodeStanding::Outside);
             let moved = || Some(NewAddress::of(node, host).filter(|_| is_ours)?.finding(node));
-            no_start(&node.name, host).or_else(|| self.damaged_log(view, &node.name)).or_else(moved)
+            let is_stranded = || {
+                let message = format!(
+                    "{} does not find its swarm: all managers have changed while it was away",
+                    node.name
+                );
+                let help = "run `skep up`, which writes the addresses of the new managers to its files";
+                self.is_stranded(host).then(|| Finding::of(&node.name, message, help))
+            };
+            let own = no_start(&node.name, host).or_else(|| self.damaged_log(view, &node.name));
+            own.or_else(moved).or_else(is_stranded)
         };
         view.seen().filter_map(|(node, host)| Some((node.name.clone(), cause(node, host)?))).collect()
+    }
+
+    /// Whether a worker is down, and none of the managers that it asks is one any more.
+    pub(crate) fn is_stranded(&self, host: &Host) -> bool {
+        let known = &host.facts.swarm_files.managers;
+        let record = OnDisk::read(host).and_then(|files| self.by_id(&files.node_id));
+        record.is_some_and(|record| record.state == "down" && !is_manager(record))
+            && !known.is_empty()
+            && !known.keys().any(|id| self.by_id(id).is_some_and(is_manager))
     }
 
     /// Whether waiting does not help: each unsettled node has a cause, or too few managers have none.

@@ -242,6 +242,10 @@ impl Health {
                 format!("{name} is {}, not ready", member.state),
                 match membership.obstacles.contains_key(name) {
                     true => remedy_like(name, &name.0, membership),
+                    false if matches!(membership.standing(name), NodeStanding::Member { .. }) => {
+                        "its engine runs; if it stays down for a minute, `skep up` restarts the engine"
+                            .to_owned()
+                    }
                     false => format!(
                         "check that {name} is on and its engine runs: `systemctl status docker` there"
                     ),

@@ -29,12 +29,14 @@ pub(super) fn free_ports(view: &View<'_>, draft: &mut Draft) {
 
 /// A cause is a warning if the plan cures it, and a problem otherwise. It replaces the problems that follow from it.
 pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
-    // These come before any step that would try to start the engine.
-    let is_for_stopped = |step: &Step| {
-        matches!(step.action, Action::Swarm(SwarmAction::Readdress { .. }))
-            && view.hosts[&step.node].engine().is_none()
+    // These come before any step that would start the engine, or wait until it is back in the swarm.
+    let is_urgent = |step: &Step| {
+        matches!(step.action, Action::Swarm(SwarmAction::Readdress { .. })) && {
+            let host = &view.hosts[&step.node];
+            host.engine().is_none() || view.membership().is_stranded(host)
+        }
     };
-    let early = Vec::from_iter(draft.phase(PhaseName::Swarm).extract_if(.., |step| is_for_stopped(step)));
+    let early = Vec::from_iter(draft.phase(PhaseName::Swarm).extract_if(.., |step| is_urgent(step)));
     let repairs = view.hosts.iter().filter_map(|(node, host)| {
         let failure = host.facts.engine_setup.failure.as_ref()?;
         let (damaged, path) = failure.damaged.clone()?;
@@ -55,7 +57,7 @@ pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
         let follows = |problem: &Finding| problem.nodes.contains(node) && problem.help() == cause.help();
         draft.plan.problems.retain(|problem| !follows(problem));
         if is_cured {
-            let note = if failure.is_some() {
+            let note = if failure.is_some() || view.membership().is_stranded(&view.hosts[node]) {
                 cause.help().replace("run `skep up`, which", "this plan")
             } else {
                 KEPT.to_owned()

@@ -115,7 +115,11 @@ impl Planner<'_> {
             let is_cut_off = matches!(membership.standing(&node.name), NodeStanding::CutOff { .. });
             let moves = match files.manager {
                 true => all_change,
-                false => has_managers && !is_cut_off && (*has_moved || knows_no_manager(host, &managers)),
+                false => {
+                    has_managers
+                        && !is_cut_off
+                        && (*has_moved || knows_no_manager(host, &managers) || membership.is_stranded(host))
+                }
             };
             if moves || is_damaged {
                 let (root, managers) = (host.facts.swarm_files.data_directory().to_owned(), managers.clone());
