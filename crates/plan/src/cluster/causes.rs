@@ -130,3 +130,31 @@ pub fn kept_ports(node: &NodeName, host: &Host) -> Option<Finding> {
     );
     (!ports.is_empty()).then(|| Finding::of(node, message, "run `skep up`, which restarts that engine"))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::world::{World, down, ip, lead, record};
+
+    #[test]
+    fn a_worker_that_is_down_and_knows_no_manager_of_today_is_stranded() {
+        for (known, is_down, is_stranded) in
+            [("id-gone", true, true), ("id-n1", true, false), ("id-gone", false, false)]
+        {
+            let mut world = World::new("home").manager("n1").worker("n2");
+            let files = &mut world.facts_mut("n2").swarm_files;
+            files.certificate = include_str!("../../../../tests/fixtures/audit/swarm-node.crt").to_owned();
+            files.managers.insert(known.to_owned(), "192.168.2.9:2377".to_owned());
+            let worker = record(&OnDisk::read(world.host_mut("n2")).unwrap().node_id, Role::Worker, ip(2));
+            let members =
+                vec![world.member("n1", Role::Manager), if is_down { down(worker) } else { worker }];
+            let world = world.roster("c1", Some("home"), lead(members));
+            let causes = Vec::from_iter(world.view().membership().causes.values().map(Finding::help));
+            assert_eq!(
+                causes.concat().contains("addresses of the new managers"),
+                is_stranded,
+                "{known}: {causes:?}"
+            );
+        }
+    }
+}

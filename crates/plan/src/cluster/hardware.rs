@@ -86,3 +86,22 @@ pub fn of_devices<'v>(view: &'v View<'_>) -> impl Iterator<Item = Finding> + 'v 
         }))
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::world::World;
+
+    #[test]
+    fn a_disk_that_has_left_the_inventory_and_the_node_is_not_missed() {
+        use DiskState::{Missing, ReadOnly};
+        for (is_own, state, needed) in [(true, Missing, 0), (true, ReadOnly, 1), (false, Missing, 1)] {
+            let mut world = World::new("home").manager("n1");
+            let disk = DataDisk { at: "/mnt/disk".into(), is_own, state, pool: None };
+            world.facts_mut("n1").surroundings.hardware.disks.push(disk);
+            let (view, node) = (world.view(), NodeName::from("n1"));
+            let found = needed_disks(&view, &node, &view.hosts[&node], &["/mnt/disk/films".into()]);
+            assert_eq!(found.len(), needed, "{is_own} {state:?}");
+        }
+    }
+}
