@@ -156,8 +156,10 @@ impl<'a> Replicas<'a> {
         let &[.., first, second, last] = tasks else { return false };
         let life = |task: Task<'_>, next: Task<'_>| next.created().duration_since(task.created());
         let longest = life(first, second).max(life(second, last));
-        // An engine reports 255 for the containers that a reboot has ended.
-        let is_suspect = second.exit_code() != Some(255) && second.state() != "rejected";
+        // An engine reports 255 for the containers that a reboot has ended, and 143 for those that it has stopped with itself.
+        let is_unhealthy = second.error().is_some_and(|error| error.contains("unhealthy"));
+        let was_stopped = matches!(second.exit_code(), Some(255 | 143)) && !is_unhealthy;
+        let is_suspect = !was_stopped && second.state() != "rejected";
         let is_unproven = is_suspect
             && longest < SHORT_LIFE
             && self.age(last).is_some_and(|age| age < longest.unsigned_abs());

@@ -267,6 +267,22 @@ fn tasks_that_a_move_has_ended_are_no_crashes() {
 }
 
 #[test]
+fn a_task_runs_after_its_engine_has_stopped_the_two_before_it() {
+    for (code, error, runs) in
+        [(143, "", true), (143, "dockerexec: unhealthy container", false), (1, "", false)]
+    {
+        let ended = |second| {
+            let mut task = task(second, 1, "failed");
+            task["Status"]["ContainerStatus"] = json!({"ContainerID": "c", "ExitCode": code});
+            task["Status"]["Err"] = json!(format!("task: non-zero exit ({code}): {error}"));
+            task
+        };
+        let seen = swarm(1, "", &[ended(800), ended(900), task(990, 1, "running")]);
+        assert_eq!(health(&seen).0 == Condition::Running, runs, "{code} {error}");
+    }
+}
+
+#[test]
 fn a_task_in_an_unallocated_network_has_failed() {
     let mut seen = swarm(1, "", &[task(999, 1, "new")]);
     seen.tasks[0]["Spec"] = json!({"Networks": [{"Target": "n"}]});
