@@ -74,30 +74,31 @@ impl Home<'_> {
         };
         let finding = report.lines().next().unwrap_or_default().to_owned();
         let (mut printed, mut gives_up) = (status.stdout.clone(), random.one_in(2));
-        // Hardware that is plugged in again is not one of the steps.
-        let mut steps = 0;
+        // The error of the last advised command counts first. Hardware that is plugged in again is not one of the steps.
+        let (mut steps, mut own) = (0, None::<String>);
         while steps < 3 {
-            steps += 1;
-            let advised = Some(fixes(commands(&report))).filter(|all| !all.is_empty());
+            let help = own.clone().unwrap_or(report);
+            let advised = Some(fixes(commands(&help))).filter(|all| !all.is_empty());
             let is_about_hardware = advised.is_none() || !gives_up;
             let advised = advised.unwrap_or_else(|| fixes(next(&printed)));
-            let mut failed = None;
             if is_about_hardware && faults::heal(self, random).is_some() {
-                steps -= 1;
-            } else if report.contains("push it") && self.features.contains(&Feature::Serve) {
+                self.calm();
+            } else if help.contains("push it") && self.features.contains(&Feature::Serve) {
                 self.commit("");
                 self.serve_now("");
+                (steps, own) = (steps + 1, None);
             } else if advised.is_empty() {
-                self.report(Some(Rule::Advice.broken(format!("no command helps against: {report}"))));
+                self.report(Some(Rule::Advice.broken(format!("no command helps against: {help}"))));
                 return None;
             } else {
-                failed = advised.iter().map(|command| self.obey(command)).find(|run| run.code != 0);
+                let failed = advised.iter().map(|command| self.obey(command)).find(|run| run.code != 0);
+                own = failed.iter().flat_map(errors).find(|error| !fixes(commands(error)).is_empty());
+                steps += 1;
             }
             let status = self.check();
             let again = errors(&status).into_iter().find(|error| error.starts_with(&finding));
             let Some(again) = again else { return Some(status) };
-            let own = failed.iter().flat_map(errors).find(|error| !fixes(commands(error)).is_empty());
-            (report, printed, gives_up) = (own.unwrap_or(again), status.stdout, false);
+            (report, printed, gives_up) = (again, status.stdout, false);
         }
         self.report(Some(Rule::Advice.broken(format!("three steps have not ended: {finding}"))));
         None
