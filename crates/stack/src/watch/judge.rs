@@ -82,6 +82,9 @@ pub fn judge(input: &LookInput<'_>) -> Look {
         Problem::new(ProblemKind::Differs, Subject::Node(open.node.name.clone()), finding)
     }));
     let busy = busy(view, &troubles);
+    let missing =
+        observed.filter(|_| busy.nodes.is_empty()).into_iter().flat_map(|all| missing_stacks(view, all));
+    problems.extend(missing.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
     let unfinished = volume_labels::unfinished(view).into_iter().filter(|_| busy.nodes.is_empty());
     problems.extend(unfinished.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
     if let Some((finding, is_whole)) = plan::shutdown::not_started(view).filter(|_| busy.nodes.is_empty()) {
@@ -140,13 +143,21 @@ pub fn backup(view: &View<'_>) -> Option<Timestamp> {
     view.membership().ours.as_ref()?.cluster.labels.get(BACKUP_LABEL)?.parse().ok()
 }
 
+/// The stacks of the inventory that have no service in the swarm.
+fn missing_stacks<'a>(view: &'a View<'_>, observed: &'a Observed) -> impl Iterator<Item = Finding> + 'a {
+    let stacks = view.inventory.stacks.iter();
+    stacks.filter(|stack| of_stack(&observed.services, &stack.name).next().is_none()).map(|stack| {
+        Finding::warning(format!("the stack {} is in the inventory, but does not run", stack.name))
+            .remedy("`skep up` deploys it; if it should not run, take it out of `stacks`")
+    })
+}
+
 /// One problem for all addresses, because a kind and a subject identify it.
 fn floating(view: &View<'_>, observed: Option<&Observed>) -> Option<Problem> {
     let awaits_deployment = |port: u16| {
-        observed.is_some_and(|Observed { services, .. }| {
-            let mut ports = services.iter().flat_map(|service| Service(service).spec().ports());
-            ports.all(|own| own.number != u64::from(port))
-                && view.inventory.stacks.iter().any(|stack| of_stack(services, &stack.name).next().is_none())
+        observed.is_some_and(|observed| {
+            let mut ports = observed.services.iter().flat_map(|service| Service(service).spec().ports());
+            ports.all(|own| own.number != u64::from(port)) && missing_stacks(view, observed).next().is_some()
         })
     };
     let all = crate::cluster::floating::findings_with(view, &awaits_deployment).into_iter();

@@ -208,3 +208,19 @@ fn what_serve_could_not_do_is_a_problem() {
     assert_eq!(look.problems[0].finding.message, "`skep serve` cannot look for updates: git: no route");
     assert_eq!(look.problems[0].finding.help(), "plug it in; then `skep serve now`");
 }
+
+#[test]
+fn a_stack_of_the_inventory_without_services_is_named() {
+    let mut world = three();
+    let (files, env_files, needs, was) = Default::default();
+    world.inventory.stacks.push(crate::inventory::model::Stack {
+        name: "web".to_owned(),
+        files,
+        env_files,
+        needs,
+        was,
+    });
+    let finding = look(&world).problems.remove(0).finding;
+    assert_eq!(finding.message, "the stack web is in the inventory, but does not run");
+    assert_eq!(finding.severity, Severity::Warning);
+}
