@@ -98,7 +98,9 @@ fn live(lives: Vec<Life>) {
                 println!("seed {}, step {step}: {broken}", life.seed);
             }
             if let Some(first) = failures.first() {
-                println!("{}", keep(&done.until(first.step)));
+                let life = done.until(first.step);
+                let file = keep(&life, &life.seed.to_string());
+                println!("{}to shrink it: SKEP_SHRINK=1 sh {file}", life.script());
                 failed.push(life.seed);
             }
         }
@@ -107,20 +109,28 @@ fn live(lives: Vec<Life>) {
     assert!(failed.is_empty(), "the lives of these seeds have broken rules: {failed:?}");
 }
 
-/// Writes the script of a life to a file. Returns it, with the command that shrinks it.
-fn keep(life: &Life) -> String {
-    let file = folder().join(format!("{}.sh", life.seed));
+/// Writes the script of a life to a file. Returns its path.
+fn keep(life: &Life, name: &str) -> String {
+    let file = folder().join(format!("{name}.sh"));
     fs::write(&file, life.script()).expect("the script is written");
-    format!("{}\nto shrink it: SKEP_SHRINK=1 sh {}", life.script(), file.display())
+    file.display().to_string()
 }
 
+/// Leaves the shortest life that breaks the same rule in `SEED-short.sh`, and its output in `SEED-short.log`.
 fn shrink(life: Life) {
-    let mut machines = Machines::new(&life.release);
+    let (mut machines, name) = (Machines::new(&life.release), format!("{}-short", life.seed));
+    let mut rule = None;
     let mut fails = |life: &Life| {
         let (done, failures) = Home::live(&mut machines, life, 1);
-        failures.first().map(|first| (done.until(first.step), first.broken.clone()))
+        let first =
+            failures.first().filter(|first| *rule.get_or_insert(first.broken.rule) == first.broken.rule);
+        let verdict = first.map_or("it does not fail so".to_owned(), |first| first.broken.to_string());
+        println!("with {} steps, {verdict}", life.steps.len());
+        let step = first?.step;
+        fs::copy(folder().join(format!("{}.log", life.seed)), folder().join(format!("{name}.log")))
+            .expect("a log");
+        Some(done.until(step))
     };
-    let (life, broken) = fails(&life).expect("this life breaks no rule, so it cannot be shrunk");
-    let same = |life: &Life| fails(life).filter(|(_, other)| other.rule == broken.rule).map(|(life, _)| life);
-    panic!("{broken}\nthe fewest steps:\n{}", keep(&life.shrunk(same)));
+    let shortest = fails(&life).expect("this life breaks no rule, so it cannot be shrunk").shrunk(fails);
+    println!("the fewest steps, in {}:\n{}", keep(&shortest, &name), shortest.script());
 }

@@ -62,7 +62,7 @@ fn working(home: &Home, random: &mut Random) -> Option<Node> {
 }
 
 /// Notes a fault before it happens.
-fn announce(home: &mut Home, what: &str) {
+pub(super) fn announce(home: &mut Home, what: &str) {
     home.calm();
     home.let_untied_stray();
     home.note(what);

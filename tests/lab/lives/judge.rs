@@ -17,6 +17,10 @@ use crate::support::Run;
 const DOWN: [&str; 10] =
     ["waits", "stays down", "stops", "remove", "0/", "warning", "error", "✘", "failed", "rolled back"];
 
+fn is_up(command: &str) -> bool {
+    command.split(' ').next() == Some("up")
+}
+
 fn names(text: &str, service: &str) -> bool {
     text.split(|it: char| !it.is_alphanumeric() && it != '_').any(|word| word == service)
 }
@@ -47,7 +51,7 @@ impl Home<'_> {
         if command.starts_with("shutdown") && [0, 5].contains(&run.code) {
             return;
         }
-        if command.starts_with("up") {
+        if is_up(command) {
             self.is_applied = run.code == 0;
         }
         let after = self.calm();
@@ -89,7 +93,7 @@ impl Home<'_> {
 
     /// Exit code 0 must agree with what runs, and leave nothing to do.
     fn untrue_success(&mut self, command: &str, run: &Run, view: &View) -> Option<Broken> {
-        let (is_up, stack) = (command.starts_with("up"), self.stack());
+        let (is_up, stack) = (is_up(command), self.stack());
         let deploys = is_up || command.starts_with("stack deploy");
         let is_down = |it: &&Service| !view.runs(it) && !names_as_down(run, &it.name);
         let down = view.services().iter().find(is_down).filter(|_| deploys || command == "start");

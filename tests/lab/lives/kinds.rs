@@ -18,12 +18,14 @@ pub(super) struct Kind {
 /// What a step leaves behind. It decides how likely the next steps are.
 #[derive(Clone, Copy)]
 pub(super) enum Role {
+    /// Nothing that another step has to end.
     Plain,
     /// A fault that lasts until it is healed.
     Lasting,
     Heals,
     /// Something that waits for `up`, or for advice.
     Debt,
+    /// Likely after a debt.
     Repairs,
 }
 

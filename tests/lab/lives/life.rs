@@ -114,9 +114,12 @@ impl Life {
 
     pub(super) fn script(&self) -> String {
         let line = |step: &Step| format!("{:10} {:3}  # {}\n", step.kind.name, step.number, step.done);
+        let controller = std::env::var("SKEP_TEST_CONTROLLER");
+        let controller =
+            controller.map_or(String::new(), |file| format!("# failed with SKEP_TEST_CONTROLLER={file}\n"));
         let steps = String::from_iter(self.steps.iter().map(line)).replace('\'', "");
         format!(
-            "SKEP_LIFE='\n{}  # seed, release, nodes, managers, features\n{steps}' \
+            "{controller}SKEP_LIFE='\n{}  # seed, release, nodes, managers, features; then each kind with the seed of its choices\n{steps}' \
              cargo test --test lab lives_of_a_home -- --nocapture\n",
             self.head()
         )

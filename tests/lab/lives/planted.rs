@@ -25,7 +25,7 @@ pub(super) fn run() {
     let board = home.stores[0].board.clone().expect("the service has written");
     on(home, &board, "sed -i '$d' /var/lib/docker/volumes/web_rows/_data/rows");
     home.check();
-    has_found(home, Rule::Data, "are confirmed");
+    has_found(home, Rule::Data, "than were confirmed");
 
     let second =
         "docker run -d --network host --name second -l store=web_rows $(docker images -q | head -1) sleep 99";

@@ -145,12 +145,15 @@ impl Home<'_> {
         self.report(is_misplaced.then(|| Rule::Data.broken(format!("{name} is on the card of {host}"))));
         let store = &mut self.stores[place];
         let is_accepted = store.accepts(&rows);
+        let saved = store
+            .saved
+            .as_deref()
+            .map_or("there is no backup".to_owned(), |rows| format!("the backup has {}", count(rows)));
         let what = format!(
-            "{name} has {} rows on {host}, but {} are confirmed and {:?} saved; a plan has named a backup: {}",
+            "{name} has other rows on {host} ({}) than were confirmed ({}); {saved}, and {} plan has named one",
             count(&rows),
             count(&store.confirmed),
-            store.saved.as_deref().map(count),
-            store.is_restored
+            if store.is_restored { "a" } else { "no" }
         );
         if !rows.starts_with(&store.confirmed) {
             store.has_rivals |= store.may_stray;
