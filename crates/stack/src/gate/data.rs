@@ -65,13 +65,16 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
         let followed = pins::of(before);
         let is_awaited = |member: &&Value| followed.iter().any(|it| pins::place(member, it).is_some());
         let awaited = names(input.swarm.nodes.iter().filter(is_awaited));
-        let Some(home) = one.runs_on.first().or(awaited.first()) else { continue };
+        let known = one.runs_on.first().or(awaited.first());
+        // A tied service has data also while no member has their label, as after its node has left.
+        let unknown = NodeName::from("NODE");
+        let Some(home) = known.or((!followed.is_empty()).then_some(&unknown)) else { continue };
         if pins::is_single(before) && needs_its_files(one.next.as_ref().unwrap_or(before)) {
             let task = SingleTask { input, forecast, one, before, home };
             if !one.stops_on.is_empty() {
                 task.keep_with_files(verdict);
             }
-            task.compare_mounts(verdict);
+            task.compare_mounts(known.map_or("its earlier node", |node| &node.0), verdict);
         }
     }
     for spec in forecast.new_services() {
@@ -228,7 +231,7 @@ impl SingleTask<'_> {
     }
 
     /// Finds the paths in the container that get another volume or folder.
-    fn compare_mounts(&self, verdict: &mut Verdict) {
+    fn compare_mounts(&self, place: &str, verdict: &mut Verdict) {
         let Self { input, forecast, one, before, home } = *self;
         let Some(next) = self.successors().first().copied().or_else(|| forecast.replacement(one)) else {
             return;
@@ -248,11 +251,11 @@ impl SingleTask<'_> {
             };
             let is_chosen = input.swarm.nodes.iter().any(|member| pins::place(member, &new).is_some());
             if is_folder(&new) {
-                let message = format!("{service} gets {new} in place of {old}, whose files stay on {home}");
+                let message = format!("{service} gets {new} in place of {old}, whose files stay on {place}");
                 verdict.warnings.push(advice(message, "if it needs them, stop it and copy them first"));
             } else if !is_chosen && !self.has_files(&new) {
                 let message = format!(
-                    "{service} would start on the empty volume {new}, but its data are in {old} on {home}"
+                    "{service} would start on the empty volume {new}, but its data are in {old} on {place}"
                 );
                 let keep = match is_folder(&old) {
                     true => "copy them into that volume first".to_owned(),

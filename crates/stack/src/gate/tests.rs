@@ -180,3 +180,20 @@ fn a_service_with_one_possible_node_is_tied_only_if_it_is_left_without_a_task() 
         ["/srv/db"]
     );
 }
+
+#[test]
+fn a_renamed_volume_is_refused_also_while_its_node_is_not_a_member() {
+    let mut home = Home::new();
+    let db = home.add("store", "", &[]);
+    db["TaskTemplate"]["ContainerSpec"]["Mounts"] =
+        json!([{"Type": "volume", "Source": "old", "Target": "/data"}]);
+    let mut renamed = db.clone();
+    renamed["TaskTemplate"]["ContainerSpec"]["Mounts"][0]["Source"] = "new".into();
+    crate::stack::pins::add(db, &["old".to_owned()]);
+    let change = StackChange::replace([(home.swarm.services.last().unwrap(), renamed)], &home.swarm);
+    let refusals = check(&change, &home.input()).verdict.refusals;
+    assert_eq!(
+        refusals[0].message,
+        "store would start on the empty volume new, but its data are in old on its earlier node"
+    );
+}
