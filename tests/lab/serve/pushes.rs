@@ -126,6 +126,8 @@ fn a_hint_deploys_the_head(house: &House, secret: &str) {
     house.shows("web_app", "/greeting", "hello");
     assert_eq!(house.hook("n1", secret, PUSH), Some(202));
     house.shows("web_app", "/greeting", "good morning");
+    // The first one may still report the poll of the webhook.
+    house.skep("serve now").exits(0);
     house.skep("serve now").exits(0).prints("nothing is new");
     assert_eq!(house.inspect("web_app", "index .Spec.Labels \"skep.commit\""), commit);
     assert_eq!(house.inspect("web_page", ".Version.Index"), page);
