@@ -46,15 +46,22 @@ impl Subject for Plan {
         self.interruptions.clone_from(&verdict.table);
         self.warn(verdict.warnings.clone());
         self.refusals.extend(verdict.refusals.clone());
-        // A node that joins again has only the labels of this step.
+        // A node that joins again has only the labels of these steps.
         for phase in self.phases.iter_mut().filter(|_| !verdict.ties.is_empty()) {
             let mut steps = Vec::from(phase.steps.clone());
             for Step { node, action } in &mut steps {
-                if let Action::Swarm(SwarmAction::Label { node_id: None, labels, .. }) = action {
-                    let volumes =
-                        verdict.ties.iter().filter(|tie| tie.node == *node).flat_map(|tie| &tie.volumes);
-                    labels.extend(volumes.map(|volume| (label_key(volume), Place::Here.to_string())));
-                }
+                let (node, labels, place) = match action {
+                    Action::Swarm(SwarmAction::Label { node_id: None, labels, .. }) => {
+                        (node, labels, Place::Here)
+                    }
+                    Action::Swarm(SwarmAction::KeepLabels { name, labels }) if !labels.is_empty() => {
+                        (name, labels, Place::Lost)
+                    }
+                    _ => continue,
+                };
+                let volumes =
+                    verdict.ties.iter().filter(|tie| tie.node == *node).flat_map(|tie| &tie.volumes);
+                labels.extend(volumes.map(|volume| (label_key(volume), place.to_string())));
             }
             phase.steps = steps.into();
         }

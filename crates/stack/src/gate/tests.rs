@@ -197,3 +197,15 @@ fn a_renamed_volume_is_refused_also_while_its_node_is_not_a_member() {
         "store would start on the empty volume new, but its data are in old on its earlier node"
     );
 }
+
+#[test]
+fn a_node_that_leaves_keeps_the_label_of_a_new_tie() {
+    let keep =
+        SwarmAction::KeepLabels { name: "n2".into(), labels: [("skep.node".into(), "n2".into())].into() };
+    let checked = check(&plan("n2", [keep, set("drain")].map(Action::Swarm)), &Home::new().input());
+    let Action::Swarm(SwarmAction::KeepLabels { labels, .. }) = &checked.steps().next().unwrap().1.action
+    else {
+        panic!("the first step keeps the labels");
+    };
+    assert_eq!(labels["skep.folder.srv.db"], "lost");
+}

@@ -41,11 +41,11 @@ pub fn with_labels(view: &View<'_>, nodes: &[NodeName], after: LabelsAfter) -> P
     let mut wanted = before.clone();
     for (name, record) in nodes.iter().filter_map(|name| Some((name, record(membership, name)?))) {
         let (mut labels, listed) = (kept(record).0, view.inventory.node(name).map(|node| &node.labels));
+        // Its name stays among them, so there always is a step to which the gate can add new ties.
         labels.retain(|key, _| {
-            key != NODE_LABEL
-                && !key.starts_with(hardware::LABEL)
-                && listed.is_none_or(|it| !it.contains_key(key))
+            !key.starts_with(hardware::LABEL) && listed.is_none_or(|it| !it.contains_key(key))
         });
+        labels.insert(NODE_LABEL.to_owned(), name.0.clone());
         let is_only =
             |key: &String| membership.records().filter(|it| it.labels.contains_key(key)).count() == 1;
         for (key, value) in
