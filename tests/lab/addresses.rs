@@ -147,6 +147,7 @@ fn some() {
     names_first(skep(bench, "plan"), "n3");
     skep(bench, "audit --no-ports").prints("errors\n  n3           has the address").never("swarm leave");
     skep(bench, "up").exits(0).never("error:").never("its record is gone");
+    skep(bench, "undo last").exits(6).prints("has written addresses");
     all_works(bench, &FOUR, "n3", &["n3", "n4"]);
 }
 

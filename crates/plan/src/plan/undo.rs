@@ -57,6 +57,19 @@ pub fn make(past_run: &PastRun, view: &View<'_>, holdings: Holdings) -> Plan {
     plan.problems.extend(host.problems());
     plan.warn(host.warnings);
     swarm.finish(&mut plan);
+    // With its old addresses, the firewall would part the swarm.
+    if past_run
+        .list
+        .iter()
+        .any(|done| matches!(done.what, PastAction::Swarm(SwarmAction::Readdress { .. }, _)))
+    {
+        let message = "this run has written addresses to the swarm's files; they stay, and its other changes depend on them";
+        plan.refusals.push(Finding::new(
+            &[],
+            message,
+            "change the inventory as you want it, and run `skep up`",
+        ));
+    }
     if !plan.refusals.is_empty() {
         plan.phases.clear();
     }
