@@ -79,7 +79,7 @@ pub(super) async fn show_diff(reconciler: &Reconciler) -> Result<u8, Failure> {
     Ok(code)
 }
 
-/// A look that the user has asked for names what is not as the commit says, whichever look has taken the commit.
+/// For `skep serve now`, prints what differs from the commit, also if an earlier poll has deployed it.
 async fn say_differences(reconciler: &Reconciler) -> Result<(), Failure> {
     if reconciler.scope.again {
         let (ledger, swarm) = (reconciler.ledger().await?, reconciler.manager.running().await?);

@@ -47,7 +47,7 @@ pub(crate) fn neighbours<T>(items: &[T]) -> impl Iterator<Item = [&T; 2]> {
     items.windows(2).map(|pair| [&pair[0], &pair[1]])
 }
 
-/// Asks until there is no complaint. Returns the last one if the time is up.
+/// Asks until it returns None. Returns the last complaint if the time is up.
 pub(crate) fn lasting<T>(seconds: u64, mut complaint: impl FnMut() -> Option<T>) -> Option<T> {
     let deadline = Instant::now() + Duration::from_secs(seconds);
     loop {

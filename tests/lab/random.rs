@@ -16,7 +16,7 @@ impl Random {
         self.below(cases) == 0
     }
 
-    /// None if there is no choice.
+    /// None if `choices` is empty.
     pub(crate) fn pick<T>(&mut self, choices: impl IntoIterator<Item = T>) -> Option<T> {
         let mut choices = Vec::from_iter(choices);
         (!choices.is_empty()).then(|| choices.swap_remove(self.below(choices.len() as u64) as usize))

@@ -48,7 +48,7 @@ impl Home<'_> {
     }
 
     /// Whether enough managers can reach each other.
-    pub(super) fn may_have_leader(&self, view: &View) -> bool {
+    fn may_have_leader(&self, view: &View) -> bool {
         let managers =
             Vec::from_iter(self.last_members.iter().filter(|member| member.is_reachable.is_some()));
         let boards = managers.iter().filter_map(|member| Self::board_of(view, member));

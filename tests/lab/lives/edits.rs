@@ -65,8 +65,8 @@ fn change(home: &mut Home, random: &mut Random) -> Option<()> {
     Some(())
 }
 
-fn deploy(home: &mut Home) -> i32 {
-    home.skep(&format!("stack deploy {} --prune", home.stack())).code
+fn deploy(home: &mut Home) {
+    home.skep(&format!("stack deploy {} --prune", home.stack()));
 }
 
 /// The user takes a broken image out of the file again.

@@ -67,21 +67,9 @@ impl Life {
         let (mut faults, mut debts) = (0, 0);
         let step = |_| {
             let weight = |kind: &Kind| match kind.role {
-                Role::Plain => 2,
-                Role::Lasting => {
-                    if faults < 2 {
-                        2
-                    } else {
-                        0
-                    }
-                }
-                Role::Debt => {
-                    if debts < 2 {
-                        2
-                    } else {
-                        0
-                    }
-                }
+                Role::Lasting if faults >= 2 => 0,
+                Role::Debt if debts >= 2 => 0,
+                Role::Plain | Role::Lasting | Role::Debt => 2,
                 Role::Heals => 12 * faults,
                 Role::Repairs => 2 + 10 * debts,
             };

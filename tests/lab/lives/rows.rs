@@ -148,7 +148,7 @@ impl Home<'_> {
         let saved = store
             .saved
             .as_deref()
-            .map_or("there is no backup".to_owned(), |rows| format!("the backup has {}", count(rows)));
+            .map_or("it has no backup".to_owned(), |rows| format!("the backup has {}", count(rows)));
         let what = format!(
             "{name} has other rows on {host} ({}) than were confirmed ({}); {saved}, and {} plan has named one",
             count(&rows),
