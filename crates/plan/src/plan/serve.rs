@@ -32,6 +32,8 @@ pub(super) fn packages(inventory: &Inventory, node: &NodeName) -> Vec<&'static s
         return Vec::new();
     };
     let needed = [
+        // Since Debian 14, the server does not bring it along.
+        Some("openssh-client"),
         serve.policy.repository.as_ref().map(|_| "git"),
         serve.age_key.as_ref().map(|_| "age"),
         serve.git_crypt_key.as_ref().map(|_| "git-crypt"),

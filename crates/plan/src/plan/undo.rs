@@ -57,19 +57,7 @@ pub fn make(past_run: &PastRun, view: &View<'_>, holdings: Holdings) -> Plan {
     plan.problems.extend(host.problems());
     plan.warn(host.warnings);
     swarm.finish(&mut plan);
-    // With its old addresses, the firewall would part the swarm.
-    if past_run
-        .list
-        .iter()
-        .any(|done| matches!(done.what, PastAction::Swarm(SwarmAction::Readdress { .. }, _)))
-    {
-        let message = "this run has written addresses to the swarm's files; they stay, and its other changes depend on them";
-        plan.refusals.push(Finding::new(
-            &[],
-            message,
-            "change the inventory as you want it, and run `skep up`",
-        ));
-    }
+    plan.refusals.extend(old_addresses(past_run));
     if !plan.refusals.is_empty() {
         plan.phases.clear();
     }
@@ -179,4 +167,17 @@ impl Phases {
             self.push(PhaseName::Labels, step);
         }
     }
+}
+
+/// The swarm keeps its new addresses, so the firewall, floating addresses and shares must not get the old ones back.
+fn old_addresses(past_run: &PastRun) -> Option<Finding> {
+    use PhaseName::{Exports, Firewall, Floating, Mounts};
+    use SwarmAction::{Readdress, Rejoin};
+    let mut all = past_run.list.iter();
+    let has_moved =
+        all.clone().any(|done| matches!(done.what, PastAction::Swarm(Readdress { .. } | Rejoin { .. }, _)));
+    let has_followed = all.any(|done| matches!(done.phase, Firewall | Floating | Exports | Mounts));
+    let message = "this run has written addresses to the swarm's files; they stay, and its other changes depend on them";
+    (has_moved && has_followed)
+        .then(|| Finding::new(&[], message, "change the inventory as you want it, and run `skep up`"))
 }
