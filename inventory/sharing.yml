@@ -1,4 +1,4 @@
-# The same files on every node, in each way that skep knows: docs/sharing.md tells which one to use.
+# The same files on every node, in each way that skep knows: docs/sharing.md shows which one to use.
 name: home
 defaults: {user: root}
 nodes:

@@ -34,14 +34,14 @@ use args::{Arguments, Command};
 use clap::parser::ValueSource;
 use clap::{CommandFactory, FromArgMatches};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use skep_exec::fleet::this_computer::IS_LINUX;
 
-use crate::fleet::this_computer::IS_LINUX;
 use crate::run::failure::Failure;
 use crate::run::{exit, log, power};
 
 /// Parses the command line, runs the command, and prints at most one error.
 pub fn main() -> ExitCode {
-    crate::host::forbid_core_dumps();
+    skep_agent::host::forbid_core_dumps();
     allow_open_files();
     complete::answer();
     // clap's own exit code for usage errors is the same as [`exit::USAGE`].
@@ -83,7 +83,7 @@ fn arguments() -> Arguments {
         .subcommand()
         .is_some_and(|(name, rest)| name == "init" || rest.subcommand_name() == Some("import"));
     if !writes_new && typed.value_source("inventory") == Some(ValueSource::DefaultValue) {
-        arguments.common.inventory = crate::inventory::nearest();
+        arguments.common.inventory = skep_inventory::nearest();
     }
     arguments
 }

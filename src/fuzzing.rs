@@ -5,20 +5,20 @@ use std::path::Path;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use skep_agent::facts::system::assignments;
+use skep_agent::host::dpkg::Status;
+use skep_agent::resource::exports::parse;
+use skep_agent::wire::{Reply, Request, frame, parse_hello};
+use skep_inventory::import::import_text;
+use skep_inventory::show::show;
+use skep_inventory::{Diagnostics, Loaded, Surroundings, read};
+use skep_stack::compare::{Difference, compare_services};
+use skep_stack::convert::convert;
+use skep_stack::env_file::EnvFile;
+use skep_stack::load::Project;
 
-use crate::facts::system::assignments;
-use crate::host::dpkg::Status;
-pub use crate::inventory::fuzzing::{address, meaning, tree};
-use crate::inventory::import::import_text;
-use crate::inventory::show::show;
-use crate::inventory::{Diagnostics, Loaded, Surroundings, read};
-use crate::resource::exports::parse;
-pub use crate::ssh::fuzzing::known_hosts;
-use crate::stack::compare::{Difference, compare_services};
-use crate::stack::convert::convert;
-use crate::stack::env_file::EnvFile;
-use crate::stack::load::Project;
-use crate::wire::{Reply, Request, frame, parse_hello};
+pub use skep_inventory::fuzzing::{address, meaning, tree};
+pub use skep_ssh::fuzzing::known_hosts;
 
 /// A fuzz target: takes any bytes.
 pub type Target = fn(&[u8]);
@@ -46,7 +46,7 @@ pub fn compose(bytes: &[u8]) {
     file.read(&mut Default::default(), &mut Vec::new());
     let project = Project::of_text(&text, [("SET".to_owned(), "value".to_owned())].into());
     if project.is_usable() {
-        crate::stack::config::config(&project);
+        skep_stack::config::config(&project);
         for service in convert(&project, "s").0.services {
             let again = compare_services(&service.spec, &service.spec, &Default::default());
             assert_eq!(again, Difference::default());
@@ -56,9 +56,9 @@ pub fn compose(bytes: &[u8]) {
 
 /// The bytes as a bundle, as the manifest of an image, and as the name of an image, whose local name must keep its digest.
 pub fn download(bytes: &[u8]) {
-    use crate::stack::image::Image;
-    let _ = crate::download::bundle::read(std::io::Cursor::new(bytes), bytes.len() as u64);
-    let _ = crate::download::manifest::Manifest::read(bytes);
+    use skep_stack::image::Image;
+    let _ = skep_exec::download::bundle::read(std::io::Cursor::new(bytes), bytes.len() as u64);
+    let _ = skep_exec::download::manifest::Manifest::read(bytes);
     let (image, digest) =
         (Image::read(&String::from_utf8_lossy(bytes)), format!("sha256:{}", "0".repeat(64)));
     image.short();
@@ -67,7 +67,7 @@ pub fn download(bytes: &[u8]) {
 
 /// Headers, an empty line and a body. Without the secret no request is accepted, and hints are plain text.
 pub fn webhook(bytes: &[u8]) {
-    use crate::notify::signature::{Proof, Secrets};
+    use skep_view::notify::signature::{Proof, Secrets};
     let text = String::from_utf8_lossy(bytes);
     let (head, body) = text.split_once("\n\n").unwrap_or(("", &text));
     let header = |line: &str| {
@@ -75,14 +75,14 @@ pub fn webhook(bytes: &[u8]) {
     };
     let headers = head.lines().take(100).filter_map(header).collect::<Vec<(hyper::header::HeaderName, _)>>();
     let (headers, body) = (headers.into_iter().collect(), body.as_bytes());
-    let Ok(secrets) = Secrets::read(&crate::resource::file::sha256(bytes)) else {
+    let Ok(secrets) = Secrets::read(&skep_agent::resource::file::sha256(bytes)) else {
         unreachable!("a sum is long")
     };
     assert!(secrets.check(&Proof { headers: &headers, body, payload: body, in_url: head }, 0).is_err());
     for hint in crate::serve::senders::read(&headers, body).unwrap_or_default() {
         assert!(!hint.to_string().contains(char::is_control));
     }
-    crate::inventory::serve::GitAddress::read(head);
+    skep_inventory::serve::GitAddress::read(head);
 }
 
 /// The target of backups, a file with a login to S3, and the value of `--from`. A target means the same when it is
@@ -92,7 +92,7 @@ pub fn backup(bytes: &[u8]) {
     let managers = [("a".to_owned(), [10, 0, 0, 1].into())].into();
     let mut readdresser = skep_agent::raft::Readdresser::new(&String::from_utf8_lossy(bytes), &managers);
     let _ = (readdresser.snapshot(bytes), readdresser.segment(bytes));
-    use crate::inventory::backup::{BackupTarget, s3_login};
+    use skep_inventory::backup::{BackupTarget, s3_login};
     let text = String::from_utf8_lossy(bytes);
     if let Ok(target) = BackupTarget::read(&text) {
         assert!(!target.server().rsplit(' ').next().unwrap_or_default().starts_with('-'));
@@ -101,7 +101,7 @@ pub fn backup(bytes: &[u8]) {
     if let Ok(login) = s3_login(&text) {
         assert!((3..=4).contains(&login.lines().count()), "a value has added a line");
     }
-    let _ = text.parse::<crate::volumes::snapshots::Moment>();
+    let _ = text.parse::<skep_volumes::snapshots::Moment>();
 }
 
 /// An inventory file.

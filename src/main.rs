@@ -3,5 +3,7 @@
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
+    #[cfg(has_agents)]
+    skep_exec::fleet::Agents::embed(include!(env!("SKEP_AGENTS_LIST")));
     skep::cli::main()
 }

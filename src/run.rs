@@ -55,27 +55,27 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use futures_util::future::join_all;
+use skep_agent::resource::Key;
+use skep_agent::wire::LockOwner;
+use skep_base::words::typed_word;
+use skep_event::{Command, Event, Sink};
+use skep_exec::apply::{Journal, LOG, Sessions, Stop, state_dir};
+use skep_exec::download::{Downloads, Mode};
+use skep_exec::fleet::{self, HostSession, Missed};
+use skep_inventory::Surroundings;
+use skep_inventory::model::{Inventory, Node, NodeName};
+use skep_plan::cluster::revisions::FileState;
+use skep_plan::cluster::{Choices, Host, View};
+use skep_plan::plan::undo::PastRun;
+use skep_ssh::Identities;
+use skep_view::report;
 
 pub(crate) use observation::{Observation, Unobserved};
 
-use crate::apply::{Journal, LOG, Sessions, Stop, state_dir};
-use crate::cluster::revisions::FileState;
-use crate::cluster::{Choices, Host, View};
-use crate::download::{Downloads, Mode};
-use crate::event::{Command, Event, Sink};
-use crate::fleet::{self, HostSession, Missed};
-use crate::inventory::Surroundings;
-use crate::inventory::model::{Inventory, Node, NodeName};
-use crate::plan::undo::PastRun;
-use crate::report;
-use crate::resource::Key;
 use crate::run::failure::Failure;
 use crate::run::inventory_change::InventoryChange;
 use crate::run::options::Common;
 use crate::run::shared_reporter::SharedReporter;
-use crate::ssh::Identities;
-use crate::wire::LockOwner;
-use crate::words::typed_word;
 
 /// One run of a command on the hosts of an inventory.
 pub(crate) struct Run<'a> {

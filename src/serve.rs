@@ -24,13 +24,13 @@ mod watcher;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-pub(crate) use images::stack_and_key;
-
-use crate::inventory::model::NodeName;
-use crate::plan::serve::{
+use skep_inventory::model::NodeName;
+use skep_plan::plan::serve::{
     LOGIN_KEY, RUNTIME_FOLDER as RUNTIME, SETTINGS_FOLDER, SETTINGS_VERSION, STATE_FOLDER as STATE, Settings,
 };
-use crate::registry::http;
+
+pub(crate) use images::stack_and_key;
+
 use crate::run::failure::Failure;
 
 /// What `skep up` has installed on this node.
@@ -55,7 +55,7 @@ impl Installation {
                 .help("run `skep up`")
         })?;
         if let Some(proxy) = &settings.proxy {
-            http::use_proxies(proxy.http.as_deref(), proxy.https.as_deref(), &proxy.no_proxy);
+            skep_http::request::use_proxies(proxy.http.as_deref(), proxy.https.as_deref(), &proxy.no_proxy);
         }
         Ok(Self { node: NodeName::from(read("node")?.trim()), settings })
     }

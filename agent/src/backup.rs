@@ -13,8 +13,8 @@ mod freeze;
 mod in_place;
 mod installed;
 mod job;
+pub mod new_folders;
 mod open;
-#[doc(hidden)]
 pub mod owner;
 pub mod places;
 mod real_copy;
@@ -25,7 +25,6 @@ mod restore;
 mod settings;
 mod shares;
 mod state;
-#[doc(hidden)]
 pub mod stored;
 mod swap;
 mod take_over;
@@ -41,7 +40,6 @@ pub use job::{Job, Purpose, Source, Unrepairable};
 pub use settings::{Mode, Settings, Target};
 pub use state::{Entry, Night, Presence, RealCopy, Snapshot, State};
 
-#[doc(hidden)]
 pub use self::{cause::restic_fault, restic_output::restic_cause};
 use crate::host::{Fault, Host};
 
@@ -55,6 +53,7 @@ pub(crate) fn main(words: &[&str]) -> ExitCode {
         ["open"] => {
             job::noted(host, "open", restic(places::NEW_SETTINGS).and_then(|restic| open::open(&restic)))
         }
+        ["note"] => new_folders::run(host),
         ["states"] => stored::print(host),
         ["aside", volume] => job::noted(host, "aside", swap::set_aside(host, volume)),
         ["restic", repository, arguments @ ..] => {

@@ -2,10 +2,8 @@
 
 pub mod clock;
 pub mod engine;
-#[doc(hidden)]
 pub mod floating;
 mod gzip;
-#[doc(hidden)]
 pub mod hardware;
 pub mod inspection;
 pub mod kernel;

@@ -35,7 +35,6 @@ pub(crate) use files::kind_of;
 pub use support::Support;
 
 /// The file with the authorities of the inventory's `ca`. The engines, git and restic read all files in its folder.
-#[doc(hidden)]
 pub const OWN_AUTHORITIES: &str = "/etc/ssl/certs/skep-ca.pem";
 
 /// The host that the agent runs on, described by the root of its file system.

@@ -4,16 +4,11 @@
 // In the unit tests, this computer plays the host.
 #![cfg(any(target_os = "linux", not(test)))]
 
-use skep_docker as docker;
-
 pub mod backup;
-#[doc(hidden)]
 pub mod devices;
 pub mod facts;
 pub mod host;
-#[doc(hidden)]
 pub mod mask;
-#[doc(hidden)]
 pub mod raft;
 pub mod resource;
 pub mod server;

@@ -19,8 +19,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use crc::{CRC_32_ISCSI, Crc};
 use sha2::{Digest, Sha256};
+use skep_docker::member_file::with_host;
 
-use crate::docker::member_file::with_host;
 use protobuf::{bytes, number, replace, with_bytes, with_number};
 
 /// The record type for the manager that owns the log.

@@ -38,7 +38,6 @@ pub mod reboot;
 pub mod repository;
 mod rest;
 pub mod sshd;
-#[doc(hidden)]
 pub mod swarm_addresses;
 pub mod sysctl;
 mod text;

@@ -2,22 +2,19 @@
 //!
 //! The agent is not a daemon and opens no port: sshd starts it. Only its cached file stays on the host.
 
+pub mod ask;
 pub mod dial;
 mod eviction;
 mod exercise;
-#[doc(hidden)]
 pub mod hand_over;
 pub mod lock;
 pub mod look;
-#[doc(hidden)]
 pub mod old_images;
 mod outcome;
-#[doc(hidden)]
 pub mod pull;
 mod reach;
 pub mod serve;
 mod streams;
-#[doc(hidden)]
 pub mod task_files;
 
 use std::ffi::OsString;
@@ -47,14 +44,15 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
             let asked = std::env::var("SSH_ORIGINAL_COMMAND").unwrap_or_default();
             limited(&asked.split(' ').skip(1).collect::<Vec<_>>()).unwrap_or_else(look::look)
         }
-        ["backup", "states"] => {
+        ["backup", word @ ("states" | "note")] => {
             println!("{}", wire::hello());
-            return crate::backup::main(&["states"]);
+            return crate::backup::main(&[word]);
         }
         ["backup", ref words @ ..] => return crate::backup::main(words),
         ["hand-over", verb, address] => {
             address.parse().map_err(io::Error::other).and_then(|it| hand_over::run(verb, it))
         }
+        ["ask", ref words @ ..] => ask::run(words),
         ["dial", path] => dial::dial(Path::new(path)),
         _ => match limited(&words) {
             Some(done) => done,

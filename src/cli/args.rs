@@ -43,7 +43,7 @@ pub(super) enum Command {
     Plan(plan::Plan),
     /// Make the hosts match the inventory: show the plan, ask, make the changes, verify
     #[command(
-        after_help = "Examples:\n  skep up\n  skep up --yes --limit n3\n  skep up --replace-engine     replace engines from another source, node by node\n  skep up --reboot             reboot nodes with new boot settings, one after another\n  skep up --repair-clones      give nodes with copied cards their own identities\n  skep up --json --yes | jq .\n  skep up --take-over          take over from a run that no longer responds"
+        after_help = "Examples:\n  skep up\n  skep up --yes --limit n3\n  skep up --replace-engine     replace engines from another source, node by node\n  skep up --reboot             reboot nodes with new boot settings, one after another\n  skep up --repair-clones      give nodes with copied SD cards their own identities\n  skep up --json --yes | jq .\n  skep up --take-over          take over from a run that no longer responds"
     )]
     Up(Changing),
     /// Show the cluster: nodes, roles, leader, quorum, and how many managers may fail

@@ -8,16 +8,16 @@ use std::path::PathBuf;
 
 use clap::Args;
 use clap_complete::engine::ArgValueCandidates;
+use skep_agent::facts::{Kernel, System};
+use skep_audit::{AuditedNode, CheckInput, Report};
+use skep_exec::apply::Accounts;
+use skep_inventory::model::Node;
+use skep_plan::cluster::health::Health;
+use skep_plan::cluster::{Choices, Severity, View};
 
 use super::complete;
-use crate::apply::Accounts;
-use crate::audit::{self, AuditedNode, CheckInput, Report};
 use crate::run::probes;
 
-use crate::cluster::health::Health;
-use crate::cluster::{Choices, Severity, View};
-use crate::facts::{Kernel, System};
-use crate::inventory::model::Node;
 use crate::run::end::End;
 use crate::run::failure::Failure;
 use crate::run::inputs::{WholeInventory, choices};
@@ -75,14 +75,14 @@ pub(super) async fn run(common: &Common, command: &Audit) -> Result<u8, Failure>
     };
     let (reach, services) = tokio::join!(reach, probes::services::read(&view, &observation.sessions));
     let services = services.as_ref();
-    let plan = Some(&crate::plan::make(&View { choices: Choices::default(), ..view.clone() }));
+    let plan = Some(&skep_plan::plan::make(&View { choices: Choices::default(), ..view.clone() }));
     let case = CheckInput { view: &view, plan, unreachable, reach: reach.as_ref(), deep: None, services };
     let deep = match command.deep {
         true => Some(probes::shares::drive(&case, &observation.sessions, run.id()).await),
         false => None,
     };
     let case = CheckInput { deep: deep.as_ref(), ..case };
-    let report = Report::new(inventory.name.clone(), nodes(&view), audit::examine(&case));
+    let report = Report::new(inventory.name.clone(), nodes(&view), skep_audit::examine(&case));
     let report = Report {
         unreachable: unreachable.clone(),
         obstacles: observation.obstacles.clone(),

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use skep_exec::download::Mode;
 
-use crate::download::Mode;
 use crate::run::bundle;
 use crate::run::failure::Failure;
 use crate::run::options::Common;

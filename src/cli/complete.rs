@@ -6,14 +6,13 @@ use clap::CommandFactory;
 use clap_complete::Shell;
 use clap_complete::engine::CompletionCandidate;
 use clap_complete::env::{CompleteEnv, Shells};
+use skep_event::Event;
+use skep_exec::apply::{Record, list, state_dir};
 
 use super::args::Arguments;
-use crate::apply::{Record, list, state_dir};
-use crate::event::Event;
 use crate::run::candidates::{candidate, value_of};
 use crate::run::exit;
 use crate::run::failure::Failure;
-use crate::{audit, lab};
 
 /// The environment variable with which a shell asks for completions.
 const VARIABLE: &str = "COMPLETE";
@@ -61,18 +60,18 @@ pub(super) fn runs() -> Vec<CompletionCandidate> {
 
 /// The checks of an audit, with their titles.
 pub(super) fn checks() -> Vec<CompletionCandidate> {
-    audit::CHECKS.iter().map(|check| candidate(check.id).help(Some(check.title.into()))).collect()
+    skep_audit::CHECKS.iter().map(|check| candidate(check.id).help(Some(check.title.into()))).collect()
 }
 
 /// The labs of this computer.
 pub(super) fn labs() -> Vec<CompletionCandidate> {
-    lab::list().unwrap_or_default().iter().map(|lab| candidate(lab.name())).collect()
+    skep_lab::list().unwrap_or_default().iter().map(|lab| candidate(lab.name())).collect()
 }
 
 /// The nodes of the lab that the unfinished command names.
 pub(super) fn lab_nodes() -> Vec<CompletionCandidate> {
     let typed: Vec<OsString> = std::env::args_os().collect();
     let name = value_of(&typed, "--name", "--name").unwrap_or_else(|| "lab".into());
-    let lab = lab::find(&name.to_string_lossy()).ok().flatten();
-    lab.iter().flat_map(lab::Lab::nodes).map(|node| candidate(&node.name)).collect()
+    let lab = skep_lab::find(&name.to_string_lossy()).ok().flatten();
+    lab.iter().flat_map(skep_lab::Lab::nodes).map(|node| candidate(&node.name)).collect()
 }

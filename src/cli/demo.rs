@@ -5,10 +5,11 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
+use skep_inventory::write_atomically;
+use skep_lab::{Lab, LabUser, Spec};
+
 use crate::cli::plan::{self, Plan};
 use crate::cli::{lab, stack, status, up};
-use crate::inventory::write_atomically;
-use crate::lab::{Lab, LabUser, Spec};
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::{Changing, Common};

@@ -5,12 +5,13 @@ use std::path::PathBuf;
 
 use clap::Subcommand;
 use serde_json::json;
+use skep_agent::host::Fault;
+use skep_base::words::{count, size};
+use skep_event::Command;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
+use skep_view::report::{Cell, Level, Printer, Table, Tone, finding, printable};
 
-use crate::cluster::Finding;
-use crate::event::Command;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::report::{Cell, Level, Printer, Table, Tone, finding, printable};
 use crate::run::failure::Failure;
 use crate::run::image::push;
 use crate::run::image::space::{self, Listed, NodeImages};
@@ -18,7 +19,6 @@ use crate::run::inputs::{choices, load_without_files};
 use crate::run::options::Common;
 use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
-use crate::words::{count, size};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum ImageCommand {

@@ -4,10 +4,10 @@ use std::hash::{BuildHasher, Hasher, RandomState};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use skep_exec::fleet::first_login::password::ARMBIAN;
+use skep_inventory::{HostArg, scaffold, schema, write_atomically};
+use skep_plan::cluster::open_hosts::FIRST_LOGIN;
 
-use crate::cluster::open_hosts::FIRST_LOGIN;
-use crate::fleet::first_login::password::ARMBIAN;
-use crate::inventory::{HostArg, scaffold, schema, write_atomically};
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::Common;

@@ -6,18 +6,18 @@ use clap::Subcommand;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap_complete::engine::ArgValueCandidates;
 use serde_json::json;
+use skep_base::words::count;
+use skep_inventory::import::{self, Format, Imported};
+use skep_inventory::model::{Inventory, NodeName, Stack};
+use skep_inventory::show::{self, some_nodes};
+use skep_inventory::{Diagnostics, Loaded, Surroundings};
+use skep_stack::unmatched;
 
 use crate::cli::init;
-use crate::inventory::import::{self, Format, Imported};
-use crate::inventory::model::{Inventory, NodeName, Stack};
-use crate::inventory::show::{self, some_nodes};
-use crate::inventory::{Diagnostics, Loaded, Surroundings};
 use crate::run::failure::Failure;
 use crate::run::options::{Common, node_name};
 use crate::run::stack::project::{converted, request};
 use crate::run::{candidates, exit, inputs, managers, stack};
-use crate::stack::unmatched;
-use crate::words::count;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Arguments {

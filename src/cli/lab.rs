@@ -5,13 +5,13 @@ use std::process::Command;
 
 use clap::{Args, Subcommand};
 use clap_complete::engine::ArgValueCandidates;
+use skep_inventory::model::NodeName;
+use skep_lab::{Arch, Lab, LabError, LabUser, Spec};
+use skep_view::report::Activity;
+use skep_view::report::{Cell, Printer, Table, Tone};
 
 use super::complete;
 use crate::cli::demo;
-use crate::inventory::model::NodeName;
-use crate::lab::{self, Arch, Lab, LabError, LabUser, Spec};
-use crate::report::Activity;
-use crate::report::{Cell, Printer, Table, Tone};
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::{ask, exit};
@@ -112,8 +112,8 @@ pub(super) fn up(common: &Common, spec: &Spec) -> Result<Lab, Failure> {
     let printer = common.printer();
     install_missing(common, spec, &printer)?;
     let mut building = None;
-    let lab = lab::up(spec, &mut |progress| {
-        if let lab::Progress::Base(line) = &progress {
+    let lab = skep_lab::up(spec, &mut |progress| {
+        if let skep_lab::Progress::Base(line) = &progress {
             let title = "building the system of the nodes; this takes a few minutes, but only once";
             return building.get_or_insert_with(|| Activity::begin(&printer, title)).show(line);
         }
@@ -130,8 +130,8 @@ pub(super) fn up(common: &Common, spec: &Spec) -> Result<Lab, Failure> {
 
 /// Installs the packages that labs need, after asking.
 fn install_missing(common: &Common, spec: &Spec, printer: &Printer) -> Result<(), Failure> {
-    let mut missing = lab::missing();
-    missing.extend(lab::missing_for(&spec.machines));
+    let mut missing = skep_lab::missing();
+    missing.extend(skep_lab::missing_for(&spec.machines));
     if missing.is_empty() {
         return Ok(());
     }
@@ -141,7 +141,7 @@ fn install_missing(common: &Common, spec: &Spec, printer: &Printer) -> Result<()
         return Err(Failure::new(exit::FAILED, "nothing was installed, and no lab was created"));
     }
     let installing = Activity::begin(printer, &format!("installing {}", names.join(" ")));
-    lab::install(&missing, &mut |line| installing.show(line))?;
+    skep_lab::install(&missing, &mut |line| installing.show(line))?;
     Ok(())
 }
 
@@ -152,7 +152,7 @@ fn json(lab: &Lab) -> String {
 
 fn ls(common: &Common) -> Result<(), Failure> {
     let printer = common.printer();
-    let labs = lab::list()?;
+    let labs = skep_lab::list()?;
     if common.json {
         for lab in labs {
             printer.result(&json(&lab));
@@ -196,11 +196,11 @@ fn ssh(name: &str, node: &str, command: &[String]) -> Result<(), Failure> {
 
 fn down(common: &Common, name: &str, all: bool) -> Result<(), Failure> {
     let names: Vec<String> = match all {
-        true => lab::list()?.iter().map(|lab| lab.name().to_owned()).collect(),
+        true => skep_lab::list()?.iter().map(|lab| lab.name().to_owned()).collect(),
         false => vec![name.to_owned()],
     };
     for name in names {
-        if !lab::down(&name)? {
+        if !skep_lab::down(&name)? {
             return Err(absent(&name));
         }
         common.printer().note(&format!("removed lab {name}"));
@@ -209,7 +209,7 @@ fn down(common: &Common, name: &str, all: bool) -> Result<(), Failure> {
 }
 
 fn find(name: &str) -> Result<Lab, Failure> {
-    lab::find(name)?.ok_or_else(|| absent(name))
+    skep_lab::find(name)?.ok_or_else(|| absent(name))
 }
 
 fn absent(name: &str) -> Failure {

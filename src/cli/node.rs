@@ -4,13 +4,13 @@ mod hardware;
 
 use clap::{Args, Subcommand};
 use clap_complete::ArgValueCandidates;
+use skep_event::Command;
+use skep_inventory::HostArg;
+use skep_inventory::edit::{NewNode, add_node, free_name, set_host, set_role};
+use skep_inventory::model::{NodeName, Role};
+use skep_plan::cluster::join;
+use skep_plan::cluster::quorum::one_more;
 
-use crate::cluster::join;
-use crate::cluster::quorum::one_more;
-use crate::event::Command;
-use crate::inventory::HostArg;
-use crate::inventory::edit::{NewNode, add_node, free_name, set_host, set_role};
-use crate::inventory::model::{NodeName, Role};
 use crate::run::failure::Failure;
 use crate::run::inputs::{WholeInventory, choices, load_without_files};
 use crate::run::inventory_change::InventoryChange;

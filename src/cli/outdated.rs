@@ -1,9 +1,9 @@
 //! `skep outdated`: lists the services whose tag stands for a newer image.
 
 use clap::Args;
+use skep_event::Command;
+use skep_view::report::{Cell, Table, Tone, error};
 
-use crate::event::Command;
-use crate::report::{Cell, Table, Tone, error};
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::manager;
@@ -49,7 +49,7 @@ pub(super) async fn run(common: &Common, arguments: &Outdated) -> Result<u8, Fai
     if !found.unpinned.is_empty() {
         printer.note(&format!(
             "not checked, because no registry has named a digest: {}",
-            crate::words::list(&found.unpinned)
+            skep_base::words::list(&found.unpinned)
         ));
     }
     found.unknown.iter().for_each(|unknown| printer.error(&error(&unknown.message, None, printer.stderr())));

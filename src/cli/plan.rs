@@ -3,9 +3,9 @@
 use std::sync::OnceLock;
 
 use clap::Args;
+use skep_event::Command;
+use skep_plan::plan;
 
-use crate::event::Command;
-use crate::plan;
 use crate::run::failure::Failure;
 use crate::run::inputs::{WholeInventory, choices};
 use crate::run::options::{Changing, Common};

@@ -6,11 +6,11 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use serde_json::json;
+use skep_event::Event;
+use skep_exec::apply::{Ending, FindRunError, Record, find, list, state_dir};
+use skep_view::report::{Cell, Table, Tone, retelling};
 
 use super::complete;
-use crate::apply::{Ending, FindRunError, Record, find, list, state_dir};
-use crate::event::Event;
-use crate::report::{Cell, Table, Tone, retelling};
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::{exit, undo};

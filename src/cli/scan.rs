@@ -7,21 +7,21 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use ipnet::IpNet;
 use serde_json::json;
+use skep_base::words::list;
+use skep_inventory::edit::free_name;
+use skep_inventory::model::Node;
+use skep_ssh::scan::{self, Found, InventoryMatch, RangeError};
+use skep_view::report::{Cell, Table, Tone};
 
-use crate::inventory::edit::free_name;
-use crate::inventory::model::Node;
-use crate::report::{Cell, Table, Tone};
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load;
 use crate::run::options::{Common, seconds};
-use crate::scan::{self, Found, InventoryMatch, RangeError};
-use crate::words::list;
 
 #[derive(Debug, Args)]
 pub(super) struct Scan {
     /// Networks with their prefix, or single addresses [default: the private networks of this computer]
-    #[arg(value_name = "NETWORK", value_parser = crate::scan::parse)]
+    #[arg(value_name = "NETWORK", value_parser = skep_ssh::scan::parse)]
     pub(super) networks: Vec<IpNet>,
     /// Port of the SSH servers
     #[arg(long, default_value_t = 22, value_parser = clap::value_parser!(u16).range(1..))]
@@ -43,7 +43,7 @@ pub(super) async fn run(common: &Common, command: &Scan) -> Result<u8, Failure> 
         false => None,
     };
     let networks = match command.networks.as_slice() {
-        [] => scan::own(&crate::facts::network::read()).map_err(refused)?,
+        [] => scan::own(&skep_agent::facts::network::read()).map_err(refused)?,
         networks => networks.to_vec(),
     };
     let addresses = scan::addresses(&networks).map_err(refused)?;
@@ -148,7 +148,7 @@ fn remarks(rows: &[Row]) -> Vec<String> {
     }
     let shared = keys.into_values().filter(|addresses| addresses.len() > 1).map(|addresses| {
         format!(
-            "{} have the same host key. They are one machine with {}, or copies of one card, or boards that \
+            "{} have the same host key. They are one machine with {}, or copies of one SD card, or boards that \
              are still in their first boot.",
             list(&addresses),
             count_addresses(addresses.len())

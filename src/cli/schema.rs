@@ -1,6 +1,7 @@
 //! `skep schema`: the JSON Schema of the inventory.
 
-use crate::inventory::schema;
+use skep_inventory::schema;
+
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::Common;

@@ -7,14 +7,16 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use futures_util::future::join_all;
 use hyper::Uri;
+use skep_agent::host::Fault;
+use skep_base::words::{list, typed_word};
+use skep_event::Command;
+use skep_exec::apply::ledger;
+use skep_exec::apply::state_dir;
+use skep_exec::fleet::HostSession;
+use skep_inventory::model::NodeName;
+use skep_inventory::serve::PORT;
+use skep_stack::ledger::{Ledger, Standing};
 
-use crate::apply::ledger;
-use crate::apply::state_dir;
-use crate::event::Command;
-use crate::fleet::HostSession;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::inventory::serve::PORT;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::manager;
@@ -24,8 +26,6 @@ use crate::run::watch::messages;
 use crate::run::{Run, exit};
 use crate::serve::reconcile::{self, Question, Scope};
 use crate::serve::{control, daemon, forward};
-use crate::stack::ledger::{Ledger, Standing};
-use crate::words::{list, typed_word};
 
 #[derive(Debug, Args)]
 pub(super) struct Serve {
@@ -215,7 +215,9 @@ async fn apply_again(run: &Run<'_>, sessions: &Sessions) -> Result<u8, Failure> 
             let keys = names.iter().filter_map(|name| name.strip_prefix(&format!("{stack}_")));
             let is_own = |key: &&str| {
                 let service = observed.service(&format!("{stack}_{key}"));
-                service.is_none_or(|service| crate::serve::stack_and_key(service).0 == stack)
+                service.is_none_or(|service| {
+                    crate::serve::stack_and_key(skep_docker::Service(service)).0 == stack
+                })
             };
             sums.extend(keys.filter(is_own).map(|key| (key.to_owned(), String::new())));
         }
@@ -245,9 +247,9 @@ async fn diff(common: &Common, sessions: &Sessions, exit_code: bool) -> Result<u
 async fn pause(run: &Run<'_>, services: Vec<String>) -> Result<u8, Failure> {
     let (session, manager, observed) = manager::connect(run).await?;
     let names_one = |pattern: &str| {
-        let running = observed.services.iter().map(crate::serve::stack_and_key);
+        let running = observed.services.iter().map(skep_docker::Service).map(crate::serve::stack_and_key);
         let wanted = run.inventory.stacks.iter().map(|stack| (stack.name.as_str(), ""));
-        running.chain(wanted).any(|(stack, key)| crate::inventory::serve::names_service(pattern, stack, key))
+        running.chain(wanted).any(|(stack, key)| skep_inventory::serve::names_service(pattern, stack, key))
     };
     if let Some(unknown) = services.iter().find(|pattern| !names_one(pattern)) {
         let help = "write STACK or STACK/SERVICE; `skep stack ls` lists the stacks";

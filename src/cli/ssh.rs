@@ -4,16 +4,17 @@ use std::os::unix::process::CommandExt;
 
 use clap::Args;
 use clap_complete::engine::ArgValueCandidates;
+use skep_base::words::list;
+use skep_event::Command;
+use skep_exec::fleet;
+use skep_inventory::model::{Node, NodeName};
+use skep_view::report;
 
-use crate::event::Command;
-use crate::inventory::model::{Node, NodeName};
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::{Common, node_name};
 use crate::run::terminal::{self, Terminal};
 use crate::run::{Run, candidates, exit};
-use crate::words::list;
-use crate::{fleet, report};
 
 #[derive(Debug, Args)]
 pub(super) struct Ssh {

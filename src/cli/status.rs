@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use clap::Args;
+use skep_event::Command;
+use skep_exec::apply::Accounts;
 
-use crate::apply::Accounts;
-use crate::event::Command;
 use crate::run::end::End;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
@@ -51,7 +51,7 @@ pub(super) async fn run(common: &Common, command: &Status) -> Result<u8, Failure
     let judged = watched.judge(LIMIT).await;
     match common.json {
         true => run.reporter.status(&judged.status),
-        false => run.reporter.status(&judged.status.without_repetitions()),
+        false => run.reporter.status(&judged.status.without_repetitions().by_cause(&judged.look)),
     }
     let deliveries = match notifier {
         Some(mut notifier) => notifier.step(&judged.look).await,

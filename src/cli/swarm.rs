@@ -4,12 +4,12 @@ use std::path::PathBuf;
 
 use clap::Subcommand;
 use clap_complete::ArgValueCandidates;
+use skep_event::Command;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::View;
+use skep_plan::plan::Plan;
+use skep_plan::plan::swarm::secrets::{new_root, new_tokens};
 
-use crate::cluster::View;
-use crate::event::Command;
-use crate::inventory::model::NodeName;
-use crate::plan::Plan;
-use crate::plan::swarm::secrets::{new_root, new_tokens};
 use crate::run::failure::Failure;
 use crate::run::gate::one_plan;
 use crate::run::inputs::load_without_files;

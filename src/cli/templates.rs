@@ -5,11 +5,11 @@ use std::io::{ErrorKind, Write};
 use std::path::PathBuf;
 
 use clap::Subcommand;
+use skep_inventory::Loaded;
+use skep_inventory::model::Templates;
+use skep_plan::plan::templates::{TEMPLATES, Template};
+use skep_view::report::{Cell, Table, Tone};
 
-use crate::inventory::model::Templates;
-use crate::inventory::{self, Loaded};
-use crate::plan::templates::{TEMPLATES, Template};
-use crate::report::{Cell, Table, Tone};
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::{exit, inputs};
@@ -46,7 +46,7 @@ pub(super) fn run(common: &Common, command: &Arguments) -> Result<u8, Failure> {
 fn named(name: &str) -> Result<&'static Template, Failure> {
     Template::named(name).ok_or_else(|| {
         let names: Vec<_> = TEMPLATES.iter().map(|template| template.name).collect();
-        let help = match inventory::suggestion(name, &names) {
+        let help = match skep_inventory::suggestion(name, &names) {
             Some(meant) => format!("did you mean `{meant}`?"),
             None => format!("the templates are {}", names.join(", ")),
         };

@@ -1,8 +1,8 @@
 //! `skep upgrade`: upgrades the packages of all nodes.
 
 use clap::Args;
+use skep_plan::plan::upgrade::Scope;
 
-use crate::plan::upgrade::Scope;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::upgrade;

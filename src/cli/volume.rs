@@ -7,18 +7,18 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use clap_complete::ArgValueCandidates;
+use skep_agent::backup::{Purpose, Unrepairable};
+use skep_base::words::typed_word;
+use skep_inventory::model::NodeName;
+use skep_volumes::choice::Choice;
+use skep_volumes::moves::Move;
+use skep_volumes::restore::Restore;
+use skep_volumes::snapshots::Moment;
 
-use crate::backup::{Purpose, Unrepairable};
-use crate::inventory::model::NodeName;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::volume::restore::Selection;
 use crate::run::{candidates, volume};
-use crate::volumes::choice::Choice;
-use crate::volumes::moves::Move;
-use crate::volumes::restore::Restore;
-use crate::volumes::snapshots::Moment;
-use crate::words::typed_word;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum VolumeCommand {

@@ -5,15 +5,15 @@ use std::io::IsTerminal;
 use std::sync::{Arc, Mutex};
 
 use secrecy::ExposeSecret;
+use skep_agent::host::{Fault, locked};
+use skep_event::Event;
+use skep_ssh::{AskHostKey, AskSecret, Question, UnknownKey};
 
-use crate::event::Event;
-use crate::host::{Fault, locked};
 use crate::run::Run;
 use crate::run::failure::Failure;
 use crate::run::hidden_input::read_line;
 use crate::run::options::Common;
 use crate::run::shared_reporter::SharedReporter;
-use crate::ssh::{AskHostKey, AskSecret, Question, UnknownKey};
 
 /// Asks for confirmation. With `--yes`, the answer is yes without a question. Prints `declined` if the answer is no,
 /// and another message if skep cannot ask. Only a workflow calls this.

@@ -8,21 +8,22 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use secrecy::{ExposeSecret, SecretString};
+use skep_agent::backup::places::SETTINGS;
+use skep_agent::host::Fault;
+use skep_base::atomic;
+use skep_base::words::{shell_word, typed_word};
+use skep_engine::Engine;
+use skep_event::Command;
+use skep_exec::apply::backup_notes as notes;
+use skep_exec::apply::{self, ARCHIVE, NODE_KEY};
+use skep_gate::Checked;
+use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::cluster::backup::{Manifest, VERSION};
+use skep_plan::cluster::membership;
+use skep_plan::cluster::{BACKUP_LABEL, Choices};
+use skep_plan::plan::Plan;
+use skep_plan::plan::swarm::{SwarmAction, rescue};
 
-use crate::apply::backup_notes as notes;
-use crate::apply::{self, ARCHIVE, NODE_KEY};
-use crate::atomic;
-use crate::backup::places::SETTINGS;
-use crate::cluster::backup::{Manifest, VERSION};
-use crate::cluster::membership;
-use crate::cluster::{BACKUP_LABEL, Choices};
-use crate::engine::Engine;
-use crate::event::Command;
-use crate::gate::Checked;
-use crate::host::Fault;
-use crate::inventory::model::{Inventory, NodeName};
-use crate::plan::Plan;
-use crate::plan::swarm::{SwarmAction, rescue};
 use crate::run::backup::file::{Backup, MOST, NODE_KEY_PATH, Readers, ask, decrypt, keys, open};
 use crate::run::failure::Failure;
 use crate::run::inputs::{WholeInventory, choices, load_without_files};
@@ -30,7 +31,6 @@ use crate::run::options::Common;
 use crate::run::volume::{self, swarm_file};
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{exit, swarm_keys, up};
-use crate::words::{shell_word, typed_word};
 
 /// A backup holds all secrets of the swarm, and a thief can try passphrases without limit.
 const SHORTEST_PASSPHRASE: usize = 8;

@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::apply;
-use crate::cluster::labelled_name;
-use crate::cluster::membership::OurSwarm;
-use crate::inventory::model::NodeName;
+use skep_exec::apply;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::labelled_name;
+use skep_plan::cluster::membership::OurSwarm;
+
 use crate::run::{Observation, Run, Unobserved};
 
 /// How long a board may take to boot.

@@ -5,15 +5,20 @@ use std::path::Path;
 
 use futures_util::future::join_all;
 use serde_json::json;
+use skep_base::fetch::FetchError;
+use skep_base::words::{count, list, size, typed_word};
+use skep_event::Command;
+use skep_exec::download::bundle::{self, Contents};
+use skep_exec::download::{Registries, clean_up};
+use skep_plan::cluster::Finding;
+use skep_plan::cluster::obstacle::why_unread;
+use skep_plan::plan::desire;
+use skep_stack::image::Image;
+use skep_stack::login::Logins;
+use skep_stack::plan::advice;
+use skep_stack::pushed;
+use skep_view::report::{Activity, Level, finding};
 
-use crate::cluster::Finding;
-use crate::cluster::obstacle::why_unread;
-use crate::download::bundle::{self, Contents};
-use crate::download::{Registries, clean_up};
-use crate::event::Command;
-use crate::plan::desire;
-use crate::registry::FetchError;
-use crate::report::{Activity, Level, finding};
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load};
 use crate::run::manager;
@@ -21,11 +26,6 @@ use crate::run::options::Common;
 use crate::run::stack::{self, Stacks};
 use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
-use crate::stack::image::Image;
-use crate::stack::login::Logins;
-use crate::stack::plan::advice;
-use crate::stack::pushed;
-use crate::words::{count, list, size, typed_word};
 
 pub(crate) async fn write(common: &Common, path: &Path) -> Result<u8, Failure> {
     let (inventory, printer) = (load(common)?, common.printer());
@@ -57,7 +57,7 @@ async fn collect(flow: &Workflow<'_>, stacks: &Stacks, path: &Path) -> Result<Ve
     if !flow.run.inventory.plugins.is_empty() {
         warnings.push(advice(
             "the bundle has no volume plugins",
-            "install `plugins` while the nodes have a line",
+            "install `plugins` while the nodes have an internet connection",
         ));
     }
     let images = contents.images.len();
@@ -96,7 +96,7 @@ async fn packages<'f>(flow: &'f Workflow<'_>) -> Result<(BTreeSet<&'f str>, Vec<
             exit::UNREACHABLE,
             format!("skep needs a node to choose the packages{cause}"),
         )
-        .help("one node of each system and architecture is enough; it needs no line"));
+        .help("one node of each system and architecture is enough; it needs no internet connection"));
     }
     let names: Vec<_> = present.iter().map(|node| &node.name).collect();
     let title = format!("downloading the packages of {}", list(&names));

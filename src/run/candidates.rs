@@ -5,14 +5,12 @@ use std::path::PathBuf;
 
 use clap_complete::engine::CompletionCandidate;
 
-use crate::inventory;
-
 /// The nodes of the inventory that the typed command line names. Empty if the inventory has errors; the command itself
 /// reports them.
 pub(crate) fn nodes() -> Vec<CompletionCandidate> {
     let typed: Vec<OsString> = std::env::args_os().collect();
-    let path = value_of(&typed, "-i", "--inventory").map_or_else(inventory::nearest, PathBuf::from);
-    let Ok(loaded) = inventory::load(&path) else { return Vec::new() };
+    let path = value_of(&typed, "-i", "--inventory").map_or_else(skep_inventory::nearest, PathBuf::from);
+    let Ok(loaded) = skep_inventory::load(&path) else { return Vec::new() };
     let nodes = loaded.inventory.nodes.iter();
     nodes
         .map(|node| candidate(&node.name.0).help(Some(format!("{}, {}", node.role, node.address).into())))

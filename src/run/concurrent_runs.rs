@@ -6,9 +6,8 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-
-use crate::inventory::model::NodeName;
-use crate::wire::LockOwner;
+use skep_agent::wire::LockOwner;
+use skep_inventory::model::NodeName;
 
 /// How long other runs may take to stop. They stop only after they have heard from all their hosts.
 pub(crate) const GIVING_WAY: Duration = Duration::from_secs(45);

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use futures_util::future::{LocalBoxFuture, join, join_all, ready};
+use skep_agent::host::{Fault, locked};
+use skep_exec::fleet::agent_commands::{AgentCommands, Answers};
+use skep_exec::fleet::{self, HostSession, NoSession};
+use skep_inventory::model::{Node, NodeName};
 
-use crate::fleet::agent_commands::{AgentCommands, Answers};
-use crate::fleet::{self, HostSession, NoSession};
-use crate::host::{Fault, locked};
-use crate::inventory::model::{Node, NodeName};
 use crate::run::options::Caller;
 use crate::run::workflow::Workflow;
 

@@ -3,15 +3,16 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::apply::{Accounts, millis};
-use crate::cluster::Finding;
-use crate::event::{Command, Event, NodeSummary, Outcome, Summary};
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::inventory::nearest;
-use crate::plan::CONTROLLER;
+use skep_agent::host::Fault;
+use skep_base::words::typed_word;
+use skep_event::{Command, Event, NodeSummary, Outcome, Summary};
+use skep_exec::apply::{Accounts, millis};
+use skep_inventory::model::NodeName;
+use skep_inventory::nearest;
+use skep_plan::cluster::Finding;
+use skep_plan::plan::CONTROLLER;
+
 use crate::run::{Run, exit};
-use crate::words::typed_word;
 
 /// What the summary and the exit code of a run depend on.
 pub(crate) struct End<'a> {
@@ -113,8 +114,8 @@ fn next_steps(command: &Command, words: &str, exit_code: u8, nodes: &[NodeSummar
         exit::OK if *command == Command::Up && nodes.iter().any(|node| node.outcome == Outcome::Changed) => {
             vec!["status".to_owned()]
         }
-        // Its findings name the next commands. Looking again changes nothing.
-        exit::FAILED if *command == Command::Status => Vec::new(),
+        // Its findings name the next commands. Running it again changes nothing.
+        _ if *command == Command::Status => Vec::new(),
         // A hook on this computer runs for all nodes. If it fails, the command has to run for all of them again.
         exit::FAILED if left.contains(&CONTROLLER) => vec![typed],
         exit::FAILED | exit::UNREACHABLE
@@ -170,6 +171,7 @@ mod tests {
         assert_eq!(next(Command::Undo, " 7"), ["undo 7 --limit n2"]);
         assert_eq!(next(Command::NodeRm, " n2"), ["node rm n2"]);
         assert!(next(Command::Status, "").is_empty());
+        assert!(next_steps(&Command::Status, "", exit::UNREACHABLE, &nodes).is_empty());
         assert_eq!(next(Command::Shutdown, ""), ["shutdown"]);
     }
 

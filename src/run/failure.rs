@@ -1,8 +1,8 @@
 //! Why a command ends early.
 
-use crate::engine;
-use crate::host::Fault;
-use crate::report::{self, Printer};
+use skep_agent::host::Fault;
+use skep_view::report::{self, Printer};
+
 use crate::run::exit;
 
 /// Why a command ends early.
@@ -76,8 +76,8 @@ impl From<Fault> for Failure {
     }
 }
 
-impl From<engine::Error> for Failure {
-    fn from(error: engine::Error) -> Self {
+impl From<skep_engine::Error> for Failure {
+    fn from(error: skep_engine::Error) -> Self {
         error.help().into_iter().fold(Self::failed(&error), Self::help)
     }
 }

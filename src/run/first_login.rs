@@ -5,11 +5,12 @@ use std::io;
 use std::sync::Arc;
 use std::time::Instant;
 
-use crate::apply::{Account, Accounts, millis};
-use crate::event::Event;
-use crate::fleet;
-use crate::inventory::model::NodeName;
-use crate::plan::{self, Action, PhaseName, Plan, Step};
+use skep_event::Event;
+use skep_exec::apply::{Account, Accounts, millis};
+use skep_exec::fleet;
+use skep_inventory::model::NodeName;
+use skep_plan::plan::{self, Action, PhaseName, Plan, Step};
+
 use crate::run::workflow::Workflow;
 use crate::run::{Observation, Run, exit};
 

@@ -4,17 +4,17 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use skep_agent::server::ask;
+use skep_docker::{Port, Service};
+use skep_exec::fleet::HostSession;
+use skep_inventory::floating::{Floating, Probe};
+use skep_plan::cluster::{Finding, floating};
+use skep_plan::plan::floating::{arguments, link, place};
+use skep_plan::plan::{PhaseName, Plan, serve};
 
-use crate::cluster::{Finding, floating};
-use crate::docker::{Port, Service};
-use crate::fleet::HostSession;
-use crate::inventory::floating::{Floating, Probe};
-use crate::plan::floating::{ANSWERS, arguments, link, place};
-use crate::plan::{PhaseName, Plan, serve};
 use crate::run::manager;
 use crate::run::stack::Stacks;
 use crate::run::workflow::Workflow;
-use crate::words::shell_word;
 
 /// Two checks of the service and three missed adverts take eight seconds.
 const ELECTION: Duration = Duration::from_secs(20);
@@ -25,19 +25,18 @@ pub(crate) async fn check(flow: &Workflow<'_>, stacks: &Stacks, plan: &mut Plan)
         return;
     }
     let inventory = flow.run.inventory;
-    for floating in &inventory.swarm.floating {
+    for floating in inventory.floating() {
         plan.refusals.extend(unknown_name(flow, floating).await);
     }
     let offered =
         || flow.observation.hosts.values().flat_map(|host| &host.facts.surroundings.floating.offered);
-    for floating in inventory.swarm.floating.iter().filter(|it| offered().all(|known| *known != it.socket()))
-    {
+    for floating in inventory.floating().iter().filter(|it| offered().all(|known| *known != it.socket())) {
         let (address, place, candidates) =
             (floating.address, place(inventory, floating), candidates(flow, floating));
         // A node that skep cannot read may hold it by right.
         let is_new = offered().all(|known| *known.ip() != address);
         if let Some((session, _)) = candidates.first().filter(|_| is_new)
-            && let Some(mac) = owner(session, address).await
+            && let Some(mac) = session.ask_agent(&format!("{} {address}", ask::OWNER), "").await
         {
             let help = "choose a free address, outside the range of your DHCP server";
             plan.refusals.push(Finding::new(
@@ -79,18 +78,6 @@ fn candidates<'f>(flow: &'f Workflow<'_>, floating: &Floating) -> Vec<(&'f HostS
     floating.on.iter().filter_map(one).collect()
 }
 
-/// The hardware address that answers by ARP. Even a machine that drops all packets answers that.
-async fn owner(session: &HostSession, address: Ipv4Addr) -> Option<String> {
-    let script = format!(
-        r#"ip neighbour flush to {address}; bash -c 'echo >/dev/udp/{address}/9'
-        for try in 1 2 3 4 5 6 7 8; do
-            sleep 0.2; ip neighbour show to {address} | grep -o -m1 'lladdr [^ ]*' && break
-        done; true"#
-    );
-    let printed = session.output_of(&script, 1024).await.ok()?;
-    Some(String::from_utf8_lossy(&printed).trim().strip_prefix("lladdr ")?.to_owned())
-}
-
 async fn is_served(
     flow: &Workflow<'_>,
     stacks: &Stacks,
@@ -120,9 +107,7 @@ async fn is_served(
 
 async fn answers(floating: &Floating, candidates: &[(&HostSession, Ipv4Addr)]) -> bool {
     let answers = async |(session, own): &(&HostSession, Ipv4Addr)| {
-        let script =
-            format!("timeout 2 bash -c {} answers {}", shell_word(ANSWERS), arguments(floating, *own));
-        session.output_of(&script, 1024).await.is_ok()
+        session.ask_agent(&format!("{} {}", ask::ANSWERS, arguments(floating, *own)), "").await.is_some()
     };
     join_all(candidates.iter().map(answers)).await.contains(&true)
 }
@@ -130,13 +115,17 @@ async fn answers(floating: &Floating, candidates: &[(&HostSession, Ipv4Addr)]) -
 /// Waits until each address has one holder. Returns whether it has. If that is so already, no host is read again.
 pub(crate) async fn await_holders(flow: &mut Workflow<'_>) -> bool {
     let findings = |flow: &Workflow<'_>| floating::findings(&flow.view());
-    if flow.run.inventory.swarm.floating.is_empty() || !flow.run.common.limit.is_empty() {
+    if flow.run.inventory.floating().is_empty() || !flow.run.common.limit.is_empty() {
         return true;
     }
     flow.look_until(ELECTION, Duration::from_secs(1), |flow| findings(flow).is_empty()).await;
     let (findings, printer) = (findings(flow), flow.run.common.printer());
     for finding in &findings {
-        flow.run.note(&crate::report::finding(crate::report::Level::Error, finding, printer.stderr()));
+        flow.run.note(&skep_view::report::finding(
+            skep_view::report::Level::Error,
+            finding,
+            printer.stderr(),
+        ));
     }
     for (address, holders) in floating::holders(&flow.view()) {
         if let ([holder], false) = (holders.as_slice(), flow.accounts.is_empty()) {

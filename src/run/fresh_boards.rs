@@ -5,18 +5,18 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use skep_agent::resource::Progress;
+use skep_base::words::list;
+use skep_event::Event;
+use skep_inventory::edit::{HostName, add_first_login};
+use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::cluster::open_hosts::{self, OpenHost, PasswordLogin, needs_keys};
+use skep_plan::plan::swarm::old_inventory;
 
-use crate::cluster::open_hosts::{self, OpenHost, PasswordLogin, needs_keys};
-use crate::event::Event;
-use crate::inventory::edit::{HostName, add_first_login};
-use crate::inventory::model::{Inventory, NodeName};
-use crate::plan::swarm::old_inventory;
-use crate::resource::Progress;
 use crate::run::failure::Failure;
 use crate::run::inventory_change::InventoryChange;
 use crate::run::workflow::Workflow;
 use crate::run::{Run, ask, history, ssh_key};
-use crate::words::list;
 
 /// Makes the offer. If the user accepts, the run continues with the changed inventory, which `changed` keeps. Returns the
 /// nodes that have got `first_login`. The plan warns of all others.

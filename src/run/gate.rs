@@ -2,23 +2,24 @@
 
 use std::time::Duration;
 
-use crate::apply::stack::change::{StackExecutor, task_files};
-use crate::apply::stack::{Manager, Waiting};
-use crate::apply::{self, ExecuteOptions};
-use crate::cluster::{Finding, View, membership};
-use crate::event::Command;
-use crate::gate::{self, Checked, GateInput, StackChange, Subject};
-use crate::inventory::model::{Inventory, NodeName};
-use crate::plan::Plan;
-use crate::plan::layout::Layout;
+use skep_event::Command;
+use skep_exec::apply::stack::change::{StackExecutor, task_files};
+use skep_exec::apply::stack::{Manager, Waiting};
+use skep_exec::apply::{self, ExecuteOptions};
+use skep_gate::{Checked, GateInput, StackChange, Subject};
+use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::cluster::{Finding, View, membership};
+use skep_plan::plan::Plan;
+use skep_plan::plan::layout::Layout;
+use skep_stack::plan::Observed;
+use skep_volumes::left_behind::Departure;
+
 use crate::run::failure::Failure;
 use crate::run::image::{ensure, obtainable};
 use crate::run::options::Common;
 use crate::run::volume::catalog::{self, History};
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{exit, manager};
-use crate::stack::plan::Observed;
-use crate::volumes::left_behind::Departure;
 
 impl Workflow<'_> {
     /// Lets the gate judge a plan of hosts. Asks nobody if the plan leaves all tasks alone.
@@ -32,7 +33,7 @@ impl Workflow<'_> {
                 ))]),
             }
         }
-        gate::check(&plan, &self.gate_input(&Observed::default()))
+        skep_gate::check(&plan, &self.gate_input(&Observed::default()))
     }
 
     /// The same for any plan, if the swarm is known.
@@ -43,7 +44,8 @@ impl Workflow<'_> {
         plan: &P,
     ) -> Checked<P> {
         let mut input = self.gate_input(swarm);
-        let forecast = if plan.is_refused() { gate::Forecast::default() } else { plan.forecast(&input, &[]) };
+        let forecast =
+            if plan.is_refused() { skep_gate::Forecast::default() } else { plan.forecast(&input, &[]) };
         input.files = task_files(self, forecast.stopping()).await;
         let leaving = forecast.departures();
         if !leaving.is_empty() {
@@ -57,9 +59,9 @@ impl Workflow<'_> {
                 .volumes
                 .retain(|node, _| leaving.get(node) != Some(&Departure::Replacement));
         }
-        let first = gate::check(plan, &input);
+        let first = skep_gate::check(plan, &input);
         input.unobtainable = Box::pin(obtainable::obstacles(self, manager, &first.verdict().questions)).await;
-        if input.unobtainable.is_empty() { first } else { gate::check(plan, &input) }
+        if input.unobtainable.is_empty() { first } else { skep_gate::check(plan, &input) }
     }
 
     fn gate_input<'s>(&'s self, swarm: &'s Observed) -> GateInput<'s> {
@@ -67,7 +69,7 @@ impl Workflow<'_> {
     }
 
     fn manager_for(&self, plan: &Plan) -> Option<Manager> {
-        manager::of(&self.run, &self.observation).filter(|_| gate::concerns_tasks(plan))
+        manager::of(&self.run, &self.observation).filter(|_| skep_gate::concerns_tasks(plan))
     }
 
     /// Makes a plan if all is well so far, shows it and asks. Returns the plan if it may be executed.
@@ -158,7 +160,7 @@ impl Workflow<'_> {
     pub(crate) async fn with_images(
         &self,
         executor: &StackExecutor<'_>,
-        work: impl Future<Output = Result<bool, crate::engine::Error>>,
+        work: impl Future<Output = Result<bool, skep_engine::Error>>,
     ) -> bool {
         let all = async {
             ensure::ensure(self, executor.manager, executor.change.verdict().needs.clone()).await?;

@@ -4,16 +4,16 @@ use std::fs;
 use std::path::Path;
 
 use jiff::Timestamp;
+use skep_agent::resource::file::sha256;
+use skep_event::Event;
+use skep_exec::apply::{self, Record, state_dir};
+use skep_inventory::model::Inventory;
+use skep_plan::cluster::membership::NodeStanding;
+use skep_plan::cluster::revisions::{FileState, Revisions};
+use skep_plan::cluster::{LocalHistory, REVISIONS_LABEL};
+use skep_plan::plan::swarm::{SwarmAction, old_inventory, outsiders};
+use skep_plan::plan::undo::PastAction;
 
-use crate::apply::{self, Record, state_dir};
-use crate::cluster::membership::NodeStanding;
-use crate::cluster::revisions::{FileState, Revisions};
-use crate::cluster::{LocalHistory, REVISIONS_LABEL};
-use crate::event::Event;
-use crate::inventory::model::Inventory;
-use crate::plan::swarm::{SwarmAction, old_inventory, outsiders};
-use crate::plan::undo::PastAction;
-use crate::resource::file::sha256;
 use crate::run::{Observation, Run};
 
 impl Run<'_> {
@@ -61,7 +61,7 @@ impl Run<'_> {
 /// The state of an inventory file now. None if it is not a plain file.
 pub(super) fn file_state(path: &Path) -> Option<FileState> {
     let saved = fs::metadata(path).ok().filter(fs::Metadata::is_file)?.modified().ok()?;
-    let text = crate::encoding::decode(crate::user_file::read(path).ok()?).ok()?;
+    let text = skep_base::encoding::decode(skep_base::user_file::read(path).ok()?).ok()?;
     Some(FileState {
         computer: super::computer(),
         path: real(path)?,

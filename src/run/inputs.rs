@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
-use crate::cluster::Choices;
-use crate::fleet::{aliases, this_computer};
-use crate::inventory::model::{Inventory, NodeName};
-use crate::inventory::{self, Diagnostics, Loaded, import};
-use crate::plan::{placed, templates};
-use crate::report::Printer;
+use skep_exec::fleet::{aliases, this_computer};
+use skep_inventory::model::{Inventory, NodeName};
+use skep_inventory::{Diagnostics, Loaded, import};
+use skep_plan::cluster::Choices;
+use skep_plan::plan::{placed, templates};
+use skep_view::report::Printer;
+
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inventory_change::InventoryChange;
@@ -16,13 +17,13 @@ use crate::run::options::{Caller, Changing, Common};
 /// Reads an inventory, but not the other files that it names. If it is a file of another tool, the error names the
 /// command that imports it.
 pub(crate) fn read(path: &Path) -> Result<Loaded, Diagnostics> {
-    inventory::load_alone(path).map_err(|wrong| import::refuse_other_tools(path).unwrap_or(wrong))
+    skep_inventory::load_alone(path).map_err(|wrong| import::refuse_other_tools(path).unwrap_or(wrong))
 }
 
 /// Same as [`read`], and also reads the other files that the inventory names.
 pub(crate) fn read_all(path: &Path) -> Result<Loaded, Diagnostics> {
     let mut loaded = read(path)?;
-    inventory::attach(&mut loaded.inventory)?;
+    skep_inventory::attach(&mut loaded.inventory)?;
     Ok(loaded)
 }
 
@@ -55,8 +56,8 @@ fn complete(common: &Common, mut inventory: Inventory) -> Result<Inventory, Fail
     if let Some(folder) = &common.templates {
         inventory.templates.folder = Some(folder.clone());
     }
-    inventory::attach(&mut inventory).map_err(|wrong| failure(common, &wrong))?;
-    crate::registry::http::trust(&inventory.swarm.authorities.pem);
+    skep_inventory::attach(&mut inventory).map_err(|wrong| failure(common, &wrong))?;
+    skep_http::request::trust(&inventory.authorities().pem);
     check_templates(&inventory, &common.printer())?;
     this_computer::recognise(&mut inventory);
     known_nodes(&inventory, &common.limit, |name| {

@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use nix::unistd::{AccessFlags, access};
+use skep_event::Command;
+use skep_inventory::edit::EditError;
+use skep_inventory::{Inventory, Surroundings, write_atomically};
+use skep_plan::cluster::revisions::FileState;
+use skep_plan::cluster::{Finding, quorum};
 
-use crate::cluster::revisions::FileState;
-use crate::cluster::{Finding, quorum};
-use crate::event::Command;
-use crate::inventory::edit::EditError;
-use crate::inventory::{self, Inventory, Surroundings, write_atomically};
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::workflow::Workflow;
@@ -36,14 +36,15 @@ impl<'a> InventoryChange<'a> {
         edit: impl Fn(&Path, &str) -> Result<String, EditError>,
     ) -> Result<Self, Failure> {
         let path = common.inventory.as_path();
-        let before = String::from_utf8(crate::user_file::read(path).map_err(|error| failed(path, &error))?);
+        let before =
+            String::from_utf8(skep_base::user_file::read(path).map_err(|error| failed(path, &error))?);
         let before = before.map_err(|_| {
             Failure::usage(format!("{}: skep only changes inventories in UTF-8", path.display()))
                 .help("save the file as UTF-8 in your editor, then run this command again")
         })?;
         let text = edit(path, &before).map_err(Failure::usage)?;
         let usage = Failure::usage;
-        let inventory = inventory::read(path, &text, &Surroundings::of(path)).map_err(usage)?.inventory;
+        let inventory = skep_inventory::read(path, &text, &Surroundings::of(path)).map_err(usage)?.inventory;
         let refusal = |finding: Finding| Failure::new(exit::REFUSED, &finding.message).help(finding.help());
         quorum::check_inventory(&inventory).map_err(refusal)?;
         Ok(Self { path, text, before, command: Command::Up, note: String::new(), inventory })

@@ -3,12 +3,11 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
+use skep_plan::plan::Plan;
+use skep_plan::plan::swarm::SwarmAction;
 
-use crate::audit;
-use crate::cluster::Finding;
-use crate::inventory::model::NodeName;
-use crate::plan::Plan;
-use crate::plan::swarm::SwarmAction;
 use crate::run::probes;
 use crate::run::{Observation, Run};
 
@@ -28,20 +27,20 @@ pub(crate) async fn findings(run: &Run<'_>, observation: &mut Observation) -> Ve
     }
     let view = run.view(observation);
     let reach = probes::reach::drive_newcomers(&view, &observation.sessions, &observation.joined).await;
-    let findings = audit::joined::findings(&view, &reach, &observation.joined);
+    let findings = skep_audit::joined::findings(&view, &reach, &observation.joined);
     if findings.is_empty() {
         return findings;
     }
     // The command that opens a port depends on the packet filter of the host. Only an inspection, as in an audit, reads
     // that.
-    inspect(run, observation, &audit::joined::concerned(&findings)).await;
-    audit::joined::findings(&run.view(observation), &reach, &observation.joined)
+    inspect(run, observation, &skep_audit::joined::concerned(&findings)).await;
+    skep_audit::joined::findings(&run.view(observation), &reach, &observation.joined)
 }
 
 async fn inspect(run: &Run<'_>, observation: &mut Observation, nodes: &BTreeSet<NodeName>) {
     let sessions = observation.sessions.iter().filter(|(name, _)| nodes.contains(name));
     let inspections = sessions.map(|(name, session)| async move {
-        let seen = session.inspect(Vec::new(), audit::wanted(run.inventory, name)).await;
+        let seen = session.inspect(Vec::new(), skep_audit::wanted(run.inventory, name)).await;
         (name.clone(), seen.ok().and_then(|seen| seen.facts.inspection))
     });
     for (name, inspection) in join_all(inspections).await {

@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
+use skep_agent::host::Fault;
+use skep_event::{Event, Sink};
+use skep_exec::apply::stack::Manager;
+use skep_exec::fleet::{self, HostSession};
+use skep_inventory::model::Node;
+use skep_stack::plan::Observed;
 
-use crate::apply::stack::Manager;
-use crate::event::{Event, Sink};
-use crate::fleet::{self, HostSession};
-use crate::host::Fault;
-use crate::inventory::model::Node;
 use crate::run::failure::Failure;
 use crate::run::{Observation, Run, exit};
-use crate::stack::plan::Observed;
 
 /// How long a manager may take before the next one is tried as well.
 const HEAD_START: Duration = Duration::from_secs(2);

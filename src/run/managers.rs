@@ -1,12 +1,13 @@
 //! Refuses a wrong number of managers before skep connects to any host: the inventory alone shows it.
 
-use crate::apply::Accounts;
-use crate::cluster::quorum::{MOST_MANAGERS, check_inventory};
-use crate::cluster::{Choices, Finding};
-use crate::event::{Command, Event};
-use crate::inventory::Inventory;
-use crate::inventory::model::Node;
-use crate::plan::Plan;
+use skep_event::{Command, Event};
+use skep_exec::apply::Accounts;
+use skep_inventory::Inventory;
+use skep_inventory::model::Node;
+use skep_plan::cluster::quorum::{MOST_MANAGERS, check_inventory};
+use skep_plan::cluster::{Choices, Finding};
+use skep_plan::plan::Plan;
+
 use crate::run::end::End;
 use crate::run::failure::Failure;
 use crate::run::options::Common;

@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
-use crate::cluster::{View, join};
-use crate::event::Command;
-use crate::inventory::edit::remove_node;
-use crate::inventory::model::{Inventory, NodeName};
-use crate::plan::swarm::removal::{LabelsAfter, availability, with_labels};
-use crate::plan::{Plan, backup, firewall, floating};
+use skep_base::words::count;
+use skep_event::Command;
+use skep_inventory::edit::remove_node;
+use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::cluster::{View, join};
+use skep_plan::plan::swarm::removal::{LabelsAfter, availability, with_labels};
+use skep_plan::plan::{Plan, backup, firewall, floating};
+
 use crate::run::failure::Failure;
 use crate::run::gate::one_plan;
 use crate::run::inputs::load;
@@ -16,7 +18,6 @@ use crate::run::options::Common;
 use crate::run::undo::purge;
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{Run, exit, serve_setup};
-use crate::words::count;
 
 /// What stays on a host that leaves the inventory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::apply::Sessions;
-use crate::cluster::open_hosts::PasswordLogin;
-use crate::cluster::{Host, LocalHistory, Obstacle, Obstacles};
-use crate::fleet::{self, HostSession, Missed, NoSession, SessionError};
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::wire::LockOwner;
+use skep_agent::host::Fault;
+use skep_agent::wire::LockOwner;
+use skep_exec::apply::Sessions;
+use skep_exec::fleet::{self, HostSession, Missed, NoSession, SessionError};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::open_hosts::PasswordLogin;
+use skep_plan::cluster::{Host, LocalHistory, Obstacle, Obstacles};
 
 /// Why the state of a host is not known.
 pub(crate) enum Unobserved {

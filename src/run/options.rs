@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use clap::{ArgAction, Args};
 use clap_complete::engine::ArgValueCandidates;
+use skep_exec::download::Mode;
+use skep_inventory::DEFAULT_PATH;
+use skep_inventory::model::NodeName;
+use skep_view::report::Printer;
 
 use super::candidates;
-use crate::download::Mode;
-use crate::inventory::DEFAULT_PATH;
-use crate::inventory::model::NodeName;
-use crate::report::Printer;
 
 /// Options of every command.
 #[derive(Debug, Clone, Args)]
@@ -22,7 +22,7 @@ pub(crate) struct Common {
     /// Folder with your own templates, instead of the one in the inventory
     #[arg(long, global = true, value_name = "DIR", hide_short_help = true)]
     pub(crate) templates: Option<PathBuf>,
-    /// Change only these nodes (comma-separated); skep still looks at the others
+    /// Change only these nodes (comma-separated); skep still reads the others
     #[arg(long, global = true, value_name = "NODE,…", value_delimiter = ',', value_parser = node_name, add = ArgValueCandidates::new(candidates::nodes))]
     pub(crate) limit: Vec<NodeName>,
     /// Print events as JSON lines; commands that ask for confirmation need --yes
@@ -107,7 +107,7 @@ pub(crate) struct Changing {
     /// Reboot nodes that need it, one after another
     #[arg(long)]
     pub(crate) reboot: bool,
-    /// Give hosts that were copied from one card their own machine-ids, host names, host keys and engine IDs
+    /// Give hosts that were copied from one SD card their own machine-ids, host names, host keys and engine IDs
     #[arg(long)]
     pub(crate) repair_clones: bool,
     /// Format this disk of the inventory without a question, if it is blank
@@ -126,5 +126,5 @@ pub(crate) fn node_name(text: &str) -> Result<NodeName, std::convert::Infallible
 }
 
 pub(crate) fn seconds(text: &str) -> Result<Duration, &'static str> {
-    crate::duration::read(text).ok_or("write seconds, or a time such as `5m`")
+    skep_base::duration::read(text).ok_or("write seconds, or a time such as `5m`")
 }

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use crate::cluster::Host;
-use crate::inventory::model::NodeName;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Host;
 
 /// How old a host's report about a swarm may be.
 const STALE: Duration = Duration::from_secs(3);
@@ -24,9 +24,10 @@ pub(crate) fn outdated_hosts(
 
 #[cfg(test)]
 mod tests {
+    use skep_agent::facts::{Engine, SwarmState};
+    use skep_world::{World, outside};
+
     use super::*;
-    use crate::facts::{Engine, SwarmState};
-    use crate::world::{World, outside};
 
     #[test]
     fn members_are_looked_at_again_and_only_after_a_while() {

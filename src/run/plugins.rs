@@ -4,25 +4,25 @@ use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
 use serde_json::Value;
+use skep_base::fetch::engine_help;
+use skep_exec::apply::stack::Manager;
+use skep_exec::fleet::HostSession;
+use skep_inventory::model::{NodeName, PluginKind};
+use skep_plan::cluster::{Finding, Host};
+use skep_plan::plan::Plan;
+use skep_plan::plan::volumes::{self, VolumeAction};
+use skep_stack::kept_plugins::{InstalledPlugins, missing};
+use skep_stack::login::Logins;
+use skep_stack::program;
 
-use crate::apply::stack::Manager;
-use crate::cluster::{Finding, Host};
-use crate::fleet::HostSession;
-use crate::inventory::model::{NodeName, PluginKind};
-use crate::plan::Plan;
-use crate::plan::volumes::{self, VolumeAction};
-use crate::registry::engine_help;
 use crate::run::Run;
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::stack::kept_plugins::{InstalledPlugins, missing};
-use crate::stack::login::Logins;
-use crate::stack::program;
 
 /// The most that the look at a node's programs may print, in bytes.
 const MOST_PRINTED: u64 = 1 << 20;
 
 /// Compares the plugins of the inventory with those of the nodes, and plans what is missing. None if nothing is.
-pub(crate) async fn plan(flow: &Workflow<'_>) -> Option<crate::gate::Checked<Plan>> {
+pub(crate) async fn plan(flow: &Workflow<'_>) -> Option<skep_gate::Checked<Plan>> {
     let Workflow { run, observation, .. } = flow;
     if run.inventory.plugins.is_empty() {
         return None;

@@ -2,12 +2,15 @@
 
 use std::time::{Duration, Instant};
 
-use crate::apply::stack::START_LIMIT;
-use crate::cluster::quorum::quorum;
-use crate::cluster::{Finding, waits};
-use crate::event::Command;
-use crate::plan::shutdown;
-use crate::report;
+use skep_base::words::list;
+use skep_event::Command;
+use skep_exec::apply::stack::START_LIMIT;
+use skep_plan::cluster::quorum::quorum;
+use skep_plan::cluster::{Finding, waits};
+use skep_plan::plan::shutdown;
+use skep_stack::health::{Condition, ServiceHealth};
+use skep_view::report;
+
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::manager;
@@ -16,8 +19,6 @@ use crate::run::stack::spread;
 use crate::run::swarm_keys::unlock_managers;
 use crate::run::workflow::Workflow;
 use crate::run::{exit, floating};
-use crate::stack::health::{Condition, ServiceHealth};
-use crate::words::list;
 
 /// How long boards may take to boot after a power cut, unless the user names a time.
 const BOOT: Duration = Duration::from_secs(180);

@@ -5,19 +5,18 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use skep_agent::host::Fault;
+use skep_agent::wire::{Claim, LockOwner};
+use skep_event::{Command, Event};
+use skep_exec::fleet::{self, HostSession, Locked, SessionError};
+use skep_inventory::model::{Node, NodeName};
+use skep_plan::cluster::Host;
+use skep_plan::cluster::open_hosts::needs_keys;
+use skep_plan::plan::desire;
 
-use crate::audit;
-use crate::cluster::Host;
-use crate::cluster::open_hosts::needs_keys;
-use crate::event::{Command, Event};
-use crate::fleet::{self, HostSession, Locked, SessionError};
-use crate::host::Fault;
-use crate::inventory::model::{Node, NodeName};
-use crate::plan::desire;
 use crate::run::failure::Failure;
 use crate::run::outdated::outdated_hosts;
 use crate::run::{Observation, Run, Unobserved, ask, booting, concurrent_runs};
-use crate::wire::{Claim, LockOwner};
 
 /// What was seen of the hosts so far.
 #[derive(Default)]
@@ -219,10 +218,10 @@ impl<'a> Run<'a> {
         let survey = || async {
             let keys = keys().unwrap_or_default();
             match self.command {
-                Command::Audit => session.inspect(keys, audit::wanted(self.inventory, name)).await,
+                Command::Audit => session.inspect(keys, skep_audit::wanted(self.inventory, name)).await,
                 Command::Status => session.survey_usage(keys).await,
                 _ if self.command.follows_inventory() => {
-                    session.survey_shares(keys, audit::shares_wanted(self.inventory, name)).await
+                    session.survey_shares(keys, skep_audit::shares_wanted(self.inventory, name)).await
                 }
                 _ => session.survey(keys).await,
             }

@@ -5,19 +5,19 @@ mod instructions;
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::{join, join_all};
+use skep_agent::host::Fault;
+use skep_event::Command;
+use skep_exec::apply::Accounts;
+use skep_exec::apply::serve::{FileSources, Glibc, Programs, installed};
+use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::cluster::{Finding, membership};
+use skep_plan::plan::serve::{self, Installed, KnownNode, Rights, ServeAction, ServeInput, needs_agents};
+use skep_plan::plan::{Action, Plan, Step};
 
 pub(crate) use instructions::{Instructions, SecretIs, page_address};
 
 use super::options::Caller;
 use super::workflow::{DO_THIS, Workflow};
-use crate::apply::Accounts;
-use crate::apply::serve::{FileSources, Glibc, Programs, installed};
-use crate::cluster::{Finding, membership};
-use crate::event::Command;
-use crate::host::Fault;
-use crate::inventory::model::{Inventory, NodeName};
-use crate::plan::serve::{self, Installed, KnownNode, Rights, ServeAction, ServeInput, needs_agents};
-use crate::plan::{Action, Plan, Step};
 
 /// What the hosts have, and the plan that follows from it.
 #[derive(Default)]

@@ -2,16 +2,16 @@
 
 use std::time::{Duration, Instant};
 
+use skep_event::Event;
+use skep_exec::apply::any_failed;
+use skep_plan::cluster::health::Health;
+use skep_plan::cluster::quorum::quorum;
+use skep_plan::cluster::{Finding, View, membership, waits};
+use skep_plan::plan::swarm::refusal::rivals;
+use skep_plan::plan::{self, Plan};
+use skep_plan::rules::nfs;
 use tokio::time::sleep;
 
-use crate::apply::any_failed;
-use crate::cluster::health::Health;
-use crate::cluster::quorum::quorum;
-use crate::cluster::{Finding, View, membership, waits};
-use crate::event::Event;
-use crate::plan::swarm::refusal::rivals;
-use crate::plan::{self, Plan};
-use crate::rules::nfs;
 use crate::run::joined;
 use crate::run::workflow::Workflow;
 

@@ -3,9 +3,8 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 
-use crate::audit;
-use crate::event::Event;
-use crate::report::{Reporter, Status};
+use skep_event::Event;
+use skep_view::report::{Reporter, Status};
 
 /// The reporter of a run. While skep asks the user something, the reporter shows nothing and keeps the events. Senders
 /// do not wait for it, because connections to other hosts would run into their timeouts.
@@ -34,7 +33,7 @@ impl SharedReporter {
     }
 
     /// Shows what an audit found, the result of the run.
-    pub(crate) fn audit(&self, report: &audit::Report, since: Option<&audit::Changes>) {
+    pub(crate) fn audit(&self, report: &skep_audit::Report, since: Option<&skep_audit::Changes>) {
         self.lock().audit(report, since);
     }
 
@@ -77,8 +76,9 @@ impl SharedReporter {
 
 #[cfg(test)]
 mod tests {
+    use skep_inventory::model::NodeName;
+
     use super::*;
-    use crate::inventory::model::NodeName;
 
     /// Records the nodes of the events that it gets.
     struct Notes(Arc<Mutex<Vec<String>>>);
@@ -92,7 +92,7 @@ mod tests {
 
         fn status(&mut self, _: &Status) {}
 
-        fn audit(&mut self, _: &audit::Report, _: Option<&audit::Changes>) {}
+        fn audit(&mut self, _: &skep_audit::Report, _: Option<&skep_audit::Changes>) {}
     }
 
     #[test]

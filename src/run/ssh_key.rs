@@ -4,11 +4,12 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 
-use crate::fleet::fresh::target;
-use crate::inventory::model::{Inventory, Node};
+use skep_exec::fleet::fresh::target;
+use skep_inventory::model::{Inventory, Node};
+use skep_ssh::{Identities, WhichAgent};
+
 use crate::run::ask;
 use crate::run::options::Common;
-use crate::ssh::{Identities, WhichAgent};
 
 /// Offers a key if a node would need one of the usual keys, and the user has none. This comes before all other questions.
 pub(crate) async fn offer_if_missing(common: &Common, inventory: &Inventory) {

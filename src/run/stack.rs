@@ -20,8 +20,8 @@ pub(crate) mod volumes;
 mod wanted;
 
 use super::failure::Failure;
-pub(crate) use crate::apply::stack::START_LIMIT;
 
+pub(crate) use skep_exec::apply::stack::START_LIMIT;
 pub(crate) use wanted::{Stacks, read as read_wanted};
 
 fn unknown_stack(stack: &str) -> Failure {

@@ -5,20 +5,20 @@ use std::io::{BufRead, IsTerminal};
 use futures_util::future::join_all;
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::json;
+use skep_engine::Engine;
+use skep_event::Command;
+use skep_exec::apply;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::join;
+use skep_plan::cluster::membership::NodeStanding;
+use skep_plan::plan::swarm::secrets;
+use skep_ssh::Question;
 
-use crate::apply;
-use crate::cluster::join;
-use crate::cluster::membership::NodeStanding;
-use crate::engine::Engine;
-use crate::event::Command;
-use crate::inventory::model::NodeName;
-use crate::plan::swarm::secrets;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{ask, exit};
-use crate::ssh::Question;
 
 /// What `skep swarm lock` does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

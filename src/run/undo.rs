@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use crate::apply::{Record, find, former_names, list, state_dir};
-use crate::cluster::{Finding, Holdings};
-use crate::engine::Engine;
-use crate::event::Event;
-use crate::inventory::model::{Inventory, NodeName};
-use crate::plan::undo::{self, PastRun};
+use skep_engine::Engine;
+use skep_event::Event;
+use skep_exec::apply::{Record, find, former_names, list, state_dir};
+use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::cluster::{Finding, Holdings};
+use skep_plan::plan::undo::{self, PastRun};
+
 use crate::run::failure::Failure;
 use crate::run::inputs::load;
 use crate::run::options::Common;

@@ -2,15 +2,16 @@
 
 use std::sync::OnceLock;
 
-use crate::apply;
-use crate::cluster::health::Health;
-use crate::cluster::{Choices, Finding, membership, open_hosts};
-use crate::event::Command;
-use crate::inventory::hardware::Disk;
-use crate::inventory::model::{NodeName, RebootPolicy};
-use crate::plan::swarm::{SwarmAction, replacement};
-use crate::plan::{self, Phase, Plan, Step};
-use crate::resource::disk::probe::Block;
+use skep_agent::resource::disk::probe::Block;
+use skep_event::Command;
+use skep_exec::apply;
+use skep_inventory::hardware::Disk;
+use skep_inventory::model::{NodeName, RebootPolicy};
+use skep_plan::cluster::health::Health;
+use skep_plan::cluster::{Choices, Finding, membership, open_hosts};
+use skep_plan::plan::swarm::{SwarmAction, replacement};
+use skep_plan::plan::{self, Phase, Plan, Step};
+
 use crate::run::failure::Failure;
 use crate::run::inputs::WholeInventory;
 use crate::run::inventory_change::InventoryChange;
@@ -127,7 +128,7 @@ async fn converge(flow: &mut Workflow<'_>, stacks: &Stacks) -> Option<Vec<Phase<
         let removes = done
             .swarm_actions()
             .any(|(_, action)| matches!(action, SwarmAction::Remove { .. } | SwarmAction::Forget { .. }));
-        let goes_on = done.has_cures() || (removes && flow.run.inventory.swarm.firewall.is_some());
+        let goes_on = done.has_cures() || (removes && flow.run.inventory.firewall().is_some());
         if !flow.is_well() || done.is_empty() || (done.problems.is_empty() && !goes_on) {
             return Some(last_hooks);
         }

@@ -1,13 +1,13 @@
 //! `skep upgrade`: upgrades the packages of all nodes.
 
 use futures_util::future::join_all;
+use skep_agent::resource::Progress;
+use skep_engine::Engine;
+use skep_event::{Command, Event};
+use skep_plan::plan::upgrade::offers::{Offers, script};
+use skep_plan::plan::upgrade::{Scope, UpgradeFacts, upgrade};
+use skep_plan::rules::distribution::engines;
 
-use crate::engine::Engine;
-use crate::event::{Command, Event};
-use crate::plan::upgrade::offers::{Offers, script};
-use crate::plan::upgrade::{Scope, UpgradeFacts, upgrade};
-use crate::resource::Progress;
-use crate::rules::distribution::engines;
 use crate::run::failure::Failure;
 use crate::run::inputs::load;
 use crate::run::options::Common;

@@ -7,29 +7,28 @@ pub(crate) mod restore;
 pub(crate) mod swarm_file;
 mod ties;
 
+use skep_agent::backup::{Purpose, Unrepairable};
+use skep_docker::Service;
+use skep_event::Command;
+use skep_inventory::did_you_mean;
+use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::cluster::Finding;
+use skep_plan::cluster::volume_backups::shrunk;
+use skep_plan::plan::Plan;
+use skep_view::report::{Level, finding};
+use skep_volumes::choice::{self, Choice};
+use skep_volumes::moves::{self, Move};
+use skep_volumes::{ADD_BACKUP, NO_BACKUP, copy, folders};
+
 use self::catalog::{History, Sizes, Wanted};
 pub(crate) use self::ties::plan_for_others;
 pub(super) use self::ties::{follow_restored, tie_others};
 
-use crate::backup::{Purpose, Unrepairable};
-use crate::cluster::Finding;
-use crate::cluster::volume_backups::shrunk;
-use crate::docker::Service;
-use crate::event::Command;
-use crate::report::{Level, finding};
-use crate::volumes::choice::{self, Choice};
-
-use crate::inventory::did_you_mean;
-use crate::inventory::model::{Inventory, NodeName};
-use crate::plan::Plan;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::volumes::moves::{self, Move};
-
-use crate::volumes::{ADD_BACKUP, NO_BACKUP, copy, folders};
 
 /// Copies these volumes, or all. With `check`, the weekly test follows.
 pub(crate) async fn back_up(

@@ -4,16 +4,18 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Mutex;
 
-use crate::apply::stack::Manager;
-use crate::apply::{self, Accounts};
-use crate::cluster::{Finding, View};
-use crate::engine::{Engine, Error};
-use crate::event::{Command, Event, Summary};
-use crate::fleet::agent_commands::AgentCommands;
-use crate::gate::Checked;
-use crate::host::Fault;
-use crate::inventory::model::{Inventory, NodeName};
-use crate::plan::Plan;
+use skep_agent::host::Fault;
+use skep_engine::{Engine, Error};
+use skep_event::{Command, Event, Summary};
+use skep_exec::apply::stack::Manager;
+use skep_exec::apply::{self, Accounts};
+use skep_exec::fleet::agent_commands::AgentCommands;
+use skep_gate::Checked;
+use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::cluster::{Finding, View};
+use skep_plan::plan::Plan;
+use skep_stack::plan::{Observed, StackPlan};
+
 use crate::run::connections::LaterSessions;
 use crate::run::end::End;
 use crate::run::failure::Failure;
@@ -21,7 +23,6 @@ use crate::run::inputs::{choices, known_nodes};
 use crate::run::manager;
 use crate::run::options::Common;
 use crate::run::{Observation, Run, ask, exit};
-use crate::stack::plan::{Observed, StackPlan};
 
 /// The usual question before a plan is executed.
 pub(crate) const DO_THIS: &str = "Do this?";

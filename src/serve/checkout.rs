@@ -9,12 +9,12 @@ use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
 use nix::fcntl::{Flock, FlockArg};
+use skep_base::atomic;
+use skep_base::words::small_size;
+use skep_inventory::serve::GitRepository;
 
 use super::{RUNTIME, git};
-use crate::atomic;
-use crate::inventory::serve::GitRepository;
 use crate::run::failure::Failure;
-use crate::words::small_size;
 
 /// The first bytes of a file that git-crypt encrypted, and of one whose content is in Git LFS.
 const GIT_CRYPT: &[u8] = b"\0GITCRYPT\0";

@@ -8,19 +8,19 @@ mod stacks;
 use std::fs;
 
 use ring::hmac::{HMAC_SHA256, Key};
+use skep_base::words::shortened;
+use skep_event::Command;
+use skep_inventory::serve::GitRepository;
+use skep_plan::plan::serve::GIVEN_FILES;
+use skep_stack::ledger::{CommitRecord, Ledger, Standing};
 
 use super::checkout::Checkout;
 use super::reconcile::Reconciler;
 use super::sources::keyed_sum;
 use super::{git, installed, lease};
-use crate::event::Command;
-use crate::inventory::serve::GitRepository;
-use crate::plan::serve::GIVEN_FILES;
 use crate::run::failure::Failure;
 use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
-use crate::stack::ledger::{CommitRecord, Ledger, Standing};
-use crate::words::shortened;
 
 /// How often a commit is tried if the cause of its failure may pass.
 const TRIES: u8 = 3;

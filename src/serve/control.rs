@@ -4,19 +4,19 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde::Serialize;
+use skep_agent::host::Fault;
+use skep_exec::apply::serve::NEW_SECRET;
+use skep_exec::fleet::HostSession;
+use skep_inventory::model::NodeName;
+use skep_inventory::serve::ServePolicy;
+use skep_plan::plan::serve::NOTIFY_FILE;
+use skep_plan::plan::serve::{SETTINGS_FOLDER, with_places};
+use skep_view::notify::Delivery;
 
 use super::daemon::{LAST_LOOKS, LastLooks};
 use super::journal::{self, JournalLine};
 use super::watcher::TESTED;
 use super::{RUNTIME, STATE};
-use crate::apply::serve::NEW_SECRET;
-use crate::fleet::HostSession;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::inventory::serve::ServePolicy;
-use crate::notify::Delivery;
-use crate::plan::serve::NOTIFY_FILE;
-use crate::plan::serve::{SETTINGS_FOLDER, with_places};
 use crate::run::manager;
 use crate::run::{Run, exit};
 

@@ -12,6 +12,13 @@ use futures_util::future::BoxFuture;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
+use skep_agent::host::locked;
+use skep_base::atomic;
+use skep_base::words::shortened;
+use skep_exec::apply::ledger;
+use skep_exec::apply::stack::Manager;
+use skep_inventory::model::NodeName;
+use skep_stack::ledger::Ledger;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -23,15 +30,8 @@ use super::senders::{Subject, Webhook};
 use super::standby::{self, Duty};
 use super::watcher::Watcher;
 use super::{Installation, RUNTIME, STATE, forward, installed};
-use crate::apply::ledger;
-use crate::apply::stack::Manager;
-use crate::atomic;
-use crate::host::locked;
-use crate::inventory::model::NodeName;
 use crate::run::exit;
 use crate::run::failure::Failure;
-use crate::stack::ledger::Ledger;
-use crate::words::shortened;
 
 /// How long a look may take.
 const TIME_LIMIT: Duration = Duration::from_secs(3600);
@@ -204,7 +204,7 @@ impl Daemon {
             Err(why) => Outcome::without_look(Err(why)),
             Ok(Duty::Acts) => look(due.scope)
                 .await
-                .unwrap_or_else(|error| Outcome::without_look(Err(format!("cannot look: {error}")))),
+                .unwrap_or_else(|error| Outcome::without_look(Err(format!("cannot poll: {error}")))),
             Ok(Duty::StandsBy(node, url)) => {
                 let mut result = Ok(format!("standing by for {node}"));
                 for hint in &due.hints {
@@ -238,7 +238,7 @@ async fn look(scope: Scope) -> io::Result<Outcome> {
     let mut text = shortened(String::from_utf8_lossy(&printed).trim(), 32 << 10);
     let code = ended.ok().transpose()?.and_then(|status| status.code());
     if code.is_none() {
-        text += "\nthe look was killed, or took more than an hour";
+        text += "\nthe poll was killed, or took more than an hour";
     }
     let may_pass = code.is_none_or(|code| code == i32::from(exit::UNREACHABLE));
     Ok(Outcome { went_well: code == Some(0), may_pass, has_looked: true, text })

@@ -8,19 +8,18 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
 use hyper::{Request, StatusCode, Uri};
+use skep_agent::host::locked;
+use skep_base::words::count;
+use skep_view::notify::signature::Secrets;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
 use super::journal::{Journal, ServeEvent};
 use super::listener::{self, Listener, Receiver, Reply};
 use super::senders::{PASSED_ON, Subject, Webhook};
-use crate::host::locked;
-use crate::notify::signature::Secrets;
-use crate::registry::http;
 use crate::run::failure::Failure;
-use crate::words::count;
 
-/// How many different hints wait. More become one that asks for a look at everything.
+/// How many different hints wait. More become one that asks for a poll at everything.
 const MOST_WAITING: usize = 100;
 /// The longest pause between two tries.
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
@@ -118,7 +117,7 @@ pub(super) async fn pass_on(instances: &[Uri], secrets: &Path, hint: &Webhook) -
         let signed = secrets.sign(&now.as_nanosecond().to_string(), now.as_second(), &body);
         let request = Request::post("/").header(PASSED_ON, "hint").header("content-type", "application/json");
         let request = signed.into_iter().fold(request, |request, (name, value)| request.header(name, value));
-        match http::send(url, request, body.clone()).await {
+        match skep_http::request::send(url, request, body.clone()).await {
             Ok(answer) if answer.status().is_success() => return Ok(()),
             Ok(answer) => {
                 troubles.push(format!("{} answered {}", url.host().unwrap_or_default(), answer.status()))

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
+use skep_base::words::shortened;
+use skep_inventory::serve::GitRepository;
+use skep_plan::plan::serve::{KEY_REFUSED, with_places};
 use tokio::process::Command;
 
 use super::{RUNTIME, STATE, installed};
-use crate::inventory::serve::GitRepository;
-use crate::plan::serve::{KEY_REFUSED, with_places};
 use crate::run::failure::Failure;
-use crate::words::shortened;
 
 /// How long a command of git may take.
 const TIME_LIMIT: Duration = Duration::from_secs(300);
@@ -176,7 +176,7 @@ fn explained(errors: &str) -> (String, &'static str) {
         }
         () if has("certificate verification failed") || has("SSL certificate") => (
             first,
-            "if the server has your own authority, name it with `ca: FILE` in the inventory, and run `skep up`",
+            "if the server's certificate is from your own CA, name it with `ca: FILE` in the inventory, and run `skep up`",
         ),
         () => (first, "check that the manager reaches `serve.repository.url`"),
     }

@@ -4,37 +4,38 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde_json::{Value, json};
+use skep_base::fetch::FetchError;
+use skep_base::words::{list, shortened};
+use skep_docker::{EditSpec, Labels, Service, Spec, UpdateState};
+use skep_event::Sink;
+use skep_exec::apply::Stop;
+use skep_exec::apply::stack::change::{StackExecutor, task_files};
+use skep_exec::apply::stack::{self, Waiting};
+use skep_exec::download::{limited, versions};
+use skep_exec::fleet::agent_commands::AgentCommands;
+use skep_gate::{Checked, GateInput, StackChange, Subject};
+use skep_http::Repository;
+use skep_inventory::serve::{ImageRule, ServePolicy};
+use skep_stack::image::Image;
+use skep_stack::ledger::{ImageRecord, ImageState, Ledger};
+use skep_stack::login::Logins;
+use skep_stack::placement::eligible;
+use skep_stack::plan::Observed;
+use skep_stack::replaced_images;
+use skep_stack::tasks::{is_down, name, node_name};
+use skep_view::report;
 
 use super::lease;
 use super::reconcile::Reconciler;
-use crate::apply::Stop;
-use crate::apply::stack::change::{StackExecutor, task_files};
-use crate::apply::stack::{self, Waiting};
-use crate::docker::{EditSpec, Labels, Service, Spec, UpdateState, id};
-use crate::event::Sink;
-use crate::fleet::agent_commands::AgentCommands;
-use crate::gate::{self, Checked, GateInput, StackChange, Subject};
 
-use crate::inventory::serve::{ImageRule, ServePolicy};
-use crate::report;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::image::replaced;
 use crate::run::shared_reporter::SharedReporter;
 use crate::run::stack::START_LIMIT;
 use crate::run::stack::outdated::{self, followed_tag};
-use crate::stack::ledger::{ImageRecord, ImageState, Ledger};
-use crate::stack::plan::Observed;
-use crate::stack::replaced_images;
 
-use crate::download::{limited, versions};
-use crate::registry::{FetchError, Repository};
 use crate::run::image::resolve::complete_platforms;
-use crate::stack::image::Image;
-use crate::stack::login::Logins;
-use crate::stack::placement::eligible;
-use crate::stack::tasks::{is_down, name, node_name};
-use crate::words::{list, shortened};
 
 pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
     let policy = &reconciler.installation.settings.policy;
@@ -44,8 +45,8 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
     }
     let mut observed = reconciler.manager.observe().await?;
     let unpinned =
-        observed.services.iter().filter_map(|service| unpinned(policy, service)).collect::<Vec<_>>();
-    observed.services.retain(|service| rule(policy, service) != ImageRule::Ignore);
+        observed.services.iter().filter_map(|service| unpinned(policy, Service(service))).collect::<Vec<_>>();
+    observed.services.retain(|service| rule(policy, Service(service)) != ImageRule::Ignore);
     observed.services.sort_by(|one, other| name(one).cmp(name(other)));
     let found = outdated::find(&reconciler.manager, None, &observed).await;
     let printer = reconciler.common.printer();
@@ -68,8 +69,8 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
         let record = |state| ImageRecord { image: image.clone(), digest: digest.clone(), state };
         let tried = known.filter(|known| known.digest == *digest).map(|known| &known.state);
         let case = Case {
-            rule: rule(policy, service),
-            may_change: is_open && !is_paused(&ledger, service),
+            rule: rule(policy, Service(service)),
+            may_change: is_open && !is_paused(&ledger, Service(service)),
             again: reconciler.scope.again,
         };
         // The list of a tag also changes if only the image for another architecture is new.
@@ -79,7 +80,7 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
             records.insert(name(service).to_owned(), record(ImageState::Deployed));
             continue;
         }
-        match case.state(service, digest, tried) {
+        match case.state(Service(service), digest, tried) {
             Some(state) => drop(records.insert(name(service).to_owned(), record(state))),
             None => due.push((service, record(ImageState::Deployed))),
         }
@@ -125,35 +126,35 @@ async fn remove_replaced(
 }
 
 /// The stack of a service, and its name in the files.
-pub(crate) fn stack_and_key(service: &Value) -> (&str, &str) {
-    let stack = Labels::of(service).stack().unwrap_or_default();
-    (stack, name(service).strip_prefix(stack).and_then(|rest| rest.strip_prefix('_')).unwrap_or_default())
+pub(crate) fn stack_and_key(service: Service<'_>) -> (&str, &str) {
+    let stack = Labels::of(service.0).stack().unwrap_or_default();
+    (stack, service.name().strip_prefix(stack).and_then(|rest| rest.strip_prefix('_')).unwrap_or_default())
 }
 
 /// A service that the user has given another image than its file names is left alone.
-fn rule(policy: &ServePolicy, service: &Value) -> ImageRule {
-    let written = Image::read(Service(service).spec().written_image().unwrap_or_default()).familiar();
+fn rule(policy: &ServePolicy, service: Service<'_>) -> ImageRule {
+    let written = Image::read(service.spec().written_image().unwrap_or_default()).familiar();
     let (stack, key) = stack_and_key(service);
-    match followed_tag(Service(service).spec()) {
+    match followed_tag(service.spec()) {
         Some((running, _)) if running == written => policy.rule(stack, key),
         _ => ImageRule::Ignore,
     }
 }
 
 /// Why a service with a rule cannot be checked, if it has no digest.
-fn unpinned(policy: &ServePolicy, service: &Value) -> Option<String> {
-    let (spec, (stack, key)) = (Service(service).spec(), stack_and_key(service));
+fn unpinned(policy: &ServePolicy, service: Service<'_>) -> Option<String> {
+    let (spec, (stack, key)) = (service.spec(), stack_and_key(service));
     let lacks_digest = spec.written_image().is_some() && Image::read(spec.image()).exact_digest().is_none();
     (lacks_digest && policy.rule(stack, key) != ImageRule::Ignore).then(|| {
         format!(
             "cannot look for a newer image of {}, which runs without a digest; deploy its stack while the registry \
              answers, or set its rule in `serve.images` to `ignore`",
-            name(service)
+            service.name()
         )
     })
 }
 
-fn is_paused(ledger: &Ledger, service: &Value) -> bool {
+fn is_paused(ledger: &Ledger, service: Service<'_>) -> bool {
     let (stack, key) = stack_and_key(service);
     ledger.is_paused(stack, key)
 }
@@ -168,13 +169,12 @@ struct Case {
 
 impl Case {
     /// How a service stands with the newest digest. None if it has to be updated now.
-    fn state(self, service: &Value, digest: &str, tried: Option<&ImageState>) -> Option<ImageState> {
-        let service = Service(service);
+    fn state(self, service: Service<'_>, digest: &str, tried: Option<&ImageState>) -> Option<ImageState> {
         let has = |spec: Spec<'_>| followed_tag(spec).is_some_and(|(_, own)| own == digest);
         let has_failed = if has(service.spec()) {
             service.update() == UpdateState::Paused
         } else {
-            service.previous().is_some_and(has) && service.update().is_rollback()
+            service.previous().is_some_and(has) && service.rollback().is_some()
         };
         match tried {
             // The update was over and well, so a rollback is the choice of the user.
@@ -211,7 +211,7 @@ async fn update_all(
             resolved.insert(pinned.clone(), found);
         }
         let ready = match &resolved[&pinned] {
-            Ok(found) => unchanged(reconciler, service).await.map(|()| found),
+            Ok(found) => unchanged(reconciler, Service(service)).await.map(|()| found),
             Err(why) => Err(format!("cannot look up {}: {why}", record.image)),
         };
         let mut delay = |why: String| {
@@ -221,8 +221,8 @@ async fn update_all(
         };
         let Ok(found) = ready.map_err(&mut delay) else { continue };
         reconciler.say(&format!("{}: updating to {} ({:.19})", name(service), record.image, record.digest));
-        let change = match with_image(service, &pinned, &found.platforms, &swarm.nodes) {
-            Ok(spec) => Ok(check(reconciler, service, spec).await?),
+        let change = match with_image(Service(service), &pinned, &found.platforms, &swarm.nodes) {
+            Ok(spec) => Ok(check(reconciler, Service(service), spec).await?),
             Err(why) => Err(why),
         };
         if let Some(refusal) = change.iter().find_map(|it| it.planned.shown.problems.first()) {
@@ -254,15 +254,15 @@ async fn update_all(
 /// Lets the gate judge an update, and logs its warnings.
 async fn check(
     reconciler: &Reconciler,
-    service: &Value,
+    service: Service<'_>,
     spec: Value,
 ) -> Result<Checked<StackChange>, Failure> {
     let (swarm, hosts) = (reconciler.manager.observe().await?, BTreeMap::new());
-    let change = StackChange::replace([(service, spec)], &swarm);
+    let change = StackChange::replace([(service.0, spec)], &swarm);
     let mut input =
         GateInput::new(&swarm, reconciler.installation.settings.layout.clone().unwrap_or_default(), &hosts);
     input.files = task_files(&*reconciler.nodes, change.forecast(&input, &[]).stopping()).await;
-    let change = gate::check(&change, &input);
+    let change = skep_gate::check(&change, &input);
     change
         .planned
         .shown
@@ -285,18 +285,23 @@ async fn pull(
 }
 
 /// Fails if the service has changed since the look began.
-async fn unchanged(reconciler: &Reconciler, service: &Value) -> Result<(), String> {
-    let now = reconciler.manager.api().get("read a service", &format!("/services/{}", id(service))).await;
-    let is_same = Service(&now.map_err(|error| error.to_string())?).spec() == Service(service).spec();
+async fn unchanged(reconciler: &Reconciler, service: Service<'_>) -> Result<(), String> {
+    let now = reconciler.manager.api().get("read a service", &format!("/services/{}", service.id())).await;
+    let is_same = Service(&now.map_err(|error| error.to_string())?).spec() == service.spec();
     if is_same { Ok(()) } else { Err("somebody has just changed it".to_owned()) }
 }
 
 /// The specification with another image. Fails if that lacks the architecture of a node that may run the service.
-fn with_image(service: &Value, pinned: &str, platforms: &[Value], nodes: &[Value]) -> Result<Value, String> {
-    let mut spec = Service(service).spec().0.clone();
+fn with_image(
+    service: Service<'_>,
+    pinned: &str,
+    platforms: &[Value],
+    nodes: &[Value],
+) -> Result<Value, String> {
+    let mut spec = service.spec().0.clone();
     EditSpec(&mut spec).set_image(pinned, json!(platforms));
     let after = eligible(&spec, nodes);
-    let before = eligible(Service(service).spec().0, nodes).into_iter().filter(|node| !is_down(node));
+    let before = eligible(service.spec().0, nodes).into_iter().filter(|node| !is_down(node));
     let lost: Vec<_> = before.filter(|node| !after.contains(node)).map(node_name).collect();
     if lost.is_empty() {
         Ok(spec)
@@ -320,10 +325,11 @@ async fn update(
 
 #[cfg(test)]
 mod tests {
+    use skep_docker::{IMAGE, NAMESPACE};
+    use skep_world::policy;
+
     use super::ImageState::*;
     use super::*;
-    use crate::docker::{IMAGE, NAMESPACE};
-    use crate::world::policy;
 
     fn service(runs: &str, before: &str, update: &str) -> Value {
         let spec = |image: &str| {
@@ -339,27 +345,33 @@ mod tests {
         let (old, new) = (service("app:1@old", "", ""), service("app:1@new", "app:1@old", "completed"));
         let back = service("app:1@old", "app:1@new", "rollback_completed");
         let failed = Failed("why".to_owned());
-        assert_eq!(case.state(&old, "new", None), None);
-        assert_eq!(case.state(&new, "new", Some(&failed)), Some(Deployed));
+        assert_eq!(case.state(Service(&old), "new", None), None);
+        assert_eq!(case.state(Service(&new), "new", Some(&failed)), Some(Deployed));
         assert_eq!(
-            case.state(&old, "new", Some(&Deployed)),
+            case.state(Service(&old), "new", Some(&Deployed)),
             Some(Deployed),
             "the user has pinned the old one"
         );
-        assert_eq!(case.state(&old, "new", Some(&failed)), Some(failed.clone()));
-        assert!(matches!(case.state(&back, "new", None), Some(Failed(_))));
-        assert!(matches!(case.state(&service("app:1@new", "", "paused"), "new", None), Some(Failed(_))));
-        assert_eq!(Case { again: true, ..case }.state(&back, "new", Some(&failed)), None);
-        assert_eq!(Case { again: true, ..case }.state(&back, "new", Some(&Deployed)), Some(Deployed));
-        assert_eq!(Case { may_change: false, ..case }.state(&old, "new", None), Some(Waiting));
-        assert_eq!(case.state(&old, "new", Some(&Waiting)), None);
-        assert_eq!(Case { rule: ImageRule::Tell, ..case }.state(&old, "new", None), Some(Available));
+        assert_eq!(case.state(Service(&old), "new", Some(&failed)), Some(failed.clone()));
+        assert!(matches!(case.state(Service(&back), "new", None), Some(Failed(_))));
+        assert!(matches!(
+            case.state(Service(&service("app:1@new", "", "paused")), "new", None),
+            Some(Failed(_))
+        ));
+        assert_eq!(Case { again: true, ..case }.state(Service(&back), "new", Some(&failed)), None);
+        assert_eq!(
+            Case { again: true, ..case }.state(Service(&back), "new", Some(&Deployed)),
+            Some(Deployed)
+        );
+        assert_eq!(Case { may_change: false, ..case }.state(Service(&old), "new", None), Some(Waiting));
+        assert_eq!(case.state(Service(&old), "new", Some(&Waiting)), None);
+        assert_eq!(Case { rule: ImageRule::Tell, ..case }.state(Service(&old), "new", None), Some(Available));
     }
 
     #[test]
     fn only_the_tag_of_the_file_is_followed() {
         let rules = ["app:1@old", "app:10@old", "app@old", "app:1"]
-            .map(|runs| rule(&policy(), &service(runs, "", "")));
+            .map(|runs| rule(&policy(), Service(&service(runs, "", ""))));
         assert_eq!(rules, [ImageRule::Update, ImageRule::Ignore, ImageRule::Ignore, ImageRule::Ignore]);
     }
 
@@ -372,8 +384,8 @@ mod tests {
         };
         let (nodes, service) = ([node("n1", "x86_64"), node("n2", "aarch64")], service("app:1@old", "", ""));
         let both = ["amd64", "arm64"].map(|arch| json!({ "Architecture": arch, "OS": "linux" }));
-        assert!(with_image(&service, "app:1@new", &both, &nodes).is_ok());
-        let refused = with_image(&service, "app:1@new", &both[..1], &nodes);
+        assert!(with_image(Service(&service), "app:1@new", &both, &nodes).is_ok());
+        let refused = with_image(Service(&service), "app:1@new", &both[..1], &nodes);
         assert_eq!(refused.unwrap_err(), "the new image lacks the architecture of n2");
     }
 }

@@ -8,10 +8,10 @@ use std::sync::{Arc, Mutex};
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use skep_agent::host::locked;
+use skep_base::atomic;
 
 use super::senders::Webhook;
-use crate::atomic;
-use crate::host::locked;
 
 /// Version of a line. Lines of other versions are skipped.
 const VERSION: u32 = 1;

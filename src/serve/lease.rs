@@ -3,14 +3,14 @@
 
 use std::time::Duration;
 
+use skep_engine::Api;
+use skep_exec::apply::ledger;
+use skep_exec::apply::stack::Manager;
+use skep_inventory::model::NodeName;
+use skep_stack::ledger::Ledger;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::apply::ledger;
-use crate::apply::stack::Manager;
-use crate::engine::Api;
-use crate::inventory::model::NodeName;
 use crate::run::failure::Failure;
-use crate::stack::ledger::Ledger;
 
 /// How often the holder increases the number.
 const BEAT: Duration = Duration::from_secs(5);

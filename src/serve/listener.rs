@@ -14,16 +14,16 @@ use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use percent_encoding::percent_decode_str;
+use skep_agent::host::locked;
+use skep_view::notify::signature::{Proof, Secrets};
+use skep_view::web::accept;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::journal::{Journal, ServeEvent};
 use super::senders::{self, Webhook};
-use crate::host::locked;
-use crate::notify::signature::{Proof, Secrets};
 use crate::run::failure::Failure;
-use crate::web::accept;
 
 /// The largest body, in bytes. The next regular look finds what a larger one reports.
 const LARGEST: usize = 1 << 20;

@@ -7,24 +7,24 @@ use std::time::Duration;
 
 use futures_util::future::{LocalBoxFuture, join_all};
 use jiff::Timestamp;
+use skep_agent::facts::{Engine, Facts};
+use skep_agent::host::{Fault, Host, unix_ms};
+use skep_agent::wire::{self, Answer, Reply};
+use skep_base::words::shortened;
+use skep_exec::fleet::agent_commands::{AgentCommands, Answers};
+use skep_exec::fleet::frames;
+use skep_inventory::model::{self, EngineSource, Inventory, Login, Node, NodeName};
+use skep_plan::cluster::revisions::Revisions;
+use skep_plan::cluster::{self, SWARM_LABEL};
+use skep_plan::plan::serve::{AGENT, HOST_KEYS, KnownNode, NODES_FILE, Settings};
+use skep_ssh::{ConnectError, ConnectFailure, Exec, Identities, Target, Unreachable};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt};
 use tokio::sync::{Mutex, RwLock};
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, timeout_at};
 
 use super::{Installation, installed};
-use crate::cluster::revisions::Revisions;
-use crate::cluster::{self, SWARM_LABEL};
-use crate::facts::{Engine, Facts};
-use crate::fleet::agent_commands::{AgentCommands, Answers};
-use crate::fleet::frames;
-use crate::host::{Fault, Host, unix_ms};
-use crate::inventory::model::{self, EngineSource, Inventory, Login, Node, NodeName};
-use crate::plan::serve::{AGENT, HOST_KEYS, KnownNode, NODES_FILE, Settings};
 use crate::run::failure::Failure;
-use crate::ssh::{self, ConnectError, ConnectFailure, Exec, Identities, Target, Unreachable};
-use crate::wire::{self, Answer, Reply};
-use crate::words::shortened;
 
 /// The pauses after a refused login, in seconds. The last one repeats. Frequent tries would fill the node's log, and
 /// could get this manager banned there.
@@ -49,7 +49,7 @@ impl Nodes {
         let (known, listed) = read().map_err(|error| {
             Failure::usage(format!("cannot read {}: {error}", path.display())).help("run `skep up`")
         })?;
-        let options = ssh::Options::new(Arc::new(Identities::new(None, None)));
+        let options = skep_ssh::Options::new(Arc::new(Identities::new(None, None)));
         let reader =
             |node: &KnownNode| NodeReader::new(node, node.name == installation.node, options.clone());
         let readers = known.iter().map(|node| (node.name.clone(), reader(node))).collect();
@@ -199,19 +199,23 @@ struct Refusal {
 /// Reads one node.
 struct NodeReader {
     target: Target,
-    options: ssh::Options,
+    options: skep_ssh::Options,
     /// Whether this process runs on the node.
     is_own: bool,
     agent: Option<RunningAgent>,
     /// The connection of the last command.
-    session: Mutex<Option<Arc<ssh::Session>>>,
+    session: Mutex<Option<Arc<skep_ssh::Session>>>,
     refusal: Option<Refusal>,
     /// The thread that reads the own node without a login, until it has ended.
     thread: Option<JoinHandle<Facts>>,
 }
 
 impl NodeReader {
-    fn new(KnownNode { name, address, port, .. }: &KnownNode, is_own: bool, options: ssh::Options) -> Self {
+    fn new(
+        KnownNode { name, address, port, .. }: &KnownNode,
+        is_own: bool,
+        options: skep_ssh::Options,
+    ) -> Self {
         let target = Target::new(&name.0, "root", address, *port, installed(&format!("{HOST_KEYS}{name}")));
         let target = Target { keys: super::login_keys(), identities_only: true, keys_only: true, ..target };
         Self { target, options, is_own, agent: None, session: Mutex::default(), refusal: None, thread: None }
@@ -289,19 +293,19 @@ impl NodeReader {
 /// The agent on a node.
 struct RunningAgent {
     exec: Exec,
-    session: Arc<ssh::Session>,
+    session: Arc<skep_ssh::Session>,
 }
 
 impl RunningAgent {
     async fn start(
         target: &Target,
-        options: &ssh::Options,
-        open: Option<Arc<ssh::Session>>,
+        options: &skep_ssh::Options,
+        open: Option<Arc<skep_ssh::Session>>,
         arguments: &str,
     ) -> Result<Self, Missed> {
         let session = match open.filter(|session| !session.is_closed()) {
             Some(session) => session,
-            None => Arc::new(ssh::connect(target, options).await.map_err(|error| missed(&error))?),
+            None => Arc::new(skep_ssh::connect(target, options).await.map_err(|error| missed(&error))?),
         };
         let mut exec = session.exec(&format!("{AGENT} {arguments}")).await.map_err(|_| lost(target))?;
         let mut lines = (&mut exec.stdout).take(NOISE).split(b'\n');

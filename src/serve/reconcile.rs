@@ -3,17 +3,17 @@
 use std::rc::Rc;
 
 use clap::{Args, ValueEnum};
+use skep_exec::apply::ledger;
+use skep_exec::apply::stack::Manager;
+use skep_exec::download::Mode;
+use skep_inventory::serve::GitRepository;
+use skep_stack::ledger::Ledger;
 
 use super::nodes::SharedNodes;
 use super::{Installation, commit, git, images, lease};
-use crate::apply::ledger;
-use crate::apply::stack::Manager;
-use crate::download::Mode;
-use crate::inventory::serve::GitRepository;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::{Caller, Common};
-use crate::stack::ledger::Ledger;
 
 /// What a look is about.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Args)]

@@ -6,11 +6,10 @@ use std::fmt;
 use hyper::HeaderMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-
-use crate::inventory::serve::{GitAddress, ServePolicy};
-use crate::notify::signature::header;
-use crate::stack::tasks::text;
-use crate::words::shortened;
+use skep_base::words::shortened;
+use skep_inventory::serve::{GitAddress, ServePolicy};
+use skep_stack::tasks::text;
+use skep_view::notify::signature::header;
 
 /// The header of a hint that another `skep serve` passes on.
 pub(super) const PASSED_ON: &str = "x-skep-event";
@@ -51,7 +50,7 @@ impl fmt::Display for Webhook {
         match subject {
             Subject::Push => write!(f, "{source} reports a push to {name} of {repository}"),
             Subject::Image => write!(f, "{source} reports the image {repository}:{name}"),
-            Subject::Anything => write!(f, "{source} asks for a look"),
+            Subject::Anything => write!(f, "{source} asks for a poll"),
         }
     }
 }
@@ -199,9 +198,9 @@ fn of_registry(body: &Value) -> Result<Vec<Webhook>, String> {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
+    use skep_world::policy;
 
     use super::*;
-    use crate::world::policy;
 
     fn said(pairs: &[(&'static str, &str)], body: &Value) -> String {
         match read(&headers(pairs), body.to_string().as_bytes()) {

@@ -5,11 +5,10 @@ use std::collections::BTreeMap;
 
 use ring::hmac::{self, Key};
 use serde_json::json;
-
-use crate::docker::{ConfigKind, Spec};
-use crate::host::hex;
-use crate::stack::convert::{Content, FileObject, Service, Stack};
-use crate::stack::load::Project;
+use skep_agent::host::hex;
+use skep_docker::{ConfigKind, Spec};
+use skep_stack::convert::{Content, FileObject, Service, Stack};
+use skep_stack::load::Project;
 
 /// A sum with a key that only the serving nodes have. So it says nothing about the secrets that it covers.
 pub(super) fn keyed_sum(key: &Key, parts: impl IntoIterator<Item = Vec<u8>>) -> String {
@@ -40,7 +39,7 @@ pub(super) fn of(key: &Key, (project, stack): &(Project, Stack)) -> BTreeMap<Str
 /// What the files say about the content. It need not be decrypted or run for that.
 fn source(project: &Project, object: &FileObject) -> Vec<u8> {
     match &object.content {
-        Some(Content::File(path)) => crate::user_file::read(path).unwrap_or_default(),
+        Some(Content::File(path)) => skep_base::user_file::read(path).unwrap_or_default(),
         Some(Content::Variable(name)) => project.variables.get(name).cloned().unwrap_or_default().into(),
         Some(Content::Text(text) | Content::Command(text)) => text.clone().into(),
         Some(Content::Driver) | None => Vec::new(),

@@ -5,15 +5,13 @@ use std::time::Duration;
 
 use hyper::{Request, StatusCode, Uri};
 use serde_json::Value;
+use skep_docker::Node;
+use skep_exec::apply::stack::Manager;
+use skep_inventory::model::NodeName;
 use tokio::time::timeout;
 
 use super::Installation;
 use super::listener::Reply;
-use crate::apply::stack::Manager;
-use crate::docker::Node;
-use crate::inventory::model::NodeName;
-use crate::registry::http;
-use crate::stack::tasks::{inventory_name, is_down};
 
 /// How long the engine may take to list the nodes. Without a leader, it does not answer.
 const TIME_LIMIT: Duration = Duration::from_secs(4);
@@ -37,7 +35,9 @@ pub(super) async fn members() -> Result<Vec<Value>, String> {
 /// The answer to `/healthz`, which the other instances read too.
 pub(super) fn health(members: &Result<Vec<Value>, String>, node: &NodeName) -> Reply {
     match members {
-        Ok(members) if member(members, node).is_some_and(is_drained) => (StatusCode::OK, DRAINED.to_owned()),
+        Ok(members) if member(members, node).is_some_and(Node::is_drained) => {
+            (StatusCode::OK, DRAINED.to_owned())
+        }
         Ok(_) => (StatusCode::OK, READY.to_owned()),
         Err(_) => (
             StatusCode::SERVICE_UNAVAILABLE,
@@ -49,14 +49,14 @@ pub(super) fn health(members: &Result<Vec<Value>, String>, node: &NodeName) -> R
 pub(super) async fn duty(Installation { node, settings }: &Installation) -> Result<Duty, String> {
     let members = members().await?;
     let mut listed: Vec<_> = settings.policy.on.iter().map(|name| (name, member(&members, name))).collect();
-    listed.sort_by_key(|(_, member)| member.is_some_and(is_drained));
+    listed.sort_by_key(|(_, member)| member.is_some_and(Node::is_drained));
     for (other, member) in listed.into_iter().take_while(|(name, _)| *name != node) {
-        let address = member.and_then(|member| Node(member).manager_address().parse::<SocketAddr>().ok());
+        let address = member.and_then(|member| member.manager_address().parse::<SocketAddr>().ok());
         let url = |path| {
             format!("http://{}/{path}", SocketAddr::new(address?.ip(), settings.policy.port)).parse().ok()
         };
         let Some((health, hook)) = url("healthz").zip(url("hook")) else { continue };
-        if http::send(&health, Request::builder(), Vec::new())
+        if skep_http::request::send(&health, Request::builder(), Vec::new())
             .await
             .is_ok_and(|answer| answer.status().is_success())
         {
@@ -66,10 +66,6 @@ pub(super) async fn duty(Installation { node, settings }: &Installation) -> Resu
     Ok(Duty::Acts)
 }
 
-fn member<'m>(members: &'m [Value], name: &NodeName) -> Option<&'m Value> {
-    members.iter().find(|member| inventory_name(member) == Some(&name.0) && !is_down(member))
-}
-
-fn is_drained(member: &Value) -> bool {
-    Node(member).is_drained()
+fn member<'m>(members: &'m [Value], name: &NodeName) -> Option<Node<'m>> {
+    members.iter().map(Node).find(|member| member.inventory_name() == Some(&name.0) && !member.is_down())
 }

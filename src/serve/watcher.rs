@@ -8,20 +8,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use skep_exec::apply::stack::Manager;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::health::Health;
+use skep_plan::cluster::{Finding, View};
+use skep_watch::details::{self, WatcherNote};
+use skep_watch::{Problem, ProblemKind, Subject};
 use tokio::signal::unix::Signal;
 
 use super::Installation;
 use super::daemon::LastLooks;
 use super::nodes::Nodes;
-use crate::apply::stack::Manager;
-use crate::cluster::health::Health;
-use crate::cluster::{Finding, View};
-use crate::inventory::model::NodeName;
 use crate::run::failure::Failure;
 use crate::run::watch::live_page::{LivePage, UNWATCHED};
 use crate::run::watch::monitor::{HostAnswers, Judgement, Monitor};
-use crate::watch::details::{self, WatcherNote};
-use crate::watch::{Problem, ProblemKind, Subject};
 use history::HistoryFile;
 pub(super) use messages::TESTED;
 use messages::{Messages, has_leader};
@@ -119,7 +119,7 @@ impl<'a> Watcher<'a> {
         silent.retain(|name, _| self.answered.contains(name) && !self.nodes.lacks_login(name));
         let (none, owed, history) = (BTreeSet::new(), BTreeMap::new(), Default::default());
         let blocked = unreachable.keys().filter(|name| self.nodes.lacks_login(name));
-        let obstacles = blocked.map(|name| (name.clone(), crate::cluster::Obstacle::Other)).collect();
+        let obstacles = blocked.map(|name| (name.clone(), skep_plan::cluster::Obstacle::Other)).collect();
         let view = View {
             obstacles: &obstacles,
             password_logins: &BTreeMap::new(),
@@ -155,7 +155,7 @@ fn about_updates(last: &LastLooks, judged: &Judgement) -> Vec<WatcherNote> {
     let look = last.any.as_ref().map(|look| {
         let text = look.event.to_string().lines().next().unwrap_or_default().to_owned();
         WatcherNote {
-            name: "last look for updates",
+            name: "last poll for updates",
             at: Some(look.at),
             text,
             is_well: look.event.went_well(),

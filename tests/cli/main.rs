@@ -5,6 +5,7 @@ mod compose;
 mod fleet;
 mod install;
 mod inventory;
+mod library;
 mod seeds;
 #[expect(dead_code, reason = "other test programs use the rest")]
 #[path = "../support/mod.rs"]

@@ -93,7 +93,7 @@ fn readdress(bench: &Bench, new: &[(&str, u8)]) {
     power_cut(bench, &Vec::from_iter(new.iter().map(|(node, _)| *node)));
 }
 
-fn power_cut(bench: &Bench, nodes: &[&str]) {
+pub(crate) fn power_cut(bench: &Bench, nodes: &[&str]) {
     for node in nodes {
         bench.on(node, "touch /run/before; (sleep 2; systemctl reboot -ff) >/dev/null 2>&1 &");
     }

@@ -12,17 +12,33 @@ pub(crate) fn trials() -> Vec<Test> {
 }
 
 /// What differs between two runs: times, sizes, versions, fingerprints, and the name of the swarm.
-const VARIES: &str = r"SHA256:\S+|home-\w{4}|\d+(\.\d+)* ?(ms\b|s\b|[MG]iB|%)|\d+\.\d+\.\d+\+\S+";
+const VARIES: &str = r"SHA256:\S+|home-\w{4}|\d+(\.\d+)* ?(ms\b|s\b|[KMG]iB|%)|\d+\.\d+\.\d+\+\S+";
 
-fn first_hour() {
-    let mut bench = Bench::up("first-hour", laptop::spec());
+pub(crate) const BOARDS: [&str; 3] = ["n2", "n3", "n4"];
+
+/// A laptop with skep, and three boards.
+pub(crate) fn bench(name: &str) -> Bench {
+    let mut bench = Bench::up(name, laptop::spec());
     bench.grow(4, false);
+    bench
+}
+
+pub(crate) fn laptop(bench: &Bench) -> Laptop<'_> {
     let (skep, agent) = (controller(), controller().with_file_name("skep-agent"));
     let files = [(skep.as_path(), "bin/skep"), (&agent, "bin/skep-agent")];
     let files: Vec<_> = files.into_iter().filter(|(file, _)| file.exists()).collect();
-    let laptop = Laptop::new(&bench, &files, &["n2", "n3", "n4"]);
-    laptop.publish(laptop::NODE, if ARCH == "x86_64" { "amd64" } else { "arm64" }, "1");
+    let laptop = Laptop::new(bench, &files, &BOARDS);
+    publish(&laptop, "1");
+    laptop
+}
 
+pub(crate) fn publish(laptop: &Laptop<'_>, version: &str) {
+    laptop.publish(laptop::NODE, if ARCH == "x86_64" { "amd64" } else { "arm64" }, version);
+}
+
+fn first_hour() {
+    let bench = bench("first-hour");
+    let laptop = laptop(&bench);
     compare(laptop.follow("Write the inventory"));
     compare(laptop.follow("Make the swarm"));
     laptop.assert_boards_are_closed();
@@ -31,15 +47,20 @@ fn first_hour() {
     compare(laptop.follow("Look at it"));
 }
 
-/// Asserts that the page shows what the commands have printed. `…` stands for what it leaves out.
 fn compare(outputs: Vec<(String, String)>) {
+    assert_eq!(differences(outputs), [""; 0]);
+}
+
+/// What a page shows, and the commands have not printed. `…` stands for what it leaves out.
+pub(crate) fn differences(outputs: Vec<(String, String)>) -> Vec<String> {
+    let mut found = Vec::new();
     for (shown, printed) in outputs {
         let all = comparable(&printed);
-        let missing: Vec<_> =
-            shown.split(['\n', '…']).filter(|part| !all.contains(&comparable(part))).collect();
-        assert!(!shown.trim().is_empty(), "the page shows nothing of:\n{printed}");
-        assert!(missing.is_empty(), "the page shows {missing:#?}, but the command has printed:\n{printed}");
+        let missing = shown.split(['\n', '…']).filter(|part| !all.contains(&comparable(part)));
+        found.extend(missing.map(|part| format!("not printed: {part}")));
+        found.extend((shown.trim().is_empty() && !all.is_empty()).then(|| format!("not shown: {printed}")));
     }
+    found
 }
 
 fn comparable(text: &str) -> String {

@@ -82,8 +82,13 @@ impl<'a> Laptop<'a> {
     /// Writes the files and runs the commands below a heading of the page. Returns each command's lines on the page,
     /// with what it has really printed.
     pub(crate) fn follow(&self, heading: &str) -> Vec<(String, String)> {
+        self.follow_page(PAGE, heading)
+    }
+
+    /// The same for any page. Without a heading, it follows the page's opening.
+    pub(crate) fn follow_page(&self, page: &str, heading: &str) -> Vec<(String, String)> {
         let section =
-            PAGE.split("\n## ").find(|section| section.starts_with(heading)).expect("the page has it");
+            page.split("\n## ").find(|section| section.starts_with(heading)).expect("the page has it");
         let mut outputs = Vec::new();
         for block in section.split("```").skip(1).step_by(2).map(|block| self.in_lab(block)) {
             match block.split_once('\n').expect("a block has lines") {
@@ -98,6 +103,8 @@ impl<'a> Laptop<'a> {
                     let file = comment.rsplit(' ').next().expect("the comment ends with the file's name");
                     self.bench.on(NODE, &format!("runuser -u pi -- tee -a ~pi/{file} <<'END'\n{text}END"));
                 }
+                // It only illustrates.
+                ("", _) => {}
                 (kind, _) => panic!("the page has a block that this test does not follow: {kind:?}"),
             }
         }
@@ -108,12 +115,30 @@ impl<'a> Laptop<'a> {
     /// A text of the page with the addresses and the image of the lab. Boards that the lab lacks are left out.
     fn in_lab(&self, text: &str) -> String {
         let mut text = text.replace("192.168.2.0/24", &self.bench.lab().subnet().to_string());
+        let own = self.bench.address(NODE);
+        let (network, _) = own.rsplit_once('.').expect("it is an address");
+        for free in [".50", ".113"] {
+            text = text.replace(&format!("192.168.2{free}"), &format!("{network}{free}"));
+        }
         for number in 1..=3 {
             let example = format!("192.168.2.{number}");
             text = match self.boards.get(number - 1) {
                 Some(board) => text.replace(&example, &self.bench.address(board)),
                 None => text.replace(&format!(" {example}"), ""),
             };
+        }
+        for (example, in_lab) in [
+            ("me@nas.lan", format!("pi@{own}")),
+            ("git@git.lan", format!("pi@{own}")),
+            ("https://ntfy.sh", format!("ntfy+http://{own}:8099")),
+            (
+                "$ skep status --web",
+                "$ timeout --foreground --preserve-status -s INT 10 skep status --web".to_owned(),
+            ),
+            // A lab node has the kernel of this computer, which may lack what a swarm needs.
+            ("$ skep audit\n", "$ skep audit || test $? = 4\n".to_owned()),
+        ] {
+            text = text.replace(example, &in_lab);
         }
         assert!(!text.contains("192.168.2."), "the example's network must never be contacted: {text}");
         text.replace("busybox:stable", &format!("{}/busybox:stable", self.registry()))

@@ -25,6 +25,7 @@ mod faults;
 mod first_hour;
 mod first_login;
 mod gate;
+mod guides;
 mod hardware;
 mod harmless;
 mod harness;
@@ -89,6 +90,7 @@ fn main() -> ExitCode {
         advised::trials(),
         bare::trials(),
         first_hour::trials(),
+        guides::trials(),
         journey::trials(),
         lifecycle::trials(),
         engine::trials(),

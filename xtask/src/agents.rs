@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 use sha2::{Digest, Sha256};
 
 use crate::arch::{self, Arch};
-use crate::build::Profile;
 use crate::failure::{Failure, Result};
 
 /// The directory of packed agents.
@@ -40,7 +39,8 @@ impl Agents {
         Ok(gzip.len() as u64)
     }
 
-    /// Removes the agents of all other architectures, which an older build may have left.
+    /// Lists these agents in `agents.rs`, which the program includes. Removes the others, which an older build may have
+    /// left.
     pub(crate) fn keep_only(&self, kept: &[&Arch]) -> Result<()> {
         for arch in arch::ALL.into_iter().filter(|arch| !kept.contains(arch)) {
             for path in [self.binary(arch), self.hash(arch)] {
@@ -49,7 +49,19 @@ impl Agents {
                 }
             }
         }
-        Ok(())
+        let entry = |Arch { name, .. }: &&Arch| {
+            format!(
+                "(\"{name}\", include_str!(\"skep-agent-{name}.sha256\").trim_ascii(), include_bytes!(\"skep-agent-{name}.gz\")),\n"
+            )
+        };
+        let (path, list) = (
+            self.0.join("agents.rs"),
+            format!("const {{ &[\n{}] }}\n", String::from_iter(kept.iter().map(entry))),
+        );
+        if fs::read_to_string(&path).is_ok_and(|there| there == list) {
+            return Ok(());
+        }
+        fs::write(&path, list).map_err(Failure::io(path.display()))
     }
 
     fn binary(&self, arch: &Arch) -> PathBuf {
@@ -64,11 +76,8 @@ impl Agents {
 /// Packs a binary in gzip's format, but 4 % smaller than gzip does. This is slow, but an agent is sent often.
 fn compressed(binary: &[u8]) -> io::Result<Vec<u8>> {
     let mut packed = Vec::new();
-    let mut options = zopfli::Options::default();
-    // The other rounds take most of the time, and gain little.
-    if Profile::asked() == Profile::Dev {
-        options.iteration_count = NonZero::<u64>::MIN;
-    }
+    // More rounds take most of the time, and gain little.
+    let options = zopfli::Options { iteration_count: NonZero::<u64>::MIN, ..Default::default() };
     zopfli::compress(options, zopfli::Format::Gzip, binary, &mut packed)?;
     Ok(packed)
 }
@@ -123,6 +132,8 @@ mod tests {
 
         let exists = |arch| (agents.binary(arch).exists(), agents.hash(arch).exists());
         assert_eq!((exists(&X86_64), exists(&AARCH64)), ((true, true), (false, false)));
+        let list = fs::read_to_string(directory.join("agents.rs")).expect("written");
+        assert!(list.contains("x86_64.gz") && !list.contains("aarch64"), "{list}");
         fs::remove_dir_all(directory).expect("removed");
     }
 }

@@ -8,7 +8,7 @@ use std::process::Command;
 
 use crate::failure::{Failure, Result};
 use crate::toolchain::{Linker, Toolchain};
-use crate::{smallest, zig};
+use crate::{progress, smallest, zig};
 
 /// The compiler flags of the agent. It is one static file for all hosts of its architecture, at a fixed address. It
 /// needs no tables for unwinding, because a panic ends it.
@@ -68,17 +68,33 @@ pub(crate) struct Build {
 impl Build {
     /// Runs cargo and returns the path of each target's binary.
     pub(crate) fn run(&self) -> Result<Vec<PathBuf>> {
+        let mut cargo = self.cargo(self.arguments())?;
+        if self.product == Product::Agent {
+            cargo = in_the_background(&cargo);
+        }
+        run(&mut cargo, &format!("cargo build {}", self.arguments().join(" ")))?;
+        Ok(self.binaries())
+    }
+
+    /// Compiles all of a controller that does not need the agents, and shows how far it is.
+    pub(crate) fn compile_library(&self) -> Result<()> {
+        let mut arguments = self.arguments();
+        arguments.splice(2..4, ["--lib".to_owned()]);
+        let what = format!("cargo build {}", arguments.join(" "));
+        progress::follow(self.cargo(arguments)?, &what)
+    }
+
+    fn cargo(&self, arguments: Vec<String>) -> Result<Command> {
         let Toolchain { linker, target, .. } = self.toolchains[0];
         let mut cargo = if linker == Linker::Zig { zig::cargo("zigbuild", target)? } else { cargo_build() };
-        cargo.args(self.arguments()).envs(self.environment());
+        cargo.args(arguments).envs(self.environment());
         // These variables would replace the target's own flags, and the agent would not be static.
         cargo.env_remove("RUSTFLAGS").env_remove("CARGO_ENCODED_RUSTFLAGS");
         if !self.is_usual() {
             // Clippy as a wrapper would compile with its own rustc, not with the toolchain's.
             cargo.env_remove("RUSTC_WORKSPACE_WRAPPER");
         }
-        run(&mut cargo, &format!("cargo build {}", self.arguments().join(" ")))?;
-        Ok(self.binaries())
+        Ok(cargo)
     }
 
     fn arguments(&self) -> Vec<String> {
@@ -150,6 +166,21 @@ impl Build {
             Product::Controller { profile: Profile::Dev, .. } => "dev",
         }
     }
+}
+
+/// The same command without output, and with the lowest priority. The controller's large crates use one processor each,
+/// and the agents get the others.
+fn in_the_background(cargo: &Command) -> Command {
+    let mut nice = Command::new("nice");
+    nice.args(["-n", "19"]).arg(cargo.get_program()).args(cargo.get_args()).current_dir(repository());
+    for (name, value) in cargo.get_envs() {
+        match value {
+            Some(value) => nice.env(name, value),
+            None => nice.env_remove(name),
+        };
+    }
+    nice.env("CARGO_TERM_QUIET", "true");
+    nice
 }
 
 fn agent_flags(toolchain: &Toolchain) -> (String, String) {

@@ -11,6 +11,7 @@ mod fuzz;
 mod image;
 mod policy;
 mod programs;
+mod progress;
 mod publish;
 mod python;
 mod release;

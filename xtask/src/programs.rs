@@ -1,4 +1,4 @@
-//! Builds the agents first, then the controllers that contain them.
+//! Builds the agents, and the controllers that contain them.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -18,9 +18,24 @@ pub(crate) struct Built {
     pub(crate) binaries: Vec<(&'static Arch, PathBuf)>,
 }
 
+fn agents_folder() -> PathBuf {
+    build::target_dir().join("agents")
+}
+
+/// Builds the agents, and beside them all of this computer's controller that does not need them.
+pub(crate) fn agents_and_library(machine: &Machine) -> Result<Built> {
+    let product = Product::Controller { agents: agents_folder(), profile: Profile::asked() };
+    let library = Build { product, toolchains: vec![machine.own()], target_dir: build::target_dir() };
+    thread::scope(|scope| {
+        let library = scope.spawn(|| library.compile_library());
+        let agents = agents(machine);
+        library.join().expect("a build does not panic").and(agents)
+    })
+}
+
 /// Builds and packs an agent for each architecture for which this computer has a toolchain.
 pub(crate) fn agents(machine: &Machine) -> Result<Built> {
-    let agents = Agents(build::target_dir().join("agents"));
+    let agents = Agents(agents_folder());
     let mut ways = Vec::new();
     for arch in arch::ALL {
         match machine.agent(arch) {

@@ -8,7 +8,7 @@ use crate::arch::{self, Arch};
 use crate::dist::copy;
 use crate::failure::{Failure, Result};
 use crate::tools::{self, Consent};
-use crate::{programs, toolchain};
+use crate::{programs, progress, toolchain};
 
 /// The folder of the controllers for `serve`, below the root of an installation.
 pub(crate) const LIBRARY: &str = "lib/skep";
@@ -50,8 +50,8 @@ pub(crate) fn setup(arguments: &[String]) -> Result<()> {
     let portable = |arch: &&Arch| Some((format!("skep-{}", arch.name), machine.portable(arch.gnu)?));
     let wanted: Vec<_> =
         serve.iter().filter_map(portable).chain([("skep".to_owned(), machine.own())]).collect();
-    eprintln!("building the agents, then skep; the first time takes minutes");
-    let binaries = programs::controllers(&wanted, &programs::agents(&machine)?)?;
+    eprintln!("building skep and its agents; {}", progress::first_estimate(serve.len()));
+    let binaries = programs::controllers(&wanted, &programs::agents_and_library(&machine)?)?;
     for (binary, place) in binaries.iter().zip(&places) {
         let verb = if install(binary, place)? { "installed" } else { "unchanged:" };
         eprintln!("{verb} {}", place.display());

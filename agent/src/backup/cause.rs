@@ -57,7 +57,7 @@ impl Cause {
             Self::Locked => "a lock of a killed run ends after 30 minutes",
             Self::Login => "the target refuses the login: check `backup.credentials`",
             Self::Certificate => {
-                "name your own authority with `ca: FILE` in the inventory, and run `skep up`"
+                "name your own certificate authority (CA) with `ca: FILE` in the inventory, and run `skep up`"
             }
             Self::NoBucket => "make the bucket, or correct `backup.to`; then run `skep up`",
             Self::Damage => "the repository is damaged: run `skep volume repair`",

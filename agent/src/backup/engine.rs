@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde_json::Value;
+use skep_docker::{Container, Exec, Info, id, request};
 
 use super::files::remove_all;
 use super::volume::Volume;
-use crate::docker::{Container, Exec, Info, id, request};
 use crate::host::http::{self, SOCKET};
 use crate::host::{Fault, Host, last_lines};
 use crate::mask::masked_output;
@@ -51,7 +51,7 @@ impl LocalEngine<'_> {
     /// Creates a volume, unless it exists. Returns its folder.
     pub(super) fn create(self, name: &str, labels: &BTreeMap<String, String>) -> Result<PathBuf, Fault> {
         let made = self.post("/volumes/create", &request::volume(name, labels))?;
-        Ok(crate::docker::Volume(&made).path().into())
+        Ok(skep_docker::Volume(&made).path().into())
     }
 
     /// Removes a volume if it exists, and first the ended containers that hold it.

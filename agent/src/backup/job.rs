@@ -47,16 +47,12 @@ pub enum Job {
     /// Replaces what is damaged in the repositories by the files of the volumes.
     Repair(Unrepairable),
     /// As [`Self::Record`], with the number of the generation that begins.
-    #[doc(hidden)]
     Begin(Vec<String>, u64),
     /// As [`Self::Prepare`], with the bytes of each volume or folder.
-    #[doc(hidden)]
     PrepareEach(String, Vec<(String, u64)>),
     /// Closes the repositories of this removed node to its machine.
-    #[doc(hidden)]
     Retire(String),
     /// Opens the node's repositories to it again.
-    #[doc(hidden)]
     Claim,
 }
 
@@ -83,7 +79,6 @@ pub enum Purpose {
     Move,
     /// They have become the real copy, and their services run. As for a move, no `before` command runs. A target that is away
     /// does not fail the job.
-    #[doc(hidden)]
     Arrived,
 }
 
@@ -302,7 +297,7 @@ pub(super) fn lock(host: &Host, report: &dyn Fn(&str)) -> Result<File, Fault> {
     Ok(lock)
 }
 
-fn lock_file(host: &Host) -> Result<File, Fault> {
+pub(super) fn lock_file(host: &Host) -> Result<File, Fault> {
     let folder = host.path(JOBS);
     let made = fs::create_dir_all(&folder).and_then(|()| File::create(folder.join("lock")));
     made.map_err(|error| Fault::new(JOBS, error))

@@ -4,10 +4,10 @@
 //! stores a claim in it. Claims are numbered, so no clock decides between them.
 
 use serde_json::Value;
+use skep_docker::text;
 
 use super::places::{MACHINE_TAG, volume_tag};
 use super::{Snapshot, State};
-use crate::docker::text;
 
 /// This, a number, a colon and a machine are the tag of a claim.
 const CLAIM_TAG: &str = "owner=";

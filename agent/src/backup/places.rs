@@ -39,7 +39,6 @@ pub(super) const MACHINE_TAG: &str = "machine=";
 /// The file in [`STATE`] with the ID of this installation. A new card gets a new one, whatever its name and address are.
 pub(super) const MACHINE_FILE: &str = "machine";
 /// This and [a number](super::Entry::generation) are a tag of each snapshot of a volume.
-#[doc(hidden)]
 pub const GENERATION_TAG: &str = "generation=";
 /// This and the [ID of the folder](super::Entry::copy) are one too.
 pub(super) const COPY_TAG: &str = "copy=";

@@ -1,10 +1,11 @@
 //! Notes in the backups which copy of a volume is the real one. The swarm's labels say so too, but are lost with the swarm.
 
+use skep_docker::Node;
+
 use super::files::make_folders;
 use super::folders::{is_folder, labelled_volume};
 use super::job::Worker;
 use super::{Presence, RealCopy, now};
-use crate::docker::Node;
 use crate::host::Fault;
 
 impl Worker<'_> {

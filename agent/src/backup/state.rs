@@ -49,11 +49,9 @@ pub struct State {
     pub night: Option<Night>,
     /// The ID of the machine that has written it.
     #[serde(default, skip_serializing_if = "is_default")]
-    #[doc(hidden)]
     pub machine: String,
     /// Whether the last job found that the repository belongs to another machine, or that the node was removed.
     #[serde(default, skip_serializing_if = "is_default")]
-    #[doc(hidden)]
     pub is_replaced: bool,
     /// The number of its target, from 0.
     #[serde(skip)]
@@ -111,15 +109,12 @@ pub struct Entry {
     /// A move, a restore and a choice each begin a generation, whose number is larger than all before it. It is the time
     /// of the controller, unless that is too small. 0 for the first one.
     #[serde(default, skip_serializing_if = "is_default")]
-    #[doc(hidden)]
     pub generation: u64,
     /// The ID of the folder that its newest backup was made of. None if its files were replaced since.
     #[serde(default, skip_serializing_if = "is_default")]
-    #[doc(hidden)]
     pub copy: Option<String>,
     /// Whether the machine had files in its place when it began to await it. They may be newer than the backup.
     #[serde(default, skip_serializing_if = "is_default")]
-    #[doc(hidden)]
     pub is_found: bool,
 }
 
@@ -159,7 +154,6 @@ pub struct Snapshot {
     pub node: Option<String>,
     /// The [generation](Entry::generation) of its files.
     #[serde(default, skip_serializing_if = "is_default")]
-    #[doc(hidden)]
     pub generation: u64,
 }
 
@@ -213,7 +207,6 @@ impl State {
     }
 
     /// Notes that the node no longer has a volume. Its backups stay.
-    #[doc(hidden)]
     pub fn lose(&mut self, volume: &str) {
         let entry = self.entry(volume);
         *entry = Entry {
@@ -231,7 +224,6 @@ impl State {
     }
 
     /// Notes that this node has the real copy of a volume from now on.
-    #[doc(hidden)]
     pub fn begin(&mut self, volume: &str, generation: u64, node: &str) {
         let entry = self.entry(volume);
         if entry.is_found || matches!(entry.presence, Presence::Awaited | Presence::Gone) {
@@ -247,7 +239,6 @@ impl State {
     }
 
     /// Notes that a volume has got the files of a backup.
-    #[doc(hidden)]
     pub fn fill(&mut self, volume: &str) {
         let entry = self.entry(volume);
         entry.presence =
@@ -256,7 +247,6 @@ impl State {
     }
 
     /// Notes a new backup of the folder with this ID.
-    #[doc(hidden)]
     pub fn add_backup(&mut self, volume: &str, snapshot: Snapshot, copy: Option<String>) {
         let entry = self.entry(volume);
         let snapshot = Snapshot { generation: entry.generation, ..snapshot };

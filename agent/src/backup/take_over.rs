@@ -4,7 +4,6 @@ use super::{Entry, Presence, State};
 
 impl State {
     /// The state for a node that begins to use a repository with this state. `own` is what the node knew before.
-    #[doc(hidden)]
     #[must_use]
     pub fn taken_over(mut self, own: Option<&Self>) -> Self {
         // A board may have died before its first backup of a new generation, and its disk may still have the files.
@@ -25,7 +24,6 @@ impl State {
 
     /// Notes which awaited volumes the machine has files in, each with the ID of its folder. If that is the folder of the
     /// backups, the user has carried its disk over.
-    #[doc(hidden)]
     pub fn find(&mut self, found: Vec<(String, Option<String>)>) {
         for (name, copy) in found {
             let entry = self.entry(&name);
@@ -38,7 +36,6 @@ impl State {
     }
 
     /// The state of a node that was called `old`, and is called `new` now.
-    #[doc(hidden)]
     #[must_use]
     pub fn renamed(mut self, old: &str, new: &str) -> Self {
         let backups =
@@ -55,7 +52,6 @@ impl State {
     }
 
     /// Keeps the backups of the node that had this name before. Those of a newer generation outrank the own files.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_backups_of(mut self, stored: Self) -> Self {
         for (name, mut other) in stored.volumes.into_iter().filter(|(_, entry)| entry.backup.is_some()) {
@@ -83,7 +79,6 @@ impl State {
     }
 
     /// What stays in the repository of an earlier name. A machine that gets this name must not await these volumes.
-    #[doc(hidden)]
     #[must_use]
     pub fn left(&self) -> Self {
         let mut left = Self { real: Default::default(), ..self.clone() };

@@ -6,7 +6,6 @@ use std::path::PathBuf;
 use serde_json::Value;
 
 use super::folders::{folder_name, overlap};
-use crate::docker;
 
 /// The name of a share among the volumes begins with this. No volume can have such a name.
 pub const SHARE: &str = "shares/";
@@ -79,9 +78,9 @@ impl Volume {
     /// folders that containers write to come last.
     pub fn all(volumes: &Value, containers: &Value) -> Vec<Self> {
         let mut all: BTreeMap<_, _> =
-            docker::Volume::all(volumes).map(|one| (one.name(), Self::of(one))).collect();
+            skep_docker::Volume::all(volumes).map(|one| (one.name(), Self::of(one))).collect();
         let mut bound = Vec::new();
-        for container in docker::Container::all(containers) {
+        for container in skep_docker::Container::all(containers) {
             for mount in container.mounts() {
                 let user = Container::of(container, mount);
                 if let Some(volume) = mount.volume().and_then(|name| all.get_mut(name)) {
@@ -112,7 +111,7 @@ impl Volume {
         Self { name: name.to_owned(), kind: VolumeKind::Folder, path: name.into(), ..Self::default() }
     }
 
-    fn of(volume: docker::Volume<'_>) -> Self {
+    fn of(volume: skep_docker::Volume<'_>) -> Self {
         let name = volume.name().to_owned();
         let kind = match () {
             () if !volume.is_plain() => VolumeKind::Elsewhere,
@@ -146,7 +145,7 @@ impl Volume {
 }
 
 impl Container {
-    fn of(container: docker::Container<'_>, mount: docker::ContainerMount<'_>) -> Self {
+    fn of(container: skep_docker::Container<'_>, mount: skep_docker::ContainerMount<'_>) -> Self {
         Self {
             id: container.id().to_owned(),
             service: container.service().map(str::to_owned),

@@ -4,7 +4,6 @@
 //! change nothing. `/swarm` is never asked, because its answer contains the join tokens.
 
 mod answers;
-#[doc(hidden)]
 pub mod failure;
 pub mod files;
 mod kept_ports;
@@ -17,8 +16,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use skep_docker::Info;
 
-use crate::docker::Info;
 use crate::host::http::{self, SOCKET};
 use crate::host::{Host, engine_data, processes};
 

@@ -19,15 +19,12 @@ pub struct Surroundings {
     /// The host's name servers, and those that a resolver on the host asks in turn.
     pub name_servers: Vec<String>,
     /// The addresses that move between nodes. An audit has them here too.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Floating::is_empty")]
     pub floating: Floating,
     /// Its disks and devices. An audit has them here too.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Hardware::is_empty")]
     pub hardware: Hardware,
     /// Whether it has skep's firewall, and that does not run.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub firewall_is_off: bool,
 }

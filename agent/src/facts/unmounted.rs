@@ -23,7 +23,6 @@ pub struct Unmounted {
 
 impl Unmounted {
     /// The command that mounts it, and what to do if its disk is gone for good.
-    #[doc(hidden)]
     pub fn advice(&self) -> (String, String) {
         let (at, by) = (self.at.display(), &self.by);
         match by.rsplit_once('/').filter(|_| by.ends_with(".mount")) {

@@ -62,6 +62,13 @@ pub(crate) fn is_filled(folder: &Path) -> bool {
     }
 }
 
+/// The folder of the system's containerd.
+pub(crate) fn containerd_root(host: &Host) -> PathBuf {
+    let config = text(host, "/etc/containerd/config.toml");
+    let root = config.lines().find_map(|line| line.strip_prefix("root")?.split(['"', '\'']).nth(1));
+    root.unwrap_or("/var/lib/containerd").into()
+}
+
 /// All possible data directories. None if an option cannot be understood.
 pub(crate) fn roots(host: &Host) -> Option<Vec<PathBuf>> {
     let mut roots = vec![by_file(&fs::read(host.path("/etc/docker/daemon.json")))?];

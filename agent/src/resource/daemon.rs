@@ -13,7 +13,6 @@ pub(super) mod engine;
 mod merge;
 pub mod relocation;
 pub mod swarm;
-#[doc(hidden)]
 pub mod written;
 
 pub use relocation::Relocation;
@@ -48,7 +47,6 @@ pub struct Observed {
     /// Whether the file was written after the engine started, so the engine has not read it.
     pub stale: bool,
     /// The options that skep has written.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub written: Vec<written::Written>,
 }
@@ -77,7 +75,6 @@ impl Observed {
     }
 
     /// The file without the options that skep has written and that `wanted` lacks.
-    #[doc(hidden)]
     pub fn without_unwanted(&self, wanted: &Map<String, Value>) -> Self {
         let unwanted = written::unwanted(&self.written, &self.options().unwrap_or_default(), wanted);
         Self { text: merge::take_back(self.text.clone(), &unwanted), ..self.clone() }

@@ -45,7 +45,7 @@ impl Effect {
             Self::Remounts(at) => format!("unmounts {} for a moment", at.display()),
             Self::Unmounts(at) => format!("unmounts {}", at.display()),
             Self::Stops(unit) => format!("stops {unit}"),
-            Self::MovesTasks => "its tasks move to other nodes".to_owned(),
+            Self::MovesTasks => "tasks move to other nodes".to_owned(),
             Self::RestartsEngine => "restarts docker, and every container on the host with it".to_owned(),
             Self::Reboots => "reboots the host, and stops every container on it meanwhile".to_owned(),
             Self::SwitchesOff => "stops its containers".to_owned(),

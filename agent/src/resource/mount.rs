@@ -12,7 +12,6 @@ use crate::host::{Fault, Host, systemd};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChange};
 
 mod advice;
-#[doc(hidden)]
 pub mod declared;
 mod rest;
 mod stale;

@@ -9,10 +9,10 @@ use std::time::Duration;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use skep_docker::member_file::{known_managers, readdressed, with_host};
 
 use super::Effect;
 use super::daemon::engine;
-use crate::docker::member_file::{known_managers, readdressed, with_host};
 use crate::host::{Fault, Host, systemd, text};
 use crate::raft::Readdresser;
 use crate::resource::{Description, Kind, Problem, Progress, Remainder};

@@ -178,7 +178,7 @@ impl Kind for Wizard {
         if !change.passwords.is_empty() {
             let users = change.passwords.join(" and of ");
             return Description::line(format!(
-                "replace the password of {users}, which may come from the presets on the card"
+                "replace the password of {users}, which may come from the presets on the SD card"
             ));
         }
         let shown = |paths: &[PathBuf]| {
@@ -270,7 +270,8 @@ fn replace_password(user: &str, host: &Host) -> Result<(), Fault> {
 
 /// What plans and audits say about such a user.
 pub fn preset_password(user: &str) -> Problem {
-    let message = format!("{user} may use sudo, with a password that may come from the presets on the card");
+    let message =
+        format!("{user} may use sudo, with a password that may come from the presets on the SD card");
     let help =
         format!("on the host, set another one with `passwd {user}`, or lock it with `passwd -l {user}`");
     Problem { message, help }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::host::{Fault, Host};
 use crate::wire::exercise::{Exercise, Exercised, Step};
 
-/// A server that takes longer is reported as hanging. A small board with a worn card can take more than ten seconds.
+/// A server that takes longer is reported as hanging. A small board with a worn SD card can take more than ten seconds.
 const LIMIT: Duration = Duration::from_secs(30);
 
 /// Prints a line for each step: its name, and the error message if it failed. Deletes files that interrupted audits

@@ -7,8 +7,9 @@ use std::io::{self, Write};
 use std::path::Path;
 use std::time::Duration;
 
+use skep_docker::{Container, StoredImage};
+
 use super::Streams;
-use crate::docker::{Container, StoredImage};
 use crate::host::http::{self, SOCKET};
 
 /// The first word of the command.

@@ -8,11 +8,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use skep_docker::Container;
 
 use super::Streams;
 use crate::backup::folders::{folder_name, is_remote};
 use crate::backup::volume::{Volume, VolumeKind};
-use crate::docker::Container;
 use crate::host::http::{self, SOCKET};
 use crate::host::mounts::{self, Row};
 

@@ -3,24 +3,25 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
+use skep_agent::facts::inspection::access::{Account, Sshd};
+use skep_agent::facts::inspection::boot::Names;
+use skep_agent::facts::inspection::network::{Link, Network, Route};
+use skep_agent::facts::inspection::space_and_memory::Disk;
+use skep_agent::facts::inspection::{Access, Boot, Packages, Room, Time};
+use skep_agent::facts::{Facts, Inspection, Storage};
+use skep_agent::host::Fault;
+use skep_agent::resource::repository::sources::{Source, SourceEntry};
+use skep_agent::resource::{self, Change, Key, Observed};
+use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::cluster::Host;
+use skep_plan::cluster::{Finding, Severity};
+use skep_plan::plan::{Action, Plan, desire};
+use skep_plan::rules::distribution;
+use skep_world::World;
+
 use super::deep::Deep;
 use super::services::Services;
 use super::{Check, CheckInput, Reach};
-use crate::cluster::Host;
-use crate::cluster::{Finding, Severity};
-use crate::facts::inspection::access::{Account, Sshd};
-use crate::facts::inspection::boot::Names;
-use crate::facts::inspection::network::{Link, Network, Route};
-use crate::facts::inspection::space_and_memory::Disk;
-use crate::facts::inspection::{Access, Boot, Packages, Room, Time};
-use crate::facts::{Facts, Inspection, Storage};
-use crate::host::Fault;
-use crate::inventory::model::{Inventory, NodeName};
-use crate::plan::{Action, Plan, desire};
-use crate::resource::repository::sources::{Source, SourceEntry};
-use crate::resource::{self, Change, Key, Observed};
-use crate::rules::distribution;
-use crate::world::World;
 
 /// Audited hosts. They are healthy until a test changes them.
 ///
@@ -114,7 +115,7 @@ impl Audited {
                 host.observed.entry(key).or_insert_with(|| Err(Fault::new("test", "not set up")));
             }
         }
-        crate::plan::make(&world.view())
+        skep_plan::plan::make(&world.view())
     }
 
     /// Gives the files of exports, mounts and drop-ins the texts that `skep up` writes.

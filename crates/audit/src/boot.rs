@@ -1,10 +1,11 @@
 //! Checks of pending reboots, of the first start, and of what happens at each start.
 
+use skep_agent::facts::inspection::boot::{Boot, FIRST_RUN, REBOOT, RESIZE};
+use skep_agent::resource::wizard::{MARKER, preset_password};
+use skep_plan::cluster::{View, open_hosts};
+use skep_plan::rules::{joined_or, on_host, or_ok};
+
 use super::{Check, Family, Finding, InspectedHost, Severity};
-use crate::cluster::{View, open_hosts};
-use crate::facts::inspection::boot::{Boot, FIRST_RUN, REBOOT, RESIZE};
-use crate::resource::wizard::{MARKER, preset_password};
-use crate::rules::{joined_or, on_host, or_ok};
 
 /// The service that makes `network-online.target` wait, for each service that manages the network.
 const WAITING: &[(&str, &str)] = &[
@@ -120,7 +121,7 @@ fn first_boot(view: &View<'_>, subject: &InspectedHost<'_>) -> Vec<Finding> {
             .remedy(format!(
                 "wait until it is finished: `systemctl status {FIRST_RUN}` on the host shows its progress"
             ));
-    let small = Finding::warning("the file system grows to the whole card only after another reboot")
+    let small = Finding::warning("the file system grows to the whole SD card only after another reboot")
         .seen(RESIZE, "is there")
         .remedy(on_host("systemctl reboot"));
     let found = boot.first_login.then_some(questions).into_iter().chain(password).chain(presets);
@@ -178,9 +179,10 @@ fn wait_online(subject: &InspectedHost<'_>) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
+    use skep_inventory::model::{Owner, Position, Share, ShareMount};
+
     use super::super::audited::{Audited, cluster, single};
     use super::*;
-    use crate::inventory::model::{Owner, Position, Share, ShareMount};
 
     fn with(change: impl FnOnce(&mut Boot)) -> Audited {
         single().inspection("n1", |inspection| change(&mut inspection.boot))
@@ -228,7 +230,7 @@ mod tests {
             [
                 "warning n1: Armbian's first questions are not answered: the next login on a terminal will get them",
                 "warning n1: Armbian's first start is not finished: host keys and addresses may still change",
-                "warning n1: the file system grows to the whole card only after another reboot",
+                "warning n1: the file system grows to the whole SD card only after another reboot",
             ]
         );
         assert_eq!(verdicts[0].remedy[0], "answer them: `ssh -t root@192.168.2.1`");

@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use skep_agent::host::Fault;
+use skep_agent::resource::Change;
+use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::cluster::{Finding, View};
+use skep_plan::plan::{Action, Plan};
+use skep_plan::rules::InspectedHost;
+
 use super::deep::Deep;
 use super::report::Reach;
 use super::services::Services;
-use crate::cluster::{Finding, View};
-use crate::host::Fault;
-use crate::inventory::model::{Inventory, NodeName};
-use crate::plan::{Action, Plan};
-use crate::resource::Change;
-use crate::rules::InspectedHost;
 
 /// The input of the checks: what was read from the hosts, and what the inventory wants.
 #[derive(Debug)]

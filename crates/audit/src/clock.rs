@@ -1,8 +1,9 @@
 //! The hosts' clocks, and the services that set them.
 
+use skep_plan::rules::clocks::{self, CLOCKS_APART_MS};
+use skep_plan::rules::joined_or;
+
 use super::{Check, CheckInput, Family, Finding, InspectedHost};
-use crate::rules::clocks::{self, CLOCKS_APART_MS};
-use crate::rules::joined_or;
 
 /// A larger difference does no harm yet, but shows that nothing sets one of the clocks.
 const WARNED_APART_MS: i64 = 2_000;
@@ -146,9 +147,10 @@ fn rtc(subject: &InspectedHost<'_>) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
+    use skep_agent::facts::inspection::Time;
+
     use super::super::audited::{Audited, cluster, single};
     use super::*;
-    use crate::facts::inspection::Time;
 
     fn off_by(offsets: [i64; 3]) -> Audited {
         let names = ["n1", "n2", "n3"];

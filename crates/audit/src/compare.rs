@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::{Finding, Severity};
+use skep_plan::rules::grouped;
 
 use super::report::Report;
-use crate::cluster::{Finding, Severity};
-use crate::inventory::model::NodeName;
-use crate::rules::grouped;
 
 /// Version of the JSON format of [`Changes`]. Increase it if an old reader would misread new changes.
 pub const CHANGES_VERSION: u32 = 1;

@@ -2,8 +2,7 @@
 
 use jiff::Span;
 use jiff::civil::{Date, date as civil};
-
-use crate::rules::InspectedHost;
+use skep_plan::rules::InspectedHost;
 
 pub(super) const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 

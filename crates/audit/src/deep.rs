@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use crate::inventory::model::{NodeName, Share, ShareMount};
-use crate::resource::exports::options::{effective, is_on};
-use crate::wire::exercise::Exercised;
+use skep_agent::resource::exports::options::{effective, is_on};
+use skep_agent::wire::exercise::Exercised;
+use skep_inventory::model::{NodeName, Share, ShareMount};
 
 /// ID of a user that exists on no host, so that its files belong to no other user. Agents also write as this user if the
 /// server maps all users to one (`all_squash`).

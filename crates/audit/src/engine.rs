@@ -13,10 +13,10 @@ pub(super) mod storage;
 
 use std::borrow::Cow;
 
-use crate::inventory::model::NodeName;
-use crate::resource::daemon;
-use crate::rules::InspectedHost;
-use crate::rules::engine_options::{self, Options};
+use skep_agent::resource::daemon;
+use skep_inventory::model::NodeName;
+use skep_plan::rules::InspectedHost;
+use skep_plan::rules::engine_options::{self, Options};
 
 pub(super) use networks::addresses;
 

@@ -1,6 +1,7 @@
 //! Whether the disks and devices of the nodes are there.
 
-use crate::cluster::hardware::{needed_disks, of_devices, of_disk};
+use skep_plan::cluster::hardware::{needed_disks, of_devices, of_disk};
+
 use crate::{Check, CheckInput, Family, Finding};
 
 pub(crate) const HARDWARE: Check = Check {
@@ -16,7 +17,7 @@ pub(crate) const HARDWARE: Check = Check {
 
 fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     let services = case.services.into_iter().flatten().flat_map(|swarm| &swarm.services);
-    let mounts = services.flat_map(|service| crate::docker::Service(service).spec().mounts());
+    let mounts = services.flat_map(|service| skep_docker::Service(service).spec().mounts());
     let bound: Vec<_> = mounts.filter_map(|mount| Some(mount.path_of_node()?.into())).collect();
     let disks = case.each(|subject| {
         let name = &subject.node.name;

@@ -2,18 +2,19 @@
 
 use std::collections::BTreeMap;
 
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Host;
+use skep_plan::cluster::advertise::{self, Address};
+use skep_plan::cluster::twins::Identity;
+use skep_plan::rules::grouped;
+
 use super::{Check, CheckInput, Family, Finding, InspectedHost};
-use crate::cluster::Host;
-use crate::cluster::advertise::{self, Address};
-use crate::cluster::twins::Identity;
-use crate::inventory::model::NodeName;
-use crate::rules::grouped;
 
 pub(super) const MACHINE_ID: Check = Check {
     id: "machine-id",
     family: Family::System,
     title: "unique machine-id",
-    explanation: "If you copy a card after its first start, the copy has the same identity: /etc/machine-id, \
+    explanation: "If you copy an SD card after its first start, the copy has the same identity: /etc/machine-id, \
         and often the SSH host keys, the engine's ID and even the membership in a swarm. DHCP servers then \
         give both hosts the same address, and their logs get mixed up. Two nodes with the same machine-id \
         are an error, and `skep up` refuses to run. A missing machine-id is a warning. The suggested \
@@ -51,7 +52,7 @@ pub(super) const HOST_KEY: Check = Check {
     family: Family::System,
     title: "unique SSH host key",
     explanation: "The key of its SSH server proves which host you are connected to. Boards that use the key \
-        of their image, and copied cards, all have the same key: each of them can pretend to be another, and \
+        of their image, and copied SD cards, all have the same key: each of them can pretend to be another, and \
         known_hosts cannot tell them apart. Two nodes with the same key are an error. The check compares the \
         ed25519 keys in /etc/ssh, or the RSA key of a host that has no ed25519 key. `skep up \
         --repair-clones` creates new keys on all but one of the nodes. It records them over the connection \
@@ -207,10 +208,11 @@ fn lookup(subject: &InspectedHost<'_>) -> Finding {
 
 #[cfg(test)]
 mod tests {
+    use skep_inventory::model::Role;
+    use skep_world::World;
+
     use super::super::audited::{cluster, single};
     use super::*;
-    use crate::inventory::model::Role;
-    use crate::world::World;
 
     #[test]
     fn copied_cards_are_told_together() {
@@ -260,7 +262,7 @@ mod tests {
         assert_eq!(swarm.all(&ENGINE_ID).len(), 3);
         assert_eq!(swarm.said(&ENGINE_ID), [""; 0]);
         let copied = swarm.facts("n3", |facts| {
-            let crate::facts::Engine::Running(running) = &mut facts.engine else { panic!() };
+            let skep_agent::facts::Engine::Running(running) = &mut facts.engine else { panic!() };
             running.id = "engine-n1".to_owned();
         });
         assert_eq!(

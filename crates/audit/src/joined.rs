@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_agent::facts::inspection::Network;
+use skep_agent::facts::{Inspection, Surroundings};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::{Host, View};
+
 use super::{Check, CheckInput, Finding, Reach, Severity, engine, network, swarm};
-use crate::cluster::{Host, View};
-use crate::facts::inspection::Network;
-use crate::facts::{Inspection, Surroundings};
-use crate::inventory::model::NodeName;
 
 /// Checks of what separates the containers of two nodes.
 const BETWEEN: &[&Check] = &[&network::ports::PORTS, &network::holders::HOLDERS];
@@ -61,10 +62,11 @@ fn inspected(hosts: &BTreeMap<NodeName, Host>) -> BTreeMap<NodeName, Host> {
 
 #[cfg(test)]
 mod tests {
+    use skep_agent::facts::inspection::network::Route;
+    use skep_inventory::model::Role::{Manager, Worker};
+    use skep_world::{World, ip};
+
     use super::*;
-    use crate::facts::inspection::network::Route;
-    use crate::inventory::model::Role::{Manager, Worker};
-    use crate::world::{World, ip};
     use crate::{Protocol, Try, TryResult};
 
     #[test]

@@ -7,18 +7,6 @@
 
 #![cfg_attr(not(test), warn(unused_crate_dependencies))]
 
-use skep_agent::{facts, host, mask, resource, wire};
-use skep_base::{glob, subnets, words};
-use skep_docker as docker;
-use skep_inventory as inventory;
-use skep_plan::{cluster, plan, rules};
-use skep_stack::stack;
-
-#[cfg(test)]
-#[expect(dead_code, reason = "the tests of other crates use the rest")]
-#[path = "../../../tests/support/world.rs"]
-mod world;
-
 #[cfg(test)]
 mod audited;
 mod boot;
@@ -27,12 +15,10 @@ mod clock;
 mod compare;
 mod data;
 mod days;
-#[doc(hidden)]
 pub mod deep;
 mod engine;
 mod hardware;
 mod identity;
-#[doc(hidden)]
 pub mod joined;
 pub mod kernel;
 mod login;
@@ -40,7 +26,6 @@ mod network;
 mod nfs;
 mod open_steps;
 mod packages;
-#[doc(hidden)]
 pub mod reach;
 mod report;
 mod services;
@@ -49,20 +34,18 @@ mod sshd;
 mod swarm;
 mod system;
 
-use crate::cluster::{Finding, Severity};
-use crate::rules::InspectedHost;
+use skep_agent::facts::inspection::Wanted;
+use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::cluster::{Finding, Severity};
+use skep_plan::rules::InspectedHost;
+
 pub use case::CheckInput;
 pub use compare::{CHANGES_VERSION, Change, ChangeKind, Changes, NodeChange, NodeChanged};
 pub use deep::Deep;
-#[doc(hidden)]
 pub use nfs::wanted as shares_wanted;
 pub use report::{AUDIT_VERSION, AuditedNode, PathMtu, Protocol, Reach, ReadError, Report, Try, TryResult};
 pub use services::Services;
-#[doc(hidden)]
 pub use swarm::PLACES;
-
-use crate::facts::inspection::Wanted;
-use crate::inventory::model::{Inventory, NodeName};
 
 /// One thing that is checked on each node, or on the cluster as a whole.
 #[derive(Debug)]
@@ -227,7 +210,6 @@ pub const CHECKS: &[&Check] = &[
 ];
 
 /// What an audit must read on this node, but not on every node.
-#[doc(hidden)]
 pub fn wanted(inventory: &Inventory, node: &NodeName) -> Wanted {
     Wanted { kernel_options: kernel::options(), nfs: nfs::wanted(inventory, node) }
 }

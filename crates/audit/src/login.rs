@@ -1,8 +1,9 @@
 //! Which user the agent runs as, and when the login expires.
 
+use skep_base::words::count;
+use skep_plan::rules::on_host;
+
 use super::{Check, Family, Finding, InspectedHost, days};
-use crate::rules::on_host;
-use crate::words::count;
 
 /// A password or an account that expires within this many days is a warning.
 const WARNING_DAYS: i64 = 14;
@@ -143,10 +144,11 @@ fn account(subject: &InspectedHost<'_>) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
+    use skep_agent::facts::inspection::Access;
+    use skep_inventory::secret::SecretSource;
+
     use super::super::audited::{Audited, single};
     use super::*;
-    use crate::facts::inspection::Access;
-    use crate::inventory::secret::SecretSource;
 
     const RULES: &str = "Matching Defaults entries for pi on n1:\n    env_reset\n\nUser pi may run the following commands on n1:\n";
 

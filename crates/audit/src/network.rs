@@ -20,12 +20,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use ipnet::IpNet;
+use skep_agent::facts::Interface;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::advertise::{self, Address};
+use skep_plan::rules::InspectedHost;
 
 use super::CheckInput;
-use crate::cluster::advertise::{self, Address};
-use crate::facts::Interface;
-use crate::inventory::model::NodeName;
-use crate::rules::InspectedHost;
 
 /// The address at which the other nodes reach this one. Returns `None` if it is unknown.
 fn address(subject: &InspectedHost<'_>) -> Option<Address> {
@@ -59,7 +59,7 @@ fn culprit<'n>(
 /// Names each item once: `n1, n2 and n3`.
 fn list<T: Display + Ord>(items: impl IntoIterator<Item = T>) -> String {
     let items: BTreeSet<T> = items.into_iter().collect();
-    crate::words::list(&items.iter().collect::<Vec<_>>())
+    skep_base::words::list(&items.iter().collect::<Vec<_>>())
 }
 
 /// The addresses of an interface, each with its prefix length.

@@ -10,15 +10,14 @@ mod tests;
 pub(super) mod used;
 pub(super) mod volumes;
 
-use crate::facts::inspection::nfs::Wanted;
-use crate::facts::inspection::nfs::rpc::{PORT, Server};
-use crate::inventory::model::{Inventory, NodeName, Share, ShareMount};
-use crate::inventory::sharing;
-use crate::plan::bound;
-use crate::rules::{SKEP_UP, or_ok};
+use skep_agent::facts::inspection::nfs::Wanted;
+use skep_agent::facts::inspection::nfs::rpc::{PORT, Server};
+use skep_inventory::model::{Inventory, NodeName, Share, ShareMount};
+use skep_inventory::sharing;
+use skep_plan::plan::bound;
+use skep_plan::rules::{SKEP_UP, or_ok};
 
 /// What an audit must read on a node because of its shares.
-#[doc(hidden)]
 pub fn wanted(inventory: &Inventory, node: &NodeName) -> Wanted {
     let mounts = || sharing::mounts(inventory, node).filter(|(share, _)| !share.is_smb());
     Wanted {

@@ -1,12 +1,13 @@
 //! What `skep up` has left to do. The plan says this, so the audit does not compare it again. A check that is about
 //! one kind of step picks it from [`CheckInput::changes`], and reports it with [`open_step`].
 
+use skep_agent::resource::Change;
+use skep_base::words::count;
+use skep_inventory::model::NodeName;
+use skep_plan::plan::Plan;
+use skep_plan::rules::SKEP_UP;
+
 use super::{Check, CheckInput, Family, Finding};
-use crate::inventory::model::NodeName;
-use crate::plan::Plan;
-use crate::resource::Change;
-use crate::rules::SKEP_UP;
-use crate::words::count;
 
 pub(super) const OPEN_STEPS: Check = Check {
     id: "open-steps",
@@ -52,10 +53,11 @@ fn judge(plan: &Plan, node: &NodeName) -> Finding {
 
 #[cfg(test)]
 mod tests {
+    use skep_plan::cluster::Severity;
+    use skep_plan::plan::swarm::SwarmAction;
+    use skep_plan::plan::{Phase, PhaseName, Step};
+
     use super::*;
-    use crate::cluster::Severity;
-    use crate::plan::swarm::SwarmAction;
-    use crate::plan::{Phase, PhaseName, Step};
 
     #[test]
     fn a_node_is_only_fine_without_steps_and_obstacles() {

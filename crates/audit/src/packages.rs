@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_agent::resource::packages::reach::Unreachable;
+use skep_agent::resource::{Change, Key};
+use skep_base::words::list;
+use skep_inventory::model::EngineSource;
+use skep_plan::rules::{distribution, on_host, or_ok};
+
 use super::{Check, CheckInput, Family, Finding, InspectedHost};
-use crate::inventory::model::EngineSource;
-use crate::resource::packages::reach::Unreachable;
-use crate::resource::{Change, Key};
-use crate::rules::{distribution, on_host, or_ok};
-use crate::words::list;
 
 pub(super) const STATE: Check = Check {
     id: "packages-state",

@@ -9,4 +9,4 @@ pub mod trial;
 pub(crate) use holders::{PortOwner, hold};
 
 /// The port at which managers control the swarm.
-const CONTROL: u16 = crate::cluster::PORT;
+const CONTROL: u16 = skep_plan::cluster::PORT;

@@ -5,14 +5,13 @@ use std::fmt;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
-
-use crate::cluster::Obstacle;
-use crate::cluster::{Finding, Severity};
-use crate::facts::engine::docker_data_path_port;
-use crate::facts::port_holders::PortHolders;
-use crate::host::Fault;
-use crate::inventory::model::{NodeName, Role};
-use crate::mask::masked;
+use skep_agent::facts::engine::docker_data_path_port;
+use skep_agent::facts::port_holders::PortHolders;
+use skep_agent::host::Fault;
+use skep_agent::mask::masked;
+use skep_inventory::model::{NodeName, Role};
+use skep_plan::cluster::Obstacle;
+use skep_plan::cluster::{Finding, Severity};
 
 /// Version of [`Report`]'s JSON format. Increase it if an old reader would misread a new report.
 pub const AUDIT_VERSION: u32 = 1;
@@ -178,7 +177,6 @@ pub struct Try {
 
 impl Try {
     /// Both ends and the port, for the evidence of a finding.
-    #[doc(hidden)]
     pub fn way(&self) -> String {
         format!("{} to {}, {}/{}", self.from, self.address, self.port, self.protocol)
     }
@@ -236,13 +234,11 @@ pub(super) const ETHERNET: u32 = 1500;
 
 impl PathMtu {
     /// Both ends and the port, for the evidence of a finding.
-    #[doc(hidden)]
     pub fn way(&self) -> String {
         format!("{} to {}, {}/udp", self.from, self.to, self.port)
     }
 
     /// How bad it is that packets get lost although the sender's interface accepts them. `None` if none get lost.
-    #[doc(hidden)]
     pub fn loss(&self) -> Option<Severity> {
         let bytes = self.bytes.unwrap_or_default();
         let severity = if bytes < self.interface.min(ETHERNET) { Severity::Error } else { Severity::Warning };

@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
+use skep_agent::facts::Storage;
+use skep_agent::facts::inspection::space_and_memory::{Disk, RAM_LOG};
+use skep_base::words::size;
+use skep_plan::plan::storage::{self, LEAST_FILES};
+use skep_plan::rules::or_ok;
+
 use super::{Check, Family, Finding, InspectedHost};
-use crate::facts::Storage;
-use crate::facts::inspection::space_and_memory::{Disk, RAM_LOG};
-use crate::plan::storage::{self, LEAST_FILES};
-use crate::rules::or_ok;
-use crate::words::size;
 
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
@@ -56,7 +57,7 @@ pub(super) const DISK: Check = Check {
         for the engine's data and for each writable share, 512 MiB for /usr and /var/lib, 64 MiB for /boot, \
         5 MiB for /var/log (a small RAM disk on Armbian). On a small file system, a quarter of its size is \
         enough. It is a warning too if Armbian's service for that RAM disk has written a log of more than \
-        100 MiB to the card: some versions never shorten it.",
+        100 MiB to the SD card: some versions never shorten it.",
     examine: |case| case.each(disks),
 };
 

@@ -7,13 +7,13 @@ use std::net::IpAddr;
 use std::ops::Range;
 
 use ipnet::IpNet;
+use skep_agent::facts::inspection::access::Sshd;
+use skep_base::glob::glob_matches;
+use skep_base::words::count;
+use skep_inventory::model::{Jump, Node};
+use skep_plan::rules::or_ok;
 
 use super::{Check, CheckInput, Family, Finding, InspectedHost};
-use crate::facts::inspection::access::Sshd;
-use crate::glob::glob_matches;
-use crate::inventory::model::{Jump, Node};
-use crate::rules::or_ok;
-use crate::words::count;
 
 /// The sessions that skep opens at the same time over one connection: for its agent, and to the engine.
 const SESSIONS: u64 = 4;

@@ -1,5 +1,5 @@
 //! Checks of the swarm as a whole, and of each node's membership. Plans use the same rules for membership, quorum and
-//! health, from [`crate::cluster`] and [`crate::plan::swarm`].
+//! health, from [`skep_plan::cluster`] and [`skep_plan::plan::swarm`].
 
 pub(super) mod address;
 pub(super) mod certificate;
@@ -10,12 +10,12 @@ pub(super) mod quorum;
 pub(super) mod spread;
 pub(super) mod underlay;
 
-#[doc(hidden)]
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::{Finding, Severity};
+
 pub use spread::PLACES;
 
 use super::engine::without_name;
-use crate::cluster::{Finding, Severity};
-use crate::inventory::model::NodeName;
 
 /// A plan's finding about a node, as an audit reports it.
 fn of_node(finding: Finding, name: &NodeName, severity: Severity) -> Finding {

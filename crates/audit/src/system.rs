@@ -1,14 +1,14 @@
 //! The distribution and its architecture.
 
 use jiff::civil::Date;
+use skep_agent::facts::System;
+use skep_base::words::list;
+use skep_plan::plan::validate::unfit;
+use skep_plan::rules::releases::Release;
+use skep_plan::rules::{architecture, grouped};
 
 use super::packages::STATUS;
 use super::{Check, CheckInput, Family, Finding, InspectedHost, days};
-use crate::facts::System;
-use crate::plan::validate::unfit;
-use crate::rules::releases::Release;
-use crate::rules::{architecture, grouped};
-use crate::words::list;
 
 /// A release that ends within this many days is a note.
 const NOTE_DAYS: i64 = 120;

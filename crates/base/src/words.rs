@@ -20,6 +20,11 @@ pub fn count(number: impl Display, noun: &str) -> String {
     format!("{number} {noun}{}", if number == "1" { "" } else { "s" })
 }
 
+/// `1 is needed`, `2 are needed`.
+pub fn needed(number: usize) -> String {
+    format!("{number} {} needed", if number == 1 { "is" } else { "are" })
+}
+
 /// Why an even number of managers is a mistake.
 pub fn even_managers(managers: usize) -> String {
     let failures = if managers > 2 { count(managers / 2 - 1, "failure") } else { "no failure".to_owned() };
@@ -100,5 +105,6 @@ mod tests {
     #[test]
     fn only_one_is_singular() {
         assert_eq!([0, 1, 2].map(|n| count(n, "node")), ["0 nodes", "1 node", "2 nodes"]);
+        assert_eq!([1, 2].map(super::needed), ["1 is needed", "2 are needed"]);
     }
 }

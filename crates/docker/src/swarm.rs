@@ -23,7 +23,7 @@ pub use network::Network;
 pub use plugin::{Plugin, Right};
 pub use port::Port;
 use serde_json::Value;
-pub use service::{Service, UpdateState};
+pub use service::{Rollback, Service, UpdateState};
 pub use spec::{Feature, Spec, Template};
 pub use task::Task;
 

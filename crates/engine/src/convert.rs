@@ -1,10 +1,10 @@
 //! Converts bollard's models to skep's types.
 
 use bollard::models::{LocalNodeState, Node, ObjectVersion};
+use skep_agent::facts::engine::Trust;
+use skep_agent::facts::{SwarmNode, SwarmState};
 
 use super::Error;
-use crate::facts::engine::Trust;
-use crate::facts::{SwarmNode, SwarmState};
 
 pub(super) fn state(state: Option<LocalNodeState>) -> Option<SwarmState> {
     match state? {

@@ -3,10 +3,10 @@
 use bollard::query_parameters::{
     LeaveSwarmOptionsBuilder, ListConfigsOptions, ListSecretsOptions, ListServicesOptions,
 };
+use skep_agent::facts::SwarmState;
+use skep_plan::cluster::Holdings;
 
 use super::{Engine, Error};
-use crate::cluster::Holdings;
-use crate::facts::SwarmState;
 
 impl Engine {
     /// Counts what the swarm holds. The engine must be a manager.

@@ -5,12 +5,12 @@
 
 use bollard::models::{NodeSpec, NodeSpecAvailabilityEnum as Availability};
 use serde_json::json;
+use skep_docker::Task;
+use skep_plan::cluster::AVAILABILITY_LABEL;
+use skep_plan::cluster::membership::is_manager;
+use skep_plan::cluster::quorum::{Managers, can_lose};
 
 use super::{Engine, Error, Running, query};
-use crate::cluster::AVAILABILITY_LABEL;
-use crate::cluster::membership::is_manager;
-use crate::cluster::quorum::{Managers, can_lose};
-use crate::docker::Task;
 
 impl Engine {
     /// Moves the tasks of a member to other nodes. Waits until no task runs on the member, and the moved tasks run

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::cluster::quorum::{Managers, quorum};
+use skep_plan::cluster::quorum::{Managers, quorum};
 
 /// How the secrets of swarms start: join tokens and unlock keys.
 const SECRETS: &[&str] = &["SWMTKN-", "SWMKEY-"];
@@ -119,7 +119,6 @@ impl Error {
     }
 
     /// Whether the node could not become a manager, because something listens on the managers' port.
-    #[doc(hidden)]
     pub fn port_is_taken(&self) -> bool {
         let (Self::Refused { message: words, .. } | Self::NotJoined { cause: words }) = self else {
             return false;
@@ -128,7 +127,6 @@ impl Error {
     }
 
     /// Whether the connection to the engine failed. Then skep does not know what the engine did.
-    #[doc(hidden)]
     pub fn is_relay(&self) -> bool {
         matches!(self, Self::Relay { .. } | Self::Timeout { .. })
     }

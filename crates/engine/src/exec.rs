@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
 use serde_json::json;
+use skep_docker::{Exec, request};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::{Api, Error};
-use crate::docker::{self, Exec, request};
 
 const DOING: &str = "run a command in the container";
 
@@ -26,7 +26,7 @@ impl Api {
     ) -> Result<(String, impl AsyncRead + AsyncWrite + use<>), Error> {
         let spec = request::exec(command, user, terminal);
         let made = self.post(DOING, &format!("/containers/{container}/exec"), &spec, None).await?;
-        let id = docker::id(&made).to_owned();
+        let id = skep_docker::id(&made).to_owned();
         let stream = self
             .upgrade(DOING, &format!("/exec/{id}/start"), &request::start_exec(terminal.is_some()))
             .await?;

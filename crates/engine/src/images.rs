@@ -7,11 +7,11 @@ use http_body_util::BodyExt;
 use hyper::{Method, StatusCode};
 use secrecy::SecretString;
 use serde_json::Value;
+use skep_agent::resource::Progress;
 use tokio::time::timeout;
 
 use super::api::request;
 use super::{Api, Error, query};
-use crate::resource::Progress;
 
 /// How long a pull may report nothing. A board is silent for minutes while it checks a large layer.
 const SILENCE: Duration = Duration::from_secs(900);

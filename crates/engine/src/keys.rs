@@ -3,10 +3,10 @@
 
 use bollard::models::{SwarmSpec, SwarmSpecCaConfig, SwarmSpecEncryptionConfig, TlsInfo};
 use secrecy::{ExposeSecret, SecretString};
+use skep_agent::facts::SwarmState;
+use skep_docker::{request, unlock_key};
 
 use super::{Engine, Error};
-use crate::docker::{request, unlock_key};
-use crate::facts::SwarmState;
 
 /// The swarm has this label from the start of a replacement of its root until skep has seen the end: the time in
 /// seconds, and the old issuer.

@@ -5,12 +5,6 @@
 
 #![cfg_attr(not(test), warn(unused_crate_dependencies))]
 
-use skep_agent::{backup, facts, resource};
-use skep_docker as docker;
-use skep_inventory as inventory;
-use skep_plan::cluster;
-use skep_stack::stack;
-
 mod api;
 mod convert;
 mod depart;
@@ -37,6 +31,8 @@ use bollard::models::{
 };
 use bollard::{API_DEFAULT_VERSION, Docker};
 use secrecy::{ExposeSecret, SecretString};
+use skep_agent::facts::SwarmState;
+use skep_plan::cluster::{PORT, SWARM_LABEL};
 
 pub use api::{Api, query};
 pub use error::Error;
@@ -46,9 +42,7 @@ pub use plugins::Plugin;
 pub use time_limits::TimeLimits;
 pub use transport::Stream;
 
-use crate::cluster::{PORT, SWARM_LABEL};
-use crate::facts::SwarmState;
-pub use crate::stack::recovery::Running;
+pub use skep_stack::recovery::Running;
 
 /// The socket of every engine.
 pub const SOCKET: &str = "/var/run/docker.sock";

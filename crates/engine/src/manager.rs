@@ -6,14 +6,14 @@ use bollard::models::{Node, NodeSpec, NodeSpecRoleEnum, SwarmSpec};
 use bollard::query_parameters::{
     DeleteNodeOptionsBuilder, ListNodesOptions, UpdateNodeOptionsBuilder, UpdateSwarmOptionsBuilder,
 };
+use skep_agent::facts::SwarmNode;
+use skep_inventory::model::Role;
+use skep_plan::cluster::SWARM_LABEL;
+use skep_plan::cluster::membership::{is_manager, is_reachable, is_ready};
+use skep_plan::cluster::quorum::{Managers, Shift};
 
 use super::keys::Replace;
 use super::{Engine, Error, convert};
-use crate::cluster::SWARM_LABEL;
-use crate::cluster::membership::{is_manager, is_reachable, is_ready};
-use crate::cluster::quorum::{Managers, Shift};
-use crate::facts::SwarmNode;
-use crate::inventory::model::Role;
 
 impl Engine {
     /// The addresses at which nodes can join: `IP:port` of each manager that answers. The engine must be a manager.
@@ -170,7 +170,6 @@ impl Engine {
     }
 
     /// Removes a label of the swarm. The engine must be a manager.
-    #[doc(hidden)]
     pub async fn unlabel_swarm(&self, key: &str) -> Result<(), Error> {
         let unlabel = |spec: &mut SwarmSpec| drop(spec.labels.get_or_insert_default().remove(key));
         self.update_swarm("remove the label of the swarm", Replace::default(), unlabel).await.map(drop)

@@ -1,11 +1,11 @@
 //! Stops the tasks of all nodes at once, and starts them again.
 
 use futures_util::future::join_all;
+use skep_agent::facts::SwarmNode;
+use skep_plan::cluster::membership::is_ready;
 
 use super::drain::{drained, undrained};
 use super::{Engine, Error};
-use crate::cluster::membership::is_ready;
-use crate::facts::SwarmNode;
 
 impl Engine {
     /// Drains all members, and waits until no task runs on those that are ready. The engine must be a manager.

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
+use skep_docker::{Network, Task};
+use skep_plan::cluster::Service;
+use skep_plan::cluster::local_files::{local_volumes, moves_between};
+use skep_stack::plan::Observed;
 
 use super::{Engine, Error, query};
-use crate::cluster::Service;
-use crate::cluster::local_files::{local_volumes, moves_between};
-use crate::docker::{self, Network, Task};
-use crate::stack::plan::Observed;
 
 impl Engine {
     /// The names of the encrypted overlay networks. The engine must be a manager.
@@ -33,14 +32,16 @@ impl Engine {
     /// If the engine is not a manager or the swarm has no leader.
     pub async fn services(&self) -> Result<Vec<Service>, Error> {
         let observed = self.api.running().await?;
-        Ok(observed.services.iter().map(|one| service(one, &observed)).collect())
+        Ok(observed.services.iter().map(|one| service(skep_docker::Service(one), &observed)).collect())
     }
 }
 
-fn service(service: &Value, observed: &Observed) -> Service {
-    let (spec, mut running) = (docker::Service(service).spec(), BTreeMap::new());
-    for node in
-        observed.tasks_of(service).filter(|task| observed.runs(task)).filter_map(|task| Task(task).node_id())
+fn service(service: skep_docker::Service<'_>, observed: &Observed) -> Service {
+    let (spec, mut running) = (service.spec(), BTreeMap::new());
+    for node in observed
+        .tasks_of(service.0)
+        .filter(|task| observed.runs(task))
+        .filter_map(|task| Task(task).node_id())
     {
         *running.entry(node.to_owned()).or_default() += 1;
     }
@@ -68,8 +69,10 @@ mod tests {
         for (constraint, pinned) in [("node.role == worker", false), ("node.id == a", true)] {
             let task =
                 json!({"ContainerSpec": {"Mounts": [volume]}, "Placement": {"Constraints": [constraint]}});
-            let found =
-                service(&json!({"Spec": {"Mode": {"Replicated": {}}, "TaskTemplate": task}}), &observed);
+            let found = service(
+                skep_docker::Service(&json!({"Spec": {"Mode": {"Replicated": {}}, "TaskTemplate": task}})),
+                &observed,
+            );
             assert_eq!((found.pinned, found.volumes), (pinned, vec!["db".to_owned()]));
         }
     }

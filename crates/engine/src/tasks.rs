@@ -1,12 +1,12 @@
 //! Reads what the swarm runs, and waits until it runs again after a drain.
 
+use skep_stack::plan::Observed;
+use skep_stack::recovery::{self, Running};
+
 use super::{Api, Engine, Error};
-use crate::stack::plan::Observed;
-use crate::stack::recovery::{self, Running};
 
 impl Api {
     /// Lists the services, tasks and nodes. The engine must be a manager.
-    #[doc(hidden)]
     pub async fn running(&self) -> Result<Observed, Error> {
         let mut observed = Observed {
             services: self.list("list the services", "/services").await?,
@@ -16,14 +16,13 @@ impl Api {
             ..Observed::default()
         };
         // Only the networks show why a task gets no addresses.
-        if observed.tasks.iter().any(|task| crate::docker::Task(task).is_unallocated()) {
+        if observed.tasks.iter().any(|task| skep_docker::Task(task).is_unallocated()) {
             observed.networks = self.networks().await?;
         }
         Ok(observed)
     }
 
     /// The networks of the swarm.
-    #[doc(hidden)]
     pub async fn networks(&self) -> Result<Vec<serde_json::Value>, Error> {
         self.list(
             "list the networks",

@@ -2,11 +2,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use serde_json::{Value, json};
+use skep_agent::facts::SwarmNode;
+use skep_inventory::model::Role;
 
 use super::fake::{Answer, Asked, EAGER, Fake, ONCE, info, ok, refuse};
 use super::*;
-use crate::facts::SwarmNode;
-use crate::inventory::model::Role;
 
 const TOKEN: &str = "SWMTKN-1-3pu6hszjas19xyp7ghgosyx9k8atbfcr8p2is99znpy26u2lkl-7p73s1dx5in4tatdymyhg9hu2";
 const TIMEOUT: &str = "Timeout was reached before node joined. The attempt to join the swarm will continue in the \
@@ -296,7 +296,7 @@ async fn nodes_are_told_in_our_words() {
         labels: [("skep.node".to_owned(), "n1".to_owned())].into(),
         engine_version: "20.10.24".to_owned(),
         architecture: "aarch64".to_owned(),
-        certificate: facts::engine::Trust::Unknown,
+        certificate: skep_agent::facts::engine::Trust::Unknown,
     };
     let nodes = engine.nodes().await.unwrap();
     assert_eq!(nodes[0], expected);

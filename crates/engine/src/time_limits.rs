@@ -3,11 +3,11 @@
 use std::future::Future;
 use std::time::Duration;
 
+use skep_plan::cluster::waits;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::Error;
 use super::error::redact;
-use crate::cluster::waits;
 
 /// How long skep waits for engines.
 #[derive(Debug, Clone, Copy)]

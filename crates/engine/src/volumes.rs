@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
+use skep_agent::backup::volume::Volume;
+use skep_docker::Container;
 
 use super::{Api, Error, query};
-use crate::backup::volume::Volume;
-use crate::docker::{self, Container};
 
 impl Api {
     /// All volumes, with the containers that have them.
@@ -24,7 +24,7 @@ impl Api {
     /// If the engine does not answer in time. It reads all folders of the volumes for this.
     pub async fn volume_sizes(&self) -> Result<BTreeMap<String, u64>, Error> {
         let usage = self.get("measure the volumes", "/system/df?type=volume").await?;
-        Ok(docker::Volume::all(&usage)
+        Ok(skep_docker::Volume::all(&usage)
             .filter_map(|volume| Some((volume.name().to_owned(), volume.bytes()?)))
             .collect())
     }
@@ -36,7 +36,7 @@ impl Api {
     pub async fn volume_options(&self, name: &str) -> Result<Option<Value>, Error> {
         match self.get("read the volume", &format!("/volumes/{}", query(name))).await {
             Err(Error::Refused { status: 404, .. }) => Ok(None),
-            volume => volume.map(|volume| Some(docker::Volume(&volume).options().0.clone())),
+            volume => volume.map(|volume| Some(skep_docker::Volume(&volume).options().0.clone())),
         }
     }
 

@@ -7,7 +7,6 @@
 
 mod ask;
 pub mod backup;
-#[doc(hidden)]
 pub mod backup_notes;
 mod clones;
 mod hand_over;
@@ -15,7 +14,6 @@ mod history;
 mod hold_back;
 mod journal;
 
-#[doc(hidden)]
 pub mod ledger;
 mod local;
 mod past_members;
@@ -43,6 +41,13 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use skep_agent::host::Fault;
+use skep_agent::resource::{Change, Progress, Receipt};
+use skep_event::{Event, Sink};
+use skep_gate::{Checked, HandOver};
+use skep_inventory::model::{Inventory, NodeName, When};
+use skep_plan::plan::swarm::SwarmReceipt;
+use skep_plan::plan::{Action, Exclusion, Phase, PhaseName, Plan, Step, Turn};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tracing::Instrument;
 
@@ -55,14 +60,7 @@ pub use state_files::{ARCHIVE, NODE_KEY, fetch_state, remove_state_copies};
 pub use stop::Stop;
 
 use crate::download::Downloads;
-use crate::event::{Event, Sink};
 use crate::fleet::HostSession;
-use crate::gate::{Checked, HandOver};
-use crate::host::Fault;
-use crate::inventory::model::{Inventory, NodeName, When};
-use crate::plan::swarm::SwarmReceipt;
-use crate::plan::{Action, Exclusion, Phase, PhaseName, Plan, Step, Turn};
-use crate::resource::{Change, Progress, Receipt};
 
 /// The agents of all nodes that answered.
 pub type Sessions = BTreeMap<NodeName, HostSession>;
@@ -128,11 +126,9 @@ pub async fn execute(plan: &Plan, means: ExecuteOptions<'_>) -> Accounts {
 }
 
 /// A member whose engine has restarted, and where to say whether it is fit for tasks.
-#[doc(hidden)]
 pub type Restarted = (NodeName, oneshot::Sender<Result<(), Fault>>);
 
 /// Executes a plan. The step that restarts the engine of a member waits for the answer of `restarted`.
-#[doc(hidden)]
 pub async fn execute_checked(
     plan: &Checked<Plan>,
     means: ExecuteOptions<'_>,
@@ -306,7 +302,6 @@ impl Executor<'_> {
 }
 
 /// A duration in whole milliseconds.
-#[doc(hidden)]
 pub fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }

@@ -6,12 +6,11 @@ use std::path::Path;
 use std::process::{Command, ExitStatus, Output, Stdio};
 
 use secrecy::{ExposeSecret, SecretSlice};
-
-use crate::host::Fault;
-use crate::inventory::Diagnostic;
-use crate::stack::convert::{Content, FileObject};
-use crate::stack::load::Project;
-use crate::user_file;
+use skep_agent::host::Fault;
+use skep_base::user_file;
+use skep_inventory::Diagnostic;
+use skep_stack::convert::{Content, FileObject};
+use skep_stack::load::Project;
 
 /// The largest config that engines accept, in bytes.
 const LARGEST_CONFIG: usize = 1_023_999;
@@ -77,14 +76,12 @@ pub async fn read(
 }
 
 /// The variable with the path of `serve.age_key`.
-#[doc(hidden)]
 pub const INVENTORY_KEY: &str = "SKEP_AGE_KEY";
 
 const NAME_KEYS: &str = "name the file with your key in `serve.age_key` and run `skep up`; without `serve`, name it in the \
                          variable `SOPS_AGE_KEY_FILE`";
 
 /// Runs age or SOPS, if one of them has encrypted these bytes of a file.
-#[doc(hidden)]
 pub fn decrypted(
     path: &Path,
     bytes: Vec<u8>,
@@ -179,8 +176,9 @@ fn printed(output: io::Result<Output>) -> Result<Vec<u8>, Unsuccessful> {
 
 #[cfg(test)]
 mod tests {
+    use skep_stack::load::{Request, load};
+
     use super::*;
-    use crate::stack::load::{Request, load};
 
     async fn read_as(content: Content, is_secret: bool) -> Result<Vec<u8>, String> {
         let project = load(&Request {

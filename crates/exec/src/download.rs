@@ -5,7 +5,6 @@
 
 mod apt;
 mod archive;
-#[doc(hidden)]
 pub mod bundle;
 mod cache;
 mod collect;
@@ -13,9 +12,7 @@ mod content;
 mod delivery;
 mod faster_route;
 mod images;
-#[doc(hidden)]
 pub mod limited;
-#[doc(hidden)]
 pub mod manifest;
 mod method;
 mod packages;
@@ -23,7 +20,6 @@ mod places;
 mod server;
 #[cfg(test)]
 mod tests;
-#[doc(hidden)]
 pub mod versions;
 
 use std::collections::BTreeSet;
@@ -33,13 +29,9 @@ use std::sync::{Arc, Mutex};
 pub(crate) use apt::AptTunnel;
 use bundle::Bundle;
 use cache::Cache;
-#[doc(hidden)]
 pub use collect::clean_up;
-#[doc(hidden)]
 pub use delivery::Delivery;
-#[doc(hidden)]
 pub use images::Origin;
-#[doc(hidden)]
 pub use places::Registries;
 
 use crate::fleet::this_computer;
@@ -90,13 +82,12 @@ impl Downloads {
         }))
     }
 
-    #[doc(hidden)]
+    /// Who downloads, as the user has chosen.
     pub fn mode(&self) -> Mode {
         self.0.mode
     }
 
     /// How many bytes this run has downloaded.
-    #[doc(hidden)]
     pub fn received(&self) -> u64 {
         self.0.cache.received.load(std::sync::atomic::Ordering::Relaxed)
     }

@@ -3,7 +3,6 @@
 //!
 //! No other module knows how an agent gets onto its host.
 
-#[doc(hidden)]
 pub mod agent_commands;
 mod agents;
 pub mod aliases;
@@ -12,11 +11,8 @@ mod connect;
 mod denied;
 mod elevation;
 mod failure;
-#[doc(hidden)]
 pub mod first_login;
-#[doc(hidden)]
 pub mod frames;
-#[doc(hidden)]
 pub mod fresh;
 mod link;
 mod local;
@@ -36,7 +32,6 @@ mod transfer;
 mod tunnel;
 
 pub use agents::{Agents, Build};
-#[doc(hidden)]
 pub use connect::{Missed, connect_all};
 pub use connect::{NoSession, Options, connect_each, log_in};
 pub use denied::{DenialReason, Denied};

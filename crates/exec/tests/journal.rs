@@ -4,10 +4,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
+use skep_event::Event;
 use skep_exec::apply::{Ending, Record};
 use skep_plan::plan::swarm::{SwarmAction, SwarmReceipt};
 use skep_plan::plan::undo::PastAction;
-use skep_stack::event::Event;
 
 fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/journal")

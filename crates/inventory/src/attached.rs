@@ -5,9 +5,10 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use skep_base::encoding;
+
 use super::diagnostic::Diagnostic;
 use super::model::{Inventory, RepositoryKey};
-use crate::encoding;
 
 /// The maximum size of a template or a script. Far above any that a person writes.
 const MAX_BYTES: u64 = 256 * 1024;
@@ -88,9 +89,9 @@ pub(super) fn attach(inventory: &mut Inventory) -> Result<(), Diagnostic> {
         let help =
             format!("check it with `gpg --show-keys {}`, or correct `key` in the inventory", path.display());
         let cannot = |cause| format!("cannot read the key of `engine.repository`: {cause}");
-        let key = crate::user_file::read(path)
+        let key = skep_base::user_file::read(path)
             .map_err(|cause| Diagnostic::about_file(path, cannot(cause), help))?;
-        repository.key = RepositoryKey::Text(crate::resource::repository::armored(key));
+        repository.key = RepositoryKey::Text(skep_agent::resource::repository::armored(key));
     }
     Ok(())
 }

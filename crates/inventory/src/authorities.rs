@@ -2,8 +2,9 @@
 
 use std::path::PathBuf;
 
+use skep_base::encoding;
+
 use super::diagnostic::Diagnostic;
-use crate::encoding;
 
 const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
 const END: &str = "-----END CERTIFICATE-----";
@@ -20,7 +21,7 @@ pub struct Authorities {
 impl Authorities {
     pub(super) fn read(&mut self) -> Result<(), Diagnostic> {
         let Some(path) = &self.file else { return Ok(()) };
-        let bytes = crate::user_file::read(path).map_err(|cause| {
+        let bytes = skep_base::user_file::read(path).map_err(|cause| {
             Diagnostic::about_file(path, format!("cannot read it: {cause}"), "correct `ca` in the inventory")
         })?;
         self.pem = encoding::decode(bytes).ok().and_then(|text| certificates(&text)).ok_or_else(|| {

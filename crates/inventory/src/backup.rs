@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 
 pub use forms::{TargetKeys, Targets};
 pub(super) use secrets::credentials;
-#[doc(hidden)]
 pub use secrets::s3_login;
 pub use secrets::{Secrets, UnreadSecret};
 pub use target::BackupTarget;

@@ -24,7 +24,7 @@ pub enum RebootPolicy {
     Ask,
     /// The reboot is part of every plan.
     Auto,
-    /// skep only tells you. You reboot the node yourself.
+    /// skep only reports it. You reboot the node yourself.
     Never,
 }
 

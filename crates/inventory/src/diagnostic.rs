@@ -87,7 +87,6 @@ pub struct Diagnostic {
 
 impl Diagnostic {
     /// A mistake that makes the file unusable. `help` may be empty.
-    #[doc(hidden)]
     pub fn error(at: &impl Located, message: impl Into<String>, help: impl Into<String>) -> Self {
         let Location { file: source, span } = at.location();
         Self {
@@ -106,31 +105,27 @@ impl Diagnostic {
     }
 
     /// A likely mistake.
-    #[doc(hidden)]
     pub fn warning(at: &impl Located, message: impl Into<String>, help: impl Into<String>) -> Self {
         Self { severity: Severity::Warning, ..Self::error(at, message, help) }
     }
 
     /// An error for what Compose accepts, but a swarm does not.
-    #[doc(hidden)]
     pub fn refused(at: &impl Located, message: impl Into<String>, help: impl Into<String>) -> Self {
         Self { of_swarm: true, ..Self::error(at, message, help) }
     }
 
     /// An error about the whole file.
-    #[doc(hidden)]
     pub fn about_file(file: &Path, message: impl Into<String>, help: impl Into<String>) -> Self {
         Self { file: file.into(), ..Self::error(&(0..0), message, help) }
     }
 
     /// The same diagnostic with the path of its file, and with its line and column in `text`.
-    #[doc(hidden)]
     pub fn in_file(self, file: &Path, text: &str) -> Self {
         let (line, column) = line_and_column(text, self.span.start);
         Self { file: file.into(), line, column, ..self }
     }
 
-    #[doc(hidden)]
+    /// Whether it stops the run, unlike a warning.
     pub fn is_error(&self) -> bool {
         self.severity == Severity::Error
     }
@@ -177,7 +172,6 @@ pub(crate) fn floor(text: &str, at: usize) -> usize {
 }
 
 /// Line and column, from 1, of a byte of `text`; columns count characters.
-#[doc(hidden)]
 pub fn line_and_column(text: &str, byte: usize) -> (usize, usize) {
     let before = &text[..floor(text, byte)];
     let line_start = before.rfind('\n').map_or(0, |at| at + 1);

@@ -17,7 +17,6 @@ use super::model::{Inventory, Role};
 use super::parse::parse;
 use super::yaml::scalar;
 
-#[doc(hidden)]
 pub use change::{HostName, add_first_login};
 pub use change::{remove_node, set_host, set_role};
 

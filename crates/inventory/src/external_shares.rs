@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use crate::resource::file::sha256;
+use skep_agent::resource::file::sha256;
 
 /// A server that is not a node.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -54,13 +54,13 @@ pub struct File {
     /// Options of the swarm itself.
     #[serde(default)]
     pub swarm: Swarm,
-    /// A file with the certificates of your own authorities, in PEM, relative to the inventory's folder. The engines,
+    /// A file with the certificates of your own certificate authorities (CAs), in PEM, relative to the inventory's folder. The engines,
     /// git, restic, `skep serve` and skep on this computer trust them. Default: none.
     pub ca: Option<Spot<PathBuf>>,
     /// Addresses that move to a node whose service answers. Each key is a name of your choice.
     #[serde(default)]
     pub floating: Entries<super::floating::FloatingKeys>,
-    /// Whether the ports of the swarm and of NFS are closed to strangers. Default: false.
+    /// Whether the ports of the swarm and of NFS are closed to other machines. Default: false.
     pub firewall: Option<Spot<super::firewall::FirewallKeys>>,
     /// Boot settings of boards that containers need.
     #[serde(default)]

@@ -1,4 +1,4 @@
-//! The ports that are closed to strangers: the key `firewall`.
+//! The ports that are closed to other machines: the key `firewall`.
 
 use std::borrow::Cow;
 use std::fmt;

@@ -7,7 +7,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::located_value::Spot;
-use super::model::{Inventory, NodeName};
 
 /// The node label that says that a node lists a device. See [`label`].
 pub const LABEL: &str = "skep.device.";
@@ -64,12 +63,6 @@ pub struct Disk {
     /// The file system that it may get.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub format: Option<Format>,
-}
-
-/// The disks and devices of a node.
-pub fn of<'i>(inventory: &'i Inventory, node: &NodeName) -> &'i Hardware {
-    static NONE: Hardware = Hardware { disks: BTreeMap::new(), devices: BTreeMap::new() };
-    inventory.swarm.hardware.get(node).unwrap_or(&NONE)
 }
 
 /// The label of the nodes that list this path. It does not have the device's name, so another name stops no task.

@@ -8,9 +8,6 @@
 
 #![cfg_attr(not(test), warn(unused_crate_dependencies))]
 
-use skep_agent::{host, resource};
-use skep_base::{atomic, duration, encoding, subnets, user_file, words};
-
 pub mod backup;
 pub mod diagnostic;
 pub mod edit;
@@ -30,14 +27,10 @@ mod authorities;
 pub mod boot;
 mod check;
 pub mod external_shares;
-#[doc(hidden)]
 pub mod firewall;
-#[doc(hidden)]
 pub mod floating;
 mod forms;
-#[doc(hidden)]
 pub mod fuzzing;
-#[doc(hidden)]
 pub mod hardware;
 mod host_arg;
 mod load;
@@ -45,18 +38,14 @@ mod located_value;
 mod mask;
 pub mod model;
 mod nearest;
-#[doc(hidden)]
 pub mod nfs_options;
 mod parse;
 pub(crate) mod placed;
 pub mod plugins;
-#[doc(hidden)]
 pub mod sharing;
 mod typing;
 
-pub use crate::atomic::replace as write_atomically;
 pub use attached::TEMPLATE_SUFFIX;
-#[doc(hidden)]
 pub use check::clients::{is_everyone, network};
 pub(crate) use check::nfs4_path;
 pub use diagnostic::{Diagnostic, Diagnostics, Located, Location, Severity};
@@ -66,6 +55,6 @@ pub use load::{DEFAULT_PATH, Loaded, Surroundings, attach, load, load_alone, rea
 pub use located_value::{Entries, Spot};
 pub use model::Inventory;
 pub use nearest::nearest;
-#[doc(hidden)]
 pub use parse::{did_you_mean, suggestion};
 pub use secret::{SecretError, SecretSource};
+pub use skep_base::atomic::replace as write_atomically;

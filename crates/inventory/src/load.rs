@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
+use skep_base::encoding;
 
 use super::attached;
 use super::check::check;
@@ -11,7 +12,6 @@ use super::file::File;
 use super::model::Inventory;
 use super::parse::{MAX_BYTES, parse};
 use super::typing::{bare_keys, lookalikes};
-use crate::encoding;
 
 /// The inventory that skep reads if the user names none.
 pub const DEFAULT_PATH: &str = "inventory/cluster.yml";
@@ -115,7 +115,7 @@ pub(super) fn read_text(path: &Path, what: &str) -> Result<String, Diagnostic> {
         let help = format!("an inventory has at most {MAX_BYTES} bytes; is this the right file?");
         return Err(about(format!("the file has {length} bytes"), &help));
     }
-    let text = String::from_utf8(crate::user_file::read(path).map_err(cannot)?);
+    let text = String::from_utf8(skep_base::user_file::read(path).map_err(cannot)?);
     text.or_else(|other| encoding::decode(other.into_bytes())).map_err(|at| {
         about(format!("the file is not UTF-8 text (from byte {at} on)"), "save it as UTF-8 in your editor")
     })

@@ -22,6 +22,9 @@ pub use super::attached::{OwnTemplate, Templates};
 pub use super::authorities::Authorities;
 pub use super::boot::{Boot, RebootPolicy};
 use super::external_shares::OtherServer;
+use super::firewall::Firewall;
+use super::floating::Floating;
+use super::hardware::Hardware;
 pub use super::placed::{LocalFile, Placed};
 pub use super::plugins::{Plugin, PluginKind};
 
@@ -86,6 +89,27 @@ impl Inventory {
     /// Nodes that should be managers, in the order of the file.
     pub fn managers(&self) -> impl Iterator<Item = &Node> {
         self.nodes.iter().filter(|node| node.role == Role::Manager)
+    }
+
+    /// The key `ca`: certificate authorities that nodes and skep trust.
+    pub fn authorities(&self) -> &Authorities {
+        &self.swarm.authorities
+    }
+
+    /// The key `floating`.
+    pub fn floating(&self) -> &[Floating] {
+        &self.swarm.floating
+    }
+
+    /// The key `firewall`. None if it is off.
+    pub fn firewall(&self) -> Option<&Firewall> {
+        self.swarm.firewall.as_ref()
+    }
+
+    /// The keys `disks` and `devices` of a node.
+    pub fn hardware(&self, node: &NodeName) -> &Hardware {
+        static NONE: Hardware = Hardware { disks: BTreeMap::new(), devices: BTreeMap::new() };
+        self.swarm.hardware.get(node).unwrap_or(&NONE)
     }
 }
 
@@ -301,6 +325,9 @@ impl From<Owner> for String {
 }
 
 /// Options of the swarm itself.
+///
+/// Programs build an [`Inventory`] and a [`Node`] field by field, so these cannot get new fields. That is why the last
+/// four are stored here. Read them with the methods of [`Inventory`].
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Swarm {
     /// Networks from which Docker takes overlay networks. If empty: Docker's default, 10.0.0.0/8. Fixed when the swarm
@@ -318,13 +345,13 @@ pub struct Swarm {
     pub authorities: Authorities,
     /// The key `floating`.
     #[serde(skip)]
-    pub floating: Vec<super::floating::Floating>,
+    pub floating: Vec<Floating>,
     /// The key `firewall`.
     #[serde(skip)]
-    pub firewall: Option<super::firewall::Firewall>,
+    pub firewall: Option<Firewall>,
     /// The keys `disks` and `devices` of the nodes that have them.
     #[serde(skip)]
-    pub hardware: BTreeMap<NodeName, super::hardware::Hardware>,
+    pub hardware: BTreeMap<NodeName, Hardware>,
 }
 
 impl Swarm {

@@ -10,13 +10,13 @@ use std::fmt;
 use jiff::civil::Time;
 use secrecy::ExposeSecret;
 use serde::{Deserialize, Serialize};
+use skep_agent::host::Fault;
+use skep_base::user_file;
 
 pub use self::address::{Address, Service};
 pub use self::keys::{AddressKey, TargetKey, TargetKeys};
 use super::serve::{is_within, window};
 use super::{SecretError, SecretSource};
-use crate::host::Fault;
-use crate::user_file;
 
 /// The default of `messages_per_day`.
 pub const MESSAGES_PER_DAY: u32 = 30;
@@ -28,7 +28,7 @@ const VERSION: u32 = 1;
 pub struct Notify {
     /// Each of them gets every message.
     pub targets: Vec<Target<AddressSource>>,
-    /// What is called while the looks succeed.
+    /// What is called while the checks succeed.
     pub heartbeat: Option<AddressSource>,
     /// When warnings wait: `22:00-07:00`.
     pub quiet_hours: Option<String>,
@@ -57,7 +57,7 @@ pub enum Target<A = Address> {
 
 /// A command for `sh -c`.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ShellCommand(#[doc(hidden)] pub String);
+pub struct ShellCommand(pub String);
 
 /// [`Notify`] with its secrets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

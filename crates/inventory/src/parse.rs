@@ -237,13 +237,11 @@ const SYNONYMS: [(&str, &str); 21] = [
 ];
 
 /// Help for an unknown word. None if no word in `known` is close to it.
-#[doc(hidden)]
 pub fn did_you_mean(word: &str, known: &[&str]) -> Option<String> {
     suggestion(word, known).map(|meant| format!("did you mean `{meant}`?"))
 }
 
 /// The word in `known` that the user likely meant.
-#[doc(hidden)]
 pub fn suggestion<'a>(word: &str, known: &[&'a str]) -> Option<&'a str> {
     let synonym = SYNONYMS.iter().find(|(other, _)| *other == word).map(|(_, ours)| *ours);
     let closest = || similar::get_close_matches(word, known, 1, 0.6).first().copied();

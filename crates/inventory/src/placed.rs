@@ -5,12 +5,12 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
+use skep_agent::resource::file::sha256;
+use skep_base::encoding;
 
 use super::diagnostic::Diagnostic;
 use super::external_shares;
 use super::model::{NodeName, Owner, Position};
-use crate::encoding;
-use crate::resource::file::sha256;
 
 /// The folder on the nodes with logins for SMB shares.
 const CREDENTIALS: &str = "/etc/skep/credentials";

@@ -91,7 +91,7 @@ impl SecretSource {
             Self::Env(name) => {
                 std::env::var(name).map_err(|_| SecretError::NoVariable(name.clone()))?.into_bytes()
             }
-            Self::File(path) => crate::user_file::read(path)
+            Self::File(path) => skep_base::user_file::read(path)
                 .map_err(|cause| SecretError::NoFile { path: path.clone(), cause })?,
             Self::Command(command) => output_of(command).await?,
         };
@@ -101,9 +101,11 @@ impl SecretSource {
     /// The same, but all lines of a file.
     pub(super) async fn whole(&self) -> Result<SecretString, SecretError> {
         let Self::File(path) = self else { return self.resolve().await };
-        let bytes = crate::user_file::read(path)
+        let bytes = skep_base::user_file::read(path)
             .map_err(|cause| SecretError::NoFile { path: path.clone(), cause })?;
-        crate::encoding::decode(bytes).map(SecretString::from).map_err(|_| SecretError::Empty(self.clone()))
+        skep_base::encoding::decode(bytes)
+            .map(SecretString::from)
+            .map_err(|_| SecretError::Empty(self.clone()))
     }
 }
 

@@ -1,6 +1,5 @@
 //! Section `serve`: the manager that follows a repository and new images by itself.
 
-#[doc(hidden)]
 pub mod keys;
 mod page;
 mod repository;
@@ -12,13 +11,13 @@ use std::time::Duration;
 use jiff::civil::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use skep_base::duration;
 
 pub use page::{PAGE_PORT, PageForm, PageKeys, PagePolicy, PageProxyKeys};
 
 use super::forms::Paths;
 use super::model::NodeName;
 use super::{Entries, SecretSource, Spot};
-use crate::duration;
 
 /// Lets a manager deploy each push to a repository and new images, and watch the cluster. `skep up` installs `skep serve` there.
 #[derive(Debug, Clone, Default, PartialEq, Deserialize, JsonSchema)]
@@ -32,7 +31,7 @@ pub struct ServeKeys {
     #[serde(default, deserialize_with = "repository::read")]
     #[schemars(schema_with = "repository::schema")]
     pub repository: Option<Spot<RepositoryKeys>>,
-    /// How often it looks without a webhook, such as `30s`, `5m` or `1h`. Default: `5m`.
+    /// How often it polls without a webhook, such as `30s`, `5m` or `1h`. Default: `5m`.
     pub every: Option<Spot<String>>,
     /// What to do with a new image of a tag, by `STACK/SERVICE`. `*` stands for any characters. The longest pattern wins.
     #[serde(default)]
@@ -144,7 +143,7 @@ pub struct GitRepository {
 pub const PORT: u16 = 9327;
 
 impl ServePolicy {
-    /// The time between two looks without a webhook.
+    /// The time between two polls without a webhook.
     pub fn interval(&self) -> Duration {
         duration::read(&self.every).unwrap_or(Duration::from_secs(300))
     }

@@ -2,10 +2,11 @@
 
 use std::path::{Component, Path, PathBuf};
 
+use skep_agent::resource::exports;
+
 use super::model::{Inventory, Node, NodeName, Placed, Share, ShareMount};
 use super::nfs_options::address;
 use super::nfs4_path;
-use crate::resource::exports;
 
 /// Mount options that skep always sets. With them, a host boots even if the NFS server does not answer.
 const MOUNT_OPTIONS: &[&str] = &["_netdev", "nofail", "noatime"];

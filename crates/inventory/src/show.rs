@@ -81,9 +81,10 @@ pub fn show(file: &File, surroundings: &Surroundings) -> Yaml {
         serve,
         notify,
     } = &inventory;
-    let nodes = nodes.iter().zip(file.nodes()).map(|(one, (_, written))| {
-        (&one.name.0, node(one, written, file, super::hardware::of(&inventory, &one.name)))
-    });
+    let nodes = nodes
+        .iter()
+        .zip(file.nodes())
+        .map(|(one, (_, written))| (&one.name.0, node(one, written, file, inventory.hardware(&one.name))));
     let shares = shares
         .iter()
         .zip(file.shares.iter())

@@ -9,7 +9,6 @@ use std::collections::HashMap;
 
 use serde::{Deserialize, Serialize};
 
-#[doc(hidden)]
 pub use read::{Dialect, documents};
 pub(super) use read::{SYNTAX, repeated_key};
 pub(super) use scalar::scalar;
@@ -213,7 +212,6 @@ impl Yaml {
 }
 
 /// The items with each name once, at its first position. `join` gets two items of one name.
-#[doc(hidden)]
 pub fn joined<T>(
     items: impl IntoIterator<Item = T>,
     name: impl Fn(&T) -> Option<String>,

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Starts a lab node; written anew by `skep lab up`. Everything the node mounts and runs lives in namespaces of
+# Starts a lab node; written by `skep lab up`. Everything the node mounts and runs lives in namespaces of
 # this script, and the kernel ends it all with the script's end.
 set -eu
 export SYSTEMD_NSPAWN_API_VFS_WRITABLE=1 SYSTEMD_NSPAWN_LOCK=0 SYSTEMD_SECCOMP=0@ONLY_V2@

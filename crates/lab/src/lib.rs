@@ -9,8 +9,6 @@
 
 #![cfg_attr(not(test), warn(unused_crate_dependencies))]
 
-use skep_base::{atomic, words};
-
 mod arch;
 mod base;
 mod cgroup;

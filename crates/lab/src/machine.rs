@@ -15,6 +15,8 @@ use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use skep_base::words::shell_word;
+
 use super::arch::Arch;
 use super::command::short;
 use super::error::{LabError, at};
@@ -22,7 +24,6 @@ use super::network::{self, gateway, resolvers, veth};
 use super::node::{self, Unit};
 use super::state::{remove_file, with_suffix, write_atomically};
 use super::{cgroup, lock, process};
-use crate::words::shell_word;
 
 /// How long a machine may take until its sshd answers. On an idle computer, it takes a minute.
 pub(super) const BOOT_LIMIT: Duration = Duration::from_secs(15 * 60);
@@ -114,7 +115,7 @@ impl Unit<'_> {
         short("ip", &["link", "set", &tap, "master", &self.state().id.bridge(), "up"])?;
         let accelerator = accelerator::best(arch, self.base())?;
         let mut script =
-            String::from("#!/bin/sh\n# Starts a lab machine; written anew by `skep lab up`.\nset -eu\n");
+            String::from("#!/bin/sh\n# Starts a lab machine; written by `skep lab up`.\nset -eu\n");
         for group in groups {
             prefer(&group);
             script += &format!("echo 0 >{}/{}/cgroup.procs\n", group.display(), cgroup::LAUNCH);

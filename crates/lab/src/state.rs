@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use ipnet::Ipv4Net;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+use skep_base::atomic;
 
 use super::LabUser;
 use super::arch::Arch;
 use super::error::{LabError, at};
-use crate::atomic;
 
 /// Version of the state file.
 const VERSION: u32 = 1;

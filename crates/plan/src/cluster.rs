@@ -5,62 +5,47 @@
 
 pub mod advertise;
 pub mod backup;
-#[doc(hidden)]
 pub mod causes;
-#[doc(hidden)]
 pub mod certificate;
-#[doc(hidden)]
 pub mod data_path;
-#[doc(hidden)]
 pub mod disk;
 mod finding;
-#[doc(hidden)]
 pub mod floating;
-#[doc(hidden)]
 pub mod hardware;
 pub mod health;
 mod holdings;
 mod host;
-#[doc(hidden)]
 pub mod kept_labels;
 pub(crate) mod leaderless;
-#[doc(hidden)]
 pub mod local_files;
 pub(crate) mod lost;
 pub mod membership;
-#[doc(hidden)]
 pub mod new_address;
-#[doc(hidden)]
 pub mod obstacle;
 pub mod on_disk;
-#[doc(hidden)]
 pub mod open_hosts;
-#[doc(hidden)]
 pub mod placement;
 pub mod quorum;
-#[doc(hidden)]
 pub mod remedy;
 pub mod revisions;
 mod services;
-#[doc(hidden)]
 pub mod twins;
 mod view;
 pub mod volume_backups;
 pub mod volume_labels;
 pub mod waits;
 
-use crate::inventory::model::NodeName;
+use skep_inventory::model::NodeName;
 
 pub use finding::{Evidence, Finding, Severity};
 pub use holdings::Holdings;
 pub use host::Host;
 pub use obstacle::Obstacle;
-#[doc(hidden)]
 pub use obstacle::Obstacles;
 pub use services::Service;
 pub use view::{Choices, LocalHistory, View};
 
-pub use crate::docker::NODE_LABEL;
+pub use skep_docker::NODE_LABEL;
 
 /// Label of the swarm itself. It names the inventory that the swarm belongs to, and is set in the request that makes
 /// the swarm.
@@ -79,18 +64,16 @@ pub const AVAILABILITY_LABEL: &str = "skep.availability";
 pub const PORT: u16 = 2377;
 
 /// The name in the inventory that skep has labelled a member with.
-#[doc(hidden)]
-pub fn labelled_name(record: &crate::facts::SwarmNode) -> Option<&String> {
+pub fn labelled_name(record: &skep_agent::facts::SwarmNode) -> Option<&String> {
     record.labels.get(NODE_LABEL)
 }
 
 /// Whether skep has labelled a member with this name.
-pub(crate) fn is_labelled(record: &crate::facts::SwarmNode, name: &NodeName) -> bool {
+pub(crate) fn is_labelled(record: &skep_agent::facts::SwarmNode, name: &NodeName) -> bool {
     labelled_name(record) == Some(&name.0)
 }
 
 /// `n1, n2, n3`.
-#[doc(hidden)]
 pub fn join(names: &[NodeName]) -> String {
     names.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }

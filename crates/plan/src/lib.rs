@@ -2,13 +2,12 @@
 
 #![cfg_attr(not(test), warn(unused_crate_dependencies))]
 
-use skep_agent::{backup, facts, host, mask, resource};
-use skep_base::{subnets, words};
-use skep_docker as docker;
-use skep_inventory as inventory;
-
+// The crate `skep-world` depends on this one, so the tests here would get a second copy of all types from it.
 #[cfg(test)]
-#[path = "../../../tests/support/world.rs"]
+extern crate self as skep_plan;
+#[cfg(test)]
+#[expect(unreachable_pub, reason = "it is also a crate")]
+#[path = "../../../tests/world/world.rs"]
 mod world;
 
 pub mod cluster;

@@ -4,52 +4,41 @@
 //! `skep plan` prints a [`Plan`], `skep up` executes it and the journal records it.
 
 pub mod backup;
-#[doc(hidden)]
 pub mod bound;
 mod causes;
 mod clones;
 pub mod desire;
 mod draft;
 mod engine;
-#[doc(hidden)]
 pub mod firewall;
 mod first_login;
-#[doc(hidden)]
 pub mod floating;
-#[doc(hidden)]
 pub mod hardware;
 mod hooks;
 mod host;
 mod in_turn;
-#[doc(hidden)]
 pub mod layout;
 mod make;
-#[doc(hidden)]
 pub mod next_engine;
 mod own_units;
 pub mod placed;
 mod reboot;
 pub mod serve;
-#[doc(hidden)]
 pub mod shares;
 pub mod shutdown;
-#[doc(hidden)]
 pub mod storage;
 pub mod swarm;
 #[cfg(test)]
 mod systems;
-#[doc(hidden)]
 pub mod task_effect;
 pub mod templates;
 #[cfg(test)]
 mod tests;
 mod turns;
-#[doc(hidden)]
 pub mod underlay;
 pub mod undo;
 mod unmounted;
 pub mod upgrade;
-#[doc(hidden)]
 pub mod validate;
 pub mod volumes;
 mod wait_for_shares;
@@ -57,26 +46,22 @@ mod wait_for_shares;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
+use skep_agent::resource::{Change, Description, Effect, Kind, hook};
+use skep_inventory::model::NodeName;
 
 use crate::cluster::{Finding, Severity};
-use crate::inventory::model::NodeName;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::volumes::VolumeAction;
-use crate::resource::{Change, Description, Effect, Kind, hook};
 
 pub use clones::{CopiedMembership, Repair, repairs};
-#[doc(hidden)]
 pub use clones::{KEYS, NEW_MACHINE_ID};
-#[doc(hidden)]
 pub use engine::{obstacles, package_problem};
 pub use first_login::{FirstLogin, first_logins, passwords_owed};
-#[doc(hidden)]
 pub use first_login::{password_note, password_that_stays};
 pub use hooks::CONTROLLER;
 pub use make::make;
 pub use reboot::due as reboots_due;
 pub use turns::{Exclusion, Turn, Turns};
-#[doc(hidden)]
 pub use validate::nothing_to_keep;
 
 /// Version of the plan's JSON form. Raise it when an old reader would misread a new plan.
@@ -100,7 +85,6 @@ pub struct Plan {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub origins: Vec<Origin>,
     /// What happens to the services whose tasks stop. The gate adds it.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub interruptions: Vec<task_effect::Interruption>,
 }

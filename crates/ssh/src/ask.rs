@@ -6,9 +6,8 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use secrecy::SecretString;
+use skep_agent::host::locked;
 use tokio::time::{Instant, sleep_until};
-
-use crate::host::locked;
 
 /// A question that only the user can answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,7 +25,6 @@ pub type AskSecret = Arc<dyn Fn(Question) -> BoxFuture<'static, Option<SecretStr
 
 /// Asks the user during one login, if anybody can be asked.
 #[derive(Clone, Copy)]
-#[doc(hidden)]
 pub struct SecretPrompt<'a> {
     pub(crate) ask: Option<&'a AskSecret>,
     pub(crate) patience: &'a LoginTimer,

@@ -19,6 +19,7 @@ use russh::keys::agent::AgentIdentity;
 use russh::keys::agent::client::AgentClient;
 use russh::{MethodKind, MethodSet};
 use secrecy::SecretString;
+use skep_base::words::count;
 use tokio::net::UnixStream;
 
 use super::ask::SecretPrompt;
@@ -26,7 +27,6 @@ use super::error::{ConnectFailure, is_expired};
 use super::handler::{ConnectionState, Watcher};
 use super::identity::Identities;
 use super::target::Target;
-use crate::words::count;
 use attempt::{Tried, outcome};
 use offer::{Credential, Holdings, PasswordFrom, credentials};
 use refusal::Remedy;

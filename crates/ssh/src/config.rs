@@ -20,12 +20,12 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use secrecy::SecretString;
+use skep_agent::host::locked;
+use skep_agent::resource::Problem;
+use skep_inventory::model::{Jump, Login};
 use tokio::sync::OnceCell;
 
 use super::target::{Route, Target};
-use crate::host::locked;
-use crate::inventory::model::{Jump, Login};
-use crate::resource::Problem;
 use files::Files;
 use program::SshProgram;
 use settings::{Proxy, Settings};

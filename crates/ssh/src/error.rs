@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use skep_agent::host::Fault;
+use skep_base::words::list;
 use thiserror::Error;
 
 use super::auth::{self, Attempt};
 use super::known_hosts::KnownHostsError;
 use super::target::{Route, Target, UnknownKey};
-use crate::host::Fault;
-use crate::words::list;
 
 /// A failed connection: to which host, why, and what to do about it.
 #[derive(Debug, Error)]

@@ -193,7 +193,6 @@ impl Exit {
 
 /// The last bytes of a stream, shared between the code that adds to them and the code that reads them.
 #[derive(Debug, Clone, Default)]
-#[doc(hidden)]
 pub struct Tail(watch::Sender<Kept>);
 
 #[derive(Debug, Default)]
@@ -204,7 +203,7 @@ struct Kept {
 }
 
 impl Tail {
-    #[doc(hidden)]
+    /// Adds output, and drops the oldest.
     pub fn push(&self, data: &[u8]) {
         self.0.send_modify(|kept| {
             kept.written += data.len() as u64;
@@ -213,12 +212,12 @@ impl Tail {
         });
     }
 
-    #[doc(hidden)]
+    /// The output that is kept.
     pub fn text(&self) -> String {
         String::from_utf8_lossy(&self.0.borrow().last).into_owned()
     }
 
-    #[doc(hidden)]
+    /// Waits for more than `beyond` bytes in all. Returns their number, and the output that is kept.
     pub async fn beyond(&self, beyond: u64) -> (u64, String) {
         let mut changes = self.0.subscribe();
         let kept = changes.wait_for(|kept| kept.written > beyond).await.expect("`self` is the sender");

@@ -28,7 +28,7 @@ pub enum ExecError {
     NoStatus(Option<String>),
     /// This command has not ended within this time. It may still be running.
     #[error(
-        "{0} has not ended within {seconds} s; a worn card or a full disk can cause this: look at \
+        "{0} has not ended within {seconds} s; a worn SD card or a full disk can cause this: look at \
          `dmesg | tail` and `df -h` there",
         seconds = .1.as_secs()
     )]
@@ -42,7 +42,6 @@ pub enum ExecError {
 }
 
 /// The reason in parentheses, if it is known.
-#[doc(hidden)]
 pub fn because(text: &Option<String>) -> String {
     text.as_ref().map(|text| format!(" ({text})")).unwrap_or_default()
 }

@@ -4,12 +4,12 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use russh::client::{self, DisconnectReason};
 use russh::keys::{PublicKey, PublicKeyOrCertificate};
+use skep_agent::host::locked;
 
 use super::error::ConnectFailure;
 use super::host_key::{HostKeyPolicy, Trust};
 use super::listen::{self, Ports};
 use super::quick_ack::Acknowledgement;
-use crate::host::locked;
 
 /// What one connection has shown so far. Shared between the connection's task and the code that waits for it.
 #[derive(Debug, Clone, Default)]

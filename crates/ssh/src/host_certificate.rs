@@ -3,11 +3,11 @@
 use jiff::Timestamp;
 use russh::keys::ssh_key::certificate::CertType;
 use russh::keys::{Algorithm, Certificate, HashAlg};
+use skep_base::glob::glob_matches;
 use thiserror::Error;
 
 use super::host_key::describe;
 use super::known_hosts::{HostRecords, KnownLine};
-use crate::glob::glob_matches;
 
 /// Why a certificate does not prove a host's name.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]

@@ -1,14 +1,14 @@
 //! Decides whether to trust the key or the certificate that a host offers.
 
 use russh::keys::{Algorithm, Certificate, EcdsaCurve, HashAlg, PublicKey};
+use skep_agent::host::unix_ms;
+use skep_base::glob::glob_matches;
 
 use super::error::ConnectFailure;
 use super::handler::printable;
 use super::host_certificate;
 use super::known_hosts::{HostRecords, KnownHostsError, KnownLine, Verdict};
 use super::target::{NewHostKeys, Options, Target, UnknownKey};
-use crate::glob::glob_matches;
-use crate::host::unix_ms;
 
 /// What to trust on one connection.
 #[derive(Debug, Clone)]

@@ -15,10 +15,10 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
 use russh::keys::Certificate;
+use skep_agent::host::locked;
 
 use super::auth::Penalties;
 use super::target::{Target, WhichAgent};
-use crate::host::locked;
 use certificate::{certificate_path, read_certificate};
 use typed_passwords::TypedPasswords;
 
@@ -36,7 +36,7 @@ pub struct Identities {
     ssh_dir: Option<PathBuf>,
     agent_socket: Option<PathBuf>,
     files: Mutex<HashMap<PathBuf, Arc<KeyFile>>>,
-    #[doc(hidden)]
+    /// What the user has typed in this run, so that skep asks only once.
     pub passwords: TypedPasswords,
     /// What this user's failed logins have cost.
     pub(super) penalties: Penalties,
@@ -59,7 +59,6 @@ impl Identities {
     }
 
     /// Counts failed logins in `folder`, so that several runs together stay below the limit of a server.
-    #[doc(hidden)]
     pub fn with_penalties_in(self, folder: PathBuf) -> Self {
         Self { penalties: Penalties::shared_in(folder), ..self }
     }
@@ -74,7 +73,6 @@ impl Identities {
     }
 
     /// The key files for a host: those named for it. If there are none, the usual ones that exist.
-    #[doc(hidden)]
     pub fn key_files(&self, named: &[PathBuf]) -> Vec<(PathBuf, Arc<KeyFile>)> {
         let paths = if named.is_empty() { self.usual_files() } else { named.to_vec() };
         paths.into_iter().map(|path| (path.clone(), self.load(path))).collect()

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared};
+use skep_agent::host::locked;
 use tokio::time::Instant;
 
 use super::connect::connect;
 use super::error::ConnectError;
 use super::session::Session;
 use super::target::{Options, Target};
-use crate::host::locked;
 
 /// How long a failure is reused for other hosts behind the same jump host. They need not each wait for a jump host that
 /// is off. Shorter than the pause before a host is tried again.

@@ -143,7 +143,7 @@ pub(crate) fn replace_host_keys(
                 text += &line(&names.written(hash)?, key, missing_newline);
             }
         }
-        if text == before { Ok(()) } else { crate::atomic::replace(path, &text) }
+        if text == before { Ok(()) } else { skep_base::atomic::replace(path, &text) }
     };
     replace().map_err(|source| failed(path, "write", source))
 }

@@ -6,9 +6,6 @@
 
 #![cfg_attr(not(test), warn(unused_crate_dependencies))]
 
-use skep_agent::{facts, host, resource};
-use skep_base::{atomic, glob, words};
-use skep_inventory as inventory;
 // Only for its features, with which russh reads encrypted keys.
 use pkcs8 as _;
 
@@ -20,7 +17,6 @@ pub mod dialogue;
 mod error;
 mod exec;
 mod exec_error;
-#[doc(hidden)]
 pub mod fuzzing;
 mod handler;
 mod host_certificate;
@@ -43,11 +39,9 @@ pub use auth::{Attempt, PasswordStanding};
 pub use config::{Given, SshConfig};
 pub use connect::{connect, replace_host_keys};
 pub use error::{ConnectError, ConnectFailure, Unreachable};
-#[doc(hidden)]
 pub use exec::Tail;
 pub use exec::{Exec, Exit, ExitStatus, Stdin, Stdout};
 pub use exec_error::ExecError;
-#[doc(hidden)]
 pub use exec_error::because;
 pub use host_preview::{HostKey, HostPreview, glimpse};
 pub use identity::Identities;

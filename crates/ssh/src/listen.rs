@@ -7,11 +7,11 @@ use std::sync::{Arc, Mutex};
 
 use russh::client::{Handle, Msg};
 use russh::{Channel, ChannelMsg};
+use skep_agent::host::locked;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::sync::mpsc;
 
 use super::handler::Watcher;
-use crate::host::locked;
 
 const LOOPBACK: &str = "127.0.0.1";
 

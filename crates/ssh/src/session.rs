@@ -51,7 +51,6 @@ impl Session {
     }
 
     /// Whether the login needed no password.
-    #[doc(hidden)]
     pub fn is_opened_by_key(&self) -> bool {
         self.admission.by_key
     }
@@ -65,7 +64,6 @@ impl Session {
     }
 
     /// The host's key, in the format of [`unpinned`](Self::unpinned).
-    #[doc(hidden)]
     pub fn host_key(&self) -> Option<String> {
         let mut key = self.seen.host_key()?;
         key.set_comment("");
@@ -73,7 +71,6 @@ impl Session {
     }
 
     /// The password that opened this session. None if a key did.
-    #[doc(hidden)]
     pub fn password(&self) -> Option<secrecy::SecretString> {
         self.seen.password()
     }

@@ -7,13 +7,13 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
 use secrecy::SecretString;
+use skep_agent::host::locked;
 
 use super::ask::AskSecret;
 use super::error::ConnectError;
 use super::identity::Identities;
 use super::jump::Jumps;
 use super::known_hosts::Names;
-use crate::host::locked;
 
 /// One host and the login on it. [`SshConfig`](super::SshConfig) fills it in as the user's own `ssh` would.
 #[derive(Debug, Clone, Default)]

@@ -1,22 +1,58 @@
-//! What runs on a swarm: compose files, volumes, and the judgement of services. Also the events of a run.
+//! Reads the compose files of stacks and plans what the swarm needs to match them.
+//!
+//! [`load`] reads the files as one project, [`convert`] turns it into the engine's specifications, and [`plan`]
+//! compares these with the swarm. Only [`load`] and [`login`] read files or start programs.
 
 #![cfg_attr(not(test), warn(unused_crate_dependencies))]
 
-use skep_agent::{backup, facts, host, mask, resource};
-use skep_base::{encoding, user_file, words};
-use skep_docker as docker;
-use skep_inventory as inventory;
-use skep_plan::{cluster, plan, rules};
-use skep_registry as registry;
+pub mod addresses;
+pub mod compare;
+pub mod config;
 
-#[cfg(test)]
-#[expect(dead_code, reason = "the tests of other crates use the rest")]
-#[path = "../../../tests/support/world.rs"]
-mod world;
-
-pub mod deployment;
-pub mod event;
-pub mod gate;
-pub mod stack;
+pub mod converge;
+pub mod convert;
+pub mod devices;
+pub mod disks;
+pub mod health;
+pub mod hosts;
+pub mod image;
+pub mod image_needs;
+pub mod image_store;
+pub mod kept_plugins;
+pub mod listeners;
+pub mod load;
+pub mod local_files;
+pub mod login;
+pub mod networks;
+pub mod pins;
+pub mod placed;
+pub mod placement;
+pub mod plan;
+pub mod plugins;
+pub mod program;
+pub mod pushed;
+pub mod replaced_images;
+pub mod share_users;
+pub mod source;
+pub mod spread;
+pub mod tasks;
+pub mod trial;
+pub mod troubles;
 pub mod volumes;
-pub mod watch;
+
+mod check;
+pub mod env_file;
+mod features;
+pub mod ledger;
+mod long_form;
+mod merge;
+mod observed;
+mod ports;
+pub mod recovery;
+mod replicas;
+mod scalar;
+mod units;
+pub mod unmatched;
+mod variables;
+mod volume_faults;
+pub mod writers;

@@ -9,7 +9,6 @@ mod message;
 mod request;
 pub(crate) mod rules;
 mod send;
-#[doc(hidden)]
 pub mod signature;
 pub(crate) mod standard_webhooks;
 mod state;
@@ -22,16 +21,16 @@ use std::path::Path;
 use futures_util::future::{join, join_all};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use skep_base::words::count;
+use skep_inventory::notify::{NotifySettings, Target};
+use skep_watch::details::WatcherNote;
+use skep_watch::{Look, Problem};
 
 use self::message::{Message, MessageKind};
 use self::request::Envelope;
 use self::rules::{HOUR, Level, MINUTE};
 use self::send::Failure;
 use self::state::{State, StateFile, outbox_name};
-use crate::inventory::notify::{NotifySettings, Target};
-use crate::watch::details::WatcherNote;
-use crate::watch::{Look, Problem};
-use crate::words::count;
 
 /// The time between two heartbeats, and the longest between two tries of a message.
 const INTERVAL: i64 = 5 * MINUTE;

@@ -31,6 +31,8 @@ mod text;
 
 use std::io;
 
+use skep_event::Event;
+
 pub use activity::Activity;
 pub use audits::{explanation, list as explanations, page as audit_page};
 pub use errors::{Level, error, fault, finding};
@@ -39,11 +41,7 @@ pub use printer::{Printer, Verbosity};
 pub use status::{STATUS_VERSION, Status, status};
 pub use surface::{Surface, Symbols, Tone};
 pub use table::{Cell, Table};
-#[doc(hidden)]
 pub use text::printable;
-
-use crate::audit;
-use crate::event::Event;
 
 /// Shows the events of a run.
 ///
@@ -56,7 +54,7 @@ pub trait Reporter {
     fn status(&mut self, status: &Status);
 
     /// Shows the result of an audit. `since` has the changes since an earlier audit.
-    fn audit(&mut self, report: &audit::Report, since: Option<&audit::Changes>);
+    fn audit(&mut self, report: &skep_audit::Report, since: Option<&skep_audit::Changes>);
 
     /// Calls `ask`, which may write to the terminal and read from it. Live lines are not redrawn in the meantime.
     fn pause(&mut self, ask: &mut dyn FnMut()) {

@@ -12,15 +12,15 @@ mod token;
 
 use std::sync::Arc;
 
+use skep_watch::details::LogLine;
+
 pub use access::{Access, TrustedProxy};
-#[doc(hidden)]
 pub use connections::accept;
 pub use token::Token;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 
 use crate::report::Overview;
-use crate::watch::details::LogLine;
 
 /// What connects the page with the loop that looks at the cluster.
 #[derive(Debug)]

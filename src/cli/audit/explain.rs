@@ -1,10 +1,10 @@
 //! `skep audit --explain`: explains a check. Connects to no host.
 
 use serde_json::json;
+use skep_audit::{CHECKS, Check};
+use skep_inventory::suggestion;
+use skep_view::report::{explanation, explanations};
 
-use crate::audit::{self, CHECKS, Check};
-use crate::inventory::suggestion;
-use crate::report::{explanation, explanations};
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
@@ -12,7 +12,7 @@ use crate::run::options::Common;
 pub(super) fn run(common: &Common, sought: Option<&str>) -> Result<u8, Failure> {
     let printer = common.printer();
     let checks = match sought {
-        Some(id) => &[audit::check(id).ok_or_else(|| unknown(id))?][..],
+        Some(id) => &[skep_audit::check(id).ok_or_else(|| unknown(id))?][..],
         None => CHECKS,
     };
     match sought {

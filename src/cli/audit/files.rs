@@ -5,11 +5,12 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
-use crate::apply::state_dir;
-use crate::atomic;
-use crate::audit::{CHECKS, Changes, Report};
+use skep_audit::{CHECKS, Changes, Report};
+use skep_base::atomic;
+use skep_exec::apply::state_dir;
+use skep_view::report::audit_page;
+
 use crate::cli::audit::Audit;
-use crate::report::audit_page;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::shared_reporter::SharedReporter;

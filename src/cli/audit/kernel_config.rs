@@ -4,14 +4,14 @@ use std::io::Read;
 use std::path::Path;
 
 use flate2::read::MultiGzDecoder;
+use skep_audit::kernel::{ConfigError, judge_file};
+use skep_audit::{AuditedNode, Report};
+use skep_inventory::model::{NodeName, Role};
+use skep_plan::cluster::Severity;
+use skep_view::report;
 
 use super::files::AuditFiles;
-use crate::audit::kernel::{ConfigError, judge_file};
-use crate::audit::{AuditedNode, Report};
 use crate::cli::audit::Audit;
-use crate::cluster::Severity;
-use crate::inventory::model::{NodeName, Role};
-use crate::report;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::shared_reporter::SharedReporter;
@@ -38,7 +38,7 @@ pub(super) fn run(common: &Common, command: &Audit, path: &Path) -> Result<u8, F
 
 /// The text of a file, which may be compressed like /proc/config.gz.
 fn read(path: &Path) -> std::io::Result<String> {
-    let mut bytes = crate::user_file::read(path)?;
+    let mut bytes = skep_base::user_file::read(path)?;
     if bytes.starts_with(&[0x1f, 0x8b]) {
         MultiGzDecoder::new(std::mem::take(&mut bytes).as_slice()).read_to_end(&mut bytes)?;
     }

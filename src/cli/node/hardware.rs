@@ -3,13 +3,12 @@
 use std::path::Path;
 
 use serde::Serialize;
+use skep_agent::host::Fault;
+use skep_agent::resource::disk::probe::{Block, LSBLK};
+use skep_event::Command;
+use skep_exec::fleet::HostSession;
+use skep_view::report::{Table, error};
 
-use crate::event::Command;
-use crate::fleet::HostSession;
-use crate::host::Fault;
-use crate::inventory::hardware;
-use crate::report::{Table, error};
-use crate::resource::disk::probe::{Block, LSBLK};
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::options::Common;
@@ -49,7 +48,7 @@ pub(super) async fn run(common: &Common) -> Result<u8, Failure> {
                 );
             }
             Ok((disks, devices)) => {
-                let listed = &hardware::of(&inventory, &node).devices;
+                let listed = &inventory.hardware(&node).devices;
                 let (known, new): (Vec<_>, Vec<_>) = devices
                     .into_iter()
                     .partition(|path| listed.values().any(|own| Path::new(path).starts_with(own)));

@@ -4,19 +4,19 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use serde_json::json;
+use skep_agent::host::Fault;
+use skep_base::words::rough_time;
+use skep_exec::apply::ledger;
+use skep_exec::apply::stack::Manager;
+use skep_stack::health::ServiceHealth;
+use skep_stack::ledger::{ImageState, Ledger, Standing};
+use skep_stack::plan::Observed;
+use skep_view::report::{Cell, Surface, Table, Tone};
 
 use super::{Sessions, shown};
-use crate::apply::ledger;
-use crate::apply::stack::Manager;
-use crate::host::Fault;
-use crate::report::{Cell, Surface, Table, Tone};
 use crate::run::failure::Failure;
 use crate::run::{Run, exit};
 use crate::serve::control::{self, Instance};
-use crate::stack::health::ServiceHealth;
-use crate::stack::ledger::{ImageState, Ledger, Standing};
-use crate::stack::plan::Observed;
-use crate::words::rough_time;
 
 /// One line of the status. A bad one makes the command fail.
 struct StatusLine {
@@ -108,12 +108,12 @@ fn about_instance(node: &str, instance: &Result<Instance, Fault>, ledger: Option
     let is_known =
         |text: String| failed.is_some_and(|commit| text.starts_with(&format!("commit {:.7}", commit.id)));
     match (&last.any, &last.acting) {
-        (None, _) => line(node, Tone::Dim, "has started, and is looking"),
+        (None, _) => line(node, Tone::Dim, "has started, and is polling"),
         (Some(look), _) if !look.event.went_well() && !is_known(look.event.to_string()) => {
-            line(node, Tone::Bad, format!("its look failed {}\n{}", ago(look.at), look.event))
+            line(node, Tone::Bad, format!("its poll failed {}\n{}", ago(look.at), look.event))
         }
         (Some(_), Some(acting)) => line(node, Tone::Good, format!("stands by for {acting}")),
-        (Some(look), None) => line(node, Tone::Good, format!("acts; it looked {}", ago(look.at))),
+        (Some(look), None) => line(node, Tone::Good, format!("acts; it polled {}", ago(look.at))),
     }
 }
 
@@ -125,7 +125,7 @@ fn about_head(head: &Result<(u8, String), Fault>, ledger: &Ledger) -> Option<Sta
         Ok((exit::OK, id)) => Some(line(
             format!("commit {id:.7}"),
             Tone::Warn,
-            "is new; `skep serve now` does not wait for the next look",
+            "is new; `skep serve now` does not wait for the next poll",
         )),
         Ok((_, why)) => Some(unknown(why)),
         Err(fault) => Some(unknown(&Failure::from(fault.clone()).text())),

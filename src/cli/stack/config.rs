@@ -2,20 +2,20 @@
 
 use clap::{Args, ValueEnum};
 use serde_json::json;
+use skep_base::words::count;
+use skep_inventory::Diagnostic;
+use skep_inventory::{Inventory, Severity};
+use skep_stack::config::config;
+use skep_stack::convert::convert;
+use skep_stack::load::load;
+use skep_stack::writers;
 
-use crate::inventory::Diagnostic;
-use crate::inventory::{Inventory, Severity};
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::{self, load_without_files};
 use crate::run::options::Common;
 use crate::run::stack::options::Sources;
 use crate::run::stack::project::{request, told, with_devices};
-use crate::stack::config::config;
-use crate::stack::convert::convert;
-use crate::stack::load::load;
-use crate::stack::writers;
-use crate::words::count;
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Check {

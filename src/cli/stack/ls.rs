@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use serde::Serialize;
+use skep_event::Command;
+use skep_stack::health::{Condition, ServiceHealth};
+use skep_view::report::{Cell, Level, Table, Tone, finding};
 
-use crate::event::Command;
-use crate::report::{Cell, Level, Table, Tone, finding};
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::manager;
 use crate::run::options::Common;
 use crate::run::stack::outdated::{self, Outdated};
 use crate::run::{Run, exit};
-use crate::stack::health::{Condition, ServiceHealth};
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Ls {

@@ -1,19 +1,19 @@
 //! `skep stack ps`: lists the tasks of a stack.
 
 use serde_json::{Value, json};
+use skep_base::words::rough_time;
+use skep_docker::{Node, Service, Task};
+use skep_event::Command;
+use skep_stack::image::without_digest;
+use skep_stack::plan::of_stack;
+use skep_stack::tasks::{cause, has_ended, is_down, name, task_name};
+use skep_view::report::{Cell, Table, Tone};
 
-use crate::docker::{Node, Service, Task};
-use crate::event::Command;
-use crate::report::{Cell, Table, Tone};
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::manager;
 use crate::run::options::Common;
 use crate::run::{Run, exit};
-use crate::stack::image::without_digest;
-use crate::stack::plan::of_stack;
-use crate::stack::tasks::{cause, has_ended, is_down, name, task_name};
-use crate::words::rough_time;
 
 pub(super) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;

@@ -6,16 +6,19 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
+use skep_agent::backup::folders::is_folder;
+use skep_agent::backup::places::repository_parts;
+use skep_base::words::small_size;
+use skep_event::Command;
+use skep_exec::apply::backup::write_part;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
+use skep_view::report::{Printer, Table};
+use skep_volumes::restore::{Restore, Route, source_of};
+use skep_volumes::snapshots::Listed;
 use tokio::io::AsyncWriteExt;
 
 use super::WhichBackup;
-use crate::apply::backup::write_part;
-use crate::backup::folders::is_folder;
-use crate::backup::places::repository_parts;
-use crate::cluster::Finding;
-use crate::event::Command;
-use crate::inventory::model::NodeName;
-use crate::report::{Printer, Table};
 use crate::run::failure::Failure;
 use crate::run::inputs::choices;
 use crate::run::options::Common;
@@ -24,9 +27,6 @@ use crate::run::volume::catalog::{self, Wanted};
 use crate::run::volume::{restore, with_backups};
 use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
-use crate::volumes::restore::{Restore, Route, source_of};
-use crate::volumes::snapshots::Listed;
-use crate::words::small_size;
 
 /// What happens with the files.
 pub(super) enum Use {

@@ -3,17 +3,22 @@
 use std::collections::BTreeMap;
 
 use serde_json::json;
+use skep_agent::backup::Snapshot;
+use skep_agent::backup::folders::is_folder;
+use skep_base::words::{list, shortened, small_size};
+use skep_docker::Service;
+use skep_event::Command;
+use skep_exec::apply::backup::counted;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::volume_backups::{age, shrunk};
+use skep_plan::cluster::{Finding, Obstacle};
+use skep_view::report::{Cell, Level, Table, Tone, finding};
+use skep_volumes::folders::{self, is_unchosen};
+use skep_volumes::listing::{Row, RowState, doubled, missed, rows};
+use skep_volumes::snapshots::Listed;
+use skep_volumes::{Catalog, Repositories};
 
 use super::WhichBackup;
-use crate::apply::backup::counted;
-use crate::backup::Snapshot;
-use crate::backup::folders::is_folder;
-use crate::cluster::volume_backups::{age, shrunk};
-use crate::cluster::{Finding, Obstacle};
-use crate::docker::Service;
-use crate::event::Command;
-use crate::inventory::model::NodeName;
-use crate::report::{Cell, Level, Table, Tone, finding};
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::options::Common;
@@ -21,11 +26,6 @@ use crate::run::volume::backups::{Backups, target};
 use crate::run::volume::catalog::{self, Sizes, Wanted};
 use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
-use crate::volumes::folders::{self, is_unchosen};
-use crate::volumes::listing::{Row, RowState, doubled, missed, rows};
-use crate::volumes::snapshots::Listed;
-use crate::volumes::{Catalog, Repositories};
-use crate::words::{list, shortened, small_size};
 
 pub(super) async fn run(common: &Common, volume: Option<&str>, which: &WhichBackup) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;

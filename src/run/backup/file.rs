@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use age::secrecy::{ExposeSecret, SecretString};
 use age::{Decryptor, Encryptor, Identity, Recipient};
+use skep_plan::cluster::backup::{Manifest, VERSION};
 
-use crate::cluster::backup::{Manifest, VERSION};
 use crate::run::failure::Failure;
 use crate::run::hidden_input::read_line;
 
@@ -170,7 +170,7 @@ pub(crate) fn open(path: &Path, identity: Option<&PathBuf>) -> Result<Backup, Fa
     if size > MOST {
         return Err(about(format!("it is larger than {} MiB", MOST >> 20)));
     }
-    let content = crate::user_file::read(path).map_err(|error| about(error.to_string()))?;
+    let content = skep_base::user_file::read(path).map_err(|error| about(error.to_string()))?;
     decrypt(&content, &path.to_string_lossy(), identity)
 }
 
@@ -242,8 +242,9 @@ impl age::Callbacks for Asking {
 
 #[cfg(test)]
 mod tests {
+    use skep_plan::cluster::Holdings;
+
     use super::*;
-    use crate::cluster::Holdings;
 
     fn backup() -> Backup {
         let manifest = Manifest {

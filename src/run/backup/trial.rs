@@ -2,14 +2,15 @@
 
 use std::path::PathBuf;
 
-use crate::apply;
-use crate::cluster::backup::Manifest;
-use crate::engine::Engine;
-use crate::event::Command;
-use crate::inventory::model::NodeName;
-use crate::lab::{self, Lab, Spec};
-use crate::plan::swarm::rescue;
-use crate::resource::packages::version::is_older;
+use skep_agent::resource::packages::version::is_older;
+use skep_engine::Engine;
+use skep_event::Command;
+use skep_exec::apply;
+use skep_inventory::model::NodeName;
+use skep_lab::{Lab, Spec};
+use skep_plan::cluster::backup::Manifest;
+use skep_plan::plan::swarm::rescue;
+
 use crate::run::backup::file::Backup;
 use crate::run::backup::start;
 use crate::run::exit;
@@ -24,10 +25,10 @@ const ADDRESS: &str = "ip addr add \"$1/32\" dev \"$(ip -o route show default | 
 
 /// Restores the backup on a throwaway node, and removes the node again.
 pub(super) async fn run(common: &Common, backup: &Backup) -> Result<u8, Failure> {
-    if let Some(reason) = lab::unavailable() {
+    if let Some(reason) = skep_lab::unavailable() {
         return Err(Failure::failed(format!("this computer cannot run throwaway nodes: {reason}")));
     }
-    if !lab::missing().is_empty() {
+    if !skep_lab::missing().is_empty() {
         return Err(Failure::failed("this computer lacks packages that throwaway nodes need")
             .help("`skep lab up` installs them; `skep lab down` removes its nodes"));
     }
@@ -49,8 +50,8 @@ pub(super) async fn run(common: &Common, backup: &Backup) -> Result<u8, Failure>
 
 fn boot(spec: &Spec, address: &str) -> Result<Lab, Failure> {
     // This computer may have no sources for the release with the closest engine.
-    let lab = lab::up(spec, &mut |_| {})
-        .or_else(|_| lab::up(&Spec { release: None, ..spec.clone() }, &mut |_| {}))?;
+    let lab = skep_lab::up(spec, &mut |_| {})
+        .or_else(|_| skep_lab::up(&Spec { release: None, ..spec.clone() }, &mut |_| {}))?;
     let added = lab.enter("n1", &["sh", "-c", ADDRESS, "sh", address])?;
     if added.status.success() {
         return Ok(lab);

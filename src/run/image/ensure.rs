@@ -1,17 +1,18 @@
 //! The step before tasks stop outside a deploy: every node that may run a service has its image, or can get it.
 
+use skep_agent::host::{Fault, locked};
+use skep_docker::Service;
+use skep_exec::apply::stack::Manager;
+use skep_inventory::model::NodeName;
+use skep_stack::image_needs::{Need, Needs, nodes_of};
+use skep_stack::login::Logins;
+use skep_stack::plan::{Observed, StackPlan};
+use skep_view::report::{Level, finding};
+
 use super::{pull, transfer};
-use crate::apply::stack::Manager;
-use crate::docker::Service;
-use crate::host::{Fault, locked};
-use crate::inventory::model::NodeName;
-use crate::report::{Level, finding};
 use crate::run::failure::Failure;
 use crate::run::manager;
 use crate::run::workflow::Workflow;
-use crate::stack::image_needs::{Need, Needs, nodes_of};
-use crate::stack::login::Logins;
-use crate::stack::plan::{Observed, StackPlan};
 
 /// Gives images to the nodes that need them.
 ///
@@ -61,9 +62,10 @@ fn needs_of(swarm: &Observed, which: impl Fn(&NodeName) -> bool) -> Needs {
     let mut needs = Needs::new();
     for service in &swarm.services {
         let spec = Service(service).spec().0;
-        let mut need = Need::of(spec, swarm);
+        let mut need = Need::of(skep_docker::Spec(spec), swarm);
         need.allowed.retain(&which);
-        Need { candidates: &need.allowed & &nodes_of(service, swarm), ..need }.add_to(&mut needs, spec);
+        Need { candidates: &need.allowed & &nodes_of(Service(service), swarm), ..need }
+            .add_to(&mut needs, skep_docker::Spec(spec));
     }
     needs
 }

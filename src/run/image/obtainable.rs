@@ -3,18 +3,18 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
+use skep_base::fetch::Cause;
+use skep_exec::apply::stack::Manager;
+use skep_exec::download::Mode;
+use skep_gate::ImageQuestion;
+use skep_inventory::model::NodeName;
+use skep_stack::image::Image;
+use skep_stack::image_store::Store;
+use skep_stack::login::Logins;
 
 use super::resolve::registries;
 use super::{ask_engines, reach, stored};
-use crate::apply::stack::Manager;
-use crate::download::Mode;
-use crate::gate::ImageQuestion;
-use crate::inventory::model::NodeName;
-use crate::registry::Cause;
 use crate::run::workflow::Workflow;
-use crate::stack::image::Image;
-use crate::stack::image_store::Store;
-use crate::stack::login::Logins;
 
 /// Why nodes cannot get images, by node and image. Nothing is known of a node that does not answer.
 pub(crate) async fn obstacles(

@@ -3,24 +3,24 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use skep_agent::host::Fault;
+use skep_base::words::{list, size};
+use skep_docker::engine_architecture;
+use skep_engine::{Api, SOCKET};
+use skep_event::Event;
+use skep_exec::apply::millis;
+use skep_exec::download::{Delivery, limited};
+use skep_exec::fleet::HostSession;
+use skep_inventory::model::NodeName;
+use skep_stack::image_needs::Need;
+use skep_stack::login::Logins;
+use skep_stack::plan::advice;
+use skep_view::report::{Level, finding};
+
 use super::free;
 use super::transfer::Transfer;
-use crate::apply::millis;
-use crate::docker::engine_architecture;
-use crate::download::{Delivery, limited};
-use crate::engine::{Api, SOCKET};
-use crate::event::Event;
-use crate::fleet::HostSession;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::report::{Level, finding};
 use crate::run::failure::Failure;
 use crate::run::workflow::Workflow;
-use crate::stack::image_needs::Need;
-use crate::stack::login::Logins;
-use crate::stack::plan::advice;
-
-use crate::words::{list, size};
 
 /// About how much larger layers are on a disk than compressed.
 const UNPACKED: u64 = 3;

@@ -6,27 +6,27 @@ use std::path::Path;
 use std::process::{Command as Program, Stdio};
 
 use serde_json::Value;
+use skep_base::words::list;
+use skep_docker::{Config, Platform, Spec, id};
+use skep_engine::Error;
+use skep_event::Command;
+use skep_exec::apply::stack::{Manager, platform};
+use skep_exec::download::Delivery;
+use skep_inventory::model::NodeName;
+use skep_stack::image::Image;
+use skep_stack::placement::eligible;
+use skep_stack::plan::{NewImage, Observed};
+use skep_stack::pushed::{self, Pushed};
+use skep_stack::tasks::inventory_name;
+use skep_view::report::Activity;
 
 use super::transfer::Transfer;
 use super::{ask_engines, pull, stored};
-use crate::apply::stack::{Manager, platform};
-use crate::docker::{Config, Platform, Spec, id};
-use crate::download::Delivery;
-use crate::engine::Error;
-use crate::event::Command;
-use crate::inventory::model::NodeName;
-use crate::report::Activity;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
 use crate::run::workflow::Workflow;
-use crate::stack::image::Image;
-use crate::stack::placement::eligible;
-use crate::stack::plan::{NewImage, Observed};
-use crate::stack::pushed::{self, Pushed};
-use crate::stack::tasks::inventory_name;
-use crate::words::list;
 
 /// The programs that may have an image, each with the arguments that print it.
 const ENGINES: [(&str, &[&str]); 2] =

@@ -4,16 +4,16 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use secrecy::SecretString;
+use skep_agent::host::locked;
+use skep_base::fetch::Cause;
+use skep_docker::Info;
+use skep_engine::{Api, Error};
+use skep_exec::download::limited::absent;
+use skep_inventory::model::NodeName;
+use skep_stack::image::{HUB, Image};
 
 use super::{ask_engines, info};
-use crate::docker::Info;
-use crate::download::limited::absent;
-use crate::engine::{Api, Error};
-use crate::host::locked;
-use crate::inventory::model::NodeName;
-use crate::registry::Cause;
 use crate::run::workflow::Workflow;
-use crate::stack::image::{HUB, Image};
 
 /// How long an engine may take. Behind a router that drops its packets, it would try for a minute.
 const LIMIT: Duration = Duration::from_secs(12);

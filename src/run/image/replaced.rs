@@ -1,15 +1,15 @@
 //! Removes the images that an update has replaced from all nodes.
 
-use crate::fleet::agent_commands::AgentCommands;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
+use skep_agent::host::Fault;
+use skep_base::words::{count, list};
+use skep_exec::fleet::agent_commands::AgentCommands;
+use skep_inventory::model::NodeName;
+use skep_stack::plan::Observed;
+use skep_stack::replaced_images;
+use skep_stack::tasks::{is_down, node_name};
+
 use crate::run::options::Common;
 use crate::run::workflow::Workflow;
-
-use crate::stack::plan::Observed;
-use crate::stack::replaced_images;
-use crate::stack::tasks::{is_down, node_name};
-use crate::words::{count, list};
 
 /// Call it after the services in `updated` run.
 pub(crate) async fn remove(flow: &Workflow<'_>, updated: &[&str], before: &Observed, after: &Observed) {

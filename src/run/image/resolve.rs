@@ -3,25 +3,26 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
+use skep_base::fetch::Cause;
+use skep_base::words::list;
+use skep_docker::{EditSpec, Service};
+use skep_engine::Api;
+use skep_exec::apply::stack::{self, Manager, Resolve};
+use skep_exec::download::{Mode, Origin, Registries, versions};
+use skep_http::Repository;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
+use skep_stack::convert::Stack;
+use skep_stack::image::Image;
+use skep_stack::image_needs::Need;
+use skep_stack::image_store::{Store, USE_CONTAINERD};
+use skep_stack::login::Logins;
+use skep_stack::plan::{ImageSource, Images, Observed, Resolved, advice};
+use skep_stack::pushed;
+use skep_stack::tasks::inventory_name;
 
 use super::{ask_engines, info, reach, stored};
-use crate::apply::stack::{self, Manager, Resolve};
-use crate::cluster::Finding;
-use crate::docker::{EditSpec, Service};
-use crate::download::{Mode, Origin, Registries, versions};
-use crate::engine::Api;
-use crate::inventory::model::NodeName;
-use crate::registry::{Cause, Repository};
 use crate::run::workflow::Workflow;
-use crate::stack::convert::Stack;
-use crate::stack::image::Image;
-use crate::stack::image_needs::Need;
-use crate::stack::image_store::{Store, USE_CONTAINERD};
-use crate::stack::login::Logins;
-use crate::stack::plan::{ImageSource, Images, Observed, Resolved, advice};
-use crate::stack::pushed;
-use crate::stack::tasks::inventory_name;
-use crate::words::list;
 
 /// Resolves the images of a stack. The warning is for plans in which a service gets a local name.
 pub(crate) async fn resolve(
@@ -169,7 +170,7 @@ fn takers(
         if same.is_none_or(|runs| runs.digest.is_some() && mode == Mode::Shared) {
             let mut spec = service.spec.clone();
             EditSpec(&mut spec).set_image(name, found.platforms.clone().into());
-            match Need::of(&spec, observed).allowed {
+            match Need::of(skep_docker::Spec(&spec), observed).allowed {
                 // The deploy may still give a node the label of a volume.
                 none if none.is_empty() => {
                     nodes.extend(observed.nodes.iter().filter_map(inventory_name).map(NodeName::from))

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
+use skep_agent::host::Fault;
+use skep_engine::{Api, Error};
+use skep_exec::fleet::HostSession;
+use skep_inventory::model::NodeName;
+use skep_stack::image_store::Stored;
+use skep_stack::plan::Observed;
 
 use super::{ask_engines, free, stored};
-use crate::engine::{Api, Error};
-use crate::fleet::HostSession;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
 use crate::run::workflow::Workflow;
-use crate::stack::image_store::Stored;
-use crate::stack::plan::Observed;
 
 /// An image on a node.
 #[derive(Debug, Clone, Serialize)]

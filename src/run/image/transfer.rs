@@ -2,23 +2,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_agent::host::Fault;
+use skep_base::fetch::FetchError;
+use skep_base::words::list;
+use skep_exec::apply::stack::Manager;
+use skep_exec::download::{Delivery, Mode, Origin, Registries};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
+use skep_stack::image::Image;
+use skep_stack::image_needs::Need;
+use skep_stack::image_store::Stored;
+use skep_stack::login::Logins;
+use skep_stack::plan::{NewImage, StackPlan, advice};
+
 use super::resolve::registries;
 use super::{ask_engines, reach, stored};
-use crate::apply::stack::Manager;
-use crate::cluster::Finding;
-use crate::download::{Delivery, Mode, Origin, Registries};
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::registry::FetchError;
 
 use crate::run::options::Caller;
 use crate::run::workflow::Workflow;
-use crate::stack::image::Image;
-use crate::stack::image_needs::Need;
-use crate::stack::image_store::Stored;
-use crate::stack::login::Logins;
-use crate::stack::plan::{NewImage, StackPlan, advice};
-use crate::words::list;
 
 /// An image, and the nodes that lack it.
 pub(crate) struct Transfer {

@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
+use skep_agent::wire::{Answer, Body};
+use skep_exec::fleet::HostSession;
 use tokio::time::timeout;
-
-use crate::fleet::HostSession;
-use crate::wire::{Answer, Body};
 
 /// Sends a request to an agent. Fails if the agent does not answer within `limit`.
 pub(super) async fn ask(agent: &HostSession, body: Body, limit: Duration) -> Result<Answer, String> {

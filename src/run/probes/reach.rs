@@ -5,17 +5,17 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use futures_util::future::join_all;
+use skep_agent::wire::{Answer, Body};
+use skep_audit::Reach;
+use skep_audit::reach::trial::{Party, ROUNDS, Trial};
+use skep_exec::fleet::HostSession;
+use skep_inventory::model::{Node, NodeName};
+use skep_inventory::sharing;
+use skep_plan::cluster::membership::NodeStanding;
+use skep_plan::cluster::{View, advertise, data_path};
 use tokio::time::sleep;
 
 use super::ask::{ask, why};
-use crate::audit::Reach;
-use crate::audit::reach::trial::{Party, ROUNDS, Trial};
-use crate::cluster::membership::NodeStanding;
-use crate::cluster::{View, advertise, data_path};
-use crate::fleet::HostSession;
-use crate::inventory::model::{Node, NodeName};
-use crate::inventory::sharing;
-use crate::wire::{Answer, Body};
 
 /// An agent that takes longer has lost its connection.
 const TIMEOUT: Duration = Duration::from_secs(15);

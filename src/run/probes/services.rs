@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::audit::Services;
-use crate::cluster::View;
-use crate::engine::{Api, Error, SOCKET, query};
-use crate::fleet::HostSession;
-use crate::inventory::model::NodeName;
+use skep_audit::Services;
+use skep_engine::{Api, Error, SOCKET, query};
+use skep_exec::fleet::HostSession;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::View;
 
 /// Asks one manager. Returns `None` if the nodes have no swarm, or if no manager answered before. An error says why the
 /// services could not be read.

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use skep_agent::wire::exercise::Exercise;
+use skep_agent::wire::{Answer, Body};
+use skep_audit::deep::users;
+use skep_audit::{CheckInput, Deep};
+use skep_exec::fleet::HostSession;
+use skep_inventory::model::NodeName;
 
 use super::ask::{ask, why};
-use crate::audit::deep::users;
-use crate::audit::{CheckInput, Deep};
-use crate::fleet::HostSession;
-use crate::inventory::model::NodeName;
-use crate::wire::exercise::Exercise;
-use crate::wire::{Answer, Body};
 
 /// How long to wait for an agent. This is longer than an agent itself waits for a server that hangs, once for each of
 /// two users.

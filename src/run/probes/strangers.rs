@@ -4,14 +4,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use skep_exec::apply::Sessions;
+use skep_inventory::model::{Node, NodeName};
+use skep_plan::cluster::data_path::GOSSIP;
+use skep_plan::cluster::{Host, PORT, View};
+use skep_plan::plan::firewall::NFS_PORTS;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-
-use crate::apply::Sessions;
-use crate::cluster::data_path::GOSSIP;
-use crate::cluster::{Host, PORT, View};
-use crate::inventory::model::{Node, NodeName};
-use crate::plan::firewall::NFS_PORTS;
 
 /// A closed port gives no answer.
 const LIMIT: Duration = Duration::from_secs(1);

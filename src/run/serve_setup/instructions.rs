@@ -3,12 +3,11 @@
 use std::fmt;
 
 use serde::Serialize;
-
-use crate::fleet::HostSession;
-use crate::host::Fault;
-use crate::inventory::model::{Inventory, NodeName};
-use crate::plan::serve::{self, SETTINGS_FOLDER};
-use crate::words::http_url;
+use skep_agent::host::Fault;
+use skep_base::words::http_url;
+use skep_exec::fleet::HostSession;
+use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::plan::serve::{self, SETTINGS_FOLDER};
 
 const ADD_KEY: &str = "Add this key to the repository, read-only (Settings → Deploy keys):";
 
@@ -77,7 +76,7 @@ impl fmt::Display for Instructions {
         let each = if urls.len() > 1 { " for each URL" } else { "" };
         writeln!(
             f,
-            "skep looks every {every}. To deploy at once, add a webhook for pushes{each} (Settings → Webhooks):"
+            "skep polls every {every}. To deploy at once, add a webhook for pushes{each} (Settings → Webhooks):"
         )?;
         urls.iter().try_for_each(|url| writeln!(f, "  URL     {url}"))?;
         write!(
@@ -93,14 +92,13 @@ impl fmt::Display for Instructions {
 
 /// The floating address that follows this port.
 fn floating_address(inventory: &Inventory, port: u16) -> Option<String> {
-    let found =
-        inventory.swarm.floating.iter().find(|it| it.protocol() == "tcp" && it.socket().port() == port);
+    let found = inventory.floating().iter().find(|it| it.protocol() == "tcp" && it.socket().port() == port);
     found.map(|floating| floating.address.to_string())
 }
 
 pub(super) fn refused_key(key: &str) -> String {
     format!(
-        "The repository refused the key of `skep serve` at the last look. {ADD_KEY}\n  {key}\n\
+        "The repository refused the key of `skep serve` at the last poll. {ADD_KEY}\n  {key}\n\
          Then run `skep serve now`."
     )
 }

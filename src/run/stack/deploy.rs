@@ -3,12 +3,20 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::apply::stack::change::task_files;
-use crate::apply::stack::{self, Contents, Manager, Resolve};
-use crate::deployment::{Deployment, DeploymentFacts};
-use crate::event::{Command, Event};
-use crate::gate::{Checked, StackChange, Subject, anonymous};
-use crate::report::{Level, finding};
+use skep_event::{Command, Event};
+use skep_exec::apply::stack::change::task_files;
+use skep_exec::apply::stack::{self, Contents, Manager, Resolve};
+use skep_gate::deployment::{Deployment, DeploymentFacts};
+use skep_gate::{Checked, StackChange, Subject, anonymous};
+use skep_stack::convert::{Service, Stack};
+use skep_stack::image_needs::nodes_of;
+use skep_stack::load::Project;
+use skep_stack::login::Logins;
+use skep_stack::plan::{Observed, Options, Planned, StackPlan, Versions, of_stack};
+use skep_stack::plugins::{Plugin, missing};
+use skep_stack::{addresses, tasks};
+use skep_view::report::{Level, finding};
+
 use crate::run::failure::Failure;
 use crate::run::image::transfer::Transfer;
 use crate::run::inputs::load;
@@ -17,13 +25,6 @@ use crate::run::stack::options::{Deploy, Diff, Files};
 use crate::run::stack::{folders, hosts, labels, plugins, project, served};
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{Run, exit, image};
-use crate::stack::convert::{Service, Stack};
-use crate::stack::image_needs::nodes_of;
-use crate::stack::load::Project;
-use crate::stack::login::Logins;
-use crate::stack::plan::{Observed, Options, Planned, StackPlan, Versions, of_stack};
-use crate::stack::plugins::{Plugin, missing};
-use crate::stack::{addresses, tasks};
 
 /// What a deployment needs.
 pub(crate) struct Prepared<'a> {
@@ -196,6 +197,7 @@ pub(crate) async fn carry_out(
     plugins::install(flow, manager, planned, logins).await?;
     let executor = flow.executor(manager, change, how.limit);
     let went_well = executor.deploy(wanted, versions, contents, how.sends_logins.then_some(logins)).await?;
+    labels::note_folders(flow, &shown.labels).await;
     if went_well {
         let observed = manager.observe().await?;
         // A deploy that only waits has not asked, so it removes nothing.
@@ -205,9 +207,12 @@ pub(crate) async fn carry_out(
         let updated: Vec<_> = planned.work.iter().filter(|_| !detach).map(|work| work.name()).collect();
         image::replaced::remove(flow, &updated, before, &observed).await;
         warn_of_anonymous(flow, planned, &observed).await;
-        let floating = flow.run.inventory.swarm.floating.iter().map(|one| one.socket()).collect();
+        let floating = flow.run.inventory.floating().iter().map(|one| one.socket()).collect();
         let each = of_stack(&observed.services, &wanted.name).map(|service| {
-            (tasks::name(service).to_owned(), addresses::with_floating(service, &observed, &floating))
+            (
+                tasks::name(service).to_owned(),
+                addresses::with_floating(skep_docker::Service(service), &observed, &floating),
+            )
         });
         let addresses: BTreeMap<_, _> = each.filter(|(_, addresses)| !addresses.is_empty()).collect();
         if !addresses.is_empty() && !detach {
@@ -221,7 +226,10 @@ pub(crate) async fn carry_out(
 async fn warn_of_anonymous(flow: &Workflow<'_>, planned: &Planned, swarm: &Observed) {
     let new: Vec<_> =
         planned.work.iter().filter(|work| work.running.is_none()).map(|work| work.name()).collect();
-    let nodes = new.iter().filter_map(|name| nodes_of(swarm.service(name)?, swarm).pop_first()).collect();
+    let nodes = new
+        .iter()
+        .filter_map(|name| nodes_of(skep_docker::Service(swarm.service(name)?), swarm).pop_first())
+        .collect();
     let found = task_files(flow, (new, nodes)).await.into_values().flat_map(|files| files.anonymous);
     let lines =
         found.map(|it| finding(Level::Warning, &anonymous::of_new(&it), flow.run.common.printer().stderr()));

@@ -4,11 +4,13 @@ use std::io;
 
 use clap::Args;
 use serde_json::Value;
+use skep_docker::{Node, Task};
+use skep_engine::{Api, SOCKET, take_frame};
+use skep_event::Command;
+use skep_stack::plan::Observed;
+use skep_stack::tasks::{name, node_name, should_run, state};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-use crate::docker::{Node, Task};
-use crate::engine::{Api, SOCKET, take_frame};
-use crate::event::Command;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::manager;
@@ -16,8 +18,6 @@ use crate::run::options::Common;
 use crate::run::stack::select;
 use crate::run::terminal::{self, Terminal};
 use crate::run::{Run, exit};
-use crate::stack::plan::Observed;
-use crate::stack::tasks::{name, node_name, should_run, state};
 
 /// Starts the best shell that an image has.
 const SHELL: [&str; 3] = ["sh", "-c", "command -v bash >/dev/null && exec bash; exec sh"];

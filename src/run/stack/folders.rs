@@ -2,11 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::fleet::HostSession;
+use skep_base::words::shell_word;
+use skep_exec::fleet::HostSession;
+use skep_stack::plan::Folder;
+
 use crate::run::failure::Failure;
 use crate::run::workflow::Workflow;
-use crate::stack::plan::Folder;
-use crate::words::shell_word;
 
 /// Shell function that creates a folder. Users of a share can replace any part of the path by a link, at any moment. So
 /// it enters each part, checks where it is, and then changes only its working directory.

@@ -3,17 +3,17 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
+use skep_agent::facts::Support;
+use skep_agent::facts::hardware::DataDisk;
+use skep_agent::resource::{Key, Observed, directory};
+use skep_exec::fleet::HostSession;
+use skep_gate::deployment::DeploymentFacts;
+use skep_inventory::model::NodeName;
+use skep_stack::hosts::{HostAnswer, Question, questions};
+use skep_stack::plan::ServiceChange;
+use skep_stack::{listeners, plugins, trial};
 
-use crate::deployment::DeploymentFacts;
-use crate::facts::Support;
-use crate::facts::hardware::DataDisk;
-use crate::fleet::HostSession;
-use crate::inventory::model::NodeName;
-use crate::resource::{Key, Observed, directory};
 use crate::run::workflow::Workflow;
-use crate::stack::hosts::{HostAnswer, Question, questions};
-use crate::stack::plan::ServiceChange;
-use crate::stack::{listeners, plugins, trial};
 
 /// The most that the trial of a node's volumes may print, in bytes.
 const MOST_PRINTED: u64 = 1 << 20;

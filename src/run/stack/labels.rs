@@ -1,17 +1,19 @@
 //! Chooses a node for each volume that a stack follows, if no node has that label yet.
 
 use serde_json::Value;
+use skep_agent::backup::folders::is_folder;
+use skep_agent::backup::new_folders;
+use skep_exec::fleet::agent_commands::AgentCommands;
+use skep_stack::convert::Stack;
+use skep_stack::pins::{self, NewLabel};
+use skep_stack::plan::Observed;
+use skep_volumes::renames;
+use skep_volumes::ties::{self, Ties};
 
-use crate::backup::folders::is_folder;
 use crate::run::options::Caller;
 use crate::run::volume::catalog;
 
 use crate::run::workflow::Workflow;
-use crate::stack::convert::Stack;
-use crate::stack::pins;
-use crate::stack::plan::Observed;
-use crate::volumes::renames;
-use crate::volumes::ties::{self, Ties};
 
 /// The labels that a deployment of these services adds, and why it must not begin.
 pub(super) async fn plan(flow: &Workflow<'_>, stack: &Stack, specs: &[Value], observed: &Observed) -> Ties {
@@ -42,4 +44,13 @@ pub(super) async fn plan(flow: &Workflow<'_>, stack: &Stack, specs: &[Value], ob
     let new: Vec<_> = ties.labels.iter().map(|label| &*label.volume).filter(is_new).collect();
     ties.warnings.extend(renames::leftover(stack, &new, observed, inventory));
     Ties { catalog: Some(catalog), ..ties }
+}
+
+/// Lets the backups of each node know the folders that have got their label there.
+pub(super) async fn note_folders(flow: &Workflow<'_>, labels: &[NewLabel]) {
+    let is_copied = |label: &&NewLabel| flow.run.inventory.backup.is_some() && is_folder(&label.volume);
+    for label in labels.iter().filter(is_copied) {
+        // If this fails, the next backup finds the folder by its container.
+        flow.run(&|node| node.0 == label.node, new_folders::COMMAND, &label.volume).await;
+    }
 }

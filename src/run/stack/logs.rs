@@ -6,20 +6,20 @@ use clap::Args;
 use jiff::Timestamp;
 use regex_lite::Regex;
 use serde_json::json;
+use skep_docker::id;
+use skep_event::Command;
+use skep_exec::apply::stack::{LogRange, Manager, logs};
+use skep_stack::tasks::name;
+use skep_view::report::{Printer, Tone, printable};
+use skep_watch::details::LogLine;
 
 use super::merged_logs::{MergedLogs, Next};
-use crate::apply::stack::{LogRange, Manager, logs};
-use crate::docker::id;
-use crate::event::Command;
-use crate::report::{Printer, Tone, printable};
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::manager;
 use crate::run::options::Common;
 use crate::run::stack::select;
 use crate::run::{Run, exit};
-use crate::stack::tasks::name;
-use crate::watch::details::LogLine;
 
 /// Each log needs a channel, and sshd allows ten on one connection.
 const LOGS_PER_CONNECTION: usize = 7;

@@ -9,14 +9,13 @@ use futures_util::stream::{self, BoxStream, SelectAll};
 use jiff::Timestamp;
 use regex_lite::Regex;
 use serde_json::Value;
+use skep_base::words::list;
+use skep_docker::{Node, Task};
+use skep_exec::apply::stack::{Line, LogRange, Logs, Manager};
+use skep_stack::plan::Observed;
+use skep_stack::tasks::{is_down, node_name, task_name};
+use skep_watch::details::LogLine;
 use tokio::time::{Instant, sleep_until};
-
-use crate::apply::stack::{Line, LogRange, Logs, Manager};
-use crate::docker::{self, Node, Task};
-use crate::stack::plan::Observed;
-use crate::stack::tasks::{is_down, node_name, task_name};
-use crate::watch::details::LogLine;
-use crate::words::list;
 
 /// How long new lines wait for earlier ones from other nodes.
 const SORTING: Duration = Duration::from_millis(500);
@@ -118,7 +117,7 @@ impl MergedLogs {
     /// The task that printed a line, and its node. Asks the manager about a task that is new.
     async fn origin(&mut self, service: &str, line: &Line) -> (String, String) {
         fn find<'v>(all: &'v [Value], id: &str) -> &'v Value {
-            all.iter().find(|one| docker::id(one) == id).unwrap_or(&Value::Null)
+            all.iter().find(|one| skep_docker::id(one) == id).unwrap_or(&Value::Null)
         }
         let [task, node] = ["com.docker.swarm.task.id", "com.docker.swarm.node.id"]
             .map(|label| line.labels.get(label).map_or("", String::as_str));

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use skep_exec::apply::stack::Resolve;
 
-use crate::apply::stack::Resolve;
 use crate::run::options::seconds;
 
 /// Where a stack comes from.

@@ -3,20 +3,18 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
-
-use crate::apply::stack::Manager;
-use crate::cluster::Finding;
-use crate::docker::{Service, Spec};
-use crate::download::Registries;
-use crate::fleet::HostSession;
-use crate::registry::Repository;
-use crate::stack::pushed;
-
-use crate::stack::image::Image;
-use crate::stack::login::Logins;
-use crate::stack::plan::{Observed, advice};
-use crate::stack::tasks::name;
-use crate::words::list;
+use skep_base::words::list;
+use skep_docker::{Service, Spec};
+use skep_exec::apply::stack::Manager;
+use skep_exec::download::Registries;
+use skep_exec::fleet::HostSession;
+use skep_http::Repository;
+use skep_plan::cluster::Finding;
+use skep_stack::image::Image;
+use skep_stack::login::Logins;
+use skep_stack::plan::{Observed, advice};
+use skep_stack::pushed;
+use skep_stack::tasks::name;
 
 #[derive(Default)]
 pub(crate) struct Outdated {

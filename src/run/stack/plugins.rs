@@ -3,20 +3,19 @@
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use skep_agent::host::Fault;
+use skep_base::words::shell_word;
+use skep_exec::apply::stack::Manager;
+use skep_exec::fleet::HostSession;
+use skep_inventory::model::NodeName;
+use skep_stack::image::Image;
+use skep_stack::login::Logins;
+use skep_stack::plan::Planned;
+use skep_stack::plugins::{Plugin, missing};
 use tokio::time::sleep;
 
-use crate::apply::stack::Manager;
-use crate::engine;
-use crate::fleet::HostSession;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
 use crate::run::failure::Failure;
 use crate::run::workflow::Workflow;
-use crate::stack::image::Image;
-use crate::stack::login::Logins;
-use crate::stack::plan::Planned;
-use crate::stack::plugins::{Plugin, missing};
-use crate::words::shell_word;
 
 /// How long managers may take to hear of new plugins. Nodes report theirs every 20 seconds.
 const KNOWN: Duration = Duration::from_secs(45);
@@ -69,7 +68,7 @@ async fn one(
     if Plugin::is_managed(&plugin.name) {
         let api = Manager::new(session);
         let Plugin { name, rights, .. } = plugin;
-        let wanted = engine::Plugin { name, image: name, settings: &[], rights, update: false };
+        let wanted = skep_engine::Plugin { name, image: name, settings: &[], rights, update: false };
         let added = api.api().add_plugin(&wanted, login).await;
         return added.map_err(|error| Fault::new(session.node(), error));
     }

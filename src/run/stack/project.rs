@@ -4,17 +4,18 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use crate::inventory::Diagnostic;
-use crate::inventory::{Inventory, Severity};
-use crate::report::Printer;
+use skep_inventory::Diagnostic;
+use skep_inventory::{Inventory, Severity};
+use skep_stack::convert::{Stack, convert};
+use skep_stack::load::{Project, Request, load_with};
+use skep_stack::placed::bind_placed;
+use skep_stack::{devices, volumes};
+use skep_view::report::Printer;
+
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::stack::options::Sources;
-use crate::stack::convert::{Stack, convert};
-use crate::stack::load::{Project, Request, load_with};
-use crate::stack::placed::bind_placed;
-use crate::stack::{devices, volumes};
 use skep_exec::content;
 
 /// The files that skep looks for if the user names none. `docker compose` does the same.

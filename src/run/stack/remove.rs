@@ -1,16 +1,16 @@
 //! `skep stack rm`.
 
 use futures_util::future::try_join_all;
+use skep_event::Command;
+use skep_gate::{StackChange, Subject};
+use skep_stack::plan::of_stack;
 
 use super::START_LIMIT;
-use crate::event::Command;
-use crate::gate::{StackChange, Subject};
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
 use crate::run::workflow::Workflow;
-use crate::stack::plan::of_stack;
 
 pub(crate) async fn run(common: &Common, stacks: &[String]) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
@@ -23,7 +23,7 @@ pub(crate) async fn run(common: &Common, stacks: &[String]) -> Result<u8, Failur
             continue;
         }
         known.push(flow.check_on(&manager, &swarm, &StackChange::remove(stack, &swarm)).await);
-        swarm.services.retain(|service| crate::docker::Labels::of(service).stack() != Some(stack));
+        swarm.services.retain(|service| skep_docker::Labels::of(service).stack() != Some(stack));
     }
     known.iter().for_each(|change| flow.show_stack(&change.planned.shown));
     // A stack without services still has networks or configs to lose.

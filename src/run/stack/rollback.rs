@@ -1,8 +1,9 @@
 //! `skep stack rollback` and `skep stack restart`: change services without their files.
 
-use crate::docker::Service;
-use crate::event::Command;
-use crate::gate::StackChange;
+use skep_docker::Service;
+use skep_event::Command;
+use skep_gate::StackChange;
+
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;

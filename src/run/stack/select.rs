@@ -1,13 +1,12 @@
 //! Finds the services that a command line names.
 
 use serde_json::Value;
+use skep_base::words::list;
+use skep_docker::Labels;
+use skep_stack::plan::{Observed, of_stack};
+use skep_stack::tasks::name;
 
-use crate::docker::Labels;
 use crate::run::failure::Failure;
-
-use crate::stack::plan::{Observed, of_stack};
-use crate::stack::tasks::name;
-use crate::words::list;
 
 /// A stack, a stack and some of its services, or services of any stacks.
 pub(super) fn services<'o>(

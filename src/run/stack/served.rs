@@ -6,19 +6,20 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use crate::apply::ledger;
-use crate::apply::stack::Manager;
-use crate::cluster::Finding;
-use crate::inventory::model::Inventory;
-use crate::plan::{Plan, serve};
+use skep_base::words::list;
+use skep_exec::apply::ledger;
+use skep_exec::apply::stack::Manager;
+use skep_inventory::model::Inventory;
+use skep_plan::cluster::Finding;
+use skep_plan::plan::{Plan, serve};
+use skep_stack::convert::Stack;
+use skep_stack::load::Project;
+use skep_stack::source::clean;
+
 use crate::run::Run;
 use crate::run::manager;
 use crate::run::options::Caller;
 use crate::run::workflow::Workflow;
-use crate::stack::convert::Stack;
-use crate::stack::load::Project;
-use crate::stack::source::clean;
-use crate::words::list;
 
 /// The output of git in the inventory's folder. None if it fails, or is not installed.
 fn git(inventory: &Inventory, arguments: &[&str]) -> Option<Vec<u8>> {

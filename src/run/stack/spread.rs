@@ -3,22 +3,22 @@
 use std::time::Duration;
 
 use serde_json::Value;
+use skep_docker::{Task, id};
+use skep_event::Command;
+use skep_exec::apply::stack::Manager;
+use skep_gate::{StackChange, Subject};
+use skep_stack::compare::Change;
+use skep_stack::plan::{Observed, ServiceAction, ServicePlan, StackPlan, of_stack};
+use skep_stack::spread::{Uneven, uneven};
+use skep_stack::tasks::{name, node_name, should_run};
 
 use super::{START_LIMIT, unknown_stack};
-use crate::apply::stack::Manager;
-use crate::docker::{Task, id};
-use crate::event::Command;
-use crate::gate::{StackChange, Subject};
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
 use crate::run::workflow::DO_THIS;
 use crate::run::workflow::Workflow;
-use crate::stack::compare::Change;
-use crate::stack::plan::{Observed, ServiceAction, ServicePlan, StackPlan, of_stack};
-use crate::stack::spread::{Uneven, uneven};
-use crate::stack::tasks::{name, node_name, should_run};
 
 pub(crate) async fn run(common: &Common, stack: Option<&str>) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;

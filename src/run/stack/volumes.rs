@@ -4,20 +4,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use serde_json::Value;
+use skep_docker::{Service, VolumeOptions};
+use skep_engine::Error;
+use skep_event::Command;
+use skep_exec::apply::stack::Manager;
+use skep_inventory::model::NodeName;
+use skep_plan::plan::volumes::{OldVolume, recreate};
+use skep_stack::placement::eligible;
+use skep_stack::plan::{Observed, of_stack};
+use skep_stack::trial::{Volume, is_same, volumes};
 
-use crate::apply::stack::Manager;
-use crate::docker::{Service, VolumeOptions};
-use crate::engine::Error;
-use crate::event::Command;
-use crate::inventory::model::NodeName;
-use crate::plan::volumes::{OldVolume, recreate};
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::stack::placement::eligible;
-use crate::stack::plan::{Observed, of_stack};
-use crate::stack::trial::{Volume, is_same, volumes};
 
 /// The volumes that each node may need.
 type Wanted = BTreeMap<NodeName, BTreeSet<Volume>>;
@@ -44,7 +44,7 @@ fn wanted(stack: &str, observed: &Observed) -> Wanted {
     let mut wanted = Wanted::new();
     for service in of_stack(&observed.services, stack) {
         let (spec, nodes) = (Service(service).spec().0, &observed.nodes);
-        let names = eligible(spec, nodes).into_iter().filter_map(crate::stack::tasks::inventory_name);
+        let names = eligible(spec, nodes).into_iter().filter_map(skep_stack::tasks::inventory_name);
         for name in names {
             wanted.entry(name.into()).or_default().extend(volumes(spec));
         }

@@ -3,11 +3,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::apply::ledger;
-use crate::apply::stack::{Manager, Resolve};
+use skep_docker::Spec;
+use skep_exec::apply::ledger;
+use skep_exec::apply::stack::{Manager, Resolve};
+use skep_inventory::Inventory;
+use skep_stack::convert::Stack;
+use skep_stack::load::Project;
+use skep_stack::plan::Options;
 
-use crate::docker::Spec;
-use crate::inventory::Inventory;
 use crate::run::failure::Failure;
 use crate::run::manager;
 use crate::run::options::Common;
@@ -15,9 +18,6 @@ use crate::run::stack::deploy::{DeployMode, Prepared, carry_out};
 use crate::run::stack::options::Sources;
 use crate::run::stack::{START_LIMIT, project, served};
 use crate::run::workflow::Workflow;
-use crate::stack::convert::Stack;
-use crate::stack::load::Project;
-use crate::stack::plan::Options;
 
 /// The stacks of an inventory with what their files say.
 pub(crate) struct Stacks(Vec<(Project, Stack)>);

@@ -4,20 +4,20 @@ use std::collections::BTreeMap;
 
 use jiff::Zoned;
 use serde_json::Value;
+use skep_agent::backup::owner::Tagged;
+use skep_agent::backup::places::repository_name;
+use skep_agent::host::Fault;
+use skep_base::words::{count, typed_word};
+use skep_exec::apply::backup::listed_snapshots;
+use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::cluster::Finding;
+use skep_volumes::Catalog;
+use skep_volumes::restore::Route;
+use skep_volumes::snapshots::{Listed, Moment, one_history, pick};
 
 use super::catalog;
-use crate::apply::backup::listed_snapshots;
-use crate::backup::owner::Tagged;
-use crate::backup::places::repository_name;
-use crate::cluster::Finding;
-use crate::host::Fault;
-use crate::inventory::model::{Inventory, NodeName};
 use crate::run::failure::Failure;
 use crate::run::workflow::Workflow;
-use crate::volumes::Catalog;
-use crate::volumes::restore::Route;
-use crate::volumes::snapshots::{Listed, Moment, one_history, pick};
-use crate::words::{count, typed_word};
 
 /// The number of a target from 0, for the value of `--target`.
 pub(crate) fn target(inventory: &Inventory, typed: Option<usize>) -> Result<usize, Failure> {

@@ -4,30 +4,30 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join;
 use serde_json::Value;
+use skep_agent::backup::State;
+use skep_agent::backup::folders::{folder_name, is_folder};
+use skep_agent::backup::places::{SETTINGS, state_file};
+use skep_agent::backup::stored::{Answer, Question};
+use skep_agent::backup::volume::{SHARE, Volume, VolumeKind};
+use skep_agent::host::Fault;
+use skep_docker::{Mount, Service, Spec};
+use skep_exec::apply::backup::stored_states;
+use skep_exec::apply::stack::Manager;
+use skep_exec::fleet::HostSession;
+use skep_inventory::model::{Inventory, NodeName};
+use skep_inventory::sharing::served;
+use skep_plan::plan::backup::has_target;
+use skep_stack::local_files::data_of;
+use skep_stack::pins;
+use skep_stack::plan::Observed;
+use skep_stack::tasks::{inventory_name, is_down};
+use skep_volumes::copies::is_unique;
+use skep_volumes::{Catalog, Repositories, listing};
 
 use super::measure::{Depth, measure};
-use crate::apply::backup::stored_states;
-use crate::apply::stack::Manager;
-use crate::backup::State;
-use crate::backup::folders::{folder_name, is_folder};
-use crate::backup::places::{SETTINGS, state_file};
-use crate::backup::stored::{Answer, Question};
-use crate::backup::volume::{SHARE, Volume, VolumeKind};
-use crate::docker::{Mount, Service, Spec};
-use crate::fleet::HostSession;
-use crate::host::Fault;
-use crate::inventory::model::{Inventory, NodeName};
-use crate::inventory::sharing::served;
-use crate::plan::backup::has_target;
 use crate::run::manager;
 use crate::run::options::Caller;
 use crate::run::workflow::Workflow;
-use crate::stack::local_files::data_of;
-use crate::stack::pins;
-use crate::stack::plan::Observed;
-use crate::stack::tasks::{inventory_name, is_down};
-use crate::volumes::copies::is_unique;
-use crate::volumes::{Catalog, Repositories, listing};
 
 /// Whether the engines measure their volumes. That reads all their folders.
 #[derive(Clone, Copy, PartialEq, Default)]

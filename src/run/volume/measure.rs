@@ -1,9 +1,9 @@
 //! Looks at volumes and folders on a node: whether they have files, how many, and how old these are.
 
-use crate::backup::folders::is_remote;
-use crate::fleet::HostSession;
-use crate::volumes::copies::{Measure, Measures};
-use crate::words::shell_word;
+use skep_agent::backup::folders::is_remote;
+use skep_base::words::shell_word;
+use skep_exec::fleet::HostSession;
+use skep_volumes::copies::{Measure, Measures};
 
 /// Prints a line for a path: its file system, then its files, their bytes, and the time of the newest. A file server may
 /// hang, and a huge folder is only counted in part.

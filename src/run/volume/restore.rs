@@ -1,21 +1,22 @@
 //! `skep volume restore`.
 
+use skep_event::Command;
+use skep_exec::apply::backup::listed_files;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::volume_backups::after_restore;
+use skep_plan::cluster::{Finding, Severity};
+use skep_plan::plan::Plan;
+use skep_volumes::restore::{self, Restore};
+use skep_volumes::snapshots::{Listed, Moment};
+use skep_volumes::{Catalog, Repositories};
+
 use super::backups::{self, Backups};
 use super::catalog::{self, Sizes, Wanted};
 use super::{make, with_backups};
-use crate::apply::backup::listed_files;
-use crate::cluster::volume_backups::after_restore;
-use crate::cluster::{Finding, Severity};
-use crate::event::Command;
-use crate::inventory::model::NodeName;
-use crate::plan::Plan;
 use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::volumes::restore::{self, Restore};
-use crate::volumes::snapshots::{Listed, Moment};
-use crate::volumes::{Catalog, Repositories};
 
 /// Which backup is meant, and which part of it.
 #[derive(Default)]

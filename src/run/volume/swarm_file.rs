@@ -3,15 +3,16 @@
 //! The file stays encrypted for its own readers. Each node has the password of the repositories, and a worker must not
 //! get the secrets of the swarm.
 
+use skep_agent::backup::places::{JOBS, SWARM_FILE};
+use skep_agent::host::Fault;
+use skep_event::Command;
+use skep_exec::apply::backup::stored_swarm;
+use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::cluster::volume_backups::age;
+use skep_plan::plan::backup::BackupAction;
+use skep_plan::plan::{Action, PhaseName, Plan, Step};
+
 use super::catalog::{self, History};
-use crate::apply::backup::stored_swarm;
-use crate::backup::places::{JOBS, SWARM_FILE};
-use crate::cluster::volume_backups::age;
-use crate::event::Command;
-use crate::host::Fault;
-use crate::inventory::model::{Inventory, NodeName};
-use crate::plan::backup::BackupAction;
-use crate::plan::{Action, PhaseName, Plan, Step};
 use crate::run::Run;
 use crate::run::failure::Failure;
 use crate::run::inputs::choices;

@@ -3,23 +3,23 @@
 use std::time::Duration;
 
 use serde_json::Value;
+use skep_agent::backup::Presence;
+use skep_base::words::list;
+use skep_docker::{Service, Spec};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Host;
+use skep_plan::cluster::volume_backups::after_restore;
+use skep_plan::cluster::volume_labels::{Place, all_places};
+use skep_plan::plan::backup::BackupAction;
+use skep_plan::plan::{Action, PhaseName, Plan, Step};
+use skep_stack::local_files::data_of;
+use skep_stack::pins;
+use skep_volumes::{listing, renames, restored, ties};
 
 use super::catalog::{self, History};
-use crate::backup::Presence;
-use crate::cluster::Host;
-use crate::cluster::volume_backups::after_restore;
-use crate::cluster::volume_labels::{Place, all_places};
-use crate::docker::{Service, Spec};
-use crate::inventory::model::NodeName;
-use crate::plan::backup::BackupAction;
-use crate::plan::{Action, PhaseName, Plan, Step};
 use crate::run::manager;
 use crate::run::options::Caller;
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::stack::local_files::data_of;
-use crate::stack::pins;
-use crate::volumes::{listing, renames, restored, ties};
-use crate::words::list;
 
 /// Ties services to the machines that have got their volumes back. Returns whether that is done.
 pub(in crate::run) async fn follow_restored(flow: &mut Workflow<'_>) -> bool {
@@ -57,7 +57,7 @@ pub(in crate::run) async fn follow_restored(flow: &mut Workflow<'_>) -> bool {
 
 /// Names the stacks that run and are not in the inventory. With backups, returns the plan that ties their services, if
 /// there is something to do or to ask.
-pub(crate) async fn plan_for_others(flow: &Workflow<'_>) -> Option<crate::gate::Checked<Plan>> {
+pub(crate) async fn plan_for_others(flow: &Workflow<'_>) -> Option<skep_gate::Checked<Plan>> {
     let (inventory, common) = (flow.run.inventory, flow.run.common);
     if common.caller != Caller::User
         || !common.limit.is_empty()

@@ -5,17 +5,17 @@ use std::net::Ipv4Addr;
 use std::process::Stdio;
 use std::time::Duration;
 
+use skep_view::report::Printer;
+use skep_view::web::{Access, Token};
+use skep_watch::details::Watcher;
 use tempfile::NamedTempFile;
 use tokio::net::TcpListener;
 use tokio::time::Instant;
 
 use super::live_page::LivePage;
 use super::{ANSWER, Watched};
-use crate::report::Printer;
 use crate::run::failure::Failure;
 use crate::run::stack::outdated;
-use crate::watch::details::Watcher;
-use crate::web::{Access, Token};
 
 /// How often registries are asked for newer images.
 const IMAGES: Duration = Duration::from_secs(6 * 3600);

@@ -3,18 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use skep_docker::id;
+use skep_exec::apply::stack::{LogRange, Manager, logs};
+use skep_stack::plan::Observed;
+use skep_view::report::Overview;
+use skep_view::web::{self, Access, Feed, LogRequest};
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::monitor::Judgement;
-use crate::apply::stack::{LogRange, Manager, logs};
-use crate::docker::id;
-use crate::report::Overview;
 use crate::run::stack::merged_logs::{MergedLogs, Next};
-use crate::stack::plan::Observed;
-
-use crate::web::{self, Access, Feed, LogRequest};
 
 /// The time between two looks while somebody has the page open.
 const WATCHED: Duration = Duration::from_secs(10);

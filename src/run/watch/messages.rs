@@ -1,9 +1,10 @@
 //! `skep status --notify`: sends the messages that are due after one look from this computer.
 
-use crate::apply::state_dir;
-use crate::inventory::model::Inventory;
-use crate::notify::{Delivery, Notifier};
-use crate::report::{Printer, error, printable};
+use skep_exec::apply::state_dir;
+use skep_inventory::model::Inventory;
+use skep_view::notify::{Delivery, Notifier};
+use skep_view::report::{Printer, error, printable};
+
 use crate::run::failure::Failure;
 
 /// The notifier of this computer for a cluster.

@@ -7,27 +7,27 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use jiff::Timestamp;
+use skep_agent::backup::folders::is_folder;
+use skep_agent::host::Fault;
+use skep_docker::{Node, Service};
+use skep_engine::Error;
+use skep_exec::apply::stack::Manager;
+use skep_exec::apply::{Sessions, ledger};
+use skep_exec::fleet::HostSession;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::health::Health;
+use skep_plan::cluster::{Finding, Severity, View, floating};
+use skep_stack::addresses;
+use skep_stack::health::{Condition, ServiceHealth};
+use skep_stack::ledger::{ImageState, Ledger};
+use skep_stack::plan::Observed;
+use skep_stack::tasks::name;
+use skep_view::report::{Overview, Status};
+use skep_watch::details::{NodeDetails, Watcher};
+use skep_watch::{Look, LookInput, Meter, Problem, ProblemKind, Subject, Timeline};
 use tokio::time::timeout;
 
-use crate::apply::stack::Manager;
-use crate::apply::{Sessions, ledger};
-use crate::backup::folders::is_folder;
-use crate::cluster::health::Health;
-use crate::cluster::{Finding, Severity, View, floating};
-use crate::docker::{Node, Service};
-use crate::engine::Error;
-use crate::fleet::HostSession;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::report::{Overview, Status};
 use crate::run::volume::measure::{Depth, measure};
-use crate::stack::addresses;
-use crate::stack::health::{Condition, ServiceHealth};
-use crate::stack::ledger::{ImageState, Ledger};
-use crate::stack::plan::Observed;
-use crate::stack::tasks::name;
-use crate::watch::details::{NodeDetails, Watcher};
-use crate::watch::{self, Look, LookInput, Meter, Problem, ProblemKind, Subject, Timeline};
 
 /// What the hosts have answered.
 pub(crate) struct HostAnswers<'a> {
@@ -85,7 +85,7 @@ impl Monitor {
         if let (Some(Ok(observed)), Some(sessions)) = (&running, sessions) {
             self.measure_copies(&view, observed, sessions).await;
         }
-        let look = watch::judge(&LookInput {
+        let look = skep_watch::judge(&LookInput {
             at,
             view: &view,
             health: &health,
@@ -103,7 +103,7 @@ impl Monitor {
             .keys()
             .filter_map(|name| Some((name.clone(), self.meter.usage(name)?.clone())))
             .collect();
-        let until = |host| Timestamp::from_millisecond(watch::certificate(host)?.until_ms).ok();
+        let until = |host| Timestamp::from_millisecond(skep_watch::certificate(host)?.until_ms).ok();
         let certificates =
             view.hosts.iter().filter_map(|(name, host)| Some((name.clone(), until(host)?))).collect();
         Judgement {
@@ -112,7 +112,7 @@ impl Monitor {
             ledger,
             running: manager.zip(observed),
             certificates,
-            backup: watch::backup(&view),
+            backup: skep_watch::backup(&view),
         }
     }
 
@@ -121,7 +121,7 @@ impl Monitor {
         if self.measured.is_none_or(|then| then.elapsed() > Duration::from_secs(600)) {
             (self.meter.measures, self.measured) = (Default::default(), Some(Instant::now()));
         }
-        let (doubled, known) = (watch::doubled(view, observed), &self.meter.measures);
+        let (doubled, known) = (skep_watch::doubled(view, observed), &self.meter.measures);
         let one = async |(node, session): (&NodeName, &HostSession)| {
             let own =
                 doubled.iter().filter(|(_, nodes)| nodes.contains(node)).map(|(volume, _)| volume.clone());
@@ -173,7 +173,7 @@ impl Monitor {
         }
         let (known, nothing) = (self.known.as_ref(), Observed::default());
         let observed = known.map_or(&nothing, |known| &known.observed);
-        let mut deployments = watch::deployments(observed);
+        let mut deployments = skep_watch::deployments(observed);
         for deployment in
             deployments.iter_mut().filter(|one| one.commit.is_none() && one.condition == Condition::Failed)
         {
@@ -185,7 +185,7 @@ impl Monitor {
             outdated: known.filter(|_| judged.running.is_none()).map(|known| known.observed.at),
             problems: self.timeline.problems().to_vec(),
             nodes: self.nodes(judged, &status.health, observed),
-            services: watch::services(observed, &newest),
+            services: skep_watch::services(observed, &newest),
             deployments,
             backup: known.and_then(|known| known.backup),
             status,
@@ -199,7 +199,7 @@ impl Monitor {
         health: &Health,
         observed: &Observed,
     ) -> BTreeMap<NodeName, NodeDetails> {
-        let mut tasks = watch::tasks(observed, &self.meter);
+        let mut tasks = skep_watch::tasks(observed, &self.meter);
         let members =
             health.nodes.iter().map(|node| node.name.clone().unwrap_or(node.hostname.as_str().into()));
         let details = |name: NodeName| {
@@ -266,7 +266,7 @@ fn status(
         let all = observed
             .services
             .iter()
-            .map(|one| (name(one).to_owned(), addresses::with_floating(one, observed, floating)));
+            .map(|one| (name(one).to_owned(), addresses::with_floating(Service(one), observed, floating)));
         status.addresses = all.filter(|(_, addresses)| !addresses.is_empty()).collect();
     }
     status

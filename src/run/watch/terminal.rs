@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use skep_plan::cluster::Severity;
+use skep_view::report::{self, Status};
+use skep_watch::details::DatedProblem;
 use tokio::time::sleep;
 
 use super::monitor::finding;
 use super::{ANSWER, Watched};
-use crate::cluster::Severity;
-use crate::report::{self, Status};
 use crate::run::failure::Failure;
-use crate::watch::details::DatedProblem;
 
 /// The pause between two looks.
 const PAUSE: Duration = Duration::from_secs(2);

@@ -3,10 +3,15 @@
 use std::collections::BTreeMap;
 
 use ring::hmac::Key;
+use skep_event::Command;
+use skep_exec::apply::stack::Resolve;
+use skep_stack::convert::Stack;
+use skep_stack::health::Condition;
+use skep_stack::ledger::{Ledger, ServiceRecord, Standing, fingerprint};
+use skep_stack::load::Project;
+use skep_stack::plan::{Observed, Options, ServiceAction, ServicePlan, StackPlan, of_stack};
 
 use super::read::CommitFiles;
-use crate::apply::stack::Resolve;
-use crate::event::Command;
 
 use crate::run::Run;
 use crate::run::failure::Failure;
@@ -15,11 +20,6 @@ use crate::run::stack::deploy::Prepared;
 use crate::run::workflow::Workflow;
 use crate::serve::reconcile::Reconciler;
 use crate::serve::sources;
-use crate::stack::convert::Stack;
-use crate::stack::health::Condition;
-use crate::stack::ledger::{Ledger, ServiceRecord, Standing, fingerprint};
-use crate::stack::load::Project;
-use crate::stack::plan::{Observed, Options, ServiceAction, ServicePlan, StackPlan, of_stack};
 
 /// Begins a run about the stacks. With backups, the facts of the nodes say which of them has which volume, if
 /// `skep serve` has a login to them.
@@ -82,7 +82,7 @@ pub(super) async fn records(
             if standing == Standing::AsCommitted {
                 deployed.extend(wanted.get(own).map(|sum| (own.to_owned(), sum.clone())));
             }
-            let spec = observed.service(&service.name).map(fingerprint);
+            let spec = observed.service(&service.name).map(skep_docker::Service).map(fingerprint);
             let earlier = ledger.record(&service.name).filter(|earlier| earlier.spec == spec);
             let failed_in = (standing == Standing::Failed).then(|| commit.to_owned());
             let failed_in = failed_in.or_else(|| earlier?.failed_in.clone());

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use skep_plan::plan::serve::{ONLY_BY_UP, host_sums};
+use skep_stack::ledger::Ledger;
+
 use super::Findings;
 use super::read::CommitFiles;
-use crate::plan::serve::{ONLY_BY_UP, host_sums};
 use crate::run::failure::Failure;
 use crate::run::inputs::choices;
 use crate::run::{exit, up};
 use crate::serve::reconcile::Reconciler;
-use crate::stack::ledger::Ledger;
 
 /// Changes the hosts if that is allowed. Returns the parts of the inventory that they still lack.
 pub(super) async fn bring_up(

@@ -5,12 +5,15 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use skep_docker::Spec;
+use skep_inventory::Inventory;
+use skep_inventory::model::{Jump, Login, RepositoryKey};
+use skep_inventory::serve::GitRepository;
+use skep_plan::plan::serve::GIVEN_FILES;
+use skep_stack::convert::{Content, Service, Stack};
+use skep_stack::ledger::Ledger;
+use skep_stack::load::Project;
 
-use crate::docker::Spec;
-use crate::inventory::Inventory;
-use crate::inventory::model::{Jump, Login, RepositoryKey};
-use crate::inventory::serve::GitRepository;
-use crate::plan::serve::GIVEN_FILES;
 use crate::run::failure::Failure;
 use crate::run::inputs::{WholeInventory, read_and_warn};
 use crate::run::options::Common;
@@ -19,9 +22,6 @@ use crate::run::stack::project;
 use crate::serve::checkout::Checkout;
 use crate::serve::installed;
 use crate::serve::reconcile::Reconciler;
-use crate::stack::convert::{Content, Service, Stack};
-use crate::stack::ledger::Ledger;
-use crate::stack::load::Project;
 
 const SET_VARIABLE: &str = "commit its value in `.env`; if git should not have that file, name it in `serve.files` and run \
                             `skep up`; `${NAME:-}` accepts an empty value";
@@ -112,7 +112,7 @@ fn named_files(inventory: &Inventory) -> impl Iterator<Item = &Path> {
         .chain(placed)
         .chain(&inventory.templates.folder)
         .chain(key)
-        .chain(&inventory.swarm.authorities.file)
+        .chain(&inventory.authorities().file)
         .map(PathBuf::as_path)
 }
 

@@ -4,14 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use ring::hmac::Key;
+use skep_agent::host::locked;
+use skep_docker::{Network, request};
+use skep_event::{Command, Event};
+use skep_exec::apply::stack::Resolve;
+use skep_plan::plan::serve::files_key;
+use skep_stack::convert::{Service, Stack};
+use skep_stack::ledger::Ledger;
+use skep_stack::load::Project;
+use skep_stack::plan::{Observed, Options, of_stack};
+use skep_stack::tasks::name;
 
 use super::read::{CommitFiles, binds};
 use super::{Findings, compare};
-use crate::apply::stack::Resolve;
-use crate::docker::{Network, request};
-use crate::event::{Command, Event};
-use crate::host::locked;
-use crate::plan::serve::files_key;
 use crate::run::failure::Failure;
 use crate::run::stack::START_LIMIT;
 use crate::run::stack::deploy::{DeployMode, Prepared, carry_out};
@@ -20,11 +25,6 @@ use crate::run::{Run, exit};
 
 use crate::serve::reconcile::Reconciler;
 use crate::serve::sources;
-use crate::stack::convert::{Service, Stack};
-use crate::stack::ledger::Ledger;
-use crate::stack::load::Project;
-use crate::stack::plan::{Observed, Options, of_stack};
-use crate::stack::tasks::name;
 
 pub(super) struct Deployment<'a> {
     pub(super) reconciler: &'a Reconciler,

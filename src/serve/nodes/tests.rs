@@ -1,8 +1,9 @@
+use skep_inventory::model::Role;
+use skep_plan::cluster::REVISIONS_LABEL;
+use skep_plan::cluster::revisions::FileState;
+use skep_world::{World, lead};
+
 use super::*;
-use crate::cluster::REVISIONS_LABEL;
-use crate::cluster::revisions::FileState;
-use crate::inventory::model::Role;
-use crate::world::{World, lead};
 
 #[test]
 fn roles_and_removals_of_a_later_run_count() {

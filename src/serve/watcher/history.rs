@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use skep_base::atomic;
+use skep_inventory::model::{Inventory, NodeName};
+use skep_watch::Meter;
+use skep_watch::details::Point;
 
-use crate::atomic;
-use crate::inventory::model::{Inventory, NodeName};
 use crate::serve::STATE;
-use crate::watch::Meter;
-use crate::watch::details::Point;
 
 const VERSION: u32 = 1;
 /// Memory cards wear out.

@@ -7,21 +7,20 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use hyper::Request;
 use jiff::Timestamp;
+use skep_base::atomic;
+use skep_base::words::http_url;
+use skep_exec::apply::ledger;
+use skep_inventory::model::{Inventory, NodeName};
+use skep_inventory::notify::NotifySettings;
+use skep_plan::plan::serve::NOTIFY_FILE;
+use skep_view::notify::{Delivery, Notifier};
+use skep_watch::Problem;
+use skep_watch::details::WatcherNote;
 use tokio::time::timeout;
 
-use crate::apply::ledger;
-use crate::atomic;
-use crate::inventory::model::{Inventory, NodeName};
-use crate::inventory::notify::NotifySettings;
-use crate::notify::{Delivery, Notifier};
-use crate::plan::serve::NOTIFY_FILE;
-use crate::registry::http;
 use crate::run::failure::Failure;
 use crate::run::watch::monitor::Judgement;
 use crate::serve::{Installation, RUNTIME, STATE, installed};
-use crate::watch::Problem;
-use crate::watch::details::WatcherNote;
-use crate::words::http_url;
 
 /// The file in [`RUNTIME`] with the deliveries of the last test.
 pub(in crate::serve) const TESTED: &str = "tested.json";
@@ -105,7 +104,9 @@ impl<'a> Messages<'a> {
 /// Whether the instance on another node sees a swarm with a leader. None if it does not answer.
 pub(super) async fn has_leader(node: &NodeName, inventory: &Inventory, port: u16) -> Option<bool> {
     let url = http_url(&inventory.node(node)?.address, port);
-    let answer = http::send(&format!("{url}healthz").parse().ok()?, Request::builder(), Vec::new()).await;
+    let answer =
+        skep_http::request::send(&format!("{url}healthz").parse().ok()?, Request::builder(), Vec::new())
+            .await;
     Some(answer.ok()?.status().is_success())
 }
 

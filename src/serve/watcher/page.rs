@@ -5,17 +5,17 @@ use std::io::ErrorKind;
 use std::net::Ipv4Addr;
 
 use sha2::{Digest, Sha256};
+use skep_base::words::http_url;
+use skep_inventory::model::Inventory;
+use skep_inventory::serve::PagePolicy;
+use skep_plan::plan::layout::Layout;
+use skep_plan::plan::serve::{PAGE_PASSWORD, PAGE_PROXY_SECRET};
+use skep_view::web::{Access, TrustedProxy};
 use tokio::net::TcpListener;
 
-use crate::inventory::model::Inventory;
-use crate::inventory::serve::PagePolicy;
-use crate::plan::layout::Layout;
-use crate::plan::serve::{PAGE_PASSWORD, PAGE_PROXY_SECRET};
 use crate::run::failure::Failure;
 use crate::run::watch::live_page::LivePage;
 use crate::serve::{Installation, installed, listener};
-use crate::web::{Access, TrustedProxy};
-use crate::words::http_url;
 
 pub(super) async fn open(
     page: &PagePolicy,

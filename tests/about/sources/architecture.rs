@@ -59,8 +59,8 @@ fn used(code: &str) -> Vec<&str> {
 
 #[test]
 fn inside_a_crate_each_module_uses_only_those_below_it() {
-    const WITH_FLOORS: [&str; 6] =
-        ["src", "agent/src", "crates/exec/src", "crates/plan/src", "crates/stack/src", "crates/view/src"];
+    const WITH_FLOORS: [&str; 5] =
+        ["src", "agent/src", "crates/exec/src", "crates/plan/src", "crates/view/src"];
     let (modules, mut upwards) = (modules(), Vec::new());
     let floor = |name: &str| modules.iter().position(|module| *module == name);
     for (file, code) in code() {
@@ -76,23 +76,52 @@ fn inside_a_crate_each_module_uses_only_those_below_it() {
     assert_eq!(upwards, [""; 0]);
 }
 
+/// The dependencies of the crate with this folder `src`, without those of its tests.
+fn dependencies(src: &str) -> Vec<String> {
+    let manifest = fs::read_to_string(root().join(src).with_file_name("Cargo.toml")).unwrap();
+    let own = manifest.split("\n[dependencies]\n").nth(1).unwrap().split("\n[").next().unwrap();
+    own.lines().filter_map(|line| line.split(['.', ' ']).next()).map(str::to_owned).collect()
+}
+
 #[test]
-fn some_libraries_are_named_by_one_crate_only_and_pure_crates_have_no_runtime() {
+fn some_libraries_are_named_by_one_crate_only() {
     let users = |library: &str| {
-        let names = |src: &String| {
-            let manifest = fs::read_to_string(root().join(src).with_file_name("Cargo.toml")).unwrap();
-            let own = manifest.split("\n[dependencies]\n").nth(1).unwrap().split("\n[").next().unwrap();
-            own.lines().any(|line| line.split(['.', ' ']).next() == Some(library))
-        };
-        crates().into_iter().filter(names).collect::<Vec<_>>()
+        Vec::from_iter(
+            crates().into_iter().filter(|src| dependencies(src).iter().any(|name| name == library)),
+        )
     };
-    for (library, owner) in
-        [("russh", "ssh"), ("bollard", "engine"), ("indicatif", "view"), ("tokio-rustls", "registry")]
-    {
+    for (library, owner) in [
+        ("russh", "ssh"),
+        ("bollard", "engine"),
+        ("indicatif", "view"),
+        ("reqwest", "http"),
+        ("tokio-rustls", "http"),
+    ] {
         assert_eq!(users(library), [format!("crates/{owner}/src")], "{library}");
     }
-    for pure in ["audit", "base", "docker", "plan", "stack"] {
-        assert!(!users("tokio").contains(&format!("crates/{pure}/src")), "{pure} names tokio");
+}
+
+#[test]
+fn pure_crates_use_only_pure_crates_and_the_inventory() {
+    // The inventory runs the commands that give secrets, so it is the one way to tokio.
+    const PURE: &str = "audit base docker event gate plan stack volumes watch";
+    let is_allowed = |name: &str| PURE.split(' ').chain(["agent", "inventory"]).any(|own| own == name);
+    for pure in PURE.split(' ') {
+        for name in dependencies(&format!("crates/{pure}/src")) {
+            let is_impure =
+                name.strip_prefix("skep-").map_or(["tokio", "hyper"].contains(&&*name), |it| !is_allowed(it));
+            assert!(!is_impure, "{pure} uses {name}");
+        }
+    }
+}
+
+#[test]
+fn only_the_library_gives_other_crates_a_second_name() {
+    for (file, code) in code().into_iter().filter(|(file, _)| file != "src/lib.rs") {
+        assert!(!code.contains("#[doc(hidden)]"), "{file}: only tests/cli/library.rs says what is promised");
+        let is_alias =
+            |line: &&str| line.starts_with("use skep_") && line.split("::").next().unwrap().contains(" as ");
+        assert_eq!(code.lines().find(is_alias), None, "{file}");
     }
 }
 
@@ -144,7 +173,7 @@ fn fields(tokens: TokenStream, found: &mut Vec<String>) {
 
 #[test]
 fn only_the_views_and_the_conversion_name_the_fields_of_dockers_api() {
-    const OWNERS: [&str; 2] = ["crates/docker/src/", "crates/stack/src/stack/convert"];
+    const OWNERS: [&str; 2] = ["crates/docker/src/", "crates/stack/src/convert"];
     // Properties of systemd's units, and a section of the inventory's schema.
     const OTHERS: [&str; 3] = [
         r#"agent/src/resource/dropin.rs: "NeedDaemonReload""#,

@@ -17,10 +17,11 @@ fn each_message_of_the_troubleshooting_page_is_in_the_sources() {
 
 #[test]
 fn each_link_leads_to_a_file_and_its_heading() {
-    let pages = fs::read_dir(root().join("docs")).unwrap().map(|entry| entry.unwrap().path());
+    let folders = ["docs", "docs/reference"].map(|folder| fs::read_dir(root().join(folder)).unwrap());
+    let pages = folders.into_iter().flatten().map(|entry| entry.unwrap().path());
     let pages = pages
         .filter(|path| path.extension().is_some_and(|end| end == "md"))
-        .chain([root().join("README.md")]);
+        .chain(["README.md", "CHANGELOG.md"].map(|page| root().join(page)));
     let anchor = |line: &str| {
         let title = line.strip_prefix('#')?.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
         Some(title.replace(|sign: char| !sign.is_alphanumeric() && !"-_".contains(sign), ""))
@@ -65,5 +66,34 @@ fn collect(schema: &serde_json::Value, keys: &mut Vec<String>) {
         }
         serde_json::Value::Array(items) => items.iter().for_each(|item| collect(item, keys)),
         _ => {}
+    }
+}
+
+#[test]
+fn every_label_of_skep_stands_in_the_list_of_formats() {
+    let (page, code) = (include_str!("../../../docs/formats.md"), code());
+    let lines = code.iter().flat_map(|(_, code)| code.lines()).filter(|line| line.contains("const "));
+    let labels = Vec::from_iter(lines.filter_map(|line| line.split_once(" = \"skep.")?.1.split('"').next()));
+    assert!(labels.len() > 15, "{labels:?}");
+    assert_eq!(labels.into_iter().find(|label| !page.contains(&format!("`skep.{label}"))), None);
+}
+
+#[test]
+fn the_manual_uses_the_words_of_the_field() {
+    const PRIVATE: [&str; 9] = [
+        "without a line",
+        "quick line",
+        " a look",
+        "own authority",
+        "ufw by",
+        " tied",
+        " ties ",
+        "may pass",
+        "to strangers",
+    ];
+    let folders = ["docs", "docs/reference"].map(|folder| fs::read_dir(root().join(folder)).unwrap());
+    for page in folders.into_iter().flatten().map(|entry| entry.unwrap().path()) {
+        let text = fs::read_to_string(&page).unwrap_or_default().replace('\n', " ").replace("a lookup", "");
+        assert_eq!(PRIVATE.into_iter().find(|words| text.contains(words)), None, "{}", page.display());
     }
 }

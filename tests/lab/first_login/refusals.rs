@@ -44,7 +44,8 @@ pub(super) fn each_obstacle() {
     only_error(&bench, &["--agent-dir", agents.to_str().unwrap()], "agent", "`cargo setup`");
 
     let other = if cfg!(target_arch = "aarch64") { "x86_64" } else { "aarch64" };
-    if Agents::find(Path::new(env!("CARGO_BIN_EXE_skep")).parent()).unwrap().get(other).is_some() {
+    let beside = Agents::find(Path::new(env!("CARGO_BIN_EXE_skep")).parent()).unwrap();
+    if cfg!(has_agents) || beside.get(other).is_some() {
         eprintln!("left out: a host without an agent, because this skep has one for {other}");
     } else {
         pretend(other);

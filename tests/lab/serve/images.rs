@@ -77,7 +77,7 @@ fn health(house: &House, port: u16) -> Option<String> {
 
 /// Starts an outer instance with the unit of the manual.
 fn start_unit(house: &House, secret: &str) {
-    let page = include_str!("../../../docs/serve.md");
+    let page = include_str!("../../../docs/reference/serve.md");
     let unit = page.split_once("```ini\n").unwrap().1.split_once("```").unwrap().0;
     let (before, after) = unit.split_once("http://192.168.2.1:9327/hook").unwrap();
     let script = format!(

@@ -104,7 +104,7 @@ fn install(house: &House, key: &age::x25519::Identity) -> String {
         .exits(0)
         .prints(&format!("commit {commit:.7}: $(touch /run/skep-serve/ran) {{{{ 7*7 }}}}"));
     assert_eq!(house.inspect("web_app", ".Version.Index"), before, "it runs as the commit says already");
-    house.skep("serve status").exits(0).prints("deployed").never("waits");
+    house.skep("serve status").exits(0).prints("deployed").never("will change");
     let exposure =
         "test ! -e /run/skep-serve/ran && systemd-analyze security --threshold=20 skep-serve | tail -1";
     eprintln!(

@@ -164,7 +164,7 @@ fn a_newer_inventory_is_to_be_pushed(house: &House) {
     inventory(house, &format!("{STACKS}\nswarm: {{task_history: 3}}"), "files: [.env]");
     house.skep("up --yes").exits(0);
     house.skep("serve now").exits(0).prints("waiting for a push of the inventory: swarm");
-    house.skep("serve status").prints("waits for a push of the inventory");
+    house.skep("serve status").prints("not pushed yet");
     house.skep("status --json").prints("commit the inventory, and push it").never("git pull");
     commit(house, "");
     house.skep("serve now").exits(0).never("waiting");

@@ -1,10 +1,10 @@
 //! Reads an engine's answers to `/info` and `/nodes`, from Engine 20.10 on.
 
 use serde_json::Value;
+use skep_docker::{ClusterInfo, Info, Membership, Node};
 
 use super::settings::settings;
 use super::{Cluster, Running, SwarmNode, SwarmState, SwarmView, Trust};
-use crate::docker::{ClusterInfo, Info, Membership, Node};
 
 /// The default port of overlay networks (RFC 7348). A swarm can be created with another one.
 pub const DATA_PATH_PORT: u16 = 4789;

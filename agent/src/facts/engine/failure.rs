@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::host::Host;
 use crate::host::systemd::{self, fatal_line};
-use crate::host::{Host, text};
 
 /// Why an engine does not start.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -125,9 +125,7 @@ fn is_no_database(host: &Host, path: &Path) -> bool {
 }
 
 fn containerd_file(host: &Host) -> PathBuf {
-    let config = text(host, "/etc/containerd/config.toml");
-    let root = config.lines().find_map(|line| line.strip_prefix("root")?.split(['"', '\'']).nth(1));
-    Path::new(root.unwrap_or("/var/lib/containerd")).join("io.containerd.metadata.v1.bolt/meta.db")
+    crate::host::engine_data::containerd_root(host).join("io.containerd.metadata.v1.bolt/meta.db")
 }
 
 #[cfg(test)]

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use skep_docker::member_file::known_managers;
 
 use super::log::{self, LogEnd};
-use crate::docker::member_file::known_managers;
 use crate::facts::engine::{Engine, SwarmState};
 use crate::host::space::Space;
 use crate::host::{Host, engine_data, text};
@@ -16,7 +16,6 @@ use crate::resource::file::sha256;
 
 const USUAL_ROOT: &str = "/var/lib/docker";
 /// The storage drivers of the classic image store.
-#[doc(hidden)]
 pub const CLASSIC_DRIVERS: [&str; 5] = ["overlay2", "fuse-overlayfs", "btrfs", "zfs", "vfs"];
 const ROOT_CERTIFICATE: &str = "certificates/swarm-root-ca.crt";
 
@@ -43,11 +42,9 @@ pub struct SwarmFiles {
     /// The state of a swarm in a directory that the engine does not use.
     pub left_behind: Option<PathBuf>,
     /// Whether the data directory has files of a classic storage driver. They make engine 29 choose the classic store.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_classic_store: bool,
     /// `IP:port` of the managers that the node knows, by their node IDs.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub managers: BTreeMap<String, String>,
 }

@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::Value;
+use skep_docker::Container;
 
-use crate::docker::Container;
 use crate::host::http::{self, SOCKET};
 use crate::host::{Host, processes, text, unix_ms};
 

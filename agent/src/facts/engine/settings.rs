@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-
-use crate::docker::Info;
+use skep_docker::Info;
 
 /// How an engine runs, from `GET /info`. What the engine does not report is empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,7 +27,6 @@ pub struct Settings {
 
 impl Settings {
     /// Whether it keeps its images in containerd.
-    #[doc(hidden)]
     pub fn has_containerd_store(&self) -> bool {
         self.storage.values().any(|value| Info::names_containerd_store(value))
     }

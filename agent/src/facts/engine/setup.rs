@@ -27,19 +27,15 @@ pub struct Setup {
     /// The target of the engine's options file, if that file is a symbolic link.
     pub options_link: Option<PathBuf>,
     /// Why the engine does not start.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failure: Option<super::failure::Failure>,
     /// The ports of the host that the engine keeps for containers that are gone.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub kept_ports: Vec<String>,
     /// The names of all flags of [`Self::command`], such as `--data-root`. Their values may be secret.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub flags: Vec<String>,
     /// The types of the file systems that cannot hold an engine's data, and of those below them, by mount point.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub file_systems: BTreeMap<PathBuf, String>,
 }
@@ -121,7 +117,6 @@ fn is_masked(host: &Host, unit: &str) -> bool {
 }
 
 /// File systems without owners and links. `fuseblk` is that of ntfs-3g and exfat-fuse.
-#[doc(hidden)]
 pub const UNFIT_FILE_SYSTEMS: [&str; 6] = ["ntfs", "ntfs3", "exfat", "vfat", "msdos", "fuseblk"];
 
 fn file_systems(host: &Host) -> BTreeMap<PathBuf, String> {

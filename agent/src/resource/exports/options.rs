@@ -160,7 +160,6 @@ fn is_id(text: &str) -> bool {
 }
 
 /// The `fsid` of an export, unless it is the root of NFSv4.
-#[doc(hidden)]
 pub fn own_fsid(options: &Effective) -> Option<String> {
     options.get("fsid").filter(|id| *id != "0").map(|id| match is_uuid(id) {
         true => id.to_lowercase().replace(|sign: char| !sign.is_ascii_hexdigit(), ""),
@@ -169,7 +168,6 @@ pub fn own_fsid(options: &Effective) -> Option<String> {
 }
 
 /// Numbers for `fsid` that none of these exports has, from the lowest on.
-#[doc(hidden)]
 pub fn free_fsids(all: impl IntoIterator<Item = Effective>) -> impl Iterator<Item = u32> {
     let taken: Vec<_> = all.into_iter().filter_map(|options| own_fsid(&options)).collect();
     (1..).filter(move |id: &u32| !taken.contains(&id.to_string()))

@@ -61,7 +61,7 @@ fn cause_and_help(name: &str, asked: &[(IpAddr, DnsReply)]) -> (String, String) 
     };
     match answer {
         DnsReply::Silence => (silent("does not answer"), set),
-        DnsReply::Refusal => (silent("does not answer: nobody listens there"), set),
+        DnsReply::Refusal => (silent("does not answer: nothing listens there"), set),
         DnsReply::NoRoute => {
             (silent("does not answer: the host has no route to it"), "see `ip route` on the host".to_owned())
         }

@@ -1,7 +1,8 @@
+use skep_agent::host::Fault;
+use skep_inventory::model::Role;
+use skep_plan::cluster::Finding;
+
 use super::*;
-use crate::cluster::Finding;
-use crate::host::Fault;
-use crate::inventory::model::Role;
 use crate::{AUDIT_VERSION, AuditedNode};
 
 /// An audit of `n1` and `n2`. The nodes in `down` do not answer.

@@ -1,8 +1,9 @@
 //! Whether the volumes of a node have recent backups.
 
-use crate::cluster::volume_backups::{all_failed, old, on_node};
-use crate::rules::{InspectedHost, SKEP_UP};
-use crate::words::{count, rough_time};
+use skep_base::words::{count, rough_time};
+use skep_plan::cluster::volume_backups::{all_failed, old, on_node};
+use skep_plan::rules::{InspectedHost, SKEP_UP};
+
 use crate::{Check, Family, Finding};
 
 pub(crate) const BACKUPS: Check = Check {

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::facts::inspection::nfs::databases::Database;
-use crate::inventory::model::NodeName;
-use crate::rules::grouped;
-use crate::words::list;
+use skep_agent::facts::inspection::nfs::databases::Database;
+use skep_base::words::list;
+use skep_inventory::model::NodeName;
+use skep_plan::rules::grouped;
+
 use crate::{Check, CheckInput, Family, Finding};
 
 pub(crate) const DATABASES: Check = Check {

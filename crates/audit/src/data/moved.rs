@@ -3,18 +3,17 @@
 use std::path::Path;
 
 use serde_json::Value;
+use skep_base::words::list;
+use skep_docker::{Node, Service, Spec, Task};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::NODE_LABEL;
+use skep_plan::cluster::local_files::is_of_the_host;
+use skep_plan::rules::or_ok;
+use skep_stack::local_files::{advice, local_volumes, moves_between, written_paths};
+use skep_stack::share_users::{TwoUsers, two_users};
 
-use crate::cluster::NODE_LABEL;
-use crate::cluster::local_files::is_of_the_host;
-use crate::docker::{Node, Service, Spec, Task};
-use crate::inventory::model::NodeName;
-use crate::rules::or_ok;
 use crate::services::Services;
 use crate::{Check, CheckInput, Family, Finding};
-
-use crate::stack::local_files::{advice, local_volumes, moves_between, written_paths};
-use crate::stack::share_users::{TwoUsers, two_users};
-use crate::words::list;
 
 pub(crate) const MOVED: Check = Check {
     id: "service-files",
@@ -41,10 +40,10 @@ fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
         Some(Err(cause)) => vec![Finding::unknown("the services could not be read").seen(SERVICES, cause)],
         Some(Ok(swarm)) if !swarm.services.is_empty() => {
             let found = swarm.services.iter().flat_map(|service| {
-                judge(case, swarm, service).into_iter().chain(on_shares(
+                judge(case, swarm, Service(service)).into_iter().chain(on_shares(
                     case,
                     swarm,
-                    Service(service).spec().0,
+                    Service(service).spec(),
                 ))
             });
             or_ok(found, || Finding::ok("no service leaves files behind when it moves"))
@@ -53,9 +52,10 @@ fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     }
 }
 
-fn judge(case: &CheckInput<'_>, services: &Services, service: &Value) -> Option<Finding> {
-    let spec = Service(service).spec().0;
-    let between: Vec<NodeName> = moves_between(spec, &services.nodes).into_iter().map(name).collect();
+fn judge(case: &CheckInput<'_>, services: &Services, service: Service<'_>) -> Option<Finding> {
+    let spec = service.spec().0;
+    let between: Vec<NodeName> =
+        moves_between(spec, &services.nodes).into_iter().map(Node).map(name).collect();
     if between.is_empty() {
         return None;
     }
@@ -65,7 +65,7 @@ fn judge(case: &CheckInput<'_>, services: &Services, service: &Value) -> Option<
         return None;
     }
     let service_name = Spec(spec).name();
-    let on = with_tasks(services, Service(service));
+    let on = with_tasks(services, service);
     let message =
         format!("if `{service_name}` moves to another node, it starts without its files in {}", list(&left));
     let runs =
@@ -85,15 +85,15 @@ fn judge(case: &CheckInput<'_>, services: &Services, service: &Value) -> Option<
 }
 
 /// Judges the shares to which a service writes as two users.
-fn on_shares(case: &CheckInput<'_>, services: &Services, spec: &Value) -> Vec<Finding> {
-    let service = Spec(spec).name();
+fn on_shares(case: &CheckInput<'_>, services: &Services, spec: Spec<'_>) -> Vec<Finding> {
+    let service = spec.name();
     let warning = |TwoUsers { share, message, help }| {
         Finding::warning(format!("`{service}`: {message}"))
             .seen(SERVICES, format!("it may run on {}, where the share's options do not apply", share.server))
             .remedy(help)
             .about([share.server.clone()])
     };
-    two_users(spec, &services.nodes, &case.inventory().shares).into_iter().map(warning).collect()
+    two_users(spec.0, &services.nodes, &case.inventory().shares).into_iter().map(warning).collect()
 }
 
 /// The nodes that have tasks of a service.
@@ -101,12 +101,12 @@ fn with_tasks(services: &Services, service: Service<'_>) -> Vec<NodeName> {
     let has_task = |node: &&Value| {
         services.tasks.iter().map(Task).any(|task| service.has(task) && task.is_on(Node(node)))
     };
-    services.nodes.iter().filter(has_task).map(name).collect()
+    services.nodes.iter().filter(has_task).map(Node).map(name).collect()
 }
 
 /// The name in the inventory, or else the host name.
-fn name(node: &Value) -> NodeName {
-    crate::stack::tasks::node_name(node).into()
+fn name(node: Node<'_>) -> NodeName {
+    node.name().into()
 }
 
 /// Whether all these nodes have the same files at a path, or the path belongs to each host itself.

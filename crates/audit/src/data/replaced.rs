@@ -1,8 +1,9 @@
 //! Whether containers see the current version of the files that they bind.
 
-use crate::cluster::local_files::is_of_the_host;
-use crate::facts::inspection::nfs::kept::Kept;
-use crate::rules::nfs::containers::restart;
+use skep_agent::facts::inspection::nfs::kept::Kept;
+use skep_plan::cluster::local_files::is_of_the_host;
+use skep_plan::rules::nfs::containers::restart;
+
 use crate::{Check, Family, Finding};
 
 pub(crate) const REPLACED: Check = Check {

@@ -3,16 +3,16 @@
 use std::path::Path;
 
 use serde_json::{Value, json};
+use skep_agent::facts::inspection::nfs::databases::Database;
+use skep_agent::facts::inspection::nfs::kept::Kept;
+use skep_agent::host::mounts::rows;
+use skep_inventory::Surroundings;
+use skep_inventory::model::Placed;
 
 use super::databases::DATABASES;
 use super::moved::MOVED;
 use super::replaced::REPLACED;
 use crate::audited::{Audited, cluster};
-use crate::facts::inspection::nfs::databases::Database;
-use crate::facts::inspection::nfs::kept::Kept;
-use crate::host::mounts::rows;
-use crate::inventory::model::Placed;
-use crate::inventory::{self, Surroundings};
 use crate::services::Services;
 
 /// The service `shop_db` with these mounts and constraints. Its task runs on n2.
@@ -97,7 +97,7 @@ fn shares_and_files_of_the_inventory_are_the_same_everywhere() {
     let text = "nodes:\n  n1: {address: 192.168.2.1, user: root, role: manager}\nshares:\n  \
                 shared: {server: n1, path: /srv/x, clients: [192.168.2.0/24], mount: {at: /mnt/shared}}\n";
     let path = Path::new("cluster.yml");
-    let shares = inventory::read(path, text, &Surroundings::of(path)).expect("valid").inventory.shares;
+    let shares = skep_inventory::read(path, text, &Surroundings::of(path)).expect("valid").inventory.shares;
     let placed = |on: &[&str]| Placed {
         name: "site".to_owned(),
         place: shares[0].place,
@@ -130,7 +130,7 @@ fn a_service_that_writes_to_a_share_as_two_users() {
                 shares:\n  shared: {server: n1, path: /srv/x, clients: [192.168.2.0/24], mount: {at: /mnt/shared},\n    \
                 options: [rw, all_squash, anonuid=1000, anongid=1000]}\n";
     let path = Path::new("cluster.yml");
-    let shares = inventory::read(path, text, &Surroundings::of(path)).expect("valid").inventory.shares;
+    let shares = skep_inventory::read(path, text, &Surroundings::of(path)).expect("valid").inventory.shares;
     let audited = cluster().inventory(|inventory| inventory.shares = shares.clone());
     assert_eq!(
         moved(audited, services("Global", bind("/mnt/shared"), &[])),

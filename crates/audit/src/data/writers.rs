@@ -1,8 +1,9 @@
 //! Whether two tasks can write to the same files of a node.
 
-use crate::docker::Service;
-use crate::rules::or_ok;
-use crate::stack::writers::Writers;
+use skep_docker::Service;
+use skep_plan::rules::or_ok;
+use skep_stack::writers::Writers;
+
 use crate::{Check, CheckInput, Family, Finding};
 
 pub(crate) const WRITERS: Check = Check {
@@ -26,7 +27,7 @@ fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
     let found = swarm
         .services
         .iter()
-        .filter_map(|service| Writers::of(Service(service).spec().0, &case.inventory().shares));
+        .filter_map(|service| Writers::of(Service(service).spec(), &case.inventory().shares));
     or_ok(found.map(|writers| writers.running()), || {
         Finding::ok("no two tasks write to the same local files")
     })

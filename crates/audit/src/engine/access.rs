@@ -4,10 +4,10 @@
 use std::net::IpAddr;
 
 use serde_json::Value;
+use skep_plan::rules::engine_options::{self, Options};
+use skep_plan::rules::joined_or;
 
 use super::{FILE, UNIT, is_installed, restart};
-use crate::rules::engine_options::{self, Options};
-use crate::rules::joined_or;
 use crate::{Check, Family, Finding, InspectedHost};
 
 pub(crate) const HOSTS: Check = Check {

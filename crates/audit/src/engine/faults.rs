@@ -1,9 +1,10 @@
 //! Known faults of single releases of the engine and of containerd.
 
+use skep_plan::plan::upgrade::known::{faults, release};
+use skep_plan::rules::or_ok;
+
 use super::{INFO, options};
 use crate::packages::STATUS;
-use crate::plan::upgrade::known::{faults, release};
-use crate::rules::or_ok;
 use crate::{Check, Family, Finding, InspectedHost};
 
 pub(crate) const FAULTS: Check = Check {

@@ -1,7 +1,8 @@
 //! What the engine reports about itself: limits, confinement, registries, warnings.
 
+use skep_plan::rules::{joined_or, or_ok};
+
 use super::INFO;
-use crate::rules::{joined_or, or_ok};
 use crate::{Check, Family, Finding, InspectedHost};
 
 pub(crate) const CGROUPS: Check = Check {

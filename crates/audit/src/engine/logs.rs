@@ -13,7 +13,7 @@ pub(crate) const LOGS: Check = Check {
     family: Family::Engine,
     title: "logs of containers have a limit",
     explanation: "Docker's default log driver, `json-file`, keeps every line forever unless `log-opts` has a \
-        `max-size`. One container that logs an error each second fills a card within weeks, and a full disk \
+        `max-size`. One container that logs an error each second fills an SD card within weeks, and a full disk \
         stops the engine. It is a warning if less than 16 GiB are free, otherwise a note. The check reads \
         the driver and its options from the engine, its flags, /etc/docker/daemon.json and the inventory. \
         Existing containers keep the options that they were created with. `local` rotates its files by \

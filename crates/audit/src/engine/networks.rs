@@ -5,12 +5,12 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use serde_json::Value;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::advertise;
+use skep_plan::rules::engine_options::Options;
+use skep_plan::rules::pools;
 
 use super::{flag, options, removal, source_of};
-use crate::cluster::advertise;
-use crate::inventory::model::NodeName;
-use crate::rules::engine_options::Options;
-use crate::rules::pools;
 use crate::{Check, CheckInput, Family, Finding, InspectedHost};
 
 pub(crate) const NETWORKS: Check = Check {

@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
+use skep_agent::mask::masked;
+use skep_agent::resource::daemon::{Change, Daemon, Desired, Observed, swarm};
+use skep_agent::resource::{self, Key, Kind};
+use skep_plan::rules::engine_options::{self, Options};
+use skep_plan::rules::joined_or;
+
 use super::{FILE, INFO, UNIT, WHERE, configured_in, flag, is_installed, removal, restart};
-use crate::mask::masked;
-use crate::resource::daemon::{Change, Daemon, Desired, Observed, swarm};
-use crate::resource::{self, Key, Kind};
-use crate::rules::engine_options::{self, Options};
-use crate::rules::joined_or;
 use crate::{Check, Family, Finding, InspectedHost};
 
 pub(crate) const OPTIONS: Check = Check {

@@ -1,12 +1,13 @@
 //! The packages and the version of the engine, and whether all nodes have the same one.
 
+use skep_agent::resource::packages::version::{fits, is_older};
+use skep_inventory::model::{EngineSource, NodeName};
+use skep_plan::plan::package_problem;
+use skep_plan::plan::upgrade::known::pin;
+use skep_plan::rules::{distribution, grouped, joined_or};
+
 use super::INFO;
-use crate::inventory::model::{EngineSource, NodeName};
 use crate::packages::STATUS;
-use crate::plan::package_problem;
-use crate::plan::upgrade::known::pin;
-use crate::resource::packages::version::{fits, is_older};
-use crate::rules::{distribution, grouped, joined_or};
 use crate::{Check, CheckInput, Family, Finding, InspectedHost};
 
 pub(crate) const PACKAGES: Check = Check {

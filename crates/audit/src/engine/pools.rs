@@ -1,7 +1,8 @@
 //! Whether the engine finds free networks for its bridges.
 
-use crate::rules::joined_or;
-use crate::rules::pools::{Trouble, of_engine};
+use skep_plan::rules::joined_or;
+use skep_plan::rules::pools::{Trouble, of_engine};
+
 use crate::{Check, CheckInput, Family, Finding, InspectedHost, Severity};
 
 pub(crate) const POOLS: Check = Check {

@@ -3,12 +3,13 @@
 
 use std::path::Path;
 
+use skep_agent::facts::Engine;
+use skep_agent::facts::engine::setup::SNAP_UNIT;
+use skep_agent::facts::inspection::engine::Line;
+use skep_agent::resource::{Key, Kind, mount, unit};
+use skep_plan::plan::{nothing_to_keep, obstacles};
+
 use super::{INFO, UNIT, is_installed};
-use crate::facts::Engine;
-use crate::facts::engine::setup::SNAP_UNIT;
-use crate::facts::inspection::engine::Line;
-use crate::plan::{nothing_to_keep, obstacles};
-use crate::resource::{Key, Kind, mount, unit};
 use crate::{Check, Family, Finding, InspectedHost};
 
 pub(crate) const ENGINE: Check = Check {

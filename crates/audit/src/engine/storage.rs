@@ -1,7 +1,8 @@
 //! How the engine stores images and containers, and which file system its data are on.
 
+use skep_agent::facts::inspection::engine::{DataDirectory, is_remote};
+
 use super::{INFO, is_installed};
-use crate::facts::inspection::engine::{DataDirectory, is_remote};
 use crate::{Check, Family, Finding, InspectedHost, Severity};
 
 pub(crate) const DRIVER: Check = Check {

@@ -6,6 +6,16 @@ mod state;
 mod told;
 
 use serde_json::{Value, json};
+use skep_agent::facts::engine::Running;
+use skep_agent::facts::engine::Settings;
+use skep_agent::facts::inspection::engine::{DataDirectory, Line};
+use skep_agent::facts::{Engine, SwarmState};
+use skep_agent::host::Fault;
+use skep_agent::resource::unit;
+use skep_agent::resource::{Key, Observed};
+use skep_inventory::model::EngineSource;
+use skep_plan::cluster::Severity;
+use skep_world::{outside, running};
 
 use super::access::{GROUP, HOSTS};
 use super::faults::FAULTS;
@@ -19,16 +29,6 @@ use super::storage::{DRIVER, PLACE};
 use super::*;
 use crate::Check;
 use crate::audited::{Audited, cluster, single};
-use crate::cluster::Severity;
-use crate::facts::engine::Running;
-use crate::facts::engine::Settings;
-use crate::facts::inspection::engine::{DataDirectory, Line};
-use crate::facts::{Engine, SwarmState};
-use crate::host::Fault;
-use crate::inventory::model::EngineSource;
-use crate::resource::unit;
-use crate::resource::{Key, Observed};
-use crate::world::{outside, running};
 
 /// An engine as Debian's and Docker's packages set it up.
 fn engine(version: &str) -> Engine {

@@ -1,10 +1,10 @@
 //! How to enable missing cgroup controllers in the boot files of a board.
 
-use crate::facts::inspection::kernel::{BootFile, Kernel};
-use crate::facts::kernel_options::built_without;
-use crate::resource::boot::switch::{DISABLE, arguments, disables, in_force};
-use crate::resource::boot::{BootSettings, Loader, SWITCHED};
-use crate::rules::InspectedHost;
+use skep_agent::facts::inspection::kernel::{BootFile, Kernel};
+use skep_agent::facts::kernel_options::built_without;
+use skep_agent::resource::boot::switch::{DISABLE, arguments, disables, in_force};
+use skep_agent::resource::boot::{BootSettings, Loader, SWITCHED};
+use skep_plan::rules::InspectedHost;
 
 /// How to enable these controllers: with skep, if it can change the boot file, and by hand with the exact command for
 /// this board.

@@ -1,7 +1,8 @@
 //! The version of cgroups and its controllers.
 
+use skep_plan::rules::on_host;
+
 use super::boot;
-use crate::rules::on_host;
 use crate::{Check, Family, Finding, InspectedHost};
 
 pub(crate) const CGROUP: Check = Check {

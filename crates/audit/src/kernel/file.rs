@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use skep_agent::facts::Support;
+use skep_agent::facts::kernel::setting;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
+
 use super::groups::GROUPS;
 use super::item::Version;
 use super::target::Target;
 use super::{group, options};
-use crate::cluster::Finding;
-use crate::facts::Support;
-use crate::facts::kernel::setting;
-use crate::inventory::model::NodeName;
 
 /// Why a file is not a kernel's configuration.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -127,9 +128,9 @@ fn is_setting(line: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use skep_plan::cluster::Severity;
 
     use super::*;
-    use crate::cluster::Severity;
 
     const HEADING: &str =
         "#\n# Automatically generated file; DO NOT EDIT.\n# Linux/arm64 6.1.176 Kernel Configuration\n#\n";

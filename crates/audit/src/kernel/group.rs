@@ -1,13 +1,14 @@
 //! A group of options, judged together.
 
+use skep_agent::facts::Support;
+use skep_agent::facts::kernel_options::module_of;
+use skep_base::words::list;
+use skep_plan::cluster::{Finding, Severity};
+use skep_plan::rules::grouped;
+
 use super::item::{Item, Need};
 use super::remedy;
 use super::target::Target;
-use crate::cluster::{Finding, Severity};
-use crate::facts::Support;
-use crate::facts::kernel_options::module_of;
-use crate::rules::grouped;
-use crate::words::list;
 
 /// The number of options that a message names. The evidence has all of them.
 const NAMED: usize = 3;

@@ -33,7 +33,7 @@ if it is installed for the running kernel. A missing option is an error. Without
 engine runs, but limits have no effect: a warning. The old tables of iptables (IP_NF_FILTER and similar) may \
 be missing if nftables replaces them (NF_TABLES, NFT_COMPAT). An option that only the other version of \
 cgroups uses is at most a note. To fix it, install the package with the missing modules, or another kernel. \
-docs/audit.md lists all differences from the script.",
+docs/reference/audit.md lists all differences from the script.",
     examine: |case| each(case, table::NECESSARY),
 };
 

@@ -1,11 +1,12 @@
 //! Whether the kernel supports the installed backend of iptables.
 
+use skep_agent::resource::iptables::Backend;
+use skep_plan::rules::on_host;
+
 use super::group::support_line;
 use super::item::Item;
 use super::remedy;
 use super::target::Target;
-use crate::resource::iptables::Backend;
-use crate::rules::on_host;
 use crate::{Check, Family, Finding, InspectedHost};
 
 pub(crate) const IPTABLES: Check = Check {

@@ -1,7 +1,8 @@
 //! Parameters of the running kernel.
 
+use skep_plan::rules::on_host;
+
 use super::target::Target;
-use crate::rules::on_host;
 use crate::{Check, Family, Finding, InspectedHost};
 
 pub(crate) const FORWARDING: Check = Check {

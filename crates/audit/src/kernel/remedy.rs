@@ -1,11 +1,12 @@
 //! How to install missing modules, or a kernel with the missing options.
 
+use skep_agent::facts::kernel_options::module_of;
+use skep_agent::facts::{Support, System};
+use skep_plan::rules::InspectedHost;
+use skep_plan::rules::on_host;
+
 use super::item::{Item, Need};
 use super::target::Target;
-use crate::facts::kernel_options::module_of;
-use crate::facts::{Support, System};
-use crate::rules::InspectedHost;
-use crate::rules::on_host;
 
 /// What to do if a kernel lacks options or their modules.
 pub(super) fn of_options(target: &Target<'_>, items: &[&Item]) -> Vec<String> {

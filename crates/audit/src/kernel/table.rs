@@ -1,9 +1,10 @@
 //! The options that are needed, and what for: those of moby's `contrib/check-config.sh`, by category, and in addition
-//! what a swarm and NFS need. `docs/audit.md` lists the differences from the script, with reasons.
+//! what a swarm and NFS need. `docs/reference/audit.md` lists the differences from the script, with reasons.
+
+use skep_plan::rules::kernel::{NO_IP_VS, NO_VXLAN, WITHOUT_IP_VS};
 
 use super::item::{Item, Need};
 use super::target::Target;
-use crate::rules::kernel::{NO_IP_VS, NO_VXLAN, WITHOUT_IP_VS};
 
 const CONTAINERS: &str = "containers cannot be isolated";
 const BRIDGE: &str = "containers have no network";
@@ -198,7 +199,7 @@ mod tests {
 
     #[test]
     fn audits_judge_the_options_of_nfs_that_plans_need() {
-        use crate::rules::kernel as plans;
+        use skep_plan::rules::kernel as plans;
         for (items, needed) in [(NFS_SERVER, plans::NFS_SERVER), (NFS_CLIENT, plans::NFS_CLIENT)] {
             assert!(
                 needed.iter().all(|option| items.iter().any(|item| item.option == *option)),

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use skep_agent::facts::Support;
+use skep_inventory::sharing::wanted_version;
+use skep_plan::rules::InspectedHost;
+
 use super::item::{Item, Version};
-use crate::facts::Support;
-use crate::inventory::sharing::wanted_version;
-use crate::rules::InspectedHost;
 
 /// A kernel, on a running host or as a file.
 #[derive(Debug)]

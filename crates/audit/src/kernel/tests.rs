@@ -1,5 +1,10 @@
 //! Tests each check of a running host with each result, and compares the whole sentence.
 
+use skep_agent::facts::inspection::kernel::{BootFile, Kernel};
+use skep_agent::facts::{Facts, Support};
+use skep_inventory::model::{NodeName, Owner, Share, ShareMount};
+use skep_world::{outside, running};
+
 use super::apparmor::APPARMOR;
 use super::cgroup::CGROUP;
 use super::configuration::CONFIGURATION;
@@ -10,10 +15,6 @@ use super::iptables::IPTABLES;
 use super::parameters::{FORWARDING, LIMITS};
 use crate::Check;
 use crate::audited::{Audited, single};
-use crate::facts::inspection::kernel::{BootFile, Kernel};
-use crate::facts::{Facts, Support};
-use crate::inventory::model::{NodeName, Owner, Share, ShareMount};
-use crate::world::{outside, running};
 
 /// The findings of a check about `n1`, without those that are ok.
 fn findings(audited: &Audited, check: &Check) -> Vec<String> {
@@ -40,7 +41,7 @@ fn kernel(change: impl FnOnce(&mut Kernel)) -> Audited {
 }
 
 fn engine(audited: Audited) -> Audited {
-    audited.facts("n1", |facts| facts.engine = running(outside(crate::facts::SwarmState::Inactive)))
+    audited.facts("n1", |facts| facts.engine = running(outside(skep_agent::facts::SwarmState::Inactive)))
 }
 
 const ALL: [&Check; 17] = [
@@ -499,7 +500,7 @@ fn share(server: &str, on: &[&str], options: &[&str]) -> Share {
         keeps_mode: false,
         elsewhere: None,
         name: "shared".to_owned(),
-        place: crate::inventory::model::Position { line: 1, column: 1 },
+        place: skep_inventory::model::Position { line: 1, column: 1 },
         server: server.into(),
         path: "/srv/shared".into(),
         clients: vec!["192.168.2.0/24".to_owned()],

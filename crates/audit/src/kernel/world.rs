@@ -1,7 +1,8 @@
 //! The kernel of a healthy made-up host.
 
+use skep_agent::facts::{Facts, Support};
+
 use super::options;
-use crate::facts::{Facts, Support};
 
 /// Gives a host a kernel with all options, cgroup controllers and parameters.
 pub(crate) fn make_healthy(facts: &mut Facts) {

@@ -1,10 +1,10 @@
 //! The address at which the other nodes reach a node.
 
-use crate::cluster::data_path;
-use crate::rules::joined_or;
-use crate::{Check, CheckInput, Family, Finding, InspectedHost, Severity};
+use skep_plan::cluster::advertise;
+use skep_plan::cluster::data_path;
+use skep_plan::rules::joined_or;
 
-use crate::cluster::advertise::{self};
+use crate::{Check, CheckInput, Family, Finding, InspectedHost, Severity};
 
 pub(crate) const ADDRESSES: Check = Check {
     id: "addresses",

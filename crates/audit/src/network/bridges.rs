@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use ipnet::IpNet;
+use skep_agent::facts::inspection::network::Route;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::advertise::{Address, is_containers};
+use skep_plan::rules::{or_ok, pools};
 
-use crate::cluster::advertise::{Address, is_containers};
-use crate::facts::inspection::network::Route;
-use crate::inventory::model::NodeName;
-use crate::rules::{or_ok, pools};
 use crate::{Check, CheckInput, Family, Finding, InspectedHost};
 
 pub(crate) const DEFAULT_ROUTE: Check = Check {

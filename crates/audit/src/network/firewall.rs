@@ -1,8 +1,9 @@
 //! Whether strangers can send into overlay networks.
 
+use skep_base::subnets::is_public;
+use skep_plan::cluster::data_path;
+
 use super::{address, opening};
-use crate::cluster::data_path;
-use crate::subnets::is_public;
 use crate::{Check, Family, Finding, InspectedHost};
 
 pub(crate) const FIREWALL: Check = Check {
@@ -18,7 +19,7 @@ pub(crate) const FIREWALL: Check = Check {
         the check `strangers` takes its place.",
     examine: |case| {
         let port = data_path::port(case.view);
-        case.each(|subject| case.inventory().swarm.firewall.is_none().then(|| judge(subject, port)))
+        case.each(|subject| case.inventory().firewall().is_none().then(|| judge(subject, port)))
     },
 };
 

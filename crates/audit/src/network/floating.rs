@@ -1,6 +1,7 @@
 //! Whether each floating address has one holder.
 
-use crate::cluster::floating::{findings, holders};
+use skep_plan::cluster::floating::{findings, holders};
+
 use crate::{Check, Family, Finding};
 
 pub(crate) const FLOATING: Check = Check {
@@ -14,6 +15,6 @@ pub(crate) const FLOATING: Check = Check {
     examine: |case| {
         let single = holders(case.view).into_iter().filter(|(_, holders)| holders.len() == 1);
         let held = single.map(|(address, holders)| Finding::ok(format!("holds {address}")).about(holders));
-        held.chain(findings(case.view)).chain(crate::plan::floating::outdated(case.view)).collect()
+        held.chain(findings(case.view)).chain(skep_plan::plan::floating::outdated(case.view)).collect()
     },
 };

@@ -1,10 +1,11 @@
 //! Judges whether another program has a port of the swarm.
 
-use crate::cluster::data_path::GOSSIP;
-use crate::cluster::membership::NodeStanding;
-use crate::facts::port_holders::{PortHolders, Program};
+use skep_agent::facts::port_holders::{PortHolders, Program};
+use skep_plan::cluster::data_path::GOSSIP;
+use skep_plan::cluster::membership::NodeStanding;
+use skep_plan::rules::or_ok;
+
 use crate::reach::{PortOwner, hold};
-use crate::rules::or_ok;
 use crate::{Check, CheckInput, Family, Finding, InspectedHost};
 
 pub(crate) const HOLDERS: Check = Check {
@@ -31,7 +32,7 @@ fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
         let Some(holders) = reach.holders.get(name) else { return Vec::new() };
         let ports: Vec<_> = holders.iter().map(|holders| holders.port).collect();
         let taken = holders.iter().filter_map(|port| judge(subject, port, is_member));
-        or_ok(taken, || Finding::ok(format!("no other program has {}", crate::words::list(&ports))))
+        or_ok(taken, || Finding::ok(format!("no other program has {}", skep_base::words::list(&ports))))
     })
 }
 
@@ -88,11 +89,12 @@ fn free(program: &Program, port: u16) -> String {
 
 #[cfg(test)]
 mod tests {
+    use skep_inventory::model::Role::{Manager, Worker};
+    use skep_world::World;
+
     use super::*;
     use crate::Reach;
     use crate::audited::{Audited, cluster};
-    use crate::inventory::model::Role::{Manager, Worker};
-    use crate::world::World;
 
     fn program(name: &str, service: Option<&str>) -> Program {
         Program { name: name.into(), pid: 812, service: service.map(str::to_owned) }

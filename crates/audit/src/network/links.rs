@@ -3,11 +3,11 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
+use skep_agent::facts::Interface;
+use skep_agent::facts::inspection::network::Link;
+use skep_base::words::list;
 
 use super::address;
-use crate::facts::Interface;
-use crate::facts::inspection::network::Link;
-use crate::words::list;
 use crate::{Check, Family, Finding, InspectedHost};
 
 pub(crate) const LINKS: Check = Check {

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use skep_agent::facts::inspection::network::Link;
+use skep_inventory::model::NodeName;
+use skep_plan::rules::grouped;
+
 use super::{culprit, link, list};
-use crate::facts::inspection::network::Link;
-use crate::inventory::model::NodeName;
 use crate::report::ETHERNET;
-use crate::rules::grouped;
 use crate::{
     Check, CheckInput, Family, Finding, InspectedHost, PathMtu, Protocol, Reach, Severity, TryResult,
 };

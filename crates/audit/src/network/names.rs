@@ -2,8 +2,9 @@
 
 use std::net::IpAddr;
 
-use crate::resource::packages::reach::Unreachable;
-use crate::rules::joined_or;
+use skep_agent::resource::packages::reach::Unreachable;
+use skep_plan::rules::joined_or;
+
 use crate::{Check, Family, Finding, InspectedHost};
 
 pub(crate) const DNS: Check = Check {

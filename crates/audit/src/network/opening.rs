@@ -2,9 +2,10 @@
 
 use std::net::IpAddr;
 
+use skep_agent::facts::inspection::network::{Filter, FilterKind};
+use skep_plan::rules::InspectedHost;
+
 use crate::Protocol;
-use crate::facts::inspection::network::{Filter, FilterKind};
-use crate::rules::InspectedHost;
 
 /// The command, to run on the host, that lets packets of `from` reach a port of it.
 pub(super) fn open(subject: &InspectedHost<'_>, from: IpAddr, port: u16, protocol: Protocol) -> String {

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::advertise::Address;
+use skep_plan::rules::{grouped, or_ok};
+
 use super::{list, opening};
-use crate::cluster::advertise::Address;
-use crate::inventory::model::NodeName;
-use crate::rules::{grouped, or_ok};
 use crate::{Check, CheckInput, Family, Finding, InspectedHost, Reach, Try, TryResult};
 
 pub(crate) const PORTS: Check = Check {
@@ -43,7 +44,7 @@ fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
         or_ok(failed.values().map(|tries| failed_at(subject, tries, &addresses)), || {
             let open = grouped(open.iter().map(|tried| ((tried.port, tried.protocol), shown(tried))));
             let ports: Vec<_> = open.values().map(|same| &same[0]).collect();
-            Finding::ok(format!("{} can be reached by the other nodes", crate::words::list(&ports)))
+            Finding::ok(format!("{} can be reached by the other nodes", skep_base::words::list(&ports)))
         })
     });
     unsent.iter().map(|(from, tries)| outgoing(from, tries)).chain(incoming).collect()

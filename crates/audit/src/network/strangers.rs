@@ -1,13 +1,14 @@
 //! Which ports of the swarm and of NFS this computer reaches, although it is not a node.
 
-use crate::cluster::data_path;
-use crate::plan::firewall::{NFS_PORTS, outdated};
+use skep_plan::cluster::data_path;
+use skep_plan::plan::firewall::{NFS_PORTS, outdated};
+
 use crate::{Check, CheckInput, Family, Finding};
 
 pub(crate) const STRANGERS: Check = Check {
     id: "strangers",
     family: Family::Network,
-    title: "ports that strangers reach",
+    title: "ports that other machines reach",
     explanation: "Only members need the ports of a swarm, and only the clients of a share need NFS. This computer \
         connects to 2377, 7946 and 2049 of each node that it reaches directly. UDP gives no answer, so the port of \
         overlay networks cannot be tried. Without the key `firewall`, open ports are a note. With it, an open port \
@@ -17,7 +18,7 @@ pub(crate) const STRANGERS: Check = Check {
 };
 
 fn examine(case: &CheckInput<'_>) -> Vec<Finding> {
-    let (has_firewall, outdated) = (case.inventory().swarm.firewall.is_some(), outdated(case.view));
+    let (has_firewall, outdated) = (case.inventory().firewall().is_some(), outdated(case.view));
     let tried = case.each(|subject| {
         let name = &subject.node.name;
         let open = case.reach?.open_to_strangers.get(name)?;

@@ -1,5 +1,12 @@
 //! Every check in each outcome, on hosts with one fault at most.
 
+use skep_agent::facts::inspection::network::{
+    Filter, FilterKind, Link, Manager, Network as Inspected, Route, Setting,
+};
+use skep_inventory::model::Inventory;
+use skep_plan::cluster::Severity::{self, Error, Note, Warning};
+use skep_world::{interface, ip};
+
 use super::addresses::ADDRESSES;
 use super::bridges::{BRIDGE_NETWORKS, DEFAULT_ROUTE};
 use super::firewall::FIREWALL;
@@ -10,12 +17,6 @@ use super::mtu::MTU;
 use super::names::DNS;
 use super::ports::PORTS;
 use crate::audited::{Audited, cluster, single};
-use crate::cluster::Severity::{self, Error, Note, Warning};
-use crate::facts::inspection::network::{
-    Filter, FilterKind, Link, Manager, Network as Inspected, Route, Setting,
-};
-use crate::inventory::model::Inventory;
-use crate::world::{interface, ip};
 use crate::{Check, PathMtu, Protocol, Reach, Try, TryResult};
 
 /// What a check says about `n1`, whose inspection is changed.

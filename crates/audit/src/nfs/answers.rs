@@ -1,12 +1,13 @@
 //! Whether the file servers answer the nodes that mount from them.
 
+use skep_agent::facts::inspection::nfs::is_nfs;
+use skep_agent::facts::inspection::nfs::rpc::{Answer, PORT, Server};
+use skep_base::words::list;
+use skep_inventory::model::{Share, ShareMount};
+use skep_inventory::sharing;
+use skep_plan::cluster::Host;
+
 use super::{SKEP_UP, server_of};
-use crate::cluster::Host;
-use crate::facts::inspection::nfs::is_nfs;
-use crate::facts::inspection::nfs::rpc::{Answer, PORT, Server};
-use crate::inventory::model::{Share, ShareMount};
-use crate::inventory::sharing;
-use crate::words::list;
 use crate::{Check, CheckInput, Family, Finding, InspectedHost};
 
 pub(crate) const ANSWERS: Check = Check {

@@ -1,10 +1,11 @@
 //! Whether the shares are exported as the inventory wants them.
 
-use crate::inventory::sharing;
+use skep_agent::resource::exports::{self, ExportEntry, FILE, Observed, served};
+use skep_agent::resource::{Change, Key};
+use skep_inventory::sharing;
+use skep_plan::rules::{SKEP_UP, or_ok};
+
 use crate::open_steps::{NO_STEP, open_step};
-use crate::resource::exports::{self, ExportEntry, FILE, Observed, served};
-use crate::resource::{Change, Key};
-use crate::rules::{SKEP_UP, or_ok};
 use crate::{Check, CheckInput, Family, Finding, InspectedHost};
 
 pub(crate) const EXPORTS: Check = Check {

@@ -1,15 +1,16 @@
 //! Whether the shares are mounted as the inventory wants them.
 
+use skep_agent::facts::inspection::nfs::declared::Declared;
+use skep_agent::facts::inspection::nfs::is_nfs;
+use skep_agent::facts::inspection::nfs::place::Found;
+use skep_agent::host::mounts::{MountInfo, Row};
+use skep_agent::resource::Change;
+use skep_agent::resource::mount::{Action, is_source, unit_name};
+use skep_inventory::model::{Share, ShareMount};
+use skep_inventory::sharing;
+
 use super::SKEP_UP;
-use crate::facts::inspection::nfs::declared::Declared;
-use crate::facts::inspection::nfs::is_nfs;
-use crate::facts::inspection::nfs::place::Found;
-use crate::host::mounts::{MountInfo, Row};
-use crate::inventory::model::{Share, ShareMount};
-use crate::inventory::sharing;
 use crate::open_steps::{NO_STEP, open_step};
-use crate::resource::Change;
-use crate::resource::mount::{Action, is_source, unit_name};
 use crate::{Check, CheckInput, Family, Finding, InspectedHost, Severity};
 use std::path::Path;
 

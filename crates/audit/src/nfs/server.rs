@@ -1,13 +1,14 @@
 //! Whether the NFS server runs, starts at boot, and serves the versions that the shares are mounted with.
 
+use skep_agent::facts::inspection::nfs::{THREADS, VERSIONS};
+use skep_agent::resource::{Change, Key, unit};
+use skep_base::words::count;
+use skep_inventory::model::Share;
+use skep_inventory::sharing;
+use skep_plan::rules::or_ok;
+
 use super::SKEP_UP;
-use crate::facts::inspection::nfs::{THREADS, VERSIONS};
-use crate::inventory::model::Share;
-use crate::inventory::sharing;
 use crate::open_steps::open_step;
-use crate::resource::{Change, Key, unit};
-use crate::rules::or_ok;
-use crate::words::count;
 use crate::{Check, CheckInput, Family, Finding, InspectedHost};
 
 const UNIT: &str = "nfs-server.service";

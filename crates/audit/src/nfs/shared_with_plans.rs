@@ -1,10 +1,11 @@
 //! The checks of shares whose rules a plan applies too.
 
-use crate::facts::OwnMounts;
+use skep_agent::facts::OwnMounts;
+use skep_agent::resource::{Change, Key, TextChange, dropin};
+use skep_plan::rules::nfs::{access, containers, directories, file_systems, files, root};
+use skep_plan::rules::or_ok;
+
 use crate::open_steps::open_step;
-use crate::resource::{Change, Key, TextChange, dropin};
-use crate::rules::nfs::{access, containers, directories, file_systems, files, root};
-use crate::rules::or_ok;
 use crate::{Check, CheckInput, Family, Finding, InspectedHost};
 
 pub(crate) const ACCESS: Check = Check {
@@ -71,7 +72,7 @@ pub(crate) const FILE_SYSTEMS: Check = Check {
         error. Files in memory, zram included, are lost at each boot, and file systems without owners (vfat, \
         exfat) do not store the owners of files: warnings. The check reads from /proc/self/mountinfo \
         which file system a directory lies on, and from /etc/fstab and the units of /etc/systemd/system \
-        which disc is intended. If that disc is not mounted, clients write to the card below it: an error. \
+        which disc is intended. If that disc is not mounted, clients write to the SD card below it: an error. \
         If it is mounted, but may be missing at boot (nofail, noauto), the export needs the option \
         `mountpoint`: then nothing is exported without the disc. It is a warning if the option is missing.",
     examine: |case| each_server(case, file_systems::judge),

@@ -9,6 +9,22 @@ mod volumes;
 
 use std::path::PathBuf;
 
+use skep_agent::facts::inspection::nfs::File;
+use skep_agent::facts::inspection::nfs::Nfs;
+use skep_agent::facts::inspection::nfs::bound::Bound;
+use skep_agent::facts::inspection::nfs::declared::Declared;
+use skep_agent::facts::inspection::nfs::place::{Found, InspectedPath};
+use skep_agent::facts::inspection::nfs::rpc::Answer;
+use skep_agent::facts::{Engine, Support, SwarmState};
+use skep_agent::host::Fault;
+use skep_agent::host::mounts::{Row, rows};
+use skep_agent::resource::exports::{FILE, Located, parse};
+use skep_agent::resource::{Key, Observed, exports as resource, mount};
+use skep_agent::resource::{dropin, unit};
+use skep_inventory::model::{Owner, Position};
+use skep_plan::cluster::Finding;
+use skep_world::{outside, running};
+
 use super::super::Check;
 use super::super::audited::{Audited, cluster};
 use super::answers::ANSWERS;
@@ -19,21 +35,6 @@ use super::shared_with_plans::{ACCESS, CONTAINERS, DIRECTORIES, EXPORT_FILES, FI
 use super::used::USED;
 use super::volumes::VOLUMES;
 use super::*;
-use crate::cluster::Finding;
-use crate::facts::inspection::nfs::File;
-use crate::facts::inspection::nfs::Nfs;
-use crate::facts::inspection::nfs::bound::Bound;
-use crate::facts::inspection::nfs::declared::Declared;
-use crate::facts::inspection::nfs::place::{Found, InspectedPath};
-use crate::facts::inspection::nfs::rpc::Answer;
-use crate::facts::{Engine, Support, SwarmState};
-use crate::host::Fault;
-use crate::host::mounts::{Row, rows};
-use crate::inventory::model::{Owner, Position};
-use crate::resource::exports::{FILE, Located, parse};
-use crate::resource::{Key, Observed, exports as resource, mount};
-use crate::resource::{dropin, unit};
-use crate::world::{outside, running};
 
 const SHARED: &str = "/srv/shared";
 const POINT: &str = "/mnt/shared";

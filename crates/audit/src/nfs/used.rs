@@ -1,11 +1,12 @@
 //! Whether the shares work for the users that write to them.
 
+use skep_agent::resource::exports::options::{effective, is_on};
+use skep_agent::wire::exercise::{Exercised, Step};
+use skep_base::words::list;
+use skep_inventory::model::{Share, ShareMount};
+
 use super::super::deep::users;
 use super::SKEP_UP;
-use crate::inventory::model::{Share, ShareMount};
-use crate::resource::exports::options::{effective, is_on};
-use crate::wire::exercise::{Exercised, Step};
-use crate::words::list;
 use crate::{Check, CheckInput, Family, Finding, InspectedHost};
 
 pub(crate) const USED: Check = Check {

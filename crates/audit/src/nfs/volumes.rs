@@ -1,11 +1,12 @@
 //! Whether Docker's NFS volumes have the options that they need, and are the same on each node.
 
-use crate::facts::inspection::nfs::docker::Volume;
-use crate::facts::inspection::nfs::is_nfs;
-use crate::inventory::model::NodeName;
-use crate::inventory::nfs_options::{address, is_3, is_ip, options, version, version_of};
-use crate::rules::grouped;
-use crate::words::{count, list, shell_word};
+use skep_agent::facts::inspection::nfs::docker::Volume;
+use skep_agent::facts::inspection::nfs::is_nfs;
+use skep_base::words::{count, list, shell_word};
+use skep_inventory::model::NodeName;
+use skep_inventory::nfs_options::{address, is_3, is_ip, options, version, version_of};
+use skep_plan::rules::grouped;
+
 use crate::{Check, CheckInput, Family, Finding, InspectedHost};
 
 pub(crate) const VOLUMES: Check = Check {

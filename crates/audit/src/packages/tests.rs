@@ -1,10 +1,11 @@
+use skep_agent::host::Fault;
+use skep_agent::resource::Observed;
+use skep_agent::resource::packages::Observed as Packages;
+use skep_agent::resource::repository::sources::{Source, SourceEntry};
+use skep_inventory::model::{Owner, Position, Share};
+
 use super::super::audited::{Audited, single};
 use super::*;
-use crate::host::Fault;
-use crate::inventory::model::{Owner, Position, Share};
-use crate::resource::Observed;
-use crate::resource::packages::Observed as Packages;
-use crate::resource::repository::sources::{Source, SourceEntry};
 
 fn key() -> Key {
     Key::Packages(distribution::asked().into())

@@ -1,8 +1,9 @@
 //! Which program has a port of the swarm on a host. Packets arrive there even if it is not the engine.
 
+use skep_agent::facts::port_holders::{PortHolders, Program};
+use skep_plan::cluster::data_path::GOSSIP;
+
 use crate::Protocol;
-use crate::cluster::data_path::GOSSIP;
-use crate::facts::port_holders::{PortHolders, Program};
 
 /// The name of the engine's process.
 const ENGINE: &str = "dockerd";

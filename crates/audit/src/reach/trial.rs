@@ -3,14 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use skep_agent::facts::port_holders::PortHolders;
+use skep_agent::wire::Body;
+use skep_agent::wire::reach::{Connection, Heard, Knock, Leads, Packets, Peer, Probe, Sent};
+use skep_inventory::model::{Inventory, NodeName, Role};
+use skep_inventory::sharing;
+use skep_plan::cluster::data_path::GOSSIP;
+
 use super::{CONTROL, PortOwner, hold};
-use crate::cluster::data_path::GOSSIP;
-use crate::facts::port_holders::PortHolders;
-use crate::inventory::model::{Inventory, NodeName, Role};
-use crate::inventory::sharing;
 use crate::nfs::server_of;
-use crate::wire::Body;
-use crate::wire::reach::{Connection, Heard, Knock, Leads, Packets, Peer, Probe, Sent};
 use crate::{PathMtu, Protocol, Reach, Try, TryResult};
 
 /// Common sizes of links: jumbo frames, Ethernet, PPPoE, tunnels, clouds, and the minimum of IPv6 and of IPv4.
@@ -28,6 +29,7 @@ pub const ROUNDS: usize = 3;
 /// A node that takes part.
 #[derive(Debug, Clone)]
 pub struct Party {
+    /// Its name in the inventory.
     pub node: NodeName,
     /// Where the others reach it.
     pub address: IpAddr,
@@ -304,7 +306,7 @@ impl Pair {
 
     fn note_heard(&mut self, heard: &Heard, sender: IpAddr) {
         let from = u32::try_from(self.from).ok();
-        let own = |datagram: &&crate::wire::reach::Datagram| Some(datagram.from) == from;
+        let own = |datagram: &&skep_agent::wire::reach::Datagram| Some(datagram.from) == from;
         for datagram in heard.datagrams.iter().filter(own) {
             for udp in self.udp.iter_mut().filter(|udp| udp.port == datagram.port) {
                 udp.arrived = true;

@@ -1,8 +1,9 @@
+use skep_agent::facts::inspection::Room;
+use skep_agent::facts::inspection::space_and_memory::Swap;
+use skep_inventory::model::{Owner, Position, Share};
+
 use super::super::audited::{Audited, single};
 use super::*;
-use crate::facts::inspection::Room;
-use crate::facts::inspection::space_and_memory::Swap;
-use crate::inventory::model::{Owner, Position, Share};
 
 fn with(change: impl FnOnce(&mut Room)) -> Audited {
     single().inspection("n1", |inspection| change(&mut inspection.room))
@@ -146,7 +147,7 @@ fn memory_of_managers_and_workers() {
         assert_eq!(audited.all(&MEMORY), [expected]);
     }
     let worker = sized(512 * MIB, 100 * MIB)
-        .inventory(|inventory| inventory.nodes[0].role = crate::inventory::model::Role::Worker);
+        .inventory(|inventory| inventory.nodes[0].role = skep_inventory::model::Role::Worker);
     assert_eq!(worker.said(&MEMORY), [""; 0]);
 }
 

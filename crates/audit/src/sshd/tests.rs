@@ -1,7 +1,8 @@
+use skep_agent::facts::inspection::Access;
+use skep_inventory::secret::SecretSource;
+
 use super::super::audited::{Audited, cluster, single};
 use super::*;
-use crate::facts::inspection::Access;
-use crate::inventory::secret::SecretSource;
 
 fn with(change: impl FnOnce(&mut Access)) -> Audited {
     single().inspection("n1", |inspection| change(&mut inspection.access))

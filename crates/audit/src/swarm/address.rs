@@ -2,11 +2,12 @@
 
 use std::net::IpAddr;
 
+use skep_base::subnets::is_public;
+use skep_plan::cluster::membership::{Membership, NodeStanding};
+use skep_plan::cluster::new_address::NewAddress;
+use skep_plan::cluster::{advertise, data_path};
+
 use super::of_node;
-use crate::cluster::membership::{Membership, NodeStanding};
-use crate::cluster::new_address::NewAddress;
-use crate::cluster::{advertise, data_path};
-use crate::subnets::is_public;
 use crate::{Check, Family, Finding, InspectedHost, Severity};
 
 pub(crate) const ADDRESS: Check = Check {

@@ -1,13 +1,14 @@
 //! Whether the certificates of the swarm and its members are valid.
 
+use skep_agent::facts::SwarmNode;
+use skep_agent::facts::engine::{SwarmState, Trust};
+use skep_agent::facts::inspection::engine::Pem;
+use skep_plan::cluster::certificate::Certificate;
+use skep_plan::cluster::membership::{CutOff, Membership, NodeStanding};
+use skep_plan::cluster::remedy::remedy;
+
 use super::super::engine::INFO;
-use crate::cluster::certificate::Certificate;
-use crate::cluster::membership::{CutOff, Membership, NodeStanding};
-use crate::cluster::remedy::remedy;
 use crate::days::{DAY_MS, date};
-use crate::facts::SwarmNode;
-use crate::facts::engine::{SwarmState, Trust};
-use crate::facts::inspection::engine::Pem;
 use crate::{Check, CheckInput, Family, Finding, InspectedHost};
 
 pub(crate) const CERTIFICATE: Check = Check {
@@ -94,7 +95,7 @@ fn mismatch(id: &str, certificate: &Certificate, membership: &Membership) -> Opt
     if !id.is_empty() && common_name != id {
         let message =
             format!("the certificate is for the node ID {common_name}, but the engine has the node ID {id}");
-        let help = "copied cards cause this: see the checks `machine-id` and `engine-id`";
+        let help = "copied SD cards cause this: see the checks `machine-id` and `engine-id`";
         return Some(Finding::warning(message).seen(INFO, format!("NodeID {id}")).remedy(help));
     }
     let SwarmNode { role, certificate: trust, .. } = membership.records().find(|record| record.id == id)?;

@@ -1,6 +1,7 @@
 //! Whether the swarm has the network for published ports.
 
-use crate::docker::Network;
+use skep_docker::Network;
+
 use crate::{Check, CheckInput, Family, Finding};
 
 pub(crate) const INGRESS: Check = Check {
@@ -22,5 +23,5 @@ fn ingress(case: &CheckInput<'_>) -> Vec<Finding> {
         )
         .remedy("on a manager: `docker network create --driver overlay --ingress ingress`"),
     };
-    vec![finding.seen("GET /networks", crate::words::count(swarm.networks.len(), "network")).about([])]
+    vec![finding.seen("GET /networks", skep_base::words::count(swarm.networks.len(), "network")).about([])]
 }

@@ -1,14 +1,15 @@
 //! Each node's membership in the swarm, and members that the inventory does not have.
 
+use skep_agent::facts::SwarmNode;
+use skep_inventory::model::Node;
+use skep_plan::cluster::health::Health;
+use skep_plan::cluster::membership::{Membership, NodeStanding};
+use skep_plan::cluster::remedy::remedy;
+use skep_plan::plan::swarm::{outsiders, refusal};
+use skep_plan::rules::or_ok;
+
 use super::super::engine::INFO;
 use super::{NODES, of_node};
-use crate::cluster::health::Health;
-use crate::cluster::membership::{Membership, NodeStanding};
-use crate::cluster::remedy::remedy;
-use crate::facts::SwarmNode;
-use crate::inventory::model::Node;
-use crate::plan::swarm::{outsiders, refusal};
-use crate::rules::or_ok;
 use crate::{Check, CheckInput, Family, Finding, Severity};
 
 pub(crate) const NODE: Check = Check {

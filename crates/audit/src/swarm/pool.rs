@@ -1,13 +1,13 @@
 //! The address pool of overlay networks.
 
 use ipnet::IpNet;
+use skep_base::subnets::Purpose;
+use skep_inventory::model::Swarm;
+use skep_plan::cluster::advertise;
+use skep_plan::rules::pools;
 
 use super::super::engine::addresses;
 use super::super::network::neighbour;
-use crate::cluster::advertise;
-use crate::inventory::model::Swarm;
-use crate::rules::pools;
-use crate::subnets::Purpose;
 use crate::{Check, CheckInput, Family, Finding};
 
 /// Room for fewer overlay networks than this is used up soon: `ingress` is one, and each stack creates its own.

@@ -1,13 +1,14 @@
 //! How many managers there are, how many may be lost, and whether one of them leads.
 
+use skep_base::words::{even_managers, needed};
+use skep_inventory::model::{NodeName, Role};
+use skep_plan::cluster::health::Health;
+use skep_plan::cluster::membership::NodeStanding;
+use skep_plan::cluster::quorum::{check_inventory, quorum, tolerance};
+
 use super::NODES;
 use super::members::state;
-use crate::cluster::health::Health;
-use crate::cluster::membership::NodeStanding;
-use crate::cluster::quorum::{check_inventory, quorum, tolerance};
 use crate::engine::INFO;
-use crate::inventory::model::{NodeName, Role};
-use crate::words::even_managers;
 use crate::{Check, CheckInput, Family, Finding, Severity};
 
 pub(crate) const MANAGERS: Check = Check {
@@ -87,10 +88,10 @@ fn swarm(case: &CheckInput<'_>) -> Vec<Finding> {
     }
     let managers = health.managers;
     let counted = format!(
-        "{} of {} managers are reachable, {} are needed",
+        "{} of {} managers are reachable, {}",
         managers.reachable,
         managers.total,
-        quorum(managers.total)
+        needed(quorum(managers.total))
     );
     let finding = match health.leadership(inventory) {
         Some(finding) if health.leader.is_none() => finding.counted_as(Severity::Error),

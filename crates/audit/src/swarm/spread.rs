@@ -1,13 +1,13 @@
 //! Whether one failure can stop too many managers, because they share a board, a power strip or a place.
 
-use crate::cluster::quorum::quorum;
-use crate::inventory::model::{Inventory, Node, NodeName, Role};
-use crate::rules::{grouped, or_ok};
-use crate::words::list;
+use skep_base::words::{list, needed};
+use skep_inventory::model::{Inventory, Node, NodeName, Role};
+use skep_plan::cluster::quorum::quorum;
+use skep_plan::rules::{grouped, or_ok};
+
 use crate::{Check, CheckInput, Family, Finding};
 
 /// Labels of the inventory. Nodes with the same value of one of them fail together. The smallest place comes first.
-#[doc(hidden)]
 pub const PLACES: [&str; 4] = ["board", "power", "rack", "zone"];
 
 pub(crate) const SPREAD: Check = Check {
@@ -49,10 +49,10 @@ fn together(inventory: &Inventory, label: &str, value: &str, nodes: &[&Node], ma
     let names: Vec<NodeName> = nodes.iter().map(|node| node.name.clone()).collect();
     let path = inventory.path.display();
     let finding = Finding::warning(format!(
-        "{} fail together with {label} {value}: {} of {managers} managers would be left, but {} are needed",
+        "{} fail together with {label} {value}: {} of {managers} managers would be left, but {}",
         list(&names),
         managers - nodes.len(),
-        quorum(managers)
+        needed(quorum(managers))
     ));
     let line = |node: &&Node| {
         (format!("{path}:{}", node.place.line), format!("{}: labels: {{{label}: {value}}}", node.name))

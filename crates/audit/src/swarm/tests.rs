@@ -4,6 +4,12 @@ mod certificates;
 
 use std::net::IpAddr;
 
+use skep_agent::facts::engine::Engine;
+use skep_agent::facts::inspection::network::{Network, Route};
+use skep_agent::facts::{SwarmNode, SwarmState};
+use skep_inventory::model::Role::{self, Manager, Worker};
+use skep_world::{World, down, interface, lead, outside, record};
+
 use super::super::audited::{Audited, cluster};
 use super::address::ADDRESS;
 use super::certificate::{CERTIFICATE, ROOT};
@@ -12,11 +18,6 @@ use super::pool::POOL;
 use super::quorum::{LOCK, MANAGERS, SWARM};
 use super::spread::SPREAD;
 use crate::Check;
-use crate::facts::engine::Engine;
-use crate::facts::inspection::network::{Network, Route};
-use crate::facts::{SwarmNode, SwarmState};
-use crate::inventory::model::Role::{self, Manager, Worker};
-use crate::world::{World, down, interface, lead, outside, record};
 
 /// Three managers and a worker.
 fn bare() -> World {
@@ -198,7 +199,7 @@ fn the_place_of_each_node() {
     };
     let stranger = World::new("home")
         .manager("n1")
-        .sees("n1", crate::facts::SwarmView { node_id: "x".into(), ..outside(SwarmState::Active) });
+        .sees("n1", skep_agent::facts::SwarmView { node_id: "x".into(), ..outside(SwarmState::Active) });
     for (world, expected) in [
         (
             bare(),
@@ -313,7 +314,7 @@ fn the_address_of_each_node() {
         ],
     );
     let leased = Audited::of(member())
-        .inspection("n1", |inspection| inspection.engine.leased = vec![crate::world::ip(1)]);
+        .inspection("n1", |inspection| inspection.engine.leased = vec![skep_world::ip(1)]);
     judged(
         &ADDRESS,
         &leased,

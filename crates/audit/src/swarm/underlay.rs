@@ -1,7 +1,8 @@
 //! Whether overlay networks work over the address that a node advertises.
 
-use crate::cluster::advertise;
-use crate::plan::underlay;
+use skep_plan::cluster::advertise;
+use skep_plan::plan::underlay;
+
 use crate::{Check, Family, Finding, InspectedHost, Severity};
 
 pub(crate) const UNDERLAY: Check = Check {
@@ -28,10 +29,11 @@ fn judge(subject: &InspectedHost<'_>) -> Option<Finding> {
 
 #[cfg(test)]
 mod tests {
+    use skep_inventory::model::Role::{Manager, Worker};
+    use skep_world::{World, interface};
+
     use super::*;
     use crate::audited::Audited;
-    use crate::inventory::model::Role::{Manager, Worker};
-    use crate::world::{World, interface};
 
     #[test]
     fn members_that_advertise_ipv6_with_an_old_engine_are_cut_off() {

@@ -1,4 +1,4 @@
-//! What skep and the script are known to differ in; `docs/audit.md` says why.
+//! What skep and the script are known to differ in; `docs/reference/audit.md` says why.
 
 use std::collections::BTreeSet;
 

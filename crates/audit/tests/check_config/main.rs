@@ -2,7 +2,7 @@
 //!
 //! The script comes out of Debian's package `docker.io` as it is; configurations are this computer's own, those of
 //! Debian's kernels, and made-up ones. Every difference there may be is in [`differences`], with its reason in
-//! `docs/audit.md`.
+//! `docs/reference/audit.md`.
 
 // The script needs GNU tools, and its package needs apt.
 #![cfg(target_os = "linux")]
@@ -233,7 +233,8 @@ fn debians_kernels_are_fit_for_everything() {
 
 #[test]
 fn the_documentation_names_each_difference() {
-    let page = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/audit.md")).unwrap();
+    let page =
+        fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/audit.md")).unwrap();
     let missing: Vec<_> =
         differences::options().into_iter().filter(|option| !page.contains(&format!("`{option}`"))).collect();
     assert_eq!(missing, [""; 0]);

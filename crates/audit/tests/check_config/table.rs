@@ -1,4 +1,4 @@
-//! The table of differences in `docs/audit.md`: what the script and skep make of Debian's kernels where they differ.
+//! The table of differences in `docs/reference/audit.md`: what the script and skep make of Debian's kernels where they differ.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -9,7 +9,7 @@ use crate::script::{Answer, Section};
 use crate::support::left_out;
 use crate::{Judged, compare, fetched};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/audit.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/audit.md");
 /// The table's head; it ends with an empty line.
 const HEAD: &str = "| option | kernel | script of | its verdict | skep's verdict |\n|---|---|---|---|---|\n";
 
@@ -105,7 +105,7 @@ fn a_script_of_your_own_is_none_of_debians() {
 #[test]
 fn the_documentation_tells_both_verdicts_on_debians_kernels() {
     let Some(table) = table() else {
-        return left_out("Debian 12, whose kernels and script the table of docs/audit.md is about");
+        return left_out("Debian 12, whose kernels and script the table of docs/reference/audit.md is about");
     };
     let page = fs::read_to_string(PAGE).unwrap();
     let (before, rest) = page.split_once(HEAD).expect("the table's head");
@@ -114,6 +114,6 @@ fn the_documentation_tells_both_verdicts_on_debians_kernels() {
         fs::write(PAGE, format!("{before}{table}\n{after}")).unwrap();
         return;
     }
-    let help = "docs/audit.md is out of date: SKEP_BLESS=1 cargo test --test check_config verdicts";
+    let help = "docs/reference/audit.md is out of date: SKEP_BLESS=1 cargo test --test check_config verdicts";
     assert_eq!(format!("{HEAD}{told}\n"), table, "{help}");
 }

@@ -39,11 +39,21 @@ impl UpdateState {
     pub fn is_paused(self) -> bool {
         matches!(self, Self::Paused | Self::RollbackPaused)
     }
+}
 
-    /// Whether it is about a rollback.
-    pub fn is_rollback(self) -> bool {
-        matches!(self, Self::RollbackStarted | Self::RollbackPaused | Self::RollbackCompleted)
-    }
+/// How far a service has gone back to its previous specification.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Rollback {
+    /// Its tasks are being replaced.
+    Underway,
+    /// The old version has failed too.
+    Paused,
+    /// It has ended.
+    Done,
+    /// It has ended, and a busy swarm has begun it as a new update, some time after the failure.
+    DoneAsUpdate,
+    /// The swarm does not say. A new service looks the same, so only its old tasks can show a rollback.
+    Possible,
 }
 
 impl<'a> Service<'a> {
@@ -98,6 +108,18 @@ impl<'a> Service<'a> {
             "rollback_completed" => UpdateState::RollbackCompleted,
             _ => UpdateState::None,
         }
+    }
+
+    /// None if its specification does not come from a rollback. Only a rollback leaves no previous specification.
+    pub fn rollback(self) -> Option<Rollback> {
+        Some(match (self.update(), self.previous()) {
+            (UpdateState::RollbackStarted, _) => Rollback::Underway,
+            (UpdateState::RollbackPaused, _) => Rollback::Paused,
+            (UpdateState::RollbackCompleted, _) => Rollback::Done,
+            (UpdateState::Completed, None) => Rollback::DoneAsUpdate,
+            (_, None) => Rollback::Possible,
+            (_, Some(_)) => return None,
+        })
     }
 
     /// When that update began.

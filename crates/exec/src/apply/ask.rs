@@ -1,12 +1,13 @@
 //! Single requests to engines, outside of any plan.
 
+use skep_agent::host::Fault;
+use skep_engine::{Api, Engine, Error, SOCKET};
+use skep_inventory::model::NodeName;
+use skep_plan::plan::CONTROLLER;
+
 use super::Sessions;
 use super::engine_steps::StepError;
 use super::swarm::SwarmExecutor;
-use crate::engine::{Api, Engine, Error, SOCKET};
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::plan::CONTROLLER;
 
 /// Sends a request to the engine of a node.
 ///

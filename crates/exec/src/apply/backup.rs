@@ -7,24 +7,23 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use secrecy::ExposeSecret;
+use skep_agent::backup::places::{
+    AGAIN_TIMER, CACHE, JOBS, NEW_SETTINGS, PROGRAM, SERVICE, SETTINGS, TIMER, credentials_file,
+    repository_parts, state_file,
+};
+use skep_agent::backup::stored::Question;
+use skep_agent::backup::{Job, Presence, Snapshot, Source, State};
+use skep_agent::host::Fault;
+use skep_inventory::model::NodeName;
+use skep_inventory::sharing::served;
+use skep_plan::plan::backup::{BackupAction, has_target};
+use skep_volumes::Catalog;
 
-#[doc(hidden)]
 pub use repository::{counted, listed_files, stored_states, write_part};
 pub use repository::{listed_snapshots, stored_state, stored_swarm};
 
 use super::Executor;
 use super::script::Script;
-use crate::backup::places::{
-    AGAIN_TIMER, CACHE, JOBS, NEW_SETTINGS, PROGRAM, SERVICE, SETTINGS, TIMER, credentials_file,
-    repository_parts, state_file,
-};
-use crate::backup::stored::Question;
-use crate::backup::{Job, Presence, Snapshot, Source, State};
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::inventory::sharing::served;
-use crate::plan::backup::{BackupAction, has_target};
-use crate::volumes::Catalog;
 
 /// The words that stand for places in scripts.
 const PLACES: [(&str, &str); 8] = [

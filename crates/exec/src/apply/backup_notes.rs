@@ -6,11 +6,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
+use skep_base::atomic;
+use skep_inventory::model::Inventory;
+use skep_plan::cluster::backup::Manifest;
 
 use crate::apply::{former_names, state_dir};
-use crate::atomic;
-use crate::cluster::backup::Manifest;
-use crate::inventory::model::Inventory;
 
 /// A file with one line.
 fn note(kind: &str, swarm: &str) -> PathBuf {
@@ -22,6 +22,7 @@ fn write(path: &Path, text: &str) {
     let _ = atomic::write(path, text, 0o600);
 }
 
+/// Notes on this computer where the newest backup of a swarm is.
 pub fn saved(swarm: &str, backup: &Path) {
     if let Ok(backup) = fs::canonicalize(backup) {
         write(&note("newest", swarm), &backup.to_string_lossy());
@@ -54,6 +55,7 @@ pub fn newest(inventory: &Inventory) -> Option<(Timestamp, PathBuf)> {
         .max()
 }
 
+/// Notes that a restore has begun, so that an interrupted one is recognised.
 pub fn begin_restore(backup: &Manifest) {
     write(&note("restoring", &backup.swarm), &backup.made);
 }

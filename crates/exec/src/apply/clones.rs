@@ -3,14 +3,15 @@
 //! This computer trusts the new host keys before the host uses them, and drops the old ones afterwards. In between it
 //! trusts both. So the next run can continue if this one is killed at any moment.
 
+use skep_agent::host::Fault;
+use skep_agent::resource::{Key, Observed, file};
+use skep_inventory::model::NodeName;
+use skep_plan::plan::{KEYS, NEW_MACHINE_ID, Repair};
+
 use super::Executor;
 use super::recover::observe;
 use super::script::Script;
 use crate::fleet::{HostSession, SessionError};
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::plan::{KEYS, NEW_MACHINE_ID, Repair};
-use crate::resource::{Key, Observed, file};
 
 const MACHINE_ID: &str = include_str!("clones/machine-id.sh");
 const MAKE_KEYS: &str = include_str!("clones/make-keys.sh");
@@ -73,8 +74,9 @@ mod tests {
     use std::path::Path;
     use std::process::Command;
 
+    use skep_base::words::shell_word;
+
     use super::*;
-    use crate::words::shell_word;
 
     /// Runs the script `engine` with all its paths and commands below `dir`.
     fn engine(dir: &Path, member: &str) {

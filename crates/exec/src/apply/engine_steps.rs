@@ -1,13 +1,12 @@
 //! Does steps that need the nodes' engines, and continues them after a lost connection.
 
 use futures_util::future::join_all;
+use skep_agent::host::Fault;
+use skep_inventory::model::NodeName;
 
 use super::Executor;
 use super::recover::TRIES;
 use super::swarm::Attempt;
-use crate::engine;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
 
 impl Executor<'_> {
     /// Does a step that needs engines. If the connection to the node or to the manager is lost during the step, this
@@ -61,7 +60,7 @@ impl Executor<'_> {
 /// Why a step failed.
 pub(super) enum StepError {
     /// An engine did not do what the step asked for its node.
-    Engine(engine::Error),
+    Engine(skep_engine::Error),
     Failed(Fault),
     /// A connection broke, so skep does not know what was done.
     Broken(Fault),
@@ -81,7 +80,7 @@ impl StepError {
     }
 
     /// The error of this node's engine, with other help if there is any.
-    pub(super) fn of(node: &NodeName, error: engine::Error, help: Option<String>) -> Self {
+    pub(super) fn of(node: &NodeName, error: skep_engine::Error, help: Option<String>) -> Self {
         let (fault, broken) = Self::Engine(error).on(node);
         let fault = Fault { help: help.or(fault.help), ..fault };
         if broken { Self::Broken(fault) } else { Self::Failed(fault) }
@@ -94,8 +93,8 @@ impl From<Fault> for StepError {
     }
 }
 
-impl From<engine::Error> for StepError {
-    fn from(error: engine::Error) -> Self {
+impl From<skep_engine::Error> for StepError {
+    fn from(error: skep_engine::Error) -> Self {
         Self::Engine(error)
     }
 }

@@ -3,12 +3,12 @@
 use futures_util::StreamExt;
 use futures_util::future::{join_all, ready};
 use futures_util::stream::FuturesUnordered;
+use skep_agent::host::Fault;
+use skep_gate::HandOver;
+use skep_inventory::model::NodeName;
+use skep_plan::plan::Step;
 
 use super::{Done, Executor};
-use crate::gate::HandOver;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::plan::Step;
 
 impl Executor<'_> {
     /// Does a step with the hand-overs that the gate wants. If one fails, its address still moves when its service stops

@@ -9,11 +9,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use nix::fcntl::{Flock, FlockArg};
-
-use crate::event::{Event, Outcome, Summary};
-use crate::inventory::model::NodeName;
-use crate::plan::undo::{PastAction, PastRun, PastStep};
-use crate::plan::{Action, PhaseName, Plan};
+use skep_event::{Event, Outcome, Summary};
+use skep_inventory::model::NodeName;
+use skep_plan::plan::undo::{PastAction, PastRun, PastStep};
+use skep_plan::plan::{Action, PhaseName, Plan};
 
 /// The end of a journal's file name, after the run's ID.
 pub(super) const SUFFIX: &str = ".jsonl";
@@ -251,9 +250,10 @@ fn action_without_receipt(plan: Option<&Plan>, phase: PhaseName, step: usize) ->
 
 #[cfg(test)]
 mod tests {
+    use skep_plan::plan::swarm::SwarmAction;
+    use skep_plan::plan::{Phase, Repair, Step};
+
     use super::*;
-    use crate::plan::swarm::SwarmAction;
-    use crate::plan::{Phase, Repair, Step};
 
     fn state(ids: &[&str]) -> tempfile::TempDir {
         let state = tempfile::tempdir().unwrap();

@@ -1,10 +1,10 @@
 //! Which steps of other nodes are not tried after a step has failed.
 
-use crate::host::Fault;
-use crate::plan::Exclusion::{self, ControllerHook, Managers, Restart, Swarm};
-use crate::plan::swarm::SwarmAction::{Drain, Init, Undrain};
-use crate::plan::{Action, Step};
-use crate::resource::{Change, Effect, boot};
+use skep_agent::host::Fault;
+use skep_agent::resource::{Change, Effect, boot};
+use skep_plan::plan::Exclusion::{self, ControllerHook, Managers, Restart, Swarm};
+use skep_plan::plan::swarm::SwarmAction::{Drain, Init, Undrain};
+use skep_plan::plan::{Action, Step};
 
 /// The sorts of steps that are no longer done on any node after this one has failed, each with the reason.
 pub(super) fn held_back_by(Step { node, action }: &Step) -> Vec<(Exclusion, Fault)> {

@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use nix::fcntl::{Flock, FlockArg};
+use skep_agent::mask::masked;
+use skep_event::Event;
 
 use super::history::{SUFFIX, list};
-use crate::event::Event;
-use crate::mask::masked;
 
 /// The extension of the debug log beside a journal.
 pub const LOG: &str = "log";
@@ -121,8 +121,9 @@ pub fn state_dir() -> PathBuf {
 mod tests {
     use std::os::unix::fs::PermissionsExt;
 
+    use skep_agent::resource::Progress;
+
     use super::*;
-    use crate::resource::Progress;
 
     #[test]
     fn events_are_kept_for_the_owner_alone_and_progress_is_not() {
@@ -151,7 +152,7 @@ mod tests {
         std::fs::create_dir(&runs).unwrap();
         let done = Event::StepDone {
             node: "n1".into(),
-            phase: crate::plan::PhaseName::Swarm,
+            phase: skep_plan::plan::PhaseName::Swarm,
             step: 0,
             ms: 1,
             receipt: None,

@@ -2,10 +2,9 @@
 //! user's computer see the same.
 
 use serde_json::{Value, json};
-
-use crate::docker::{Config, request};
-use crate::engine::{Api, Error};
-use crate::stack::ledger::Ledger;
+use skep_docker::{Config, request};
+use skep_engine::{Api, Error};
+use skep_stack::ledger::Ledger;
 
 const CONFIG: &str = "skep-serve";
 const LABEL: &str = "skep.serve";

@@ -1,7 +1,7 @@
 //! Runs hooks on this computer, as the user who runs skep.
 
-use crate::host::{Fault, Host};
-use crate::resource::{Progress, hook};
+use skep_agent::host::{Fault, Host};
+use skep_agent::resource::{Progress, hook};
 
 /// Runs a hook on this computer, and waits until it ends.
 ///

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use skep_inventory::model::NodeName;
+use skep_plan::plan::swarm::SwarmAction;
+use skep_plan::plan::undo::{PastAction, PastRun};
+
 use super::history::{Record, list};
-use crate::inventory::model::NodeName;
-use crate::plan::swarm::SwarmAction;
-use crate::plan::undo::{PastAction, PastRun};
 
 /// The nodes that were members of the swarm with this name after the last run from this computer. Journals that cannot
 /// be read are skipped.
@@ -57,10 +58,11 @@ fn follow(members: &mut BTreeSet<NodeName>, run: &PastRun) {
 
 #[cfg(test)]
 mod tests {
+    use skep_inventory::model::Role;
+    use skep_plan::plan::PhaseName;
+    use skep_plan::plan::undo::PastStep;
+
     use super::*;
-    use crate::inventory::model::Role;
-    use crate::plan::PhaseName;
-    use crate::plan::undo::PastStep;
 
     #[test]
     fn members_are_those_that_joined_and_did_not_leave() {

@@ -2,11 +2,12 @@
 
 use std::path::PathBuf;
 
+use skep_agent::host::Fault;
+use skep_agent::resource::{Change, Receipt, tree};
+use skep_inventory::model::NodeName;
+use skep_plan::plan::placed::archive;
+
 use super::Executor;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::plan::placed::archive;
-use crate::resource::{Change, Receipt, tree};
 
 impl Executor<'_> {
     /// Sends the new files in one archive, then lets the agent put each in its place.

@@ -8,15 +8,15 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures_util::future::join_all;
+use skep_agent::host::Fault;
+use skep_agent::wire::reach::{Connection, Peer, Probe};
+use skep_agent::wire::{Answer, Body};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::PORT;
 use tokio::time::sleep;
 
 use super::swarm::SwarmExecutor;
-use crate::cluster::PORT;
 use crate::fleet::HostSession;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::wire::reach::{Connection, Peer, Probe};
-use crate::wire::{Answer, Body};
 
 /// How often the agent is asked what has arrived.
 const LOOKS: u32 = 20;

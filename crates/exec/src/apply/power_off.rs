@@ -2,12 +2,12 @@
 
 use std::time::{Duration, Instant};
 
+use skep_agent::host::Fault;
+use skep_inventory::model::NodeName;
 use tokio::time::sleep;
 
 use super::Executor;
 use super::script::Script;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
 
 /// The engine stops first, so that services can end properly. Then the last data go to the servers of shares, which are
 /// still on. The host goes off only after the agent has answered.

@@ -2,15 +2,15 @@
 
 use std::time::{Duration, Instant};
 
+use skep_agent::host::Fault;
+use skep_agent::resource::{Change, Key, Observed, Receipt, reboot};
+use skep_agent::wire::{Answer, Body};
+use skep_inventory::model::NodeName;
 use tokio::time::sleep;
 
 use super::Executor;
 use super::recover::observe;
 use crate::fleet::{HostSession, SessionError};
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::resource::{Change, Key, Observed, Receipt, reboot};
-use crate::wire::{Answer, Body};
 
 /// How long a host may take to shut down. systemd gives each service 90 s to stop.
 const GOING_DOWN: Duration = Duration::from_secs(180);

@@ -1,14 +1,15 @@
 //! Continues a step after its connection was lost. skep asks the agent how the step ended, or looks at the host. It
 //! never guesses.
 
+use skep_agent::host::Fault;
+use skep_agent::resource::{Change, Key, Observed, Receipt};
+use skep_agent::wire::{Answer, Body, Outcome};
+use skep_event::Event;
+use skep_inventory::model::NodeName;
+
 use super::Executor;
 use crate::download::AptTunnel;
-use crate::event::Event;
 use crate::fleet::{HostSession, SessionError};
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::resource::{Change, Key, Observed, Receipt};
-use crate::wire::{Answer, Body, Outcome};
 
 /// How often skep tries one step. If the connection is lost at the same step each time, the host has another problem.
 pub(super) const TRIES: usize = 3;

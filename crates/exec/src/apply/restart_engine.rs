@@ -1,9 +1,10 @@
 //! Restarts the engine of a member that the managers do not hear from.
 
+use skep_agent::host::Fault;
+use skep_agent::resource::{Change, daemon};
+use skep_inventory::model::NodeName;
+
 use super::Executor;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::resource::{Change, daemon};
 
 impl Executor<'_> {
     /// Restarts the engine and waits until the managers see the member as ready. Nothing is restarted if they see it as

@@ -1,10 +1,11 @@
 //! Runs skep's own scripts on hosts.
 
+use skep_agent::host::Fault;
+use skep_agent::resource::{Change, hook};
+use skep_base::words::shell_word;
+use skep_inventory::model::NodeName;
+
 use super::Executor;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::resource::{Change, hook};
-use crate::words::shell_word;
 
 /// A script for a host.
 pub(super) struct Script<'a> {

@@ -5,20 +5,20 @@ mod program;
 
 use std::collections::BTreeMap;
 
+use skep_agent::host::Fault;
+use skep_inventory::model::NodeName;
+use skep_plan::plan::serve::{
+    AGENT, Content, GENERATED, HOST_KEYS, Installed, KnownNode, NEW_FOLDER, NODES_FILE, PLACES,
+    SETTINGS_FOLDER, ServeAction, git_server, login_stays,
+};
+use skep_plan::plan::serve::{KEY_REFUSED, LOGIN_KEY};
+
 pub use files::FileSources;
-#[doc(hidden)]
 pub use program::{Glibc, Programs};
 
 use super::Executor;
 use super::script::{Script, filled};
 use crate::fleet::HostSession;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::plan::serve::{
-    AGENT, Content, GENERATED, HOST_KEYS, Installed, KnownNode, NEW_FOLDER, NODES_FILE, PLACES,
-    SETTINGS_FOLDER, ServeAction, git_server, login_stays,
-};
-use crate::plan::serve::{KEY_REFUSED, LOGIN_KEY};
 
 /// The most that a script may print, in bytes.
 const MOST_PRINTED: u64 = 1 << 20;

@@ -1,6 +1,5 @@
 //! Reads and changes stacks through the engine of a manager.
 
-#[doc(hidden)]
 pub mod change;
 mod deploy;
 mod images;
@@ -16,11 +15,11 @@ mod wait;
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
+use skep_docker::{Network, Service, Task};
+use skep_engine::{Api, Error, SOCKET, query};
+use skep_stack::plan::Observed;
 
-use crate::docker::{Network, Service, Task};
-use crate::engine::{Api, Error, SOCKET, query};
 use crate::fleet::HostSession;
-use crate::stack::plan::Observed;
 
 pub use deploy::Deploy;
 pub use images::{Resolve, image, images, platform, to_resolve};
@@ -32,7 +31,6 @@ pub use versions::{Contents, versions};
 pub use wait::Waiting;
 
 /// How long a service may take until it runs, if the command has no `--timeout`. Its node may have to pull its image.
-#[doc(hidden)]
 pub const START_LIMIT: std::time::Duration = std::time::Duration::from_secs(600);
 
 /// The engine of a manager.

@@ -3,12 +3,13 @@
 use std::net::IpAddr;
 use std::path::Path;
 
+use skep_agent::host::Fault;
+use skep_engine::{OPTIONS_KEPT, forced_request};
+use skep_inventory::model::NodeName;
+
 use super::Executor;
 use super::script::Script;
-use crate::engine::{OPTIONS_KEPT, forced_request};
 use crate::fleet::HostSession;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
 
 /// Where the archive of the state is on a host until skep has fetched it, or after skep has sent it.
 pub const ARCHIVE: &str = "/var/lib/skep/swarm.tar.gz";

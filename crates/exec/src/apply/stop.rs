@@ -4,10 +4,9 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use futures_util::future::select;
+use skep_event::{Event, Sink};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
-
-use crate::event::{Event, Sink};
 
 /// Whether the user asked to stop. Cheap to clone.
 #[derive(Debug, Clone, Default)]

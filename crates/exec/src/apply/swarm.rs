@@ -17,18 +17,18 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::select_all;
 use secrecy::SecretString;
+use skep_agent::host::Fault;
+use skep_engine::Engine;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::{kept_labels, waits};
+use skep_plan::plan::swarm::SwarmReceipt;
 use tokio::sync::Mutex;
 use tokio::time::sleep;
 
 use super::Sessions;
 use super::ask::connect;
 use super::engine_steps::StepError;
-use crate::cluster::{kept_labels, waits};
-use crate::engine::{self, Engine};
 use crate::fleet::HostSession;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::plan::swarm::SwarmReceipt;
 
 /// The pause between two checks.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -42,7 +42,7 @@ pub(super) struct SwarmExecutor<'a> {
     /// The managers of our swarm that have a session here.
     pub(super) managers: Mutex<BTreeSet<NodeName>>,
     /// For each drained node, how many tasks of each service ran before.
-    running: Mutex<BTreeMap<NodeName, engine::Running>>,
+    running: Mutex<BTreeMap<NodeName, skep_engine::Running>>,
     /// Nodes that are no longer managers. They may take a while to notice.
     pub(super) demoted: Mutex<BTreeSet<NodeName>>,
     /// The addresses that these nodes advertise.
@@ -166,7 +166,7 @@ async fn keep_labels(
     manager: &Engine,
     node: &NodeName,
     labels: &BTreeMap<String, String>,
-) -> Result<(), engine::Error> {
+) -> Result<(), skep_engine::Error> {
     let key = format!("{}{node}", kept_labels::PREFIX);
     match labels.is_empty() {
         true => manager.unlabel_swarm(&key).await.map(drop),

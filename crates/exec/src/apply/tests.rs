@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use skep_agent::host::Fault;
+use skep_plan::plan::swarm::SwarmReceipt;
+
 use super::swarm::labels_receipt;
 use super::{Account, Accounts, add};
-use crate::host::Fault;
-use crate::plan::swarm::SwarmReceipt;
 
 #[test]
 fn a_further_plan_adds_to_the_accounts() {

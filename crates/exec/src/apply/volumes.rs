@@ -1,17 +1,18 @@
 //! Does steps about volumes and volume plugins.
 
+use skep_agent::host::Fault;
+use skep_base::fetch::{Asker, Cause};
+use skep_engine::Plugin;
+use skep_inventory::model::NodeName;
+use skep_plan::plan::volumes::VolumeAction;
+use skep_stack::image::Image;
+use skep_stack::login::Logins;
+use skep_stack::program;
+
 use super::Executor;
 use super::engine_steps::StepError;
 use super::script::Script;
 use super::swarm::Attempt;
-use crate::engine::Plugin;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::plan::volumes::VolumeAction;
-use crate::registry::{Asker, Cause};
-use crate::stack::image::Image;
-use crate::stack::login::Logins;
-use crate::stack::program;
 
 /// How long the download of a program may take, in seconds.
 const DOWNLOAD: u64 = 600;

@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use skep_agent::host::{Detour, Fault, Order};
+use skep_agent::resource::Change;
+use skep_agent::resource::repository::{self, KeyAfter, KeySource};
+use skep_base::words::shell_word;
+
 use super::packages::{NOT_IN_BUNDLE, PackageFiles, allowed};
 use super::server::Server;
 use super::{Downloads, Mode, faster_route, method};
 use crate::fleet::{HostSession, Tunnel};
-use crate::host::{Detour, Fault, Order};
-use crate::registry;
-use crate::resource::Change;
-use crate::resource::repository::{self, KeyAfter, KeySource};
-use crate::words::shell_word;
 
 /// Prints the URLs of apt's lists and of their mirrors, the servers with a login, and a mark if apt has a proxy.
 const LOOK: &str = r#"lists=$(apt-get indextargets --no-release-info --format '$(URI)'); echo "$lists"
@@ -51,7 +51,7 @@ impl Sources {
                 continue;
             };
             match allowed(word.trim_start_matches("mirror+")) {
-                Some(url) => drop(self.servers.insert(registry::origin(&url))),
+                Some(url) => drop(self.servers.insert(skep_http::origin(&url))),
                 None => self.is_special |= scheme.starts_with("http"),
             }
             // The lists of updates are small.
@@ -135,7 +135,6 @@ impl Downloads {
     ///
     /// # Errors
     /// As [`Downloads::for_step`] and [`HostSession::output_of`].
-    #[doc(hidden)]
     pub async fn apt_script(
         &self,
         session: &HostSession,

@@ -9,14 +9,14 @@ use flate2::bufread::MultiGzDecoder;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
+use skep_agent::host::hex;
+use skep_stack::image::Image;
 
 use super::Downloads;
 use super::cache::Folder;
 use super::content::blocking;
 use super::images::{BLOBS, MANIFESTS, file_name};
 use super::manifest::{INDEX, LARGEST, MANIFEST, Manifest, Part};
-use crate::host::hex;
-use crate::stack::image::Image;
 
 const NOT_AN_IMAGE: &str = "it is not an OCI archive or the output of `docker save`";
 
@@ -53,7 +53,6 @@ struct Saved {
 impl Downloads {
     /// Stores the image with this name, or the only image of the archive. Returns the digest of a new list of its
     /// platforms: an archive often names platforms whose layers it lacks.
-    #[doc(hidden)]
     pub async fn import(&self, archive: impl Read + Send + 'static, name: &Image) -> Result<String, String> {
         let cache = Arc::clone(&self.0.cache);
         let files =

@@ -11,10 +11,10 @@ use std::sync::{Arc, Mutex};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared};
 use hyper::StatusCode;
+use skep_agent::host::locked;
 use tokio::sync::watch;
 
 use super::content::{Arrival, Content, Miss, blocking};
-use crate::host::locked;
 pub(super) use folder::Folder;
 use receive::Download;
 pub(super) use receive::Upstream;

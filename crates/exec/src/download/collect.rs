@@ -4,6 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 
+use skep_agent::host::{Fault, locked};
+use skep_agent::resource::Resource;
+use skep_agent::resource::packages::version::fits;
+use skep_agent::resource::repository::KeySource;
+use skep_base::words::{list, shell_word};
+
 use super::bundle::{Contents, Source, Writer};
 use super::cache::Keep;
 use super::content::Miss;
@@ -12,11 +18,6 @@ use super::manifest::hex_of;
 use super::packages::{allowed, wanted};
 use super::{Downloads, faster_route};
 use crate::fleet::HostSession;
-use crate::host::{Fault, locked};
-use crate::resource::Resource;
-use crate::resource::packages::version::fits;
-use crate::resource::repository::KeySource;
-use crate::words::{list, shell_word};
 
 const FOLDER: &str = "/var/lib/apt/skep-bundle";
 
@@ -104,14 +105,12 @@ fn own_folders() -> String {
 }
 
 /// Removes what [`Downloads::collect_packages`] has put on a node. If that fails, the next bundle removes it.
-#[doc(hidden)]
 pub async fn clean_up(session: &HostSession) {
     let _ = session.output_of(&format!("rm -rf {FOLDER}"), 0).await;
 }
 
 impl Downloads {
     /// Downloads the packages of these resources for a node's system. Returns what apt says about lists that it lacks.
-    #[doc(hidden)]
     pub async fn collect_packages(
         &self,
         session: &HostSession,
@@ -140,7 +139,6 @@ impl Downloads {
     }
 
     /// Downloads an image for these architectures, and adds it to the table of contents.
-    #[doc(hidden)]
     pub async fn collect_image(
         &self,
         (name, digest): (&str, &str),
@@ -159,7 +157,7 @@ impl Downloads {
         }
         if parts.len() == 1 {
             return Err(Miss::absent(format!("it is not made for {}", list(architectures)))
-                .of_kind(crate::registry::Cause::OtherPlatform));
+                .of_kind(skep_base::fetch::Cause::OtherPlatform));
         }
         for (kind, digest) in &parts {
             self.part(origin, kind, digest).await?.complete().await?;
@@ -172,7 +170,6 @@ impl Downloads {
 
     /// Writes the images of the table, and all that apt has got in this run. Returns the number of packages, and the
     /// length of the file.
-    #[doc(hidden)]
     pub async fn write_bundle(&self, path: &Path, mut contents: Contents) -> io::Result<(usize, u64)> {
         let urls = locked(&self.0.served).clone();
         for url in &urls {

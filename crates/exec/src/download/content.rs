@@ -8,9 +8,8 @@ use std::sync::Arc;
 use futures_util::stream::{self, Stream, TryStreamExt};
 use hyper::StatusCode;
 use hyper::body::Bytes;
+use skep_base::fetch::{Cause, FetchError};
 use tokio::sync::watch;
-
-use crate::registry::{Cause, FetchError};
 
 /// How many bytes a reader holds in memory.
 const PIECE: u64 = 128 << 10;
@@ -18,7 +17,6 @@ const PIECE: u64 = 128 << 10;
 /// Why a file cannot be served.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{cause}")]
-#[doc(hidden)]
 pub struct Miss {
     pub(super) status: StatusCode,
     pub(super) cause: String,

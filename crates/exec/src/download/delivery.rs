@@ -1,41 +1,36 @@
 //! Gives an image to the engine of a node, under its real name.
 
 use secrecy::SecretString;
+use skep_agent::host::{Fault, locked};
+use skep_agent::resource::Progress;
+use skep_base::fetch::{Asker, Cause, FetchError};
+use skep_engine::{Api, SOCKET};
+use skep_inventory::model::NodeName;
+use skep_stack::image::Image;
+use skep_stack::image_store::{Store, USE_CONTAINERD};
 
 use super::images::{ImageFiles, Origin};
 use super::server::Server;
 use super::{Downloads, faster_route};
-use crate::engine::{Api, SOCKET};
 use crate::fleet::HostSession;
-use crate::host::{Fault, locked};
-use crate::inventory::model::NodeName;
-use crate::registry::{Asker, Cause, FetchError};
-use crate::resource::Progress;
-use crate::stack::image::Image;
-use crate::stack::image_store::{Store, USE_CONTAINERD};
 
 /// An image on its way to nodes.
 #[derive(Clone)]
-#[doc(hidden)]
 pub struct Delivery {
     /// Its name in the service: with a digest, or a [local name](Image::local).
-    #[doc(hidden)]
     pub image: Image,
-    #[doc(hidden)]
+    /// That of the manifest, `sha256:…`.
     pub digest: String,
-    #[doc(hidden)]
+    /// Where the image comes from.
     pub origin: Origin,
     /// Why it has no origin, if its registry was asked.
-    #[doc(hidden)]
     pub unlocated: Option<FetchError>,
     /// The login for nodes that ask its registry themselves.
-    #[doc(hidden)]
     pub login: Option<SecretString>,
 }
 
 impl Delivery {
     /// Lets the node pull the image from its registry.
-    #[doc(hidden)]
     pub async fn direct(&self, session: &HostSession, progress: impl Fn(Progress)) -> Result<(), Fault> {
         let api = Api::new(session.dialer(SOCKET));
         let pulled = api.pull(&self.image.repository(), &self.digest, self.login.as_ref(), progress).await;
@@ -43,7 +38,6 @@ impl Delivery {
     }
 
     /// Lets the node pull the image from this computer.
-    #[doc(hidden)]
     pub async fn shared(
         &self,
         downloads: &Downloads,

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use skep_agent::host::{Fault, Order};
+use skep_base::words::shell_word;
+use skep_inventory::model::NodeName;
 use tokio::sync::Mutex;
 
 use super::Downloads;
 use super::apt::Sources;
 use crate::fleet::HostSession;
-use crate::host::{Fault, Order};
-use crate::inventory::model::NodeName;
-use crate::words::shell_word;
 
 /// From this many bytes a second on, the way to the nodes is a fast cable, and their line is not measured.
 const CABLE: u64 = 80_000_000;
@@ -42,7 +42,6 @@ impl Speeds {
 
 impl Downloads {
     /// Whether a node gets images faster from this computer. Its package server stands for the line to the registry.
-    #[doc(hidden)]
     pub async fn is_near(&self, session: &HostSession) -> bool {
         let to_node = self.0.speeds.to_node(session).await;
         tracing::debug!(node = %session.node(), to_node, "bytes a second, for images");

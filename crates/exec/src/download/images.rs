@@ -7,6 +7,9 @@ use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
 use hyper::header::{self, HeaderMap, HeaderValue};
 use serde_json::{Value, json};
+use skep_agent::host::locked;
+use skep_base::fetch::Cause;
+use skep_http::Repository;
 
 use super::Downloads;
 use super::cache::{Keep, Upstream, Wanted};
@@ -14,11 +17,8 @@ use super::content::{Content, Miss};
 use super::manifest::{LARGEST, Manifest, hex_of};
 use super::packages::upstream;
 use super::server::{Files, Found};
-use crate::host::locked;
-use crate::registry::{Cause, Repository};
 
 /// Where the parts of an image come from that this computer lacks. None if it can get no others.
-#[doc(hidden)]
 pub type Origin = Option<Repository>;
 
 /// The kinds of parts, as in the paths of a registry.
@@ -114,7 +114,6 @@ impl Downloads {
     }
 
     /// The platforms of an image, each with `architecture` and `os`. Without an origin, only those that are here.
-    #[doc(hidden)]
     pub async fn platforms(&self, origin: &Origin, digest: &str) -> Result<Vec<Value>, Miss> {
         let manifest = self.manifest(origin, digest).await?;
         if let Some(config) = &manifest.config {
@@ -130,7 +129,6 @@ impl Downloads {
     }
 
     /// How many bytes a node with this architecture downloads at most.
-    #[doc(hidden)]
     pub async fn size(&self, origin: &Origin, digest: &str, architecture: &str) -> Result<u64, Miss> {
         let mut manifest = self.manifest(origin, digest).await?;
         if let Some(image) =
@@ -152,7 +150,7 @@ impl Downloads {
         Ok(platform)
     }
 
-    #[doc(hidden)]
+    /// Whether the bundle of this run has the image.
     pub fn is_bundled(&self, digest: &str) -> bool {
         self.0
             .bundle
@@ -162,7 +160,6 @@ impl Downloads {
     }
 
     /// The digest that the bundle has for an image with this name.
-    #[doc(hidden)]
     pub fn bundled(&self, image: &str) -> Option<&str> {
         self.0.bundle.as_ref()?.image(image)
     }

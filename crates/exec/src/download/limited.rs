@@ -3,13 +3,13 @@
 use futures_util::future::join;
 use secrecy::ExposeSecret;
 use skep_agent::server::pull::{ASK, GET, REFUSED};
+use skep_base::fetch::{Cause, FetchError};
+use skep_inventory::model::NodeName;
+use skep_stack::image::Image;
+use skep_stack::image_needs::Need;
+use skep_stack::login::Logins;
 
 use crate::fleet::agent_commands::AgentCommands;
-use crate::inventory::model::NodeName;
-use crate::registry::{Cause, FetchError};
-use crate::stack::image::Image;
-use crate::stack::image_needs::Need;
-use crate::stack::login::Logins;
 
 /// The nodes that stop a task pull the image. The others that may get one must have it, or reach its registry. A node
 /// that refuses the login does not count: otherwise nothing could be updated.
@@ -46,9 +46,9 @@ pub async fn ensure(
 
 /// What helps the user with a failure of [`ensure`].
 pub fn help(error: &FetchError) -> String {
-    let help = error.cause.help(crate::registry::Asker::Engine).unwrap_or_default();
+    let help = error.cause.help(skep_base::fetch::Asker::Engine).unwrap_or_default();
     match error.cause {
-        Cause::NoAnswer => format!("{help}; `skep up` gives images to nodes without a line"),
+        Cause::NoAnswer => format!("{help}; `skep up` gives images to offline nodes"),
         _ => help.to_owned(),
     }
 }

@@ -36,6 +36,7 @@ pub(super) struct Part {
 }
 
 impl Manifest {
+    /// Fails if the bytes are not a manifest or an index of a registry.
     pub fn read(bytes: &[u8]) -> Result<Self, String> {
         let manifest: Self =
             serde_json::from_slice(bytes).map_err(|error| format!("its manifest is invalid: {error}"))?;

@@ -1,8 +1,7 @@
 //! The program and the options that send apt to the port of a tunnel. A proxy could not do this for https.
 
+use skep_agent::host::{Detour, Order};
 use skep_agent::server::lock;
-
-use crate::host::{Detour, Order};
 
 /// The options with which apt asks the program in `method.sh` for each URL, and its own program for the new one.
 /// Differences between lists would only help nodes that have the same old lists.

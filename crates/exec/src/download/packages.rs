@@ -8,14 +8,15 @@ use futures_util::future::BoxFuture;
 use hyper::header::{self, HeaderMap};
 use hyper::{StatusCode, Uri};
 use percent_encoding::percent_decode_str;
+use skep_agent::host::locked;
+use skep_agent::resource::file::sha256;
+use skep_base::fetch::{Cause, FetchError};
+use skep_http::Client;
 
 use super::Downloads;
 use super::cache::{Keep, Upstream, Wanted};
 use super::content::{Content, Miss};
 use super::server::{Files, Found};
-use crate::host::locked;
-use crate::registry::{self, Cause, Client, FetchError};
-use crate::resource::file::sha256;
 
 pub(super) const NOT_IN_BUNDLE: &str = "the bundle lacks this file";
 
@@ -31,7 +32,7 @@ impl Files for PackageFiles {
         async move {
             // apt asks for `https/deb.debian.org/debian/…`.
             let url = allowed(&path.replacen('/', "://", 1))
-                .filter(|url| self.servers.contains(&registry::origin(url)));
+                .filter(|url| self.servers.contains(&skep_http::origin(url)));
             let url =
                 url.ok_or_else(|| Miss::forbidden("skep serves only the package sources of this node"))?;
             let renew = headers.get(header::CACHE_CONTROL).is_some_and(|value| value == "no-cache");
@@ -54,7 +55,7 @@ impl Files for PackageFiles {
 pub(super) fn allowed(url: &str) -> Option<Uri> {
     let url: Uri = url.parse().ok()?;
     let is_http = matches!(url.scheme_str(), Some("http" | "https"));
-    (is_http && !url.authority()?.as_str().contains('@') && !registry::is_loopback(&url)).then_some(url)
+    (is_http && !url.authority()?.as_str().contains('@') && !skep_http::is_loopback(&url)).then_some(url)
 }
 
 /// How a file is stored. Packages and lists by hash keep their content, and all other files change.
@@ -91,7 +92,7 @@ pub(super) fn upstream(client: Arc<Client>, url: String) -> Upstream {
                 StatusCode::OK | StatusCode::PARTIAL_CONTENT => Ok(answer),
                 StatusCode::NOT_FOUND => Err(Miss::absent("Not Found").of_kind(Cause::NoSuchImage)),
                 status => Err(Miss::failed(format!("skep cannot download it: the server answered {status}"))
-                    .of_kind(Cause::of_status(status))),
+                    .of_kind(Cause::of_status(status.as_u16()))),
             }
         }
         .boxed()

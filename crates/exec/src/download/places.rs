@@ -4,19 +4,19 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use ipnet::IpNet;
+use skep_base::fetch::{Cause, FetchError};
+use skep_docker::Info;
+use skep_http::{Login, Repository, Trust};
+use skep_stack::image::{HUB, Image};
+use skep_stack::login::{Logins, basic, identity_token};
+use skep_stack::tasks::text;
 
 use serde_json::{Map, Value};
 
-use crate::docker::Info;
 use crate::fleet::HostSession;
-use crate::registry::{Cause, FetchError, Login, Repository, Trust};
-use crate::stack::image::{HUB, Image};
-use crate::stack::login::{Logins, basic, identity_token};
-use crate::stack::tasks::text;
 
 /// The settings of an engine about registries.
 #[derive(Debug, Clone, Default)]
-#[doc(hidden)]
 pub struct Registries {
     mirrors: Vec<String>,
     /// Registries and networks that need no TLS.
@@ -36,7 +36,6 @@ fn texts(list: Option<&Value>) -> Vec<String> {
 
 impl Registries {
     /// From the answer to `/info`.
-    #[doc(hidden)]
     pub fn of_engine(info: &Value) -> Self {
         let info = Info(info);
         Self {
@@ -48,7 +47,6 @@ impl Registries {
     }
 
     /// From the options of `daemon.json`.
-    #[doc(hidden)]
     pub fn of_options(options: &Map<String, Value>) -> Self {
         let (mirrors, insecure) =
             (texts(options.get("registry-mirrors")), texts(options.get("insecure-registries")));
@@ -56,7 +54,6 @@ impl Registries {
     }
 
     /// Also trusts what the engine of a node finds in `certs.d`. Without a session, that is the one of this computer.
-    #[doc(hidden)]
     pub async fn with_certificates_of(mut self, session: Option<&HostSession>) -> Self {
         let printed = match session {
             Some(session) => session.output_of(CERTIFICATES, 1 << 20).await.ok(),
@@ -75,7 +72,6 @@ impl Registries {
     }
 
     /// Asks the places of an image in turn. Returns the first that has it, and the digest of the image.
-    #[doc(hidden)]
     pub async fn locate(&self, image: &Image, logins: &Logins) -> Result<(Repository, String), FetchError> {
         let library = if image.registry == HUB && !image.path.contains('/') { "library/" } else { "" };
         let version = image.digest.as_deref().or(image.tag.as_deref()).unwrap_or("latest");
@@ -122,7 +118,6 @@ impl Registries {
     }
 
     /// Whether a registry is in the nodes' own network, so that a download from it does not use their line.
-    #[doc(hidden)]
     pub fn is_nearby(registry: &str) -> bool {
         address(registry).is_some_and(|address| match address {
             IpAddr::V4(address) => address.is_loopback() || address.is_private(),

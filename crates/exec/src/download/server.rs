@@ -16,11 +16,11 @@ use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use ring::rand::{SecureRandom, SystemRandom};
 use serde_json::json;
+use skep_agent::host::{hex, locked};
+use skep_engine::Stream;
 
 use super::content::{Content, Miss};
-use crate::engine::Stream;
 use crate::fleet::{HostSession, Tunnel};
-use crate::host::{hex, locked};
 
 /// How long a connection may stay without a request.
 const IDLE: Duration = Duration::from_secs(60);

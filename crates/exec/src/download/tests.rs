@@ -12,6 +12,9 @@ use hyper::body::{Bytes, Incoming};
 use hyper::{HeaderMap, Request, Response};
 use hyper_util::rt::TokioIo;
 use serde_json::json;
+use skep_agent::host::locked;
+use skep_agent::resource::file::sha256;
+use skep_http::Repository;
 
 use self::outside::{DATE, Outside, State};
 use super::bundle::Contents;
@@ -21,9 +24,6 @@ use super::images::ImageFiles;
 use super::packages::PackageFiles;
 use super::server::{Files, Found, Server};
 use super::*;
-use crate::host::locked;
-use crate::registry::Repository;
-use crate::resource::file::sha256;
 
 const ALL: usize = 1000;
 

@@ -2,10 +2,10 @@
 
 use http_body_util::{BodyExt, Limited};
 use serde_json::Value;
+use skep_docker::{Node, Platform};
+use skep_http::Repository;
 
 use super::manifest::{LARGEST, Manifest, Part};
-use crate::docker::{Node, Platform};
-use crate::registry::Repository;
 
 async fn read(repository: &Repository, kind: &str, digest: &str) -> Option<Vec<u8>> {
     let read = async {

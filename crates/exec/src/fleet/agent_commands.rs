@@ -1,13 +1,13 @@
 //! The few commands of the agent that the limited login of `skep serve` may run too.
 
 use futures_util::future::LocalBoxFuture;
-
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
+use skep_agent::host::Fault;
+use skep_inventory::model::NodeName;
 
 /// What the agent of each node has printed after its greeting.
 pub type Answers = Vec<(NodeName, Result<String, Fault>)>;
 
+/// Runs such commands through a run's own sessions, or through the limited login.
 pub trait AgentCommands {
     /// Runs the agent with these plain words on some nodes at once.
     fn run<'a>(

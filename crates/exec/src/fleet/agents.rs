@@ -10,12 +10,14 @@ use std::sync::{Arc, OnceLock};
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
+use skep_agent::resource::file::sha256;
 
 use super::this_computer::IS_LINUX;
-use crate::resource::file::sha256;
 
 /// Architecture, SHA-256 of the binary, and the binary compressed by gzip.
-const EMBEDDED: &[(&str, &str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/agents.rs"));
+type Packed = (&'static str, &'static str, &'static [u8]);
+
+static EMBEDDED: OnceLock<&[Packed]> = OnceLock::new();
 
 /// The architectures for which there may be agents, as `uname -m` names them.
 const MACHINES: [&str; 2] = ["aarch64", "x86_64"];
@@ -36,6 +38,11 @@ pub struct Build {
 }
 
 impl Agents {
+    /// Names the agents that the program has inside. Only the first call counts.
+    pub fn embed(agents: &'static [Packed]) {
+        EMBEDDED.get_or_init(|| agents);
+    }
+
     /// Finds agents in `directory` if the user names one, then in skep itself, then next to its executable. The first
     /// agent for an architecture counts.
     ///
@@ -44,7 +51,7 @@ impl Agents {
     pub fn find(directory: Option<&Path>) -> io::Result<Self> {
         let mut found = Self::default();
         directory.map_or(Ok(()), |directory| found.look_in(directory))?;
-        for (machine, hash, gzip) in EMBEDDED {
+        for (machine, hash, gzip) in EMBEDDED.get().copied().unwrap_or_default() {
             found.0.entry((*machine).to_owned()).or_insert_with(|| Arc::new(Build::embedded(hash, gzip)));
         }
         if let Some(directory) = std::env::current_exe()?.parent() {

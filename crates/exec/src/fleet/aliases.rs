@@ -1,9 +1,10 @@
 //! File servers whose `address` is only known to this user's ssh configuration. The other nodes need another name for
 //! them.
 
+use skep_inventory::model::Inventory;
+use skep_ssh::SshConfig;
+
 use super::connect::given;
-use crate::inventory::model::Inventory;
-use crate::ssh::SshConfig;
 
 /// Looks up the servers of shares in ssh's configuration, unless the inventory says how other nodes reach them.
 pub async fn look_up(inventory: &mut Inventory) {

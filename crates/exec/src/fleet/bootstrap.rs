@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use secrecy::{ExposeSecret, SecretString};
+use skep_agent::wire;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
@@ -13,7 +14,6 @@ use super::failure::{Bootstrap, Stage};
 use super::password::Tries;
 use super::remote::{Channel, Exit, Output, Remote, Status};
 use super::script::{MARK, Start};
-use crate::wire;
 
 /// How long the host may be silent. Writing the agent to a slow card can take this long.
 const SILENCE_LIMIT: Duration = Duration::from_secs(120);

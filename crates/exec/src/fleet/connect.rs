@@ -10,8 +10,17 @@ use std::time::{Duration, Instant};
 
 use futures_util::{FutureExt, StreamExt, stream};
 use secrecy::SecretString;
+use skep_agent::host::Fault;
+use skep_event::{Event, Sink};
+use skep_inventory::model::{FirstLogin, Login, Node, NodeName};
+use skep_plan::cluster::open_hosts::PasswordLogin;
+use skep_plan::plan::password_that_stays;
+use skep_ssh::scan;
+use skep_ssh::{
+    AskHostKey, AskSecret, ConnectError, CurrentAddress, Find, Given, Identities, OnRetry, PinLater, Route,
+    SshConfig, Target,
+};
 
-#[doc(hidden)]
 pub use missed::Missed;
 pub use missed::NoSession;
 
@@ -29,16 +38,6 @@ use super::reconnect::{LogIn, Refusal};
 use super::remote::Remote;
 use super::secrets::Secrets;
 use super::session::{HostSession, Privilege};
-use crate::cluster::open_hosts::PasswordLogin;
-use crate::event::{Event, Sink};
-use crate::host::Fault;
-use crate::inventory::model::{FirstLogin, Login, Node, NodeName};
-use crate::plan::password_that_stays;
-use crate::scan;
-use crate::ssh::{
-    self, AskHostKey, AskSecret, ConnectError, CurrentAddress, Find, Given, Identities, OnRetry, PinLater,
-    Route, SshConfig, Target,
-};
 
 /// How long the SSH server of a host may take to restart during the first boot.
 const RESTART: Duration = Duration::from_secs(10);
@@ -93,7 +92,6 @@ pub async fn connect_each<'n, T, W: Future<Output = T>>(
 }
 
 /// Same as [`connect_each`], with the obstacle of each host that has no session.
-#[doc(hidden)]
 pub async fn connect_all<'n, T, W: Future<Output = T>>(
     nodes: &'n [Node],
     options: &Options,
@@ -135,23 +133,23 @@ pub async fn connect_all<'n, T, W: Future<Output = T>>(
 ///
 /// # Errors
 /// Fails if the host cannot be reached, or refuses the login.
-pub async fn log_in(node: &Node, options: &Options, sink: &Sink) -> Result<ssh::Session, Fault> {
+pub async fn log_in(node: &Node, options: &Options, sink: &Sink) -> Result<skep_ssh::Session, Fault> {
     let secrets = Secrets::resolve(std::slice::from_ref(node), &options.first_logins).await;
     let target = target(node, options, &SshConfig::of_user(), &secrets).await?;
-    ssh::connect(&target, &ssh_options(options, sink))
+    skep_ssh::connect(&target, &ssh_options(options, sink))
         .await
         .map_err(|error| Missed::of(node, &error).no_session.into())
 }
 
-fn ssh_options(options: &Options, sink: &Sink) -> ssh::Options {
-    ssh::Options {
+fn ssh_options(options: &Options, sink: &Sink) -> skep_ssh::Options {
+    skep_ssh::Options {
         retry_for: options.retry_for,
         accept_new_host_keys: options.accept_new_host_keys,
         ask: options.ask.clone(),
         ask_secret: options.ask_secret.clone(),
         on_retry: Some(report_retries(Arc::clone(sink))),
         find: Some(find(Arc::clone(sink))),
-        ..ssh::Options::new(Arc::clone(&options.identities))
+        ..skep_ssh::Options::new(Arc::clone(&options.identities))
     }
 }
 
@@ -205,7 +203,7 @@ struct Connector<'a> {
     node: &'a Node,
     options: &'a Options,
     secrets: &'a Secrets,
-    ssh: &'a ssh::Options,
+    ssh: &'a skep_ssh::Options,
     sink: &'a Sink,
 }
 
@@ -231,7 +229,7 @@ impl Connector<'_> {
             }
             (_, Some(_)) => self.connect_unless_fresh(target).await?,
             (_, None) => {
-                (ssh::connect(&target, ssh).await.map_err(|error| Missed::of(node, &error))?, target)
+                (skep_ssh::connect(&target, ssh).await.map_err(|error| Missed::of(node, &error))?, target)
             }
         };
         let session = match first_login {
@@ -285,13 +283,13 @@ impl Connector<'_> {
     }
 
     /// Logs in to a host that may be freshly flashed. Its key is only recorded once the host has the one that it keeps.
-    async fn connect_unless_fresh(&self, target: Target) -> Result<(ssh::Session, Target), Missed> {
+    async fn connect_unless_fresh(&self, target: Target) -> Result<(skep_ssh::Session, Target), Missed> {
         // Does not ask for a password that a first login is about to replace.
         let keys_only = target.password.is_none();
         let target = Target { pin_later: Some(PinLater::default()), keys_only, ..target };
         let begun = Instant::now();
         let session = loop {
-            match ssh::connect(&target, self.ssh).await {
+            match skep_ssh::connect(&target, self.ssh).await {
                 Ok(session) => break session,
                 Err(error) if missed::may_be_fresh(self.node, &error) => {
                     return Err(Missed::fresh(error.fault()));
@@ -320,7 +318,7 @@ impl Connector<'_> {
         first: &FirstLogin,
         target: Target,
         new: Option<SecretString>,
-    ) -> Result<(ssh::Session, Target), Fault> {
+    ) -> Result<(skep_ssh::Session, Target), Fault> {
         let image = self.image(first)?;
         let (node, ssh, sink) = (&self.node.name, self.ssh.clone(), self.sink);
         FirstLoginRun { node, first, target, ssh, image, new, sink }.enter().await
@@ -352,12 +350,12 @@ impl Connector<'_> {
 
 /// Logs in again in the middle of a run. Each call tries once, and does not ask about host keys, since those are
 /// settled.
-fn log_in_again(target: Target, ssh: &ssh::Options) -> LogIn {
-    let ssh = ssh::Options { retry_for: Duration::ZERO, on_retry: None, ask: None, ..ssh.clone() };
+fn log_in_again(target: Target, ssh: &skep_ssh::Options) -> LogIn {
+    let ssh = skep_ssh::Options { retry_for: Duration::ZERO, on_retry: None, ask: None, ..ssh.clone() };
     Arc::new(move || {
         let (target, ssh) = (target.clone(), ssh.clone());
         async move {
-            let session = ssh::connect(&target, &ssh).await;
+            let session = skep_ssh::connect(&target, &ssh).await;
             session
                 .map(|session| Box::new(session) as Box<dyn Remote>)
                 .map_err(|error| Refusal { fault: error.fault(), passing: error.is_transient() })
@@ -376,8 +374,9 @@ pub(super) fn given(node: &Node) -> Given {
 mod tests {
     use std::io::ErrorKind;
 
+    use skep_ssh::{ConnectFailure, Unreachable};
+
     use super::*;
-    use crate::ssh::{ConnectFailure, Unreachable};
 
     #[test]
     fn a_server_without_keys_is_waited_for_longer_than_one_that_is_not_there() {

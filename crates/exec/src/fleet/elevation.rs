@@ -1,6 +1,6 @@
 //! Becoming root on a host: how sudo and doas are called, and how sudo asks for a password.
 
-use crate::inventory::model::Sudo;
+use skep_inventory::model::Sudo;
 
 /// What runs as root, and what a sudo rule has to allow. It has its full path, so that `secure_path` does not matter
 /// and rules with the full path apply. Every Debian has it.

@@ -1,5 +1,9 @@
 //! Why a host has no agent, or has lost it, and what to do about it.
 
+use skep_agent::host::Fault;
+use skep_agent::wire::{LockOwner, PROTOCOL};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Obstacle;
 use thiserror::Error;
 
 use super::agents::Agents;
@@ -7,11 +11,6 @@ use super::denied::Denied;
 use super::elevation::Tool;
 use super::place::{UnfitFolder, cause, causes};
 use super::remote::Status;
-use crate::cluster::Obstacle;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::ssh;
-use crate::wire::{LockOwner, PROTOCOL};
 
 /// The architectures that skep supports, as `uname -m` names them.
 const SUPPORTED: [&str; 2] = ["aarch64", "x86_64"];
@@ -31,7 +30,7 @@ pub enum Bootstrap {
     NoPlace(Vec<UnfitFolder>),
     /// The command could not be run.
     #[error(transparent)]
-    Exec(#[from] ssh::ExecError),
+    Exec(#[from] skep_ssh::ExecError),
     /// Any other cause, and what to do about it if that is known.
     #[error("{0}")]
     Other(String, Option<String>),
@@ -61,8 +60,8 @@ impl Bootstrap {
     pub(super) fn obstacle(&self) -> Option<Obstacle> {
         match self {
             Self::Denied(_) => Some(Obstacle::Root),
-            Self::Exec(ssh::ExecError::Lost(_)) => None,
-            Self::Exec(ssh::ExecError::PasswordExpired) => Some(Obstacle::Login),
+            Self::Exec(skep_ssh::ExecError::Lost(_)) => None,
+            Self::Exec(skep_ssh::ExecError::PasswordExpired) => Some(Obstacle::Login),
             Self::Exec(_) | Self::NoPlace(_) | Self::Other(..) => Some(Obstacle::Agent),
         }
     }
@@ -124,7 +123,7 @@ impl Bootstrap {
             ("place", _) => Self::NoPlace(unfit.iter().map(|line| UnfitFolder::read(line)).collect()),
             ("checksum", _) => Self::new(
                 "the agent arrived damaged: its checksum is wrong",
-                "run the same command again; if that fails too, check the host's memory and card",
+                "run the same command again; if that fails too, check the host's memory and SD card",
             ),
             ("write", directory) => {
                 let place =

@@ -18,12 +18,11 @@ use std::time::{Duration, Instant};
 use password::{ARMBIAN, PasswdResult, transition};
 use secrecy::{ExposeSecret, SecretString};
 use settle::FirstBoot;
-
-use crate::event::{Event, Sink};
-use crate::host::Fault;
-use crate::inventory::model::{FirstLogin, NodeName};
-use crate::resource::Progress;
-use crate::ssh::{self, ConnectError, ExecError, PasswordStanding, Session, Target};
+use skep_agent::host::Fault;
+use skep_agent::resource::Progress;
+use skep_event::{Event, Sink};
+use skep_inventory::model::{FirstLogin, NodeName};
+use skep_ssh::{ConnectError, ExecError, PasswordStanding, Session, Target};
 
 pub(super) use halfway::is_left_halfway;
 #[cfg(all(test, target_os = "linux"))]
@@ -44,7 +43,7 @@ pub(super) struct FirstLoginRun<'a> {
     pub(super) first: &'a FirstLogin,
     /// How skep logs in to the host after this.
     pub(super) target: Target,
-    pub(super) ssh: ssh::Options,
+    pub(super) ssh: skep_ssh::Options,
     /// The image's password.
     pub(super) image: SecretString,
     /// The password that replaces it. If None, a random one. sudo may ask for it.
@@ -173,7 +172,7 @@ impl FirstLoginRun<'_> {
         }
         let cause = refused.map_or_else(String::new, |error| format!(": {}", error.what()));
         Err(self.fault(format!("neither a key nor the image's password opens it{cause}")).help(format!(
-            "name the password of {} as `first_login.password` in the inventory (with presets on the card: that of \
+            "name the password of {} as `first_login.password` in the inventory (with presets on the SD card: that of \
              PRESET_ROOT_PASSWORD), or flash the image again",
             self.first.user
         )))
@@ -257,7 +256,7 @@ impl FirstLoginRun<'_> {
 
     /// Reboots a host that needs this to enlarge its file system. Nothing runs on the host yet that this could disturb.
     async fn reboot(&self, session: Session, target: &Target, look: &FirstBoot) -> Result<Session, Fault> {
-        self.tell("rebooting, so that its file system fills the card");
+        self.tell("rebooting, so that its file system fills the SD card");
         let root = if self.first.user == "root" { "" } else { "sudo -n " };
         // The connection usually ends before the answer.
         let _ = command::run(&session, "a reboot", &format!("{root}systemctl reboot"), b"").await;
@@ -266,8 +265,8 @@ impl FirstLoginRun<'_> {
         loop {
             tokio::time::sleep(Duration::from_secs(1)).await;
             let left = REBOOT.saturating_sub(begun.elapsed());
-            let ssh = ssh::Options { retry_for: left, ..self.ssh.clone() };
-            let session = ssh::connect(target, &ssh).await.map_err(|error| gone(&error))?;
+            let ssh = skep_ssh::Options { retry_for: left, ..self.ssh.clone() };
+            let session = skep_ssh::connect(target, &ssh).await.map_err(|error| gone(&error))?;
             match settle::look(&session).await {
                 Ok(Some(now)) if now.boot != look.boot => return Ok(session),
                 _ if left.is_zero() => {
@@ -279,7 +278,7 @@ impl FirstLoginRun<'_> {
     }
 
     async fn connect(&self, target: &Target) -> Result<Session, ConnectError> {
-        ssh::connect(target, &self.ssh).await
+        skep_ssh::connect(target, &self.ssh).await
     }
 
     fn by_password(&self, password: &SecretString, left: &SecretString) -> Target {

@@ -3,11 +3,10 @@
 use std::io;
 
 use serde::de::DeserializeOwned;
+use skep_agent::wire::frame::{decode, length};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-use crate::wire::frame::{decode, length};
-
-/// Like [`crate::wire::frame::read`].
+/// Like [`skep_agent::wire::frame::read`].
 pub async fn receive<M: DeserializeOwned>(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Option<M>> {
     let mut head = Vec::with_capacity(4);
     (&mut *stream).take(4).read_to_end(&mut head).await?;
@@ -20,9 +19,9 @@ pub async fn receive<M: DeserializeOwned>(stream: &mut (impl AsyncRead + Unpin))
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
+    use skep_agent::wire::{Body, Request, frame};
 
     use super::*;
-    use crate::wire::{Body, Request, frame};
 
     fn receive_all(mut bytes: &[u8]) -> io::Result<Vec<Request>> {
         let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");

@@ -1,14 +1,14 @@
 //! The first contact with a host that may be freshly flashed, if the inventory has no `first_login` for it.
 
 use secrecy::{ExposeSecret, SecretString};
+use skep_agent::host::Fault;
+use skep_inventory::model::Node;
+use skep_plan::cluster::open_hosts::PasswordLogin;
+use skep_ssh::{SshConfig, Target};
 
 use super::connect::given;
 use super::first_login::password::ARMBIAN;
 use super::session::HostSession;
-use crate::cluster::open_hosts::PasswordLogin;
-use crate::host::Fault;
-use crate::inventory::model::Node;
-use crate::ssh::{self, SshConfig, Target};
 
 /// The users and published passwords of other images: Raspberry Pi OS until 2022, DietPi, Orange Pi, Ubuntu.
 const OTHER_IMAGES: [(&str, &str); 6] = [
@@ -46,7 +46,7 @@ pub(super) fn image_of(user: &str, password: &SecretString) -> PasswordLogin {
 }
 
 /// None if a key opened the session.
-pub(super) fn password_login(session: &ssh::Session, user: &str) -> Option<PasswordLogin> {
+pub(super) fn password_login(session: &skep_ssh::Session, user: &str) -> Option<PasswordLogin> {
     session.password().map(|password| image_of(user, &password))
 }
 

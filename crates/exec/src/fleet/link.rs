@@ -6,6 +6,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use skep_agent::host::locked;
+use skep_agent::wire::{Answer, Body, Reply, Request, SILENCE_S, frame};
+use skep_ssh::{ExecError, because};
 use tokio::io::AsyncWriteExt;
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use tokio::sync::watch;
@@ -18,9 +21,6 @@ use super::frames;
 use super::remote::{Exit, Input, Output};
 use super::script::Program;
 use super::session::Launcher;
-use crate::host::locked;
-use crate::ssh::{ExecError, because};
-use crate::wire::{Answer, Body, Reply, Request, SILENCE_S, frame};
 
 /// How long an agent without work may take to end.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);

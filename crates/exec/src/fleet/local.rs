@@ -10,6 +10,7 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
 use nix::unistd::{User, geteuid};
+use skep_ssh::{ExecError, Tail};
 use tokio::io::{AsyncReadExt, BufReader};
 use tokio::process::{Child, ChildStderr, Command};
 use tokio::task::JoinHandle;
@@ -17,7 +18,6 @@ use tokio::time::timeout;
 
 use super::remote::{Channel, Exit, Remote, Status};
 use super::tunnel::Listening;
-use crate::ssh::{ExecError, Tail};
 
 /// The search path that root has on Debian.
 const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";

@@ -3,9 +3,8 @@
 use std::sync::{Arc, Mutex};
 
 use secrecy::SecretString;
-
-use crate::host::locked;
-use crate::ssh::{AskSecret, Question};
+use skep_agent::host::locked;
+use skep_ssh::{AskSecret, Question};
 
 /// How often the user is asked for a password because of one host.
 const TRIES: usize = 3;

@@ -29,7 +29,7 @@ impl UnfitFolder {
         if cause.contains("No space") {
             format!("make room there: `df -h {at}`, `df -i {at}`, `apt-get clean`")
         } else if cause.contains("Read-only") {
-            "check why its file system is read-only: `dmesg | tail`; a worn card can cause this".to_owned()
+            "check why its file system is read-only: `dmesg | tail`; a worn SD card can cause this".to_owned()
         } else if cause.contains("noexec") {
             format!("run `mount -o remount,exec $(findmnt -nT {at} -o TARGET)` there")
         } else {

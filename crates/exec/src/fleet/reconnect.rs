@@ -6,6 +6,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use skep_agent::host::{Fault, locked};
+use skep_agent::wire::{Answer, Body, Claim, LockOwner};
+use skep_event::{Event, Sink};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::failure::{Bootstrap, SessionError};
@@ -13,10 +16,6 @@ use super::link::Link;
 use super::remote::Remote;
 use super::run_lock::{busy, superseded};
 use super::session::HostSession;
-use crate::event::{Event, Sink};
-use crate::host::{Fault, locked};
-use crate::ssh;
-use crate::wire::{Answer, Body, Claim, LockOwner};
 
 /// Pauses between tries. The first is short, since most interruptions are. Later ones double up to the longest.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
@@ -74,7 +73,7 @@ impl HostSession {
     /// Fails if the keys cannot be recorded.
     pub async fn replace_host_keys(&self, new: Vec<String>, old: Vec<String>) -> Result<(), Fault> {
         let Some(target) = self.shared.target.get() else { return Ok(()) };
-        ssh::replace_host_keys(target, new, old).await.map_err(|error| error.fault())
+        skep_ssh::replace_host_keys(target, new, old).await.map_err(|error| error.fault())
     }
 
     /// Logs in again at once, to replace a connection that was lost.
@@ -171,7 +170,7 @@ impl HostSession {
     ///
     /// # Errors
     /// See [`SessionError`].
-    pub async fn outcome(&self, run: &str, step: u64) -> Result<crate::wire::Outcome, SessionError> {
+    pub async fn outcome(&self, run: &str, step: u64) -> Result<skep_agent::wire::Outcome, SessionError> {
         match self.request(Body::Outcome { run: run.to_owned(), step }, |_| ()).await? {
             Answer::Outcome(outcome) => Ok(outcome),
             other => Err(self.unexpected(other)),

@@ -5,7 +5,6 @@ use futures_util::{FutureExt, StreamExt, stream};
 use tokio::io::{AsyncRead, AsyncWrite, BufReader};
 
 use super::tunnel::Listening;
-use crate::ssh;
 
 /// What a command reads. Dropping it or `shutdown` ends the input.
 pub type Input = Box<dyn AsyncWrite + Send + Unpin>;
@@ -35,7 +34,7 @@ pub struct Status {
 /// The end of a command.
 pub trait Exit: Send {
     /// Waits until the command has ended.
-    fn wait(&mut self) -> BoxFuture<'_, Result<Status, ssh::ExecError>>;
+    fn wait(&mut self) -> BoxFuture<'_, Result<Status, skep_ssh::ExecError>>;
 
     /// Waits until more than `beyond` bytes have arrived on standard error. Returns how many have arrived by then, and
     /// the last of them. Waits for ever if no more arrive.
@@ -45,7 +44,7 @@ pub trait Exit: Send {
 /// Runs commands on a host.
 pub trait Remote: Send + Sync {
     /// Starts a command. The login's shell interprets it.
-    fn exec<'a>(&'a self, command: &'a str) -> BoxFuture<'a, Result<Channel, ssh::ExecError>>;
+    fn exec<'a>(&'a self, command: &'a str) -> BoxFuture<'a, Result<Channel, skep_ssh::ExecError>>;
 
     /// Opens a port on the host's loopback address. None if the host does not allow that.
     fn listen(&self) -> BoxFuture<'_, Option<Listening>> {
@@ -58,7 +57,7 @@ pub trait Remote: Send + Sync {
     }
 }
 
-impl Remote for ssh::Session {
+impl Remote for skep_ssh::Session {
     fn listen(&self) -> BoxFuture<'_, Option<Listening>> {
         async {
             let (port, mut connections) = Self::listen(self).await?;
@@ -72,7 +71,7 @@ impl Remote for ssh::Session {
         Self::stop_listening(self, port).boxed()
     }
 
-    fn exec<'a>(&'a self, command: &'a str) -> BoxFuture<'a, Result<Channel, ssh::ExecError>> {
+    fn exec<'a>(&'a self, command: &'a str) -> BoxFuture<'a, Result<Channel, skep_ssh::ExecError>> {
         async move {
             let exec = Self::exec(self, command).await?;
             Ok(Channel {
@@ -85,8 +84,8 @@ impl Remote for ssh::Session {
     }
 }
 
-impl Exit for ssh::Exit {
-    fn wait(&mut self) -> BoxFuture<'_, Result<Status, ssh::ExecError>> {
+impl Exit for skep_ssh::Exit {
+    fn wait(&mut self) -> BoxFuture<'_, Result<Status, skep_ssh::ExecError>> {
         async move {
             let status = Self::wait(self).await?;
             Ok(Status { code: status.code, stderr: self.stderr() })

@@ -2,12 +2,13 @@
 
 use std::time::{Duration, Instant};
 
+use skep_agent::host::Fault;
+use skep_agent::wire::{Answer, Body, Claim, LockOwner};
+use skep_base::words::rough_time;
+use skep_inventory::model::NodeName;
+
 use super::failure::SessionError;
 use super::session::HostSession;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::wire::{Answer, Body, Claim, LockOwner};
-use crate::words::rough_time;
 
 /// How long the step that a run left behind may take, such as an installation on a board with a slow card.
 const FINISHING: Duration = Duration::from_secs(45 * 60);
@@ -103,9 +104,10 @@ pub(super) fn superseded(node: &NodeName, other: &LockOwner) -> Fault {
 
 #[cfg(test)]
 mod tests {
+    use skep_agent::wire::Holder;
+    use skep_base::words::rough_time;
+
     use super::*;
-    use crate::wire::Holder;
-    use crate::words::rough_time;
 
     fn holder(silent: u64, finishing: bool) -> LockOwner {
         LockOwner {

@@ -5,9 +5,10 @@
 //! place that can take an agent, requests the agent, checks what arrived, and puts it in place by one rename. All of
 //! this is one command, since each command costs a round trip.
 
+use skep_agent::wire;
+
 use super::agents::{Agents, Build};
 use super::elevation::Elevation;
-use crate::wire;
 
 /// The beginning of the script's own lines. Everything else that a shell prints is skipped.
 pub(super) const MARK: &str = "skep-";

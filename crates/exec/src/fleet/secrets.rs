@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use secrecy::SecretString;
-
-use crate::host::Fault;
-use crate::inventory::SecretSource;
-use crate::inventory::model::{Login, Node, NodeName};
+use skep_agent::host::Fault;
+use skep_inventory::SecretSource;
+use skep_inventory::model::{Login, Node, NodeName};
 
 /// The secrets that the nodes' logins name.
 #[derive(Default)]

@@ -9,6 +9,13 @@ use std::time::{Duration, Instant};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use secrecy::{ExposeSecret, SecretString};
+use skep_agent::facts::Facts;
+use skep_agent::facts::inspection::{Wanted, nfs};
+use skep_agent::host::{Fault, locked, unix_ms};
+use skep_agent::resource::{Key, Observed, Progress};
+use skep_agent::wire::{Answer, Body};
+use skep_inventory::model::NodeName;
+use skep_ssh::Target;
 use tokio::io::{AsyncReadExt, Join};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -24,13 +31,6 @@ use super::password::Passwords;
 use super::reconnect::{LinkState, LogIn};
 use super::remote::{Channel, Input, Output, Remote, Status};
 use super::script::{self, Program, Start};
-use crate::facts::Facts;
-use crate::facts::inspection::{Wanted, nfs};
-use crate::host::{Fault, locked, unix_ms};
-use crate::inventory::model::NodeName;
-use crate::resource::{Key, Observed, Progress};
-use crate::ssh::Target;
-use crate::wire::{Answer, Body};
 
 /// A stream of bytes to a socket on a host.
 pub type Relay = Join<Output, Input>;

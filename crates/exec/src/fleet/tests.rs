@@ -8,6 +8,8 @@ use std::sync::Arc;
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use skep_agent::wire;
+use skep_ssh::ExecError;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, Command};
 
@@ -18,8 +20,6 @@ use super::password::Passwords;
 use super::remote::{Channel, Exit, Remote, Status};
 use super::script::{Program, Start};
 use super::{Bootstrap, UnfitFolder};
-use crate::ssh::ExecError;
-use crate::wire;
 
 mod privilege;
 

@@ -4,11 +4,10 @@
 use std::net::{IpAddr, ToSocketAddrs};
 use std::path::PathBuf;
 
-use crate::facts::network::{self, Interface};
-use crate::inventory::model::{Connection, Inventory, Jump, Node};
+use skep_agent::facts::network::{self, Interface};
+use skep_inventory::model::{Connection, Inventory, Jump, Node};
 
 /// Whether this computer runs Linux, as nodes, labs and the daemon of `skep serve` need.
-#[doc(hidden)]
 pub const IS_LINUX: bool = cfg!(target_os = "linux");
 
 /// Marks the node that is this computer. Until then, skep uses SSH for all nodes. A Mac is never a node.
@@ -41,7 +40,6 @@ fn is_this_computer(node: &Node, addresses: &[IpAddr], own: &[Interface], host_n
 }
 
 /// skep's folder below the one that an XDG variable names, or else below `default` in the user's home.
-#[doc(hidden)]
 pub fn folder(variable: &str, default: &str) -> PathBuf {
     let named = std::env::var_os(variable).map(PathBuf::from).filter(|path| path.is_absolute());
     let home = || std::env::home_dir().unwrap_or_else(|| PathBuf::from("/root"));
@@ -50,8 +48,9 @@ pub fn folder(variable: &str, default: &str) -> PathBuf {
 
 #[cfg(test)]
 mod tests {
+    use skep_world::World;
+
     use super::*;
-    use crate::world::World;
 
     const MAC: &str = "dc:a6:32:01:02:03";
 

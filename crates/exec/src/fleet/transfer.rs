@@ -1,12 +1,12 @@
 //! Runs scripts on a host whose output is data, and sends files to it. Neither needs the running agent.
 
+use skep_agent::host::{Fault, hex};
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use super::failure::Bootstrap;
 use super::remote::{Channel, Exit, Output};
 use super::script::Program;
 use super::session::HostSession;
-use crate::host::{Fault, hex};
 
 impl HostSession {
     /// Runs a shell script with the agent's rights, and returns its output. The script gets no input.
@@ -23,7 +23,6 @@ impl HostSession {
     ///
     /// # Errors
     /// Fails if the connection is lost, or if the agent fails.
-    #[doc(hidden)]
     pub async fn output_of_agent(&self, arguments: &str, text: &str) -> Result<String, Fault> {
         let started = self.shared.link().launcher.start(Program::Agent(arguments), &mut |_, _| ()).await;
         let Channel { mut input, output, exit } = started.map_err(|error| Fault::new(self.node(), error))?;
@@ -35,7 +34,13 @@ impl HostSession {
         self.success(exit).await.map(|()| printed)
     }
 
-    /// The same for output that may not fit into memory.
+    /// The agent's answer to a question of [`skep_agent::server::ask`]. None for "no", and if it is not known.
+    pub async fn ask_agent(&self, question: &str, input: &str) -> Option<String> {
+        let printed = self.output_of_agent(question, input).await.ok()?;
+        Some(printed.trim().to_owned()).filter(|answer| !answer.is_empty())
+    }
+
+    /// Like [`Self::output_of`], for output that may not fit into memory.
     pub(crate) async fn copy_output(
         &self,
         script: &str,

@@ -5,6 +5,8 @@ use std::time::{Duration, Instant};
 
 use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
+use skep_engine::Stream;
+use skep_ssh::Route;
 use tokio::io::AsyncWriteExt;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -13,8 +15,6 @@ use super::link::Link;
 use super::remote::Channel;
 use super::script::Program;
 use super::session::HostSession;
-use crate::engine::Stream;
-use crate::ssh::Route;
 
 /// How many connections of one host are served at once. apt and engines use fewer than ten.
 const CONNECTIONS: usize = 64;
@@ -79,7 +79,6 @@ impl HostSession {
     }
 
     /// Whether the connection has no jump host and no proxy.
-    #[doc(hidden)]
     pub fn is_direct(&self) -> bool {
         self.shared.target.get().is_some_and(|target| matches!(target.route, Route::Direct))
     }

@@ -4,11 +4,11 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use secrecy::{ExposeSecret, SecretString};
+use skep_agent::host::Fault;
+use skep_base::encoding;
 
 use super::{Backup, BackupTarget};
-use crate::encoding;
 use crate::external_shares::slow_hash;
-use crate::host::Fault;
 
 /// What nodes need to open their repositories.
 #[derive(Debug, Clone)]
@@ -72,7 +72,7 @@ impl Backup {
 
 pub(crate) fn credentials(path: &Path, target: &BackupTarget) -> Result<String, UnreadSecret> {
     let fault = |cause: String| Fault::new(path.display(), cause).help("correct it, or `backup.credentials`");
-    let bytes = crate::user_file::read(path).map_err(|error| match error.kind() {
+    let bytes = skep_base::user_file::read(path).map_err(|error| match error.kind() {
         ErrorKind::NotFound => UnreadSecret::Missing(fault("the file does not exist".to_owned())),
         _ => UnreadSecret::Wrong(fault(format!("cannot read it: {error}"))),
     })?;
@@ -86,7 +86,6 @@ fn lines(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Turns a file of variables, or a credentials file of AWS with one profile, into the file that restic reads.
-#[doc(hidden)]
 pub fn s3_login(text: &str) -> Result<String, String> {
     let [mut key, mut secret, mut token, mut region] = [None; 4];
     for (name, value) in lines(text).filter_map(|line| line.split_once('=')) {

@@ -29,7 +29,6 @@ pub enum BackupTarget {
 
 impl BackupTarget {
     /// Reads a target as restic writes it, or as a URL. Fails with what is wrong.
-    #[doc(hidden)]
     pub fn read(text: &str) -> Result<Self, &'static str> {
         let text = text.trim_start().trim_end_matches(|sign: char| sign == '/' || sign.is_whitespace());
         if text.contains(char::is_control) || text.split('/').any(|part| part == "..") {

@@ -10,13 +10,11 @@ pub(super) fn is_one_word(text: &str) -> bool {
 }
 
 /// Whether the client stands for every computer in the world.
-#[doc(hidden)]
 pub fn is_everyone(client: &str) -> bool {
     client == "*" || network(client).is_some_and(|network| network.prefix_len() == 0)
 }
 
 /// The network of a client that is an address or a CIDR.
-#[doc(hidden)]
 pub fn network(client: &str) -> Option<IpNet> {
     client.parse().ok().or_else(|| client.parse::<IpAddr>().ok().map(IpNet::from))
 }

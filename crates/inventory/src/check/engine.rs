@@ -1,11 +1,11 @@
 //! Section `engine`.
 
 use serde_json::{Map, Value};
+use skep_agent::resource::daemon::swarm;
 
 use super::{Checker, is_word};
 use crate::located_value::{Spot, value};
 use crate::model::{Engine, EngineSource};
-use crate::resource::daemon::swarm;
 use skep_agent::mask::masked;
 
 impl Checker<'_> {

@@ -1,10 +1,11 @@
 //! Checks export options against exports(5). After an unknown option, exportfs ignores all later lines of the file. So
 //! a typing error in one share would also stop others.
 
+use skep_agent::resource::exports::options::{Value, clash, value_of, words};
+
 use super::Checker;
 use crate::did_you_mean;
 use crate::located_value::Spot;
-use crate::resource::exports::options::{Value, clash, value_of, words};
 
 impl Checker<'_> {
     pub(super) fn export_options(&mut self, options: &[Spot<String>]) {

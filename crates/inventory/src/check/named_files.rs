@@ -6,13 +6,13 @@ use std::path::{Path, PathBuf};
 
 use secrecy::ExposeSecret;
 use skep_agent::mask::is_secret_name;
+use skep_base::{encoding, user_file};
 
 use crate::backup::{self, UnreadSecret};
 use crate::notify::{Address, AddressKey, AddressReader, TargetKey};
 use crate::secret::{Secret, first_line};
 use crate::serve::keys::{age_doubt, git_login, logins_doubt};
 use crate::{Diagnostic, Loaded, Located, SecretSource, Spot, Surroundings};
-use crate::{encoding, user_file};
 
 struct FileChecker {
     surroundings: Surroundings,
@@ -22,7 +22,6 @@ struct FileChecker {
 
 impl Loaded {
     /// Adds what is wrong with these files to the warnings. It may be an error. Returns the files that are not here.
-    #[doc(hidden)]
     pub fn check_named_files(&mut self) -> Vec<PathBuf> {
         let Self { inventory, file, .. } = &*self;
         let mut checker = FileChecker {
@@ -96,7 +95,6 @@ impl Loaded {
     }
 
     /// Adds diagnostics about the inventory's text to the warnings.
-    #[doc(hidden)]
     pub fn add(&mut self, problems: Vec<Diagnostic>) {
         for problem in problems {
             self.warnings = std::mem::take(&mut self.warnings).and_at(&self.inventory.path, problem);

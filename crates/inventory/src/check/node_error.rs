@@ -6,7 +6,6 @@ use crate::model::Node;
 
 impl Loaded {
     /// The warnings about the file, and an error at the name of this node.
-    #[doc(hidden)]
     pub fn error_at(&self, node: &Node, message: String, help: String) -> Diagnostics {
         let name = self.file.nodes().map(|(name, _)| name).find(|name| name.value == node.name.0);
         let error = Diagnostic::error(&name.cloned().unwrap_or_default(), message, help);

@@ -4,12 +4,12 @@ use std::path::{Component, Path};
 use std::time::Duration;
 
 use ipnet::IpNet;
+use skep_base::duration;
 
 use super::clients::{is_everyone, network};
 use super::{Checker, is_word};
 use crate::Spot;
 use crate::address::address_trouble;
-use crate::duration;
 use crate::located_value::value;
 use crate::model::{NodeName, Role};
 use crate::serve::{
@@ -165,7 +165,7 @@ impl Checker<'_> {
             Some(seconds)
                 if duration::read(every).is_some_and(|every| every.as_secs() >= seconds.unsigned_abs()) =>
             {
-                let trouble = format!("may pass between two looks, which are {every} apart");
+                let trouble = format!("can fall between two polls, which are {every} apart");
                 self.refuse(text, &trouble, "make `every` shorter than the window");
             }
             Some(_) => {}

@@ -3,13 +3,14 @@
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
+use skep_agent::resource::exports::options::{effective, free_fsids, is_nfs4_root, own_fsid};
+
 use super::clients::{client_trouble, is_everyone, is_one_word, network};
 use super::nodes::{ALL, either};
 use super::{Checker, pairs, texts};
 use crate::file::{self, Mount};
 use crate::located_value::{Spot, value};
 use crate::model::{NodeName, Owner, Share, ShareMount};
-use crate::resource::exports::options::{effective, free_fsids, is_nfs4_root, own_fsid};
 use crate::{did_you_mean, external_shares};
 
 const DEFAULT_OPTIONS: [&str; 3] = ["rw", "sync", "no_subtree_check"];

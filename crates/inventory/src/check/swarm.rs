@@ -3,11 +3,11 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
+use skep_base::subnets::{Purpose, Taken};
 
 use super::Checker;
 use crate::located_value::Spot;
 use crate::model::{Authorities, Swarm};
-use crate::subnets::{Purpose, Taken};
 
 const LARGEST_SUBNET_SIZE: u8 = 29;
 

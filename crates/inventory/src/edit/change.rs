@@ -66,15 +66,14 @@ pub fn set_host(path: &Path, text: &str, name: &str, host: &HostArg) -> Result<S
 
 /// What a first login does with the host name.
 #[derive(Debug, Clone, Copy)]
-#[doc(hidden)]
 pub enum HostName {
     /// It becomes the node's name.
     OfNode,
+    /// The host name stays as it is.
     Keep,
 }
 
 /// Returns the text with the key `first_login` for the node `name`, which must not have it yet.
-#[doc(hidden)]
 pub fn add_first_login(
     path: &Path,
     text: &str,

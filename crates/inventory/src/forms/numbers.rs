@@ -4,9 +4,9 @@ use std::fmt;
 
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::de::{Deserialize, Deserializer, Error, Unexpected, Visitor};
+use skep_base::duration;
 
 use crate::Spot;
-use crate::duration;
 
 /// Reads a duration, in seconds. Any other text becomes 0, which the checks refuse at its place.
 pub(crate) fn seconds<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Spot<u64>>, D::Error> {

@@ -136,7 +136,7 @@ pub(super) fn quorum(hosts: &[Candidate], findings: &mut Findings) {
     let managers: Vec<_> = hosts.iter().filter(|host| host.node.role == Some(Role::Manager)).collect();
     if let Some(last) = managers.last().filter(|_| managers.len() % 2 == 0) {
         let count = managers.len();
-        let message = crate::words::even_managers(count);
+        let message = skep_base::words::even_managers(count);
         findings.note(
             &last.name,
             message,

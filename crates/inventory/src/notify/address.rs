@@ -43,22 +43,17 @@ const NAMES: [(Service, &str); 6] = [
 #[serde(try_from = "String", into = "String")]
 pub struct Address {
     text: String,
-    #[doc(hidden)]
+    /// Decides the form of the request.
     pub service: Service,
     /// `https://ntfy.lan:8443`.
-    #[doc(hidden)]
     pub origin: String,
     /// `USER:PASSWORD`, a token, or nothing.
-    #[doc(hidden)]
     pub login: String,
     /// Begins with `/`.
-    #[doc(hidden)]
     pub path: String,
     /// Begins with `?`, or is empty.
-    #[doc(hidden)]
     pub query: String,
     /// What follows `#`: the secret that a webhook is signed with.
-    #[doc(hidden)]
     pub fragment: String,
 }
 
@@ -121,19 +116,16 @@ impl Address {
     }
 
     /// The URL without the service's name, the login and the fragment.
-    #[doc(hidden)]
     pub fn url(&self) -> String {
         format!("{}{}{}", self.origin, self.path, self.query)
     }
 
     /// The host, with its port if it has one.
-    #[doc(hidden)]
     pub fn server(&self) -> &str {
         self.origin.split_once("://").map_or("", |(_, server)| server)
     }
 
     /// The folder of the path, and its last part: a topic, a token, a chat or a room.
-    #[doc(hidden)]
     pub fn last_part(&self) -> (&str, &str) {
         self.path.trim_end_matches('/').rsplit_once('/').unwrap_or_default()
     }

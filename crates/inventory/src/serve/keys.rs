@@ -2,10 +2,10 @@
 
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
+use skep_base::user_file::{value, values};
 
 use super::{GitAddress, Serve};
 use crate::external_shares;
-use crate::user_file::{value, values};
 use skep_agent::mask::userinfos;
 
 /// How the secret keys of age begin.

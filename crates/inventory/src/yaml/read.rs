@@ -22,7 +22,6 @@ pub(crate) const SYNTAX: &str =
 
 /// The kinds of files, as far as they are read differently.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Dialect {
     /// A compose file, with its number in the project. The place of a list or mapping is only its beginning.
     Compose(usize),
@@ -36,7 +35,6 @@ pub enum Dialect {
 ///
 /// # Errors
 /// Returns the first problem.
-#[doc(hidden)]
 pub fn documents(text: &str, dialect: Dialect) -> Result<Vec<Yaml>, Diagnostic> {
     let options = serde_saphyr::granit_parser::options! {
         emit_comments: false,

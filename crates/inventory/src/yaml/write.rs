@@ -21,7 +21,6 @@ pub enum Comment {
 
 impl Yaml {
     /// A value as it is serialized, with its keys in that order.
-    #[doc(hidden)]
     pub fn of(value: &impl Serialize) -> Self {
         Self::of_json(&serde_json::to_string(value).unwrap_or_default())
     }

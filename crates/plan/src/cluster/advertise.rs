@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use ipnet::IpNet;
+use skep_agent::facts::{Engine, Facts, Interface};
+use skep_inventory::model::{Node, NodeName};
 
 use crate::cluster::{Finding, data_path, join};
-use crate::facts::{Engine, Facts, Interface};
-use crate::inventory::model::{Node, NodeName};
 
 /// Name prefixes of interfaces that belong to containers and virtual machines.
 const CONTAINER: &[&str] = &[
@@ -142,7 +142,6 @@ pub fn moved(node: &Node, interfaces: &[Interface], advertised: &str) -> Option<
 }
 
 /// The host's own addresses with their networks, without those of container interfaces.
-#[doc(hidden)]
 pub fn own(interfaces: &[Interface]) -> impl Iterator<Item = Address> {
     addresses(interfaces).filter(|(name, _)| !is_containers(name)).map(|(_, address)| address)
 }
@@ -167,7 +166,6 @@ fn addresses(interfaces: &[Interface]) -> impl Iterator<Item = (&str, Address)> 
 }
 
 /// Whether an interface belongs to containers or virtual machines.
-#[doc(hidden)]
 pub fn is_containers(name: &str) -> bool {
     // Only Docker's own bridges count. A bridge such as `br-lan` is a network of the user.
     let docker = name

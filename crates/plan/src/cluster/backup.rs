@@ -1,9 +1,9 @@
 //! What a backup of a swarm says about itself.
 
 use serde::{Deserialize, Serialize};
+use skep_inventory::model::NodeName;
 
 use crate::cluster::Holdings;
-use crate::inventory::model::NodeName;
 
 /// Version of [`Manifest`]. Raise it if an old skep could not restore the backup.
 pub const VERSION: u32 = 1;

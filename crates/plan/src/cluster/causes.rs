@@ -3,14 +3,15 @@
 
 use std::collections::BTreeMap;
 
+use skep_agent::facts::engine::failure::{Damaged, Failure};
+use skep_base::words::{list, typed_word};
+use skep_inventory::model::{Node, NodeName, Role};
+
 use crate::cluster::membership::{Membership, NodeStanding, is_manager};
 use crate::cluster::new_address::NewAddress;
 use crate::cluster::on_disk::OnDisk;
 use crate::cluster::quorum::quorum;
 use crate::cluster::{Finding, Host, View, lost};
-use crate::facts::engine::failure::{Damaged, Failure};
-use crate::inventory::model::{Node, NodeName, Role};
-use crate::words::{list, typed_word};
 
 impl Membership {
     /// The cause for each host that has one.
@@ -43,7 +44,6 @@ impl Membership {
     }
 
     /// Whether waiting does not help: each unsettled node has a cause, or too few managers have none.
-    #[doc(hidden)]
     pub fn is_explained(&self) -> bool {
         let has_cause = |node: &NodeName| self.causes.contains_key(node);
         let managers =

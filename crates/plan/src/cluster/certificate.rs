@@ -1,10 +1,10 @@
 //! Reads the parts of a member's certificate that skep needs: swarm, node, role and validity.
 
+use skep_inventory::model::NodeName;
 use x509_cert::Certificate as Parsed;
 use x509_cert::time::Time;
 
 use super::Finding;
-use crate::inventory::model::NodeName;
 
 /// The first certificate of a file.
 #[derive(Debug, Clone, PartialEq, Eq)]

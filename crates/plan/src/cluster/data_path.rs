@@ -3,9 +3,10 @@
 //! Control and gossip have fixed ports. The port of overlay networks is chosen when the swarm is made
 //! (`docker swarm init --data-path-port`), and only managers know it.
 
+use skep_agent::facts::engine::DATA_PATH_PORT;
+
 use crate::cluster::membership::Membership;
 use crate::cluster::{PORT, View};
-use crate::facts::engine::DATA_PATH_PORT;
 
 /// The port of the gossip among all members.
 pub const GOSSIP: u16 = 7946;
@@ -30,8 +31,9 @@ pub fn all_ports(data_path_port: u16) -> String {
 
 #[cfg(test)]
 mod tests {
+    use skep_inventory::model::Role::{Manager, Worker};
+
     use super::*;
-    use crate::inventory::model::Role::{Manager, Worker};
     use crate::world::World;
 
     #[test]

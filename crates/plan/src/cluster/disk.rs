@@ -1,7 +1,8 @@
 //! Whether the disk of an engine has room for a manager's log. A log that hits the end of the disk cannot be read again.
 
+use skep_inventory::model::NodeName;
+
 use crate::cluster::{Finding, View};
-use crate::inventory::model::NodeName;
 
 /// By how many bytes a log grows at a time.
 const SEGMENT: u64 = 64 << 20;

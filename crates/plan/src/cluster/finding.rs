@@ -1,8 +1,7 @@
 //! Something to report about nodes. Plans, the status and audits all use this type.
 
 use serde::{Deserialize, Serialize};
-
-use crate::inventory::model::NodeName;
+use skep_inventory::model::NodeName;
 
 /// How bad a finding is, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

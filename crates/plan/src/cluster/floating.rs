@@ -3,14 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
 
+use skep_base::words::list;
+use skep_inventory::floating::Floating;
+use skep_inventory::model::NodeName;
+
 use super::{Finding, View};
-use crate::inventory::floating::Floating;
-use crate::inventory::model::NodeName;
-use crate::words::list;
 
 /// Each address with the port of its service. `skep serve` has no inventory, so the nodes' own lists count too.
 pub fn sockets(view: &View<'_>) -> BTreeSet<SocketAddrV4> {
-    let wanted: BTreeSet<_> = view.inventory.swarm.floating.iter().map(Floating::socket).collect();
+    let wanted: BTreeSet<_> = view.inventory.floating().iter().map(Floating::socket).collect();
     let offered = view.hosts.values().flat_map(|host| &host.facts.surroundings.floating.offered);
     if wanted.is_empty() { offered.copied().collect() } else { wanted }
 }
@@ -36,7 +37,6 @@ pub fn findings(view: &View<'_>) -> Vec<Finding> {
 }
 
 /// `awaits_deployment` says whether no service publishes a port, while a stack of the inventory is missing in the swarm.
-#[doc(hidden)]
 pub fn findings_with(view: &View<'_>, awaits_deployment: &dyn Fn(u16) -> bool) -> Vec<Finding> {
     let refusals = view.hosts.iter().filter_map(|(node, host)| {
         let cause = host.facts.surroundings.floating.refusal.as_ref()?;
@@ -65,7 +65,7 @@ fn finding(
             help,
         ));
     }
-    let wanted = view.inventory.swarm.floating.iter().find(|floating| floating.address == address);
+    let wanted = view.inventory.floating().iter().find(|floating| floating.address == address);
     let may_hold_unseen = |name: &NodeName| {
         let is_off = view.membership().named(name).is_none_or(|record| record.state == "down");
         !view.hosts.contains_key(name) && !is_off && wanted.is_none_or(|floating| floating.on.contains(name))

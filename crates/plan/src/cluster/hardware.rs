@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use skep_agent::facts::hardware::{DataDisk, DiskState};
+use skep_agent::resource::mount::unit_name;
+use skep_agent::resource::{Key, Observed, directory};
+use skep_base::words::typed_word;
+use skep_inventory::model::NodeName;
+use skep_inventory::sharing::served;
+
 use super::{Finding, Host, View};
-use crate::facts::hardware::{DataDisk, DiskState};
-use crate::inventory::hardware;
-use crate::inventory::model::NodeName;
-use crate::inventory::sharing::served;
-use crate::resource::mount::unit_name;
-use crate::resource::{Key, Observed, directory};
-use crate::words::typed_word;
 
 /// The disks of a node that it needs: those of the inventory, of its engine, of its shares, and of the `bound` folders.
 pub fn needed_disks<'h>(
@@ -19,7 +19,7 @@ pub fn needed_disks<'h>(
     host: &'h Host,
     bound: &[PathBuf],
 ) -> Vec<&'h DataDisk> {
-    let (listed, root) = (&hardware::of(view.inventory, node).disks, host.facts.swarm_files.data_directory());
+    let (listed, root) = (&view.inventory.hardware(node).disks, host.facts.swarm_files.data_directory());
     let shares = served(view.inventory, node).map(|share| share.path.as_path());
     let own: Vec<&Path> = shares.chain(listed.keys().map(PathBuf::as_path)).chain([root]).collect();
     let has = |disk: &DataDisk, path: &Path| {
@@ -66,7 +66,7 @@ pub fn of_devices<'v>(view: &'v View<'_>) -> impl Iterator<Item = Finding> + 'v 
             let observed = host.observed.get(&Key::Directory((*path).clone()));
             matches!(observed, Some(Ok(Observed::Directory(directory::Observed::Absent))))
         };
-        let listed = hardware::of(view.inventory, node).devices.values();
+        let listed = view.inventory.hardware(node).devices.values();
         let missing: BTreeSet<_> = listed.filter(is_absent).chain(&hardware.missing).collect();
         let missing = missing.into_iter().map(move |path| {
             let help =

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use skep_agent::facts::SwarmNode;
+use skep_base::words::{count, needed};
+use skep_inventory::model::{Inventory, Node, NodeName, Role};
 
 use crate::cluster::membership::{CutOff, Membership, NodeStanding, Unknown, role};
 use crate::cluster::quorum::{Managers, quorum, tolerance};
 use crate::cluster::remedy::{other_name, remedy_like};
 use crate::cluster::{Finding, View, disk};
-use crate::facts::SwarmNode;
-use crate::inventory::model::{Inventory, Node, NodeName, Role};
-use crate::words::count;
 
 /// The health of the swarm.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,7 +35,6 @@ pub struct Health {
 
 /// The kind of a difference between the swarm and the inventory. Logic asks this, and never reads the message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum FindingKind {
     /// No manager answers for the swarm.
     NoLeader,
@@ -151,7 +150,6 @@ impl Health {
     }
 
     /// The same, each with its kind.
-    #[doc(hidden)]
     pub fn differences(&self, view: &View<'_>) -> Vec<(FindingKind, Finding)> {
         let (inventory, membership) = (view.inventory, view.membership());
         let Some(roster) = &membership.ours else {
@@ -203,14 +201,13 @@ impl Health {
     }
 
     /// Returns a finding if the swarm has no leader, or if it can lose fewer managers than planned.
-    #[doc(hidden)]
     pub fn leadership(&self, inventory: &Inventory) -> Option<Finding> {
         let Managers { total, reachable } = self.managers;
-        let (needed, spare, planned) = (self.quorum, self.tolerance, tolerance(inventory.managers().count()));
-        if self.leader.is_none() || reachable < needed {
-            let message = format!(
-                "the swarm has no leader: {reachable} of {total} managers answer, {needed} are needed"
-            );
+        let (needed, spare, planned) =
+            (needed(self.quorum), self.tolerance, tolerance(inventory.managers().count()));
+        if self.leader.is_none() || reachable < self.quorum {
+            let message =
+                format!("the swarm has no leader: {reachable} of {total} managers answer, {needed}");
             return Some(Finding::new(&[], message, "bring back the managers that are off"));
         }
         let risk = match spare {
@@ -220,14 +217,12 @@ impl Health {
         let desired = inventory.managers().count();
         let of_inventory =
             if desired == total { String::new() } else { format!("; the inventory has {desired}") };
-        let message =
-            format!("the swarm {risk}: {reachable} of {total} answer, {needed} are needed{of_inventory}");
+        let message = format!("the swarm {risk}: {reachable} of {total} answer, {needed}{of_inventory}");
         (spare < planned)
             .then(|| Finding::new(&[], message, "bring back the managers that are off, or run `skep up`"))
     }
 
     /// What differs from the inventory for one node. None if the node is as planned.
-    #[doc(hidden)]
     pub fn node_finding(&self, node: &Node, membership: &Membership) -> Option<Finding> {
         let name = &node.name;
         if let Some(cause) = membership.causes.get(name) {

@@ -1,8 +1,7 @@
 //! Counts what a swarm holds.
 
 use serde::{Deserialize, Serialize};
-
-use crate::words::count;
+use skep_base::words::count;
 
 /// What is lost if a swarm ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::facts::engine::Running;
-use crate::facts::{Engine, Facts};
-use crate::host::Fault;
-use crate::resource::{Key, Observed, boot, exports, file, own_unit, packages, unit};
+use skep_agent::facts::engine::Running;
+use skep_agent::facts::{Engine, Facts};
+use skep_agent::host::Fault;
+use skep_agent::resource::{Key, Observed, boot, exports, file, own_unit, packages, unit};
 
 /// The state of one node.
 #[derive(Debug, Clone)]
@@ -25,7 +25,6 @@ impl Host {
     }
 
     /// The text of a file that skep reads on every host.
-    #[doc(hidden)]
     pub fn text(&self, path: &str) -> Option<String> {
         let Observed::File(file::Observed::File(file)) = self.state(&Key::File(path.into()))? else {
             return None;
@@ -33,7 +32,7 @@ impl Host {
         file.text.clone()
     }
 
-    #[doc(hidden)]
+    /// None if the survey has not asked for this unit.
     pub fn unit(&self, name: &str) -> Option<&unit::Observed> {
         if let Observed::Unit(unit) = self.state(&Key::Unit(name.to_owned()))? { Some(unit) } else { None }
     }
@@ -46,7 +45,7 @@ impl Host {
         }
     }
 
-    #[doc(hidden)]
+    /// None if the survey has not asked for the exports.
     pub fn exports(&self) -> Option<&exports::Observed> {
         let state = self.state(&Key::Exports(exports::FILE.into()))?;
         if let Observed::Exports(exports) = state { Some(exports) } else { None }
@@ -57,7 +56,6 @@ impl Host {
     }
 
     /// All answers of dpkg.
-    #[doc(hidden)]
     pub fn packages(&self) -> impl Iterator<Item = &packages::Observed> {
         let states = self.observed.values().flatten();
         states
@@ -65,13 +63,11 @@ impl Host {
     }
 
     /// The version of an installed package.
-    #[doc(hidden)]
     pub fn installed(&self, package: &str) -> Option<&String> {
         self.packages().find_map(|packages| packages.installed.get(package))
     }
 
     /// What its engine answers.
-    #[doc(hidden)]
     pub fn engine(&self) -> Option<&Running> {
         if let Engine::Running(running) = &self.facts.engine { Some(running) } else { None }
     }

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use skep_agent::backup::folders::labelled_volume;
+use skep_inventory::model::NodeName;
+
 use super::View;
 use super::membership::Membership;
-use crate::backup::folders::labelled_volume;
-use crate::inventory::model::NodeName;
 
 /// This and the name of a node are a label of the swarm. Its value is a JSON object.
 pub const PREFIX: &str = "skep.left.";

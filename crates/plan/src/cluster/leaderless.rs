@@ -3,14 +3,15 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use skep_agent::facts::Engine;
+use skep_agent::facts::engine::log::LogEnd;
+use skep_base::words::list;
+use skep_inventory::model::NodeName;
+
 use crate::cluster::Host;
 use crate::cluster::membership::{Membership, NodeStanding, Unknown};
 use crate::cluster::on_disk::{OnDisk, ip};
 use crate::cluster::quorum::quorum;
-use crate::facts::Engine;
-use crate::facts::engine::log::LogEnd;
-use crate::inventory::model::NodeName;
-use crate::words::list;
 
 /// What to do if skep reaches members, but no manager answers for their swarm. `managers` are the addresses (`IP:port`)
 /// of all managers that these members know.

@@ -1,11 +1,11 @@
 //! Finds the files that a service has on its node. They stay behind when a task moves to another node.
 
 use serde_json::Value;
+use skep_agent::backup::folders::folder_name;
+use skep_docker::{Mount, Node, Spec};
 
 use super::placement::eligible;
-use crate::backup::folders::folder_name;
-pub use crate::backup::folders::is_of_the_host;
-use crate::docker::{Mount, Node, Spec};
+pub use skep_agent::backup::folders::is_of_the_host;
 
 /// The nodes between which the tasks of a service may move. Empty if they cannot move: there is one node at most, or
 /// each node has its own task. Drained nodes do not count.

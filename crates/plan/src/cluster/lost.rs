@@ -1,14 +1,14 @@
 //! Recognises a swarm whose managers are all on, but have lost its state. Only a backup brings it back.
 
+use skep_base::words::typed_word;
+use skep_inventory::model::NodeName;
+
 use crate::cluster::membership::{Membership, NodeStanding};
 use crate::cluster::on_disk::ip;
 use crate::cluster::{Finding, View, join};
-use crate::inventory::model::NodeName;
-use crate::words::typed_word;
 
 impl Membership {
     /// The problem if workers wait for managers that are all in no swarm.
-    #[doc(hidden)]
     pub fn lost_state(&self, view: &View<'_>) -> Option<Finding> {
         let is_outside = |name: &NodeName| *self.standing(name) == NodeStanding::Outside;
         let has_forgotten = |manager: &String| {

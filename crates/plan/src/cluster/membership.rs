@@ -10,6 +10,10 @@ mod standing;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use skep_agent::facts::SwarmNode;
+use skep_agent::facts::engine::Cluster;
+use skep_agent::facts::unmounted::Unmounted;
+use skep_inventory::model::{Inventory, NodeName, Role};
 use standing::{
     addresses, cut_off, has_other_root, hidden, is_made_of, managed, others, split, standing, without_leader,
 };
@@ -19,10 +23,6 @@ use crate::cluster::on_disk::OnDisk;
 use crate::cluster::{
     AVAILABILITY_LABEL, Finding, Host, Obstacles, SWARM_LABEL, View, labelled_name, leaderless,
 };
-use crate::facts::SwarmNode;
-use crate::facts::engine::Cluster;
-use crate::facts::unmounted::Unmounted;
-use crate::inventory::model::{Inventory, NodeName, Role};
 
 /// Which swarm is ours, and how each node of the inventory relates to it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -349,7 +349,6 @@ impl Membership {
     }
 
     /// The record of a node of the inventory. None if the node is not a member.
-    #[doc(hidden)]
     pub fn record(&self, name: &NodeName) -> Option<&SwarmNode> {
         let NodeStanding::Member { node_id, .. } = self.standing(name) else { return None };
         self.by_id(node_id)

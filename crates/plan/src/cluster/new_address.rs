@@ -2,10 +2,11 @@
 
 use std::net::IpAddr;
 
+use skep_base::subnets::is_public;
+use skep_inventory::model::Node;
+
 use crate::cluster::on_disk::{OnDisk, address, ip};
 use crate::cluster::{Finding, Host, advertise};
-use crate::inventory::model::Node;
-use crate::subnets::is_public;
 
 /// The address that the swarm knows of a member, and the one that it should know.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use skep_inventory::model::NodeName;
 
 use crate::cluster::join;
-use crate::inventory::model::NodeName;
 
 /// Why skep cannot read a host. A host that does not answer has no obstacle; only such a host may be switched off.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

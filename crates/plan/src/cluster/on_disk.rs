@@ -2,10 +2,11 @@
 
 use std::path::PathBuf;
 
+use skep_agent::facts::Engine;
+use skep_agent::facts::engine::log::LogEnd;
+
 use crate::cluster::Host;
 use crate::cluster::certificate::Certificate;
-use crate::facts::Engine;
-use crate::facts::engine::log::LogEnd;
 
 /// The swarm membership of a host, according to its files.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,8 +73,9 @@ pub fn is_certified_manager(certificate: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use skep_inventory::model::Role;
+
     use super::*;
-    use crate::inventory::model::Role;
     use crate::world::World;
 
     const NODE_PEM: &str = include_str!("../../../../tests/fixtures/audit/swarm-node.crt");

@@ -1,8 +1,9 @@
 //! Finds hosts that anybody can enter: those with the password of an image, or with a console that asks for none.
 
+use skep_agent::resource::{Key, Observed, wizard};
+use skep_inventory::model::{Node, NodeName};
+
 use crate::cluster::{Finding, Host, View};
-use crate::inventory::model::{Node, NodeName};
-use crate::resource::{Key, Observed, wizard};
 
 /// The line that lets `skep up` do the first login to an Armbian board.
 pub const FIRST_LOGIN: &str = "first_login: {}";
@@ -24,6 +25,7 @@ pub enum PasswordLogin {
 /// A host that anybody can enter.
 #[derive(Debug, Clone)]
 pub struct OpenHost<'a> {
+    /// As the inventory has it.
     pub node: &'a Node,
     /// None if no password was needed.
     pub login: Option<PasswordLogin>,
@@ -77,6 +79,7 @@ impl<'a> OpenHost<'a> {
         (open.has_known_password() || open.marker || open.console).then_some(open)
     }
 
+    /// Whether the published password of an image opens it.
     pub fn has_known_password(&self) -> bool {
         matches!(self.login, Some(PasswordLogin::Armbian | PasswordLogin::OtherImage))
     }
@@ -112,6 +115,7 @@ impl<'a> OpenHost<'a> {
         causes.iter().filter(|(is, _)| *is).map(|(_, cause)| *cause).collect::<Vec<_>>().join(", and ")
     }
 
+    /// Says why the host is open, and what closes it.
     pub fn finding(&self, view: &View<'_>) -> Finding {
         let (name, file) = (&self.node.name, view.inventory.path.display());
         let help = if self.is_fresh() || needs_keys(view, name) {
@@ -133,10 +137,11 @@ impl<'a> OpenHost<'a> {
 
 #[cfg(test)]
 mod tests {
+    use skep_inventory::SecretSource;
+
     use super::PasswordLogin::{Armbian, Chosen, OtherImage};
     use super::*;
     use crate::cluster::twins::Identity;
-    use crate::inventory::SecretSource;
     use crate::world::World;
 
     fn board(login: Option<PasswordLogin>, marker: bool, console: bool) -> World {

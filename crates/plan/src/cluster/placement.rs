@@ -4,8 +4,7 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use serde_json::Value;
-
-use crate::docker::{Node, Spec};
+use skep_docker::{Node, Spec};
 
 /// The attributes of a node that constraints can test, apart from labels.
 pub const ATTRIBUTES: [&str; 6] =
@@ -14,12 +13,16 @@ pub const ATTRIBUTES: [&str; 6] =
 /// A condition that nodes must meet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Constraint {
+    /// Such as `node.labels.room`.
     pub attribute: String,
+    /// True for `==`, false for `!=`.
     pub equal: bool,
+    /// The text after the operator.
     pub value: String,
 }
 
 impl Constraint {
+    /// None if the text has no operator.
     pub fn read(text: &str) -> Option<Self> {
         let (attribute, equal, value) = match (text.split_once("=="), text.split_once("!=")) {
             (Some((attribute, value)), _) => (attribute, true, value),
@@ -57,6 +60,7 @@ impl Constraint {
         }
     }
 
+    /// Whether the scheduler would accept this node.
     pub fn is_met(&self, node: &Value) -> bool {
         let actual = value_of(node, &self.attribute).unwrap_or_default();
         if self.attribute == "node.ip" {
@@ -98,6 +102,7 @@ pub fn eligible<'n>(spec: &Value, nodes: &'n [Value]) -> Vec<&'n Value> {
     nodes.iter().filter(fits).collect()
 }
 
+/// The placement constraints of a specification, as they are written.
 pub fn constraints(spec: &Value) -> Vec<String> {
     Spec(spec).constraints().map(str::to_owned).collect()
 }

@@ -4,12 +4,12 @@
 //! (<https://docs.docker.com/engine/swarm/raft/>).
 
 use serde::{Deserialize, Serialize};
+use skep_agent::facts::SwarmNode;
+use skep_base::words::even_managers;
+use skep_inventory::model::{Inventory, Node, NodeName, Role};
 
 use crate::cluster::Finding;
 use crate::cluster::membership::{is_manager, is_reachable};
-use crate::facts::SwarmNode;
-use crate::inventory::model::{Inventory, Node, NodeName, Role};
-use crate::words::even_managers;
 
 /// The highest useful number of managers. More of them slow the raft store down and make nothing safer.
 pub const MOST_MANAGERS: usize = 7;

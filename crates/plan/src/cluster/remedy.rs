@@ -1,8 +1,9 @@
 //! Advice for hosts that are not working members of our swarm.
 
+use skep_inventory::model::NodeName;
+
 use crate::cluster::membership::{Membership, NodeStanding, Other, Unknown};
 use crate::cluster::{leaderless, obstacle};
-use crate::inventory::model::NodeName;
 
 /// What to do about `hosts`, which have the same problem as `node`.
 pub(crate) fn remedy_like(node: &NodeName, hosts: &str, membership: &Membership) -> String {

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use skep_agent::facts::engine::Cluster;
+use skep_inventory::model::{Inventory, NodeName, Role};
 
 use crate::cluster::REVISIONS_LABEL;
-use crate::facts::engine::Cluster;
-use crate::inventory::model::{Inventory, NodeName, Role};
 
 /// Version of the label's JSON. Labels of other versions are ignored.
 const VERSION: u32 = 1;

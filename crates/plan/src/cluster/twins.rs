@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use skep_agent::facts;
+use skep_base::words::list;
+use skep_inventory::model::{Node, NodeName};
+
 use crate::cluster::open_hosts::{self, FIRST_LOGIN};
 use crate::cluster::{Finding, Host, View};
-use crate::facts;
-use crate::inventory::model::{Node, NodeName};
-use crate::words::list;
 
 /// An ID or a name that must be unique for each node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,7 +38,7 @@ pub struct Duplicates {
 /// The command that gives all but one of them new IDs and names.
 const REPAIR: &str = "`skep up --repair-clones`";
 
-/// The public keys of SSH servers that skep compares. A copied card has all of them, so one key that each host has is
+/// The public keys of SSH servers that skep compares. A copied SD card has all of them, so one key that each host has is
 /// enough.
 pub(crate) const HOST_KEYS: [&str; 2] =
     ["/etc/ssh/ssh_host_ed25519_key.pub", "/etc/ssh/ssh_host_rsa_key.pub"];
@@ -126,7 +127,7 @@ impl Identity {
                              engine of the copy, remove /var/lib/docker/swarm there and start it again"
                 .to_owned(),
         };
-        format!("they are copies of one card; run {REPAIR}, or fix it by hand: {by_hand}")
+        format!("they are copies of one SD card; run {REPAIR}, or fix it by hand: {by_hand}")
     }
 
     /// The nodes that will still share a value after this run. Boards of one model start with the same host name, but

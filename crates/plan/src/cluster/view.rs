@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use std::sync::OnceLock;
 
 use jiff::Timestamp;
+use skep_agent::host::Fault;
+use skep_inventory::model::{Inventory, Node, NodeName};
 
 use super::membership::Membership;
 use super::open_hosts::PasswordLogin;
 use super::{Finding, Host, Obstacles};
 use crate::cluster::revisions::FileState;
-use crate::host::Fault;
-use crate::inventory::model::{Inventory, Node, NodeName};
 
 /// Everything a plan is made from: the inventory, the state of the hosts, and what the user allowed for this run.
 #[derive(Debug, Clone)]
@@ -33,13 +33,10 @@ pub struct View<'a> {
     /// The run's ID, which hooks can read.
     pub run: &'a str,
     /// The obstacles of the nodes that are not in `hosts`.
-    #[doc(hidden)]
     pub obstacles: &'a Obstacles,
     /// The nodes that a password has opened, and not a key.
-    #[doc(hidden)]
     pub password_logins: &'a BTreeMap<NodeName, PasswordLogin>,
     /// Empty at first; see [`View::membership`].
-    #[doc(hidden)]
     pub membership: OnceLock<Membership>,
 }
 

@@ -1,11 +1,12 @@
 //! Judges the backups of a node's volumes. The status, the page, messages and the audit all use this.
 
+use skep_agent::backup::volume::SHARE;
+use skep_agent::backup::{Entry, Installed, Presence, Snapshot, State};
+use skep_agent::host::Fault;
+use skep_base::words::{count, list, rough_time, small_size, typed_word};
+use skep_inventory::model::NodeName;
+
 use super::Finding;
-use crate::backup::volume::SHARE;
-use crate::backup::{Entry, Installed, Presence, Snapshot, State};
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::words::{count, list, rough_time, small_size, typed_word};
 
 /// A nightly backup may fail once, or find the node off once.
 const OLD: u64 = 2 * 86_400;
@@ -16,7 +17,6 @@ pub fn failed(node: &NodeName, has: &Installed) -> Option<Finding> {
 }
 
 /// All that is wrong with them, the worst first.
-#[doc(hidden)]
 pub fn all_failed(node: &NodeName, has: &Installed) -> Vec<Finding> {
     let mut all = Vec::from_iter(has.states().filter_map(|state| damage(node, state)));
     all.extend(after_restore(node, has, |_| true));
@@ -34,7 +34,6 @@ fn damage(node: &NodeName, state: &State) -> Option<Finding> {
 }
 
 /// What a restore has left for the user to do, with the volumes that are meant.
-#[doc(hidden)]
 pub fn after_restore(node: &NodeName, has: &Installed, is_meant: impl Fn(&String) -> bool) -> Vec<Finding> {
     let (mut all, volumes) = (Vec::new(), &has.state.volumes);
     let accept = |name: &str| format!("`skep volume backup {} --force`", typed_word(name));
@@ -127,7 +126,6 @@ fn failure(node: &NodeName, state: &State, to: &str) -> Option<Finding> {
 }
 
 /// Reports a volume whose newest backup is much smaller than an earlier one.
-#[doc(hidden)]
 pub fn shrunk(node: &NodeName, name: &str, entry: &Entry) -> Option<Finding> {
     let (earlier, last, word) = (entry.larger.as_ref()?, entry.backup.as_ref()?, typed_word(name));
     let message = format!(
@@ -143,13 +141,11 @@ pub fn shrunk(node: &NodeName, name: &str, entry: &Entry) -> Option<Finding> {
 }
 
 /// `46 MiB in 1270 files`.
-#[doc(hidden)]
 pub fn contents(bytes: u64, files: u64) -> String {
     format!("{} in {}", small_size(bytes), count(files, "file"))
 }
 
 /// Reports a node whose backups are all on its own disks.
-#[doc(hidden)]
 pub fn on_node(node: &NodeName, has: &Installed) -> Option<Finding> {
     let message = format!("the backups of {node} are on a disk of {node}, so they are lost together with it");
     has.states().all(|state| state.is_on_node).then(|| {

@@ -5,11 +5,12 @@
 
 use std::fmt;
 
+use skep_agent::backup::folders::labelled_volume;
+use skep_base::words::typed_word;
+
 use super::{Finding, View, labelled_name};
 
-pub use crate::backup::folders::VOLUME_LABEL;
-use crate::backup::folders::labelled_volume;
-use crate::words::typed_word;
+pub use skep_agent::backup::folders::VOLUME_LABEL;
 
 /// What the label of a node says about its volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,7 +28,6 @@ pub enum Place {
 impl Place {
     /// The label of a new machine that takes the place of one with this label. A restore that was about to fill the old
     /// machine says nothing about where the data are.
-    #[doc(hidden)]
     pub fn of_successor(self) -> Option<Self> {
         (self != Self::Restoring).then_some(Self::Lost)
     }
@@ -70,7 +70,6 @@ pub fn places<'v>(view: &'v View<'_>) -> impl Iterator<Item = (&'v str, &'v str,
 }
 
 /// The same, also for folders.
-#[doc(hidden)]
 pub fn all_places<'v>(view: &'v View<'_>) -> impl Iterator<Item = (&'v str, String, Place)> {
     labels(view).filter_map(|(node, key, place)| Some((node, labelled_volume(key)?, place)))
 }

@@ -4,20 +4,21 @@ mod action;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_agent::backup::places::PROGRAM;
+use skep_agent::backup::volume::SHARE;
+use skep_agent::backup::{Installed, Mode, Presence, Settings, Target};
+use skep_agent::resource::mount::unit_name;
+use skep_base::words::list;
+use skep_inventory::backup::{Backup, BackupTarget, Keep, UnreadSecret, VolumeRule};
+use skep_inventory::model::{Inventory, NodeName, Share};
+use skep_inventory::sharing::served;
+
 pub use action::{BackupAction, Chosen};
 
 use super::draft::Draft;
 use super::{Action, PhaseName, Plan, Step};
-use crate::backup::places::PROGRAM;
-use crate::backup::volume::SHARE;
-use crate::backup::{Installed, Mode, Presence, Settings, Target};
 use crate::cluster::volume_labels::{Place, all_places};
 use crate::cluster::{Finding, View, volume_backups};
-use crate::inventory::backup::{Backup, BackupTarget, Keep, UnreadSecret, VolumeRule};
-use crate::inventory::model::{Inventory, NodeName, Share};
-use crate::inventory::sharing::served;
-use crate::resource::mount::unit_name;
-use crate::words::list;
 
 /// The packages that nodes need.
 pub(super) fn packages(inventory: &Inventory) -> BTreeSet<&'static str> {

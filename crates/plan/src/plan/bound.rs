@@ -3,11 +3,11 @@
 
 use std::path::Path;
 
-use crate::facts::Facts;
-use crate::facts::inspection::nfs::place::Found;
-use crate::inventory::model::{Inventory, NodeName, Share, ShareMount};
-use crate::inventory::sharing;
-use crate::resource::{Resource, mount};
+use skep_agent::facts::Facts;
+use skep_agent::facts::inspection::nfs::place::Found;
+use skep_agent::resource::{Resource, mount};
+use skep_inventory::model::{Inventory, NodeName, Share, ShareMount};
+use skep_inventory::sharing;
 
 /// The shares that a server could bind to the path of the other nodes.
 pub fn candidates<'a>(
@@ -78,11 +78,12 @@ pub(super) fn mounted(share: &Share, mount: &ShareMount) -> Resource {
 
 #[cfg(test)]
 mod tests {
+    use skep_agent::facts::inspection::Nfs;
+    use skep_agent::facts::inspection::nfs::place::InspectedPath;
+    use skep_agent::facts::own_mounts::OwnMount;
+    use skep_agent::host::mounts::rows;
+
     use super::*;
-    use crate::facts::inspection::Nfs;
-    use crate::facts::inspection::nfs::place::InspectedPath;
-    use crate::facts::own_mounts::OwnMount;
-    use crate::host::mounts::rows;
     use crate::world::World;
 
     /// The result for `/mnt/shared` on the server of `/srv/shared`.

@@ -1,13 +1,14 @@
 //! Names first what is wrong on hosts themselves, and sets damaged files aside.
 
+use skep_agent::facts::engine::failure::Damaged;
+use skep_agent::resource::{Change, daemon};
+use skep_inventory::model::NodeName;
+
 use super::draft::Draft;
 use super::swarm::SwarmAction;
 use super::{Action, PhaseName, Repair, Step};
 use crate::cluster::causes::{is_curable, kept_ports};
 use crate::cluster::{Finding, Severity, View};
-use crate::facts::engine::failure::Damaged;
-use crate::inventory::model::NodeName;
-use crate::resource::{Change, daemon};
 
 /// Restarts the engines that keep ports for tasks that are gone.
 pub(super) fn free_ports(view: &View<'_>, draft: &mut Draft) {
@@ -89,7 +90,6 @@ fn starts_engine(step: &Step, node: &NodeName) -> bool {
 
 impl super::Plan {
     /// Whether skep can only plan the rest after these steps, because they change addresses or start engines.
-    #[doc(hidden)]
     pub fn has_cures(&self) -> bool {
         self.steps().any(|(_, step)| cures(step))
     }

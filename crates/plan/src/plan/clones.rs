@@ -10,16 +10,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
+use skep_agent::host::engine_data;
+use skep_agent::resource::{Change, Key, Resource, basics};
+use skep_base::words::list;
+use skep_inventory::model::{Node, NodeName};
 
 use super::draft::{Draft, keep_to_limit};
 use crate::cluster::membership::{NodeStanding, is_manager};
 use crate::cluster::twins::{Duplicates, HOST_KEYS, Identity};
 use crate::cluster::{Choices, Finding, Host, NODE_LABEL, View, labelled_name};
-use crate::host::engine_data;
-use crate::inventory::model::{Node, NodeName};
 use crate::plan::{Action, PhaseName, Plan, Step, validate};
-use crate::resource::{Change, Key, Resource, basics};
-use crate::words::list;
 
 /// Gives a host an identity of its own, or lets its engine start again. A repair that was interrupted can be done again.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -27,7 +27,7 @@ use crate::words::list;
 pub enum Repair {
     /// A machine-id.
     MachineId {
-        /// The hash of the old machine-id, from [`crate::facts::System::fingerprint`].
+        /// The hash of the old machine-id, from [`skep_agent::facts::System::fingerprint`].
         fingerprint: String,
     },
     /// A host name. The receipt of this change is not kept, because an undo would restore the name of the other host.
@@ -60,11 +60,9 @@ pub struct CopiedMembership {
 }
 
 /// The directory for new host keys, until they replace the old ones. It is removed afterwards.
-#[doc(hidden)]
 pub const KEYS: &str = "/etc/ssh/.skep-keys";
 
 /// This file exists until the next boot if programs still use an old machine-id.
-#[doc(hidden)]
 pub const NEW_MACHINE_ID: &str = "/run/skep-new-machine-id";
 
 /// The repairs of clones, and why some cannot be done.
@@ -340,7 +338,7 @@ impl Repairs {
 
     fn step(&mut self, view: &View<'_>, Node { name, .. }: &Node, repair: Repair) {
         if !view.choices.includes(name) {
-            let message = format!("{name} is a copy of another node's card, and `--limit` leaves it out");
+            let message = format!("{name} is a copy of another node's SD card, and `--limit` leaves it out");
             // The finding names no nodes, because `--limit` would hide it otherwise.
             return Finding::new(&[], message, format!("add {name} to `--limit`"))
                 .merge_into(&mut self.refusals);

@@ -3,19 +3,19 @@
 use std::path::PathBuf;
 
 use serde_json::json;
+use skep_agent::facts::{Facts, Support};
+use skep_agent::resource::{
+    Key, Problem, Resource, daemon, directory, dropin, exports, file, iptables, module, mount, packages,
+    sysctl, unit,
+};
+use skep_inventory::model::{Inventory, Node, Share, ShareMount};
+use skep_inventory::sharing::{entries, mount_options, mounts, needs_nfs, required, served, source};
 
 use super::bound::{self, PathState};
 use super::engine::{self, Part, UNIT};
 use super::templates::{TemplateError, Texts};
 use super::{PhaseName, clones, first_login, placed, reboot, wait_for_shares};
 use crate::cluster::{Choices, Host, View};
-use crate::facts::{Facts, Support};
-use crate::inventory::model::{Inventory, Node, Share, ShareMount};
-use crate::inventory::sharing::{entries, mount_options, mounts, needs_nfs, required, served, source};
-use crate::resource::{
-    Key, Problem, Resource, daemon, directory, dropin, exports, file, iptables, module, mount, packages,
-    sysctl, unit,
-};
 use crate::rules::distribution;
 use crate::rules::kernel::missing_nfs;
 

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use skep_inventory::model::NodeName;
+
 use super::{Action, Phase, PhaseName, Plan, Step};
 use crate::cluster::{Finding, View};
-use crate::inventory::model::NodeName;
 
 /// A plan whose phases can still get or lose steps.
 #[derive(Default)]

@@ -1,19 +1,18 @@
 //! The source of a host's engine: which packages to install and to remove, and whether to hold their versions.
 
-#[doc(hidden)]
 pub mod obstacles;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
+use skep_agent::facts::Engine;
+use skep_agent::resource::packages::version::is_older;
+use skep_agent::resource::repository::{self, KeySource};
+use skep_agent::resource::{Key, Observed, Problem, Resource, dropin, file, hold, member, packages};
+use skep_inventory::model::{EngineSource, Inventory, Node, Proxy, Repository, RepositoryKey};
 
 use super::templates::Texts;
 use crate::cluster::{Choices, Host};
-use crate::facts::Engine;
-use crate::inventory::model::{EngineSource, Inventory, Node, Proxy, Repository, RepositoryKey};
-use crate::resource::packages::version::is_older;
-use crate::resource::repository::{self, KeySource};
-use crate::resource::{Key, Observed, Problem, Resource, dropin, file, hold, member, packages};
 use crate::rules::distribution::{self, DOCKER, DOCKER_ENGINE, VERSIONED};
 
 /// The systemd unit of the engine.
@@ -66,7 +65,6 @@ pub(super) fn part(inventory: &Inventory, host: &Host, choices: &Choices, texts:
 }
 
 /// Why a host cannot get the engine packages that the inventory wants. None if it can.
-#[doc(hidden)]
 pub fn package_problem(
     inventory: &Inventory,
     node: &Node,
@@ -356,14 +354,14 @@ fn engine_proxy(proxy: &Proxy, texts: &Texts<'_>) -> Resource {
 
 /// The certificates of `ca`, and a drop-in that changes with them: an engine reads them only once.
 fn authorities(inventory: &Inventory) -> [Resource; 2] {
-    let pem = &inventory.swarm.authorities.pem;
+    let pem = &inventory.authorities().pem;
     let note = format!(
         "# Written by skep. The engine restarts if `ca` changes: {:.16}\n",
         file::sha256(pem.as_bytes())
     );
     let (name, text) = ("10-skep-ca.conf".to_owned(), if pem.is_empty() { String::new() } else { note });
     let restart = Resource::Dropin(dropin::Desired { unit: UNIT.to_owned(), name, text, restart: true });
-    [system_file(crate::host::OWN_AUTHORITIES, pem.clone()), restart]
+    [system_file(skep_agent::host::OWN_AUTHORITIES, pem.clone()), restart]
 }
 
 fn system_file(path: &str, text: String) -> Resource {

@@ -8,18 +8,18 @@ mod members;
 use std::net::IpAddr;
 
 use ipnet::IpNet;
+use skep_agent::facts::Support;
+use skep_agent::resource::{Problem, own_unit};
+use skep_base::words::list;
+use skep_inventory::firewall::{Firewall, Limit};
+use skep_inventory::model::{Inventory, Node, NodeName};
+use skep_inventory::{is_everyone, network, sharing};
 
 pub(super) use members::Members;
 
 use super::{Phase, PhaseName, Step, floating, own_units};
 use crate::cluster::data_path::GOSSIP;
 use crate::cluster::{Finding, Host, PORT, View, advertise};
-use crate::facts::Support;
-use crate::inventory::firewall::{Firewall, Limit};
-use crate::inventory::model::{Inventory, Node, NodeName};
-use crate::inventory::{is_everyone, network, sharing};
-use crate::resource::{Problem, own_unit};
-use crate::words::list;
 
 /// The name of its unit.
 pub const NAME: &str = "skep-firewall";
@@ -35,7 +35,7 @@ pub(super) fn wanted(
     host: &Host,
     members: &Members,
 ) -> Result<own_unit::Desired, Problem> {
-    let Some(firewall) = &inventory.swarm.firewall else { return Ok(absent()) };
+    let Some(firewall) = inventory.firewall() else { return Ok(absent()) };
     if matches!(host.facts.kernel.options.get("NF_TABLES"), Some(Support::Missing | Support::ModuleMissing)) {
         let help = "boot a kernel that has it (Debian's and Armbian's current ones do), or remove `firewall`";
         return Err(Problem::new("its kernel lacks CONFIG_NF_TABLES, which `firewall` needs", help));
@@ -162,7 +162,7 @@ pub(super) fn admits_chosen(view: &View<'_>, members: &Members, change: &own_uni
 
 /// What the firewall leaves open.
 pub(super) fn warnings(view: &View<'_>) -> Vec<Finding> {
-    if view.inventory.swarm.firewall.is_none() {
+    if view.inventory.firewall().is_none() {
         return Vec::new();
     }
     let open = view.seen().filter_map(|(node, host)| {
@@ -182,7 +182,7 @@ pub fn after_removal(view: &View<'_>, leaving: &[NodeName]) -> Phase<Vec<Step>> 
     let steps = view.seen().filter_map(|(node, host)| {
         let desired = match leaving.contains(&node.name) {
             true => absent(),
-            false if view.inventory.swarm.firewall.is_none() || host.own_unit(NAME)?.files.is_empty() => {
+            false if view.inventory.firewall().is_none() || host.own_unit(NAME)?.files.is_empty() => {
                 return None;
             }
             false => wanted(view.inventory, node, host, &members).ok()?,
@@ -200,7 +200,7 @@ pub fn stopped(node: &NodeName, host: &Host) -> Option<Finding> {
 
 /// The nodes that do not have the firewall of the inventory now. None if there are none.
 pub fn outdated(view: &View<'_>) -> Option<Finding> {
-    view.inventory.swarm.firewall.as_ref()?;
+    view.inventory.firewall()?;
     let members = Members::of(view, &[]);
     let differs = |(node, host): &(&Node, &Host)| {
         wanted(view.inventory, node, host, &members)

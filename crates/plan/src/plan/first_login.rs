@@ -5,15 +5,15 @@ mod presets;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
+use skep_agent::host::Fault;
+use skep_agent::resource::{Key, Observed, Resource, account, basics, file, sshd, wizard};
+use skep_base::words::list;
+use skep_inventory::SecretSource;
+use skep_inventory::model::{Login, Node, NodeName};
 
 use crate::cluster::membership::NodeStanding;
 use crate::cluster::{Finding, Host, View};
-use crate::host::Fault;
-use crate::inventory::SecretSource;
-use crate::inventory::model::{Login, Node, NodeName};
 use crate::plan::{Action, PhaseName, Plan, Step};
-use crate::resource::{Key, Observed, Resource, account, basics, file, sshd, wizard};
-use crate::words::list;
 
 pub(super) use presets::{preset_passwords, replace_preset_passwords};
 
@@ -46,7 +46,6 @@ const KEYS_ONLY: &str = "# Written by skep.\nPasswordAuthentication no\nKbdInter
 
 /// The empty file that marks a host on which skep has dealt with the image's password of this user; see
 /// `fleet::first_login`.
-#[doc(hidden)]
 pub fn password_note(user: &str) -> PathBuf {
     PathBuf::from(format!("/var/lib/skep/first-login-{user}"))
 }
@@ -63,7 +62,6 @@ pub(super) fn key(node: &Node) -> Option<Key> {
 
 /// The source of the password that replaces the image's. None stands for a random password. If the inventory logs in
 /// with a password, that password stays valid.
-#[doc(hidden)]
 pub fn password_that_stays(node: &Node) -> Option<SecretSource> {
     let first = node.first_login.as_ref()?;
     let Login { user, password, .. } = &node.login;
@@ -168,8 +166,9 @@ pub(super) fn more_later(steps: &[Step]) -> Finding {
 
 #[cfg(test)]
 mod tests {
+    use skep_inventory::model::{FirstLogin as Wanted, Role};
+
     use super::*;
-    use crate::inventory::model::{FirstLogin as Wanted, Role};
     use crate::plan::make;
     use crate::plan::tests::{on_bare_hosts, titles};
     use crate::world::World;

@@ -6,24 +6,22 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use ipnet::{IpNet, Ipv4Net};
 use serde_json::{Value, json};
+use skep_agent::facts::Interface;
+use skep_agent::facts::floating::{LIST, NAME};
+use skep_agent::resource::{Problem, own_unit};
+use skep_agent::server::ask::CHECK;
 use skep_agent::server::hand_over::SCRIPT as HAND_OVER;
+use skep_base::words::shell_word;
+use skep_inventory::floating::{Floating, Probe};
+use skep_inventory::model::{Inventory, Node, NodeName};
 
 use super::templates::Texts;
 use super::{Phase, PhaseName, Step};
 use crate::cluster::floating::REFUSED_HELP;
 use crate::cluster::{Finding, Host, View, advertise};
-use crate::facts::Interface;
-use crate::facts::floating::{LIST, NAME};
-use crate::inventory::floating::{Floating, Probe};
-use crate::inventory::model::{Inventory, Node, NodeName};
-use crate::resource::{Problem, own_unit};
-use crate::words::shell_word;
 
 /// The configuration of the user's own keepalived.
 pub(super) const USERS_FILE: &str = "/etc/keepalived/keepalived.conf";
-
-/// The script that says whether a service answers, for bash.
-pub const ANSWERS: &str = include_str!("floating/answers.sh");
 
 const TEMPLATE: &str = "keepalived.conf.j2";
 
@@ -38,7 +36,7 @@ fn check(is_users: bool) -> String {
 
 /// The addresses that a node may hold.
 pub fn of_node<'i>(inventory: &'i Inventory, node: &NodeName) -> impl Iterator<Item = &'i Floating> {
-    inventory.swarm.floating.iter().filter(move |floating| floating.on.contains(node))
+    inventory.floating().iter().filter(move |floating| floating.on.contains(node))
 }
 
 /// Where the inventory has an address: `inventory.yml:12:14`.
@@ -60,7 +58,7 @@ pub fn link<'h>(node: &Node, host: &'h Host, floating: Ipv4Addr) -> Option<(&'h 
     fitting.min_by_key(|(_, own)| advertised != Some(IpNet::V4(*own)))
 }
 
-/// The arguments of [`ANSWERS`] on the node with the address `own`.
+/// The arguments of [`CHECK`] on the node with the address `own`.
 pub fn arguments(floating: &Floating, own: Ipv4Addr) -> String {
     match &floating.probe {
         Probe::Port(port) => format!("{own} {port}"),
@@ -94,7 +92,7 @@ pub(super) fn wanted(
     let files = [
         (own_unit::unit_file(NAME), include_str!("floating/unit.service").to_owned()),
         (folder.join("keepalived.conf"), texts.render(TEMPLATE, json!({ "addresses": addresses }))),
-        (folder.join("answers.sh"), ANSWERS.to_owned()),
+        (folder.join("answers.sh"), CHECK.to_owned()),
         (folder.join("run.sh"), include_str!("floating/run.sh").to_owned()),
         (HAND_OVER.into(), include_str!("floating/hand-over.sh").to_owned()),
         (folder.join("probes"), probes),
@@ -139,7 +137,7 @@ fn fitting_link<'h>(
     let address = floating.address;
     let Some((interface, own)) = link(node, host, address) else {
         let networks = advertise::own(&host.facts.network).filter(|own| own.addr().is_ipv4());
-        let networks = crate::words::list(&networks.map(|own| own.trunc()).collect::<Vec<_>>());
+        let networks = skep_base::words::list(&networks.map(|own| own.trunc()).collect::<Vec<_>>());
         let help = "choose an address in the network of the nodes, or name those of its network with `on`";
         return Err((format!("the address is outside its network {networks}"), help));
     };
@@ -187,7 +185,7 @@ pub fn outdated(view: &View<'_>) -> Option<Finding> {
         view.seen().filter(may_start).filter(differs).map(|(node, _)| node.name.clone()).collect();
     let message = format!(
         "skep's keepalived on {} is off, is not enabled, or has outdated addresses or checks",
-        crate::words::list(&nodes)
+        skep_base::words::list(&nodes)
     );
     (!nodes.is_empty()).then(|| Finding::new(&nodes, message, "run `skep up`"))
 }

@@ -2,6 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
+use skep_agent::facts::hardware::DiskState;
+use skep_agent::resource::disk::probe::Block;
+use skep_agent::resource::mount::unit_name;
+use skep_agent::resource::{Change, Key, Observed, Problem, Resource, containerd_root, disk, dropin};
+use skep_inventory::hardware::Disk;
+use skep_inventory::model::{Inventory, Node, NodeName};
+use skep_inventory::sharing::served;
+
 use super::desire::{NFS_UNIT, systemd_value};
 use super::draft::Draft;
 use super::engine::UNIT;
@@ -11,23 +19,16 @@ use super::wait_for_shares::unit_word;
 use super::{Action, PhaseName, Step};
 use crate::cluster::hardware::{needed_disks, of_devices, of_disk};
 use crate::cluster::{Finding, Host, View};
-use crate::facts::hardware::DiskState;
-use crate::inventory::hardware::{self, Disk};
-use crate::inventory::model::{Inventory, Node, NodeName};
-use crate::inventory::sharing::served;
-use crate::resource::disk::probe::Block;
-use crate::resource::mount::unit_name;
-use crate::resource::{Change, Key, Observed, Problem, Resource, containerd_root, disk, dropin};
 
 const DROPIN: &str = "20-skep-disks.conf";
 const CONTAINERD: &str = "containerd.service";
 
 pub(super) fn keys(inventory: &Inventory, node: &NodeName) -> Vec<Key> {
-    let disks = hardware::of(inventory, node).disks.iter().map(|(at, disk)| Key::Disk(key(at, disk)));
+    let disks = inventory.hardware(node).disks.iter().map(|(at, disk)| Key::Disk(key(at, disk)));
     let dropins = [UNIT, CONTAINERD].map(|unit| waiting(unit, String::new()).key());
     let root = containerd_folder(inventory, node).map(|_| Key::ContainerdRoot(()));
     // Only whether they exist counts.
-    let devices = hardware::of(inventory, node).devices.values().cloned().map(Key::Directory);
+    let devices = inventory.hardware(node).devices.values().cloned().map(Key::Directory);
     disks.chain(dropins).chain(root).chain(devices).chain([Key::Devices(())]).collect()
 }
 
@@ -45,7 +46,7 @@ pub fn blank<'v>(view: &'v View<'_>) -> Vec<(String, &'v Disk, &'v Block)> {
     let mut blank = Vec::new();
     for (node, host) in view.seen().filter(|(node, _)| view.choices.includes(&node.name)) {
         for (at, disk) in
-            hardware::of(view.inventory, &node.name).disks.iter().filter(|(_, disk)| disk.format.is_some())
+            view.inventory.hardware(&node.name).disks.iter().filter(|(_, disk)| disk.format.is_some())
         {
             if let Some(Ok(Observed::Disk(observed))) = host.observed.get(&Key::Disk(key(at, disk))) {
                 blank.extend(observed.blank().map(|found| (word(&node.name, at), disk, &found.block)));
@@ -136,8 +137,10 @@ fn taken_away(node: &NodeName, change: &Change) -> Option<Finding> {
     let Change::Devices(change) = change else { return None };
     let gone: Vec<_> =
         change.before.iter().filter(|path| !change.after.contains(path)).map(|path| path.display()).collect();
-    let message =
-        format!("{node} does not list {} any more: tasks that have it stop there", crate::words::list(&gone));
+    let message = format!(
+        "{node} does not list {} any more: tasks that have it stop there",
+        skep_base::words::list(&gone)
+    );
     (!gone.is_empty()).then(|| {
         Finding::of(
             node,
@@ -148,7 +151,7 @@ fn taken_away(node: &NodeName, change: &Change) -> Option<Finding> {
 }
 
 fn resources(view: &View<'_>, node: &Node, host: &Host) -> Vec<Resource> {
-    let (inventory, listed) = (view.inventory, hardware::of(view.inventory, &node.name));
+    let (inventory, listed) = (view.inventory, view.inventory.hardware(&node.name));
     let root = data(inventory, host);
     let disk = |(at, disk): (&PathBuf, &Disk)| {
         let has_share = served(inventory, &node.name).any(|share| share.path.starts_with(at));
@@ -241,11 +244,5 @@ fn waiting(unit: &str, settings: String) -> Resource {
 /// The place for containerd's data, if the inventory has the engine's data on a listed disk.
 fn containerd_folder(inventory: &Inventory, node: &NodeName) -> Option<PathBuf> {
     let root = Path::new(inventory.engine.options.get("data-root")?.as_str()?);
-    Some(
-        hardware::of(inventory, node)
-            .disks
-            .keys()
-            .find(|at| root.starts_with(at))?
-            .join(containerd_root::NAME),
-    )
+    Some(inventory.hardware(node).disks.keys().find(|at| root.starts_with(at))?.join(containerd_root::NAME))
 }

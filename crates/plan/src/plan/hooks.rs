@@ -3,9 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_agent::resource::{Change, hook};
+use skep_inventory::model::{Hook, HookPhase, HookPlace, Inventory, NodeName, When};
+
 use super::{Action, Phase, PhaseName, Plan, Step};
-use crate::inventory::model::{Hook, HookPhase, HookPlace, Inventory, NodeName, When};
-use crate::resource::{Change, hook};
 
 /// The node name of steps that run on the computer that skep runs on. No node can have this name.
 pub const CONTROLLER: &str = "(controller)";

@@ -1,12 +1,13 @@
 //! Compares what each host has with what it should have.
 
+use skep_agent::resource::{Change, Observed, Problem, Resource, directory};
+use skep_inventory::model::Node;
+
 use super::draft::Draft;
 use super::templates::Texts;
 use super::{Plan, desire, placed, shares, storage, unmounted};
 use crate::cluster::{Finding, Host, View};
-use crate::inventory::model::Node;
 use crate::plan::{Action, Origin, PhaseName};
-use crate::resource::{Change, Observed, Problem, Resource, directory};
 use crate::rules::{clocks, nfs};
 
 /// Adds the steps of all hosts, and what stands against these steps.

@@ -3,15 +3,16 @@
 
 use std::collections::BTreeSet;
 
+use skep_agent::facts::SwarmNode;
+use skep_agent::resource::Change;
+use skep_inventory::model::{NodeName, Role};
+
 use super::draft::Draft;
 use crate::cluster::membership::{Membership, NodeStanding, Unknown, is_ready};
 use crate::cluster::quorum::{Managers, can_lose, quorum};
 use crate::cluster::{AVAILABILITY_LABEL, Finding, Severity, View};
-use crate::facts::SwarmNode;
-use crate::inventory::model::{NodeName, Role};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::{Action, PhaseName, Plan, Step};
-use crate::resource::Change;
 
 /// Drains a member before the steps that stop its engine, and makes it available again after them. A member that an
 /// earlier run left drained is always made available again, unless an earlier phase does this.

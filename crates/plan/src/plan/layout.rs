@@ -5,11 +5,10 @@ use std::net::SocketAddrV4;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-
-use crate::backup::folders::rule_for;
-use crate::inventory::backup::VolumeRule;
-use crate::inventory::floating::Floating;
-use crate::inventory::model::{Inventory, NodeName};
+use skep_agent::backup::folders::rule_for;
+use skep_inventory::backup::VolumeRule;
+use skep_inventory::floating::Floating;
+use skep_inventory::model::{Inventory, NodeName};
 
 /// Where addresses, disks and files are.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,7 +51,7 @@ impl Layout {
         let mounts = inventory.shares.iter().filter_map(|share| Some(share.mount.as_ref()?.at.clone()));
         let rules = inventory.backup.as_ref().map(|backup| backup.volumes.iter());
         Self {
-            addresses: inventory.swarm.floating.iter().map(address).collect(),
+            addresses: inventory.floating().iter().map(address).collect(),
             disks: disks.collect(),
             shared: mounts.chain(inventory.files.iter().map(|placed| placed.to.clone())).collect(),
             caches: rules

@@ -2,6 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use skep_agent::resource::Change;
+use skep_agent::resource::daemon::relocation::{OLD, Relocation};
+use skep_base::words::list;
+use skep_inventory::model::NodeName;
+
 use super::draft::{Draft, keep_to_limit};
 use super::engine::obstacles;
 use super::{
@@ -10,13 +15,9 @@ use super::{
 };
 use crate::cluster::twins::Identity;
 use crate::cluster::{Finding, Severity, View, open_hosts};
-use crate::inventory::model::NodeName;
 use crate::plan::swarm::{old_inventory, steps};
 use crate::plan::{Action, PhaseName, Plan, Step};
-use crate::resource::Change;
-use crate::resource::daemon::relocation::{OLD, Relocation};
 use crate::rules::{architecture, kernel, moved, pools};
-use crate::words::list;
 
 /// What makes a plan, in this order. Each pass sees the steps of those before it.
 const PASSES: &[fn(&View<'_>, &mut Draft)] = &[

@@ -1,16 +1,16 @@
 //! The engine that a node has after a plan: its release, and the store of its images.
 
 use serde_json::Value;
+use skep_agent::facts::engine::files::CLASSIC_DRIVERS;
+use skep_agent::resource::packages::version::plain;
+use skep_agent::resource::{Change, Key, Observed};
+use skep_inventory::model::NodeName;
 
 use super::draft::Draft;
 use super::swarm::SwarmAction;
 use super::upgrade::known::{self, NEWEST, Release, release};
 use super::{Action, Plan, Step};
 use crate::cluster::{Finding, Host, View};
-use crate::facts::engine::files::CLASSIC_DRIVERS;
-use crate::inventory::model::NodeName;
-use crate::resource::packages::version::plain;
-use crate::resource::{Change, Key, Observed};
 use crate::rules::distribution::{self, DOCKER_ENGINE, ENGINE};
 use crate::rules::engine_options;
 

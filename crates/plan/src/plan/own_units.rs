@@ -1,24 +1,25 @@
 //! Plans the firewall and the floating addresses. Unlike other resources, they depend on more than their own host.
 
+use skep_agent::resource::own_unit::{self, OwnUnit};
+use skep_agent::resource::{Change, Key, Kind, Problem};
+use skep_inventory::model::{Inventory, NodeName};
+
 use super::draft::Draft;
 use super::firewall::{self, Members};
 use super::templates::Texts;
 use super::{Action, PhaseName, Step, floating, host};
 use crate::cluster::{Finding, View};
-use crate::inventory::model::{Inventory, NodeName};
-use crate::resource::own_unit::{self, OwnUnit};
-use crate::resource::{Change, Key, Kind, Problem};
 
 /// What each run reads. A node may have the units of keys that the inventory has lost.
 pub(super) fn keys(inventory: &Inventory) -> impl Iterator<Item = Key> {
-    let is_used = inventory.swarm.firewall.is_some() || !inventory.swarm.floating.is_empty();
-    let units = [firewall::NAME, crate::facts::floating::NAME].map(|name| Key::OwnUnit(name.to_owned()));
+    let is_used = inventory.firewall().is_some() || !inventory.floating().is_empty();
+    let units = [firewall::NAME, skep_agent::facts::floating::NAME].map(|name| Key::OwnUnit(name.to_owned()));
     units.into_iter().chain(is_used.then(|| Key::File(floating::USERS_FILE.into())))
 }
 
 pub(super) fn packages(inventory: &Inventory, node: &NodeName) -> impl Iterator<Item = &'static str> {
     let keepalived = floating::of_node(inventory, node).next().map(|_| "keepalived");
-    inventory.swarm.firewall.iter().flat_map(|_| ["nftables", "iproute2"]).chain(keepalived)
+    inventory.firewall().into_iter().flat_map(|_| ["nftables", "iproute2"]).chain(keepalived)
 }
 
 /// Adds the steps. This comes after `--limit` was applied, because all members must admit a new node.
@@ -69,7 +70,7 @@ pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
         ),
     ] {
         if !off.is_empty() && !draft.phase(phase).is_empty() {
-            let message = format!("{what} of {} {effect}", crate::words::list(&off));
+            let message = format!("{what} of {} {effect}", skep_base::words::list(&off));
             draft.plan.warn([Finding::new(&[], message, "run `skep up` when all nodes are on again")]);
         }
     }

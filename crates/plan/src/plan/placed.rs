@@ -7,14 +7,14 @@ use std::path::{Path, PathBuf};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use serde_json::{Value, json};
+use skep_agent::resource::file::sha256;
+use skep_agent::resource::tree::{self, TreeItem, WHOLE};
+use skep_agent::resource::{Change, Resource};
+use skep_inventory::model::{Inventory, LocalFile, Node, NodeName, Placed};
 
 use super::templates;
 use crate::cluster::Host;
-use crate::inventory::model::{Inventory, LocalFile, Node, NodeName, Placed};
 use crate::plan::Step;
-use crate::resource::file::sha256;
-use crate::resource::tree::{self, TreeItem, WHOLE};
-use crate::resource::{Change, Resource};
 
 /// What a node should have of the user's files: only logins for SMB shares, or only the others.
 pub(super) fn wanted(inventory: &Inventory, node: &Node, credentials: bool) -> Vec<Resource> {
@@ -175,8 +175,9 @@ pub fn on_nodes(files: &[Placed], local: &Path) -> Option<(PathBuf, Option<Strin
 
 #[cfg(test)]
 mod tests {
+    use skep_inventory::model::Position;
+
     use super::*;
-    use crate::inventory::model::Position;
     use crate::plan::tests::{on_settled_hosts, titles};
     use crate::world::World;
 
@@ -221,7 +222,7 @@ mod tests {
         assert_eq!(about_files(&world), [""; 0]);
         for host in world.hosts.values_mut() {
             for observed in host.observed.values_mut() {
-                if let Ok(crate::resource::Observed::Tree(observed)) = observed {
+                if let Ok(skep_agent::resource::Observed::Tree(observed)) = observed {
                     observed.entries.remove("b.html");
                 }
             }

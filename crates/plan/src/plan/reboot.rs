@@ -6,18 +6,19 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_agent::facts::kernel_options::built_without;
+use skep_agent::facts::{Engine, Facts};
+use skep_agent::resource::boot::outlook::{BootAction, outlook};
+use skep_agent::resource::boot::{self, SWITCHED, controllers_named};
+use skep_agent::resource::{Change, Resource, reboot};
+use skep_base::words::list;
+use skep_inventory::model::{Node, NodeName, RebootPolicy};
+
 use super::draft::Draft;
 use super::in_turn::{Absence, may_be_away, warn_of_lock, while_drained};
 use crate::cluster::membership::Membership;
 use crate::cluster::{Finding, Host, View};
-use crate::facts::kernel_options::built_without;
-use crate::facts::{Engine, Facts};
-use crate::inventory::model::{Node, NodeName, RebootPolicy};
 use crate::plan::{Action, PhaseName, Step, clones};
-use crate::resource::boot::outlook::{BootAction, outlook};
-use crate::resource::boot::{self, SWITCHED, controllers_named};
-use crate::resource::{Change, Resource, reboot};
-use crate::words::list;
 
 /// The boot settings that enable these cgroup controllers. None if skep does not manage boot settings.
 pub(super) fn wanted(manage: bool, controllers: &[&str]) -> Option<Resource> {

@@ -7,24 +7,23 @@ mod settings;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_agent::host::Fault;
+use skep_agent::resource::{Key, Observed, directory};
+use skep_inventory::model::{Inventory, NodeName};
+use skep_inventory::serve::{GitAddress, ServePolicy};
+
 pub use action::{Content, Rights, ServeAction, look_command};
-#[doc(hidden)]
 pub use host_sums::ONLY_BY_UP;
 pub use host_sums::{files_key, host_sums};
 pub use places::{
     AGENT, GENERATED, HOST_KEYS, LOGIN_NOTE, NEW_FOLDER, NODES_FILE, NOTIFY_FILE, PAGE_PASSWORD,
     PAGE_PROXY_SECRET, PLACES, RUNTIME_FOLDER, SETTINGS_FOLDER, STATE_FOLDER, UNIT, unit_text, with_places,
 };
-#[doc(hidden)]
 pub use places::{GIVEN_FILES, KEY_REFUSED, LOGIN_KEY};
 pub use settings::{KnownNode, SETTINGS_VERSION, Settings, needs_agents, ports, watches};
 
 use super::{Action, PhaseName, Plan, Step};
 use crate::cluster::{Finding, Host};
-use crate::host::Fault;
-use crate::inventory::model::{Inventory, NodeName};
-use crate::inventory::serve::{GitAddress, ServePolicy};
-use crate::resource::{Key, Observed, directory};
 
 /// The packages that a node needs for it.
 pub(super) fn packages(inventory: &Inventory, node: &NodeName) -> Vec<&'static str> {
@@ -66,7 +65,6 @@ pub struct Installed {
     /// Whether it runs with these files, and starts at boot.
     pub runs: bool,
     /// The public part of its [`LOGIN_KEY`]. None if an older skep has installed it, which logs in with the deploy key.
-    #[doc(hidden)]
     pub login_key: Option<String>,
     /// The public part of its deploy key.
     pub public_key: String,

@@ -3,18 +3,19 @@
 
 use std::path::{Path, PathBuf};
 
+use skep_agent::facts::Inspection;
+use skep_agent::resource::exports::options::{effective, is_nfs4_root};
+use skep_agent::resource::{Change, Problem, TextChange, dropin, exports, mount};
+use skep_base::words::{shell_word, typed_word};
+use skep_inventory::model::{Inventory, Node, Share, ShareMount};
+use skep_inventory::sharing;
+
 use super::bound::{self, PathState};
 use super::desire;
 use super::engine::UNIT;
 use crate::cluster::{Finding, Host, View};
-use crate::facts::Inspection;
-use crate::inventory::model::{Inventory, Node, Share, ShareMount};
-use crate::inventory::sharing;
 use crate::plan::{PhaseName, Step};
-use crate::resource::exports::options::{effective, is_nfs4_root};
-use crate::resource::{Change, Problem, TextChange, dropin, exports, mount};
 use crate::rules::InspectedHost;
-use crate::words::{shell_word, typed_word};
 
 /// Removes what skep wrote for mounts that are no longer in the inventory. A server does this before it exports
 /// anything, because an old mount may cover a directory that it should share.
@@ -38,7 +39,7 @@ pub(super) fn remove_old_mounts(inventory: &Inventory, node: &Node, host: &Host)
         }));
     }
     if let Some(text) = own.dropin.as_ref().filter(|_| wanted.is_empty()) {
-        let (unit, file) = (UNIT.to_owned(), Some(gone(crate::facts::OwnMounts::dropin_path(), text)));
+        let (unit, file) = (UNIT.to_owned(), Some(gone(skep_agent::facts::OwnMounts::dropin_path(), text)));
         changes.push(Change::Dropin(dropin::Change { unit, file, restart: false }));
     }
     changes.into_iter().map(|change| (phase, Step::change(&node.name, change))).collect()
@@ -183,17 +184,18 @@ fn left_behind(inventory: &Inventory, node: &Node, name: &str, path: &PathBuf) -
 
 #[cfg(test)]
 mod tests {
+    use skep_agent::facts::OwnMounts;
+    use skep_agent::facts::inspection::Nfs;
+    use skep_agent::facts::inspection::nfs::place::{self as looked_at, Found};
+    use skep_agent::facts::own_mounts::OwnMount;
+    use skep_agent::host::mounts;
+    use skep_agent::resource::Observed;
+    use skep_agent::resource::directory;
+    use skep_inventory::model::{Owner, Position};
+
     use super::*;
-    use crate::facts::OwnMounts;
-    use crate::facts::inspection::Nfs;
-    use crate::facts::inspection::nfs::place::{self as looked_at, Found};
-    use crate::facts::own_mounts::OwnMount;
-    use crate::host::mounts;
-    use crate::inventory::model::{Owner, Position};
     use crate::plan::tests::bare;
     use crate::plan::{Action, Plan};
-    use crate::resource::Observed;
-    use crate::resource::directory;
     use crate::world::World;
 
     fn share(server: &str, path: &str, at: &str) -> Share {

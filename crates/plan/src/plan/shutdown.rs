@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use skep_agent::facts::SwarmNode;
+use skep_inventory::model::{Inventory, Node, NodeName, Role};
+
 use crate::cluster::obstacle::why_unread;
 use crate::cluster::{AVAILABILITY_LABEL, Finding, View, is_labelled, join};
-use crate::facts::SwarmNode;
-use crate::inventory::model::{Inventory, Node, NodeName, Role};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::secrets::through_manager;
 use crate::plan::{Action, Phase, PhaseName, Plan, Step};
@@ -97,7 +98,6 @@ pub fn start(view: &View<'_>) -> Plan {
 }
 
 /// The finding if skep has drained members that are ready. It also says whether no member takes tasks.
-#[doc(hidden)]
 pub fn not_started(view: &View<'_>) -> Option<(Finding, bool)> {
     let membership = view.membership();
     let waiting =

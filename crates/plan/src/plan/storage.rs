@@ -1,10 +1,11 @@
 //! Hosts whose disks are full or cannot be written to.
 
+use skep_agent::facts::Storage;
+use skep_base::words::list;
+use skep_inventory::model::Node;
+
 use crate::cluster::{Finding, Host};
-use crate::facts::Storage;
-use crate::inventory::model::Node;
 use crate::plan::PhaseName;
-use crate::words::list;
 
 /// The free bytes that a host needs. With less, even settings and the state of packages do not fit.
 pub const LEAST: u64 = 16 << 20;
@@ -37,7 +38,7 @@ fn read_only(disk: &[Storage]) -> Option<Trouble> {
     let directories = directories(disk, |storage| storage.read_only)?;
     Some((
         format!("{directories} cannot be written: the file system is read-only"),
-        "look for the cause with `dmesg | tail` (a worn card becomes read-only) and `findmnt -O ro`; if it \
+        "look for the cause with `dmesg | tail` (a worn SD card becomes read-only) and `findmnt -O ro`; if it \
          is read-only on purpose, make it writable for this run: `mount -o remount,rw /`"
             .to_owned(),
     ))
@@ -80,8 +81,9 @@ fn directories(disk: &[Storage], is_so: impl Fn(&Storage) -> bool) -> Option<Str
 
 #[cfg(test)]
 mod tests {
+    use skep_inventory::model::NodeName;
+
     use super::*;
-    use crate::inventory::model::NodeName;
     use crate::world::World;
 
     fn disk(directory: &str) -> Storage {

@@ -5,15 +5,11 @@ mod addresses;
 pub mod interruption;
 mod joins;
 mod labels;
-#[doc(hidden)]
 pub mod old_inventory;
-#[doc(hidden)]
 pub mod outsiders;
 mod parity;
-#[doc(hidden)]
 pub mod refusal;
 pub mod removal;
-#[doc(hidden)]
 pub mod replacement;
 pub mod rescue;
 mod roles;
@@ -25,8 +21,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
-
-use crate::inventory::model::Role;
+use skep_inventory::model::Role;
 
 pub use action::SwarmAction;
 

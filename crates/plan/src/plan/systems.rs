@@ -6,10 +6,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
+use skep_agent::facts::System;
+use skep_agent::host::Host;
+use skep_agent::resource::{self, Key, Observed};
 
-use crate::facts::System;
-use crate::host::Host;
-use crate::resource::{self, Key, Observed};
 use crate::rules::distribution;
 
 /// What skep should read from a system's files.
@@ -86,12 +86,12 @@ fn each_system_is_told_by_its_files() {
     }
 }
 
-/// docs/boards.md is the list of supported systems for users.
+/// docs/reference/boards.md is the list of supported systems for users.
 #[test]
 fn the_documentation_names_each_system() {
-    let table = include_str!("../../../../docs/boards.md");
+    let table = include_str!("../../../../docs/reference/boards.md");
     for folder in folders() {
         let name = folder.file_name().unwrap().to_str().unwrap().to_owned();
-        assert!(table.contains(&format!("`{name}`")), "docs/boards.md lacks `{name}`");
+        assert!(table.contains(&format!("`{name}`")), "docs/reference/boards.md lacks `{name}`");
     }
 }

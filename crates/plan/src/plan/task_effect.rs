@@ -5,13 +5,13 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use skep_agent::backup::folders::label_key;
+use skep_inventory::model::Role;
 
 use super::backup::BackupAction;
 use super::swarm::SwarmAction;
 use super::volumes::VolumeAction;
 use super::{Action, Repair};
-use crate::backup::folders::label_key;
-use crate::inventory::model::Role;
 
 /// How long a node runs no tasks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,7 +70,6 @@ pub struct Interruption {
 
 impl Action {
     /// What the action does to tasks.
-    #[doc(hidden)]
     pub fn on_tasks(&self) -> TaskEffect<'_> {
         use VolumeAction::{Forget, Plugin, Program};
         match self {

@@ -19,10 +19,11 @@ mod origin;
 #[cfg(test)]
 mod tests;
 
+use skep_inventory::model::{Inventory, Node, OwnTemplate, Templates};
+
 pub use error::TemplateError;
 
 use super::desire;
-use crate::inventory::model::{Inventory, Node, OwnTemplate, Templates};
 
 /// A template that is built into skep.
 #[derive(Debug, Clone, Copy)]

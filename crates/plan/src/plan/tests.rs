@@ -2,17 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use crate::cluster::Host;
-use crate::facts::{Engine, Support};
-use crate::host::mounts::MountInfo;
-use crate::inventory::model::{Inventory, NodeName, Owner, Position, Share, ShareMount};
-use crate::plan::templates::Texts;
-use crate::plan::{PhaseName, Plan, desire, make};
-use crate::resource::{
+use skep_agent::facts::{Engine, Support};
+use skep_agent::host::mounts::MountInfo;
+use skep_agent::resource::{
     Change, Key, Kind, Observed, Resource, account, basics, boot, clock, daemon, directory, dropin, exports,
     file, hold, hook, iptables, member, module, mount, networkd, packages, reboot, repository, sshd, sysctl,
     tree, unit, wizard,
 };
+use skep_inventory::model::{Inventory, NodeName, Owner, Position, Share, ShareMount};
+
+use crate::cluster::Host;
+use crate::plan::templates::Texts;
+use crate::plan::{PhaseName, Plan, desire, make};
 use crate::world::World;
 
 /// What is observed on a host that has nothing of what the inventory wants.
@@ -285,7 +286,7 @@ fn options_are_written_before_the_engines_first_start_and_later_for_a_running_on
     world.inventory.engine.options.insert("debug".to_owned(), true.into());
     let plan = make(&on_bare_hosts(world.clone()).view());
     assert!(titles(&plan)[0].starts_with("packages n1: ") && titles(&plan)[0].contains("daemon.json"));
-    let members = [("n1", crate::inventory::model::Role::Manager)];
+    let members = [("n1", skep_inventory::model::Role::Manager)];
     let mut world = on_settled_hosts(world.swarm("c1", Some("home"), &members));
     let host = world.hosts.get_mut(&NodeName::from("n1")).unwrap();
     let before = daemon::Observed { text: None, running: true, stale: false, written: vec![] };
@@ -300,7 +301,7 @@ fn options_that_no_swarm_works_with_are_named_where_skep_has_none_of_its_own() {
         let mut world = on_settled_hosts(World::new("home").manager("n1").swarm(
             "c1",
             Some("home"),
-            &[("n1", crate::inventory::model::Role::Manager)],
+            &[("n1", skep_inventory::model::Role::Manager)],
         ));
         let there = daemon::Observed { text: Some(text.to_owned()), running: true, stale, written: vec![] };
         let host = world.hosts.get_mut(&NodeName::from("n1")).unwrap();
@@ -379,7 +380,7 @@ fn hosts_that_are_as_wanted_get_nothing() {
     let mut world = World::new("home").manager("n1").worker("n2");
     share(&mut world.inventory);
     world.inventory.engine.options.insert("debug".to_owned(), true.into());
-    use crate::inventory::model::Role::{Manager, Worker};
+    use skep_inventory::model::Role::{Manager, Worker};
     let world = on_settled_hosts(world.swarm("c1", Some("home"), &[("n1", Manager), ("n2", Worker)]));
     assert_eq!(titles(&make(&world.view())), [""; 0]);
 }
@@ -455,7 +456,7 @@ fn what_only_one_host_may_have_is_refused_on_two() {
 
 #[test]
 fn a_lost_quorum_keeps_no_stopped_engine_from_being_started() {
-    use crate::inventory::model::Role::Manager;
+    use skep_inventory::model::Role::Manager;
     let members = [("n1", Manager), ("n2", Manager), ("n3", Manager)];
     let world =
         World::new("home").manager("n1").manager("n2").manager("n3").swarm("c1", Some("home"), &members);

@@ -1,11 +1,11 @@
 //! Which steps of a phase run at the same time.
 
 use serde::{Deserialize, Serialize};
+use skep_agent::resource::Effect;
+use skep_inventory::model::{NodeName, Role};
 
 use super::swarm::SwarmAction::{Drain, Join, Label, Undrain};
 use super::{Action, Repair, Step};
-use crate::inventory::model::{NodeName, Role};
-use crate::resource::Effect;
 
 /// How a step affects the steps of other nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -117,10 +117,11 @@ impl Action {
 
 #[cfg(test)]
 mod tests {
+    use skep_agent::resource::{Change, mount};
+
     use super::*;
     use crate::plan::swarm::SwarmAction::Demote;
     use crate::plan::volumes::VolumeAction;
-    use crate::resource::{Change, mount};
 
     fn sizes(steps: Vec<Step>) -> Vec<usize> {
         Turns::from(steps).turns().iter().map(|turn| turn.steps.len()).collect()

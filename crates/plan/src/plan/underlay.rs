@@ -2,12 +2,13 @@
 
 use std::net::IpAddr;
 
+use skep_agent::facts::Engine;
+use skep_agent::resource::packages::version::is_older;
+use skep_inventory::model::{EngineSource, Inventory, Node};
+
 use crate::cluster::{Finding, Host, View, advertise};
-use crate::facts::Engine;
-use crate::inventory::model::{EngineSource, Inventory, Node};
 use crate::plan::Step;
 use crate::plan::swarm::SwarmAction;
-use crate::resource::packages::version::is_older;
 use crate::rules::distribution;
 
 /// The first release whose overlay networks work between IPv6 addresses. Its release notes say "Add support for overlay
@@ -89,8 +90,9 @@ fn installed(host: &Host) -> Option<&String> {
 
 #[cfg(test)]
 mod tests {
+    use skep_agent::facts::SwarmState;
+
     use super::*;
-    use crate::facts::SwarmState;
     use crate::plan::swarm::steps::steps;
     use crate::world::{World, interface, outside};
 

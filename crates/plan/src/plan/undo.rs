@@ -11,14 +11,15 @@ mod tests;
 
 use std::collections::BTreeSet;
 
+use skep_base::words::count;
+use skep_inventory::model::{Node, NodeName, Role};
+
 pub use past_run::{PastAction, PastRun, PastStep};
 
 use crate::cluster::{Finding, Holdings, View};
-use crate::inventory::model::{Node, NodeName, Role};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::undo::SwarmUndo;
 use crate::plan::{Action, Phase, PhaseName, Plan, Step, in_turn};
-use crate::words::count;
 
 /// Plans the undo of a run. If the run made the swarm, `holdings` is what the swarm contains.
 pub fn make(past_run: &PastRun, view: &View<'_>, holdings: Holdings) -> Plan {

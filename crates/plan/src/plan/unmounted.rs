@@ -3,14 +3,15 @@
 
 use std::path::{Path, PathBuf};
 
+use skep_agent::facts::unmounted::above;
+use skep_agent::facts::{Engine, SwarmState, Unmounted};
+use skep_agent::host::engine_data::DEFAULT_DATA_ROOT;
+use skep_agent::resource::{Key, Observed};
+use skep_inventory::model::{Inventory, Node};
+use skep_inventory::sharing;
+
 use crate::cluster::{Finding, Host};
-use crate::facts::unmounted::above;
-use crate::facts::{Engine, SwarmState, Unmounted};
-use crate::host::engine_data::DEFAULT_DATA_ROOT;
-use crate::inventory::model::{Inventory, Node};
-use crate::inventory::sharing;
 use crate::plan::PhaseName;
-use crate::resource::{Key, Observed};
 
 /// Refuses to write the engine's data or a shared directory to a path whose disk is missing.
 pub(super) fn refusals(
@@ -27,7 +28,7 @@ pub(super) fn refusals(
     let shares = sharing::served(inventory, &node.name).filter(|_| has_steps(PhaseName::Exports));
     let shares = shares.map(|share| ("a shared directory", share.path.clone()));
     // The plan mounts a listed disk before it writes to it.
-    let listed = &crate::inventory::hardware::of(inventory, &node.name).disks;
+    let listed = &inventory.hardware(&node.name).disks;
     let is_mounted_first = |path: &PathBuf| {
         has_steps(PhaseName::Hardware)
             && listed.keys().any(|at| path.starts_with(at))

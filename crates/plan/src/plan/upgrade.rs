@@ -1,6 +1,5 @@
 //! Plans upgrades of packages: one node after another if that stops containers, managers before workers.
 
-#[doc(hidden)]
 pub mod known;
 pub mod offers;
 
@@ -8,15 +7,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use known::{Uses, judge, release};
 use offers::{Offers, Update};
+use skep_agent::facts::Engine;
+use skep_agent::resource::{Change, packages, reboot};
+use skep_inventory::model::{EngineSource, NodeName, RebootPolicy};
 
 use super::draft::{Draft, keep_to_limit};
 use super::in_turn;
 use super::reboot::{is_this_computer, left_to_user};
 use crate::cluster::{Finding, Host, Severity, View, join};
-use crate::facts::Engine;
-use crate::inventory::model::{EngineSource, NodeName, RebootPolicy};
 use crate::plan::{Action, PhaseName, Plan, Step, engine};
-use crate::resource::{Change, packages, reboot};
 use crate::rules::distribution::{self, DOCKER_ENGINE, ENGINE, RUNTIME, VERSIONED};
 
 /// Which packages to upgrade.
@@ -180,9 +179,10 @@ fn judge_engines(
 
 #[cfg(test)]
 mod tests {
+    use skep_agent::facts::SwarmState;
+    use skep_inventory::model::Role;
+
     use super::*;
-    use crate::facts::SwarmState;
-    use crate::inventory::model::Role;
     use crate::plan::tests::titles;
     use crate::world::{World, outside, running};
 

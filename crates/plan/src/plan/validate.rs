@@ -1,10 +1,11 @@
 //! Checks all hosts before anything is changed.
 
+use skep_agent::resource::Problem;
+use skep_inventory::model::{EngineSource, Inventory, NodeName};
+
 use crate::cluster::twins::Identity;
 use crate::cluster::{Finding, Host, View};
-use crate::inventory::model::{EngineSource, Inventory, NodeName};
 use crate::plan::{clones, obstacles};
-use crate::resource::Problem;
 use crate::rules::{clocks, distribution};
 
 /// Why nothing may be changed; empty if everything may be changed.

@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use skep_agent::mask::{masked, masked_arguments};
+use skep_base::words::list;
+use skep_docker::Right;
+use skep_inventory::model::NodeName;
 
 use super::in_turn::while_drained;
 use super::{Action, PhaseName, Plan, Step};
 use crate::cluster::{Finding, View};
-use crate::docker::Right;
-use crate::inventory::model::NodeName;
-use crate::mask::{masked, masked_arguments};
-use crate::words::list;
 
 /// A change of a node's volumes or volume plugins.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -148,9 +148,9 @@ fn arranged(view: &View<'_>, changes: Vec<(bool, NodeName, VolumeAction)>) -> Pl
 #[cfg(test)]
 mod tests {
     use serde_json::json;
+    use skep_inventory::model::Role;
 
     use super::*;
-    use crate::inventory::model::Role;
     use crate::plan::tests::titles;
     use crate::world::World;
 

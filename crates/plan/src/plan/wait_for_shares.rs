@@ -1,9 +1,9 @@
 //! Scripts for the drop-in of docker.service. They deal with shares that are not mounted when Docker starts.
 
-use crate::inventory::model::{Inventory, Share, ShareMount};
-use crate::inventory::sharing::{mount_options, server_address, source};
-use crate::resource::mount::unit_name;
-use crate::words::{shell_word, typed_word};
+use skep_agent::resource::mount::unit_name;
+use skep_base::words::{shell_word, typed_word};
+use skep_inventory::model::{Inventory, Share, ShareMount};
+use skep_inventory::sharing::{mount_options, server_address, source};
 
 /// The port of NFS servers, unless the mount options name another one.
 const PORT: &str = "2049";

@@ -1,9 +1,10 @@
 //! Hosts whose packages have another architecture than their kernel.
 
+use skep_base::words::list;
+use skep_inventory::model::NodeName;
+
 use super::grouped;
 use crate::cluster::{Finding, Host, View};
-use crate::inventory::model::NodeName;
-use crate::words::list;
 
 /// The architectures of kernels, each with dpkg's name for it.
 const KERNELS: &[(&str, &str)] = &[("aarch64", "arm64"), ("x86_64", "amd64")];

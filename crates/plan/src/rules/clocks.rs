@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use skep_agent::resource::Kind;
+use skep_agent::resource::clock::{Change, Clock, Moment};
+use skep_inventory::model::NodeName;
+
 use crate::cluster::{Finding, Host, View};
-use crate::inventory::model::NodeName;
-use crate::resource::Kind;
-use crate::resource::clock::{Change, Clock, Moment};
 
 /// How far clocks may be apart. Joins and TLS only fail with a much larger difference, but logs are hard to compare
 /// with a much smaller one.

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use skep_agent::facts::System;
+
 use super::releases::{RELEASES, packaging};
-use crate::facts::System;
 
 /// The distribution's own engine.
 pub const ENGINE: &str = "docker.io";
@@ -268,10 +269,10 @@ mod tests {
     #[test]
     fn each_node_is_asked_for_the_same_packages_whatever_it_mounts() {
         let file = std::path::Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../inventory/sharing.yml"));
-        let inventory = crate::inventory::load(file).unwrap().inventory;
+        let inventory = skep_inventory::load(file).unwrap().inventory;
         for node in &inventory.nodes {
             let keys = crate::plan::desire::keys(&inventory, node, &Default::default());
-            assert!(keys.contains(&crate::resource::Key::Packages(asked().into())), "{}", node.name);
+            assert!(keys.contains(&skep_agent::resource::Key::Packages(asked().into())), "{}", node.name);
         }
     }
 }

@@ -2,10 +2,10 @@
 //! engine's command line.
 
 use serde_json::{Map, Value, json};
+use skep_agent::resource::{Key, Observed, daemon};
+use skep_inventory::model::Inventory;
 
 use crate::cluster::Host;
-use crate::inventory::model::Inventory;
-use crate::resource::{Key, Observed, daemon};
 
 /// The options of an engine, by their names in daemon.json.
 pub type Options = Map<String, Value>;
@@ -123,8 +123,9 @@ fn switch(value: &str) -> Option<bool> {
 
 #[cfg(test)]
 mod tests {
+    use skep_agent::facts::Inspection;
+
     use super::*;
-    use crate::facts::Inspection;
     use crate::world::World;
 
     #[test]

@@ -2,11 +2,12 @@
 
 use std::net::IpAddr;
 
+use skep_agent::facts::{Facts, Inspection, Interface};
+use skep_agent::resource::Key;
+use skep_inventory::model::{Inventory, Node, Role, Share, ShareMount};
+use skep_inventory::sharing;
+
 use crate::cluster::{Finding, Host};
-use crate::facts::{Facts, Inspection, Interface};
-use crate::inventory::model::{Inventory, Node, Role, Share, ShareMount};
-use crate::inventory::sharing;
-use crate::resource::Key;
 
 /// One node that answered.
 #[derive(Debug, Clone, Copy)]
@@ -28,7 +29,6 @@ impl<'a> InspectedHost<'a> {
     }
 
     /// The interface that has an address.
-    #[doc(hidden)]
     pub fn interface_with(&self, address: IpAddr) -> Option<&'a Interface> {
         self.facts().network.iter().find(|interface| interface.has(address))
     }
@@ -44,13 +44,11 @@ impl<'a> InspectedHost<'a> {
     }
 
     /// Why the state of a resource is not known.
-    #[doc(hidden)]
     pub fn unread(&self, key: &Key) -> Option<Finding> {
         self.host.observed.get(key)?.as_ref().err().map(Finding::unread)
     }
 
     /// The time in milliseconds since 1970 by this computer's clock, because the host's own clock may be wrong.
-    #[doc(hidden)]
     pub fn now_ms(&self) -> i64 {
         self.facts().clock.unix_ms - self.host.clock_offset_ms
     }

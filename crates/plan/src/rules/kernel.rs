@@ -1,12 +1,13 @@
 //! Kernels that lack what a swarm or its shares need.
 
+use skep_agent::facts::kernel_options::built_without;
+use skep_agent::facts::{Facts, Support};
+use skep_base::words::list;
+use skep_inventory::model::{Inventory, Node, NodeName};
+use skep_inventory::sharing::{mounts, served};
+
 use super::grouped;
 use crate::cluster::{Finding, Host, View};
-use crate::facts::kernel_options::built_without;
-use crate::facts::{Facts, Support};
-use crate::inventory::model::{Inventory, Node, NodeName};
-use crate::inventory::sharing::{mounts, served};
-use crate::words::list;
 
 /// What a kernel without IPVS costs.
 pub const NO_IP_VS: &str = "virtual IPs of services and the routing mesh do not work";

@@ -2,8 +2,9 @@
 
 use std::net::IpAddr;
 
+use skep_inventory::model::Node;
+
 use crate::cluster::{Finding, Host, View};
-use crate::inventory::model::Node;
 
 /// One warning for each moved node, with the line of the inventory to change.
 pub(crate) fn warnings(view: &View<'_>) -> Vec<Finding> {

@@ -11,13 +11,15 @@ pub mod root;
 
 use std::path::Path;
 
+use skep_agent::facts::inspection::nfs::{Nfs, is_nfs};
+use skep_agent::resource::{Key, Observed};
+use skep_inventory::model::{Share, ShareMount};
+
 use super::{InspectedHost, SKEP_UP, kernel, or_ok};
 use crate::cluster::{Finding, Severity};
-use crate::facts::inspection::nfs::{Nfs, is_nfs};
-use crate::inventory::model::{Share, ShareMount};
-use crate::resource::{Key, Observed};
 
 impl<'a> InspectedHost<'a> {
+    /// What the audit has read of the host's NFS.
     pub fn nfs(&self) -> &'a Nfs {
         &self.inspection.nfs
     }

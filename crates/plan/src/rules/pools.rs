@@ -5,15 +5,15 @@ use std::net::Ipv4Addr;
 
 use ipnet::{IpNet, Ipv4Net};
 use serde_json::Value;
+use skep_agent::facts::Facts;
+use skep_agent::facts::inspection::network::Route;
+use skep_base::subnets::{Purpose, Taken, overlap, v4};
+use skep_base::words::list;
+use skep_inventory::model::{NodeName, Swarm};
 
 use crate::cluster::advertise::is_containers;
 use crate::cluster::{Finding, Host, View};
-use crate::facts::Facts;
-use crate::facts::inspection::network::Route;
-use crate::inventory::model::{NodeName, Swarm};
 use crate::rules::engine_options::{self, Options};
-use crate::subnets::{Purpose, Taken, overlap, v4};
-use crate::words::list;
 
 /// The option of the engine that names its pools.
 const OPTION: &str = "default-address-pools";

@@ -13,13 +13,13 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use russh::keys::agent::AgentIdentity;
 use russh::keys::{Certificate, PublicKey};
+use skep_base::words::count;
 
 use super::refusal::{Attempt, Remedy};
 use super::signing::KeyHolder;
 use crate::handler::printable;
 use crate::host_key::describe;
 use crate::identity::{CertificateFile, KeyFile, Locked, objection};
-use crate::words::count;
 
 /// How many keys are tried before a known password. OpenSSH's server closes the connection after six failures, and an
 /// agent with many keys must not use them all up.

@@ -14,9 +14,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use skep_agent::host::{locked, unix_ms};
 use tokio_util::io::InspectReader;
 
-use crate::host::{locked, unix_ms};
 use crate::route::Stream;
 use crate::target::Target;
 

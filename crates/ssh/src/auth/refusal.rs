@@ -11,13 +11,11 @@ pub struct Attempt {
     /// The result, such as `refused`.
     pub result: String,
     /// What the user can do about it.
-    #[doc(hidden)]
     pub remedy: Option<Remedy>,
 }
 
 /// What the user can do about one way to log in.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Remedy {
     /// Put the public key of this key file on the host.
     Install(PathBuf),
@@ -30,7 +28,7 @@ impl Attempt {
         Self { what: what.into(), result: result.into(), remedy: None }
     }
 
-    #[doc(hidden)]
+    /// The same refusal with this advice.
     pub fn remedy(self, remedy: impl Into<Option<Remedy>>) -> Self {
         Self { remedy: remedy.into(), ..self }
     }

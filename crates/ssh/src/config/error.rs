@@ -1,7 +1,8 @@
 //! Why ssh's configuration cannot be used.
 
+use skep_agent::resource::Problem;
+
 use super::HostQuery;
-use crate::resource::Problem;
 
 /// `ssh` itself refuses its configuration. Its `words` usually name file and line.
 pub(super) fn refused(host: &str, words: &str) -> Problem {

@@ -10,11 +10,12 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
+use skep_base::glob::glob_matches;
+use skep_inventory::model::Jump;
+
 use super::HostQuery;
 use super::settings::OptionValues;
 use super::surroundings::LocalUser;
-use crate::glob::glob_matches;
-use crate::inventory::model::Jump;
 
 /// The paths of an `ssh` that reads [`SYSTEM`](super::SYSTEM). An `ssh` elsewhere may have been built to read other
 /// files.

@@ -1,7 +1,7 @@
 //! Jump hosts as `ProxyJump` writes them. Pure functions.
 
-use crate::inventory::HostArg;
-use crate::inventory::model::Jump;
+use skep_inventory::HostArg;
+use skep_inventory::model::Jump;
 
 /// The value of a `ProxyJump`: a comma-separated list, or `none`.
 pub(super) fn parse(text: &str) -> Result<Jump, String> {

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
+use skep_agent::resource::Problem;
 use tempfile::NamedTempFile;
 use tokio::process::Command;
 use tokio::sync::OnceCell;
@@ -15,7 +16,6 @@ use super::error::{failed, refused};
 use super::hop;
 use super::settings::OptionValues;
 use super::surroundings::LocalUser;
-use crate::resource::Problem;
 
 /// How long `ssh -G` may take: `Match exec` runs commands, and canonical names are looked up.
 const SSH_CONFIG_LIMIT: Duration = Duration::from_secs(30);
@@ -103,8 +103,9 @@ fn error_messages(stderr: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use skep_inventory::model::Jump;
+
     use super::*;
-    use crate::inventory::model::Jump;
 
     #[test]
     fn words_of_ssh() {

@@ -4,14 +4,15 @@ use std::collections::{BTreeMap, HashSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use skep_agent::resource::Problem;
+use skep_inventory::HostArg;
+use skep_inventory::model::Jump;
+
 use super::HostQuery;
 use super::error::bad_value;
 use super::hop;
 use super::surroundings::LocalUser;
 use super::tokens::Tokens;
-use crate::inventory::HostArg;
-use crate::inventory::model::Jump;
-use crate::resource::Problem;
 use crate::target::{KnownHosts, NewHostKeys, Target, WhichAgent};
 
 /// The port of an SSH server, unless something else is configured.

@@ -19,7 +19,6 @@ const MOST_TRIES: usize = 3;
 
 /// What a private key file contains.
 #[derive(Debug)]
-#[doc(hidden)]
 pub enum KeyFile {
     /// A key to sign with.
     Ready(Arc<SigningKey>),
@@ -33,7 +32,6 @@ pub enum KeyFile {
 
 /// An encrypted key. Unlocked once for all hosts.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct Locked {
     path: PathBuf,
     public: Option<PublicKey>,
@@ -55,7 +53,6 @@ type Unlocked = Result<Arc<SigningKey>, Refused>;
 
 /// Why an encrypted key stays locked.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Refused {
     /// skep cannot ask for the passphrase. `named` is true if the inventory has a passphrase, but a wrong one.
     NobodyToAsk { named: bool },
@@ -156,14 +153,12 @@ impl KeyFile {
 
 impl Locked {
     /// The file.
-    #[doc(hidden)]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
     /// Unlocks the key with the passphrase `named` in the inventory, or with one that the user types. The user is asked
     /// only once, even if many hosts want the key.
-    #[doc(hidden)]
     pub async fn unlock(&self, named: Option<&SecretString>, asker: SecretPrompt<'_>) -> Unlocked {
         let mut state = asker.lock(&self.state).await;
         if let Some(settled @ (Ok(_) | Err(Refused::Unfit(_)))) = &*state {

@@ -13,7 +13,6 @@ use russh::keys::ssh_key::private::{KeypairData, RsaKeypair};
 use russh::keys::{Algorithm, HashAlg, PrivateKey, PublicKey};
 
 /// A private key that skep itself signs with.
-#[doc(hidden)]
 pub struct SigningKey {
     public: PublicKey,
     private: PrivateHalf,

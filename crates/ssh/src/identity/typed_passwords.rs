@@ -4,16 +4,15 @@ use std::collections::HashMap;
 use std::sync::Mutex;
 
 use secrecy::{ExposeSecret, SecretString};
+use skep_agent::host::locked;
 
 use crate::ask::{Question, SecretPrompt};
-use crate::host::locked;
 use crate::target::Target;
 
 /// How often the user is asked again for one password, after hosts have refused it.
 const RETRIES: usize = 2;
 
 #[derive(Default)]
-#[doc(hidden)]
 pub struct TypedPasswords {
     /// By [`Target::password_owner`]. Locked while the user is asked.
     answers: tokio::sync::Mutex<HashMap<String, Answer>>,
@@ -29,7 +28,6 @@ struct Answer {
 
 impl TypedPasswords {
     /// The password for `target`, if the user has already typed it.
-    #[doc(hidden)]
     pub fn known(&self, target: &Target) -> Option<SecretString> {
         let accepted = locked(&self.accepted).get(&key(target)).cloned();
         accepted.or_else(|| self.answers.try_lock().ok()?.get(&target.password_owner())?.password.clone())

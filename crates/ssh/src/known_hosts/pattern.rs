@@ -4,8 +4,7 @@
 use hmac::{Hmac, KeyInit, Mac};
 use russh::keys::ssh_encoding::base64::{Base64, Encoding};
 use sha1::Sha1;
-
-use crate::glob::glob_matches;
+use skep_base::glob::glob_matches;
 
 /// The port whose hosts are recorded without a port.
 const DEFAULT_PORT: u16 = 22;

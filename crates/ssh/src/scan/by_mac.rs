@@ -4,8 +4,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use ipnet::{IpNet, Ipv4Net};
-
-use crate::facts::network::{Interface, read};
+use skep_agent::facts::network::{Interface, read};
 
 /// How long to wait for an answer from each address.
 const TIMEOUT: Duration = Duration::from_secs(2);

@@ -3,9 +3,10 @@
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
+use skep_inventory::model::{Node, NodeName};
+
 use super::Found;
 use crate::KnownHostsError;
-use crate::inventory::model::{Node, NodeName};
 
 /// What the inventory says about a host.
 #[derive(Debug, Clone, PartialEq, Eq)]

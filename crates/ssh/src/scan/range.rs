@@ -3,8 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use ipnet::{IpNet, Ipv4Net};
-
-use crate::facts::network::Interface;
+use skep_agent::facts::network::Interface;
 
 /// The maximum number of addresses. More would take minutes, and is more likely a typing error than a home network.
 const MOST: usize = 4096;

@@ -4,9 +4,9 @@
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use skep_watch::{Look, Problem, ProblemKind, Subject};
 
 use super::rules::{self, DAY, HOUR, Level, MINUTE};
-use crate::watch::{Look, Problem, ProblemKind, Subject};
 
 /// The silence after work on a node or a service.
 const AFTER_WORK: i64 = 5 * MINUTE;

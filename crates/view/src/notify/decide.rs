@@ -3,13 +3,13 @@
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use serde::{Deserialize, Serialize};
+use skep_inventory::notify::NotifySettings;
+use skep_watch::{Look, ProblemKind, Subject};
 
 use super::cases::{Case, Cases};
 use super::message::{Message, MessageKind, Queue};
 use super::rules::Level;
 use super::wording;
-use crate::inventory::notify::NotifySettings;
-use crate::watch::{Look, ProblemKind, Subject};
 
 /// The version of [`Told`] as JSON.
 const TOLD_VERSION: u32 = 1;

@@ -3,9 +3,9 @@
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde::{Deserialize, Serialize};
+use skep_base::words::count;
 
 use super::rules::{HOUR, Level};
-use crate::words::count;
 
 /// The most messages that wait. Older ones are only counted.
 const LONGEST_QUEUE: usize = 20;

@@ -6,10 +6,10 @@ use hyper::Method;
 use jiff::Timestamp;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde_json::{Value, json};
+use skep_inventory::notify::{Address, Service};
 
 use super::message::{Message, MessageKind};
 use super::standard_webhooks;
-use crate::inventory::notify::{Address, Service};
 
 /// A message with what all messages of a cluster have in common.
 pub(super) struct Envelope<'a> {
@@ -35,7 +35,7 @@ impl Envelope<'_> {
     /// The same for each try, so that a server can drop a message that it already has.
     fn id(&self) -> String {
         let content = format!("{}\n{}\n{}", self.message.at, self.title(), self.message.text);
-        format!("skep-{}", &crate::resource::file::sha256(content.as_bytes())[..24])
+        format!("skep-{}", &skep_agent::resource::file::sha256(content.as_bytes())[..24])
     }
 
     /// Title, text and link as one text of at most `limit` bytes.

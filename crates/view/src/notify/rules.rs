@@ -1,9 +1,8 @@
 //! The table of problems: how long each waits, how loud it is, and which explains which. Times are in seconds.
 
 use serde::{Deserialize, Serialize};
-
-use crate::watch::ProblemKind::{self, *};
-use crate::watch::{Look, Problem, Subject};
+use skep_watch::ProblemKind::{self, *};
+use skep_watch::{Look, Problem, Subject};
 
 pub(super) const MINUTE: i64 = 60;
 pub(super) const HOUR: i64 = 60 * MINUTE;
@@ -51,7 +50,7 @@ pub(super) fn calm(kind: ProblemKind) -> i64 {
 
 /// A sum of the cause of a problem, if another cause is another matter: another commit, or another fault of a look.
 pub(super) fn cause(problem: &Problem) -> Option<String> {
-    let sum = || crate::resource::file::sha256(problem.finding.message.as_bytes())[..8].to_owned();
+    let sum = || skep_agent::resource::file::sha256(problem.finding.message.as_bytes())[..8].to_owned();
     (problem.kind == DeployFailed && problem.subject == Subject::Swarm).then(sum)
 }
 

@@ -4,17 +4,16 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use hyper::body::Bytes;
-use hyper::{Response, Uri, header};
+use hyper::{Response, Uri};
 use jiff::Timestamp;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use serde_json::Value;
+use skep_inventory::notify::Target;
 use tokio::io::AsyncWriteExt;
 
 use super::request::{self, Envelope, Request};
 use super::rules::{HOUR, MINUTE};
-use crate::inventory::notify::Target;
-use crate::registry::http;
 
 /// A try that is given up too early may have arrived, and the next one then repeats the message.
 const TIME_LIMIT: Duration = Duration::from_secs(20);
@@ -43,7 +42,7 @@ pub(super) async fn call(request: Request, now: Timestamp) -> Result<(), Failure
     let url: Uri = request.url.parse().map_err(|_| "its address is too long".to_owned())?;
     let head = hyper::Request::builder().method(request.method);
     let head = request.headers.into_iter().fold(head, |head, (name, value)| head.header(name, value));
-    let answer = http::send_within(TIME_LIMIT, &url, head, request.body).await?;
+    let answer = skep_http::request::send_within(TIME_LIMIT, &url, head, request.body).await?;
     let status = answer.status();
     let help = match status.as_u16() {
         200..300 => return Ok(()),
@@ -62,19 +61,14 @@ pub(super) async fn call(request: Request, now: Timestamp) -> Result<(), Failure
 
 /// Discord, Telegram and Matrix may say it in the body.
 fn retry_after(answer: &Response<Bytes>, now: Timestamp) -> Option<i64> {
-    let text =
-        answer.headers().get(header::RETRY_AFTER).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    if let Ok(date) = jiff::fmt::rfc2822::parse(text) {
-        return Some(date.timestamp().as_second() - now.as_second());
-    }
     let body: Value = serde_json::from_slice(answer.body()).unwrap_or_default();
     let seconds = [
-        text.trim().parse().ok(),
         body["retry_after"].as_f64(),
         body["parameters"]["retry_after"].as_f64(),
         body["retry_after_ms"].as_f64().map(|time| time / 1000.0),
     ];
-    seconds.into_iter().flatten().next().map(|seconds| seconds.ceil() as i64)
+    let in_body = seconds.into_iter().flatten().next().map(|seconds| seconds.ceil() as i64);
+    skep_http::retry_after(answer, now).or(in_body)
 }
 
 pub(super) async fn run(command: &str, envelope: &Envelope<'_>, limit: Duration) -> Result<(), String> {

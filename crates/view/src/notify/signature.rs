@@ -26,6 +26,7 @@ pub struct Secrets(Vec<SecretString>);
 
 /// What a request shows to prove its sender.
 pub struct Proof<'a> {
+    /// Those of the request.
     pub headers: &'a HeaderMap,
     /// The body, exactly as it arrived.
     pub body: &'a [u8],
@@ -46,10 +47,11 @@ impl Secrets {
         }
     }
 
+    /// Fails if the file cannot be read, or has no secret.
     pub fn of_file(path: &std::path::Path) -> Result<Self, String> {
         let bytes = std::fs::read(path).map_err(|error| error.to_string());
-        let text =
-            bytes.and_then(|bytes| crate::encoding::decode(bytes).map_err(|_| "it is not text".to_owned()));
+        let text = bytes
+            .and_then(|bytes| skep_base::encoding::decode(bytes).map_err(|_| "it is not text".to_owned()));
         text.and_then(|text| Self::read(&text)).map_err(|why| format!("cannot use {}: {why}", path.display()))
     }
 
@@ -79,6 +81,7 @@ impl Secrets {
     }
 }
 
+/// Empty if it is missing or is not text.
 pub fn header<'h>(headers: &'h HeaderMap, name: &str) -> &'h str {
     headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().trim()
 }

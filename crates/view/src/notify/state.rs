@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
 use serde::{Deserialize, Serialize};
+use skep_inventory::notify::Target;
 
 use super::decide::Decider;
 use super::message::Queue;
-use crate::inventory::notify::Target;
 
 const VERSION: u32 = 1;
 
@@ -61,7 +61,7 @@ impl State {
 
 /// Names a target without its secrets, wherever it stands in the list.
 pub(super) fn outbox_name(target: &Target) -> String {
-    crate::resource::file::sha256(&serde_json::to_vec(target).unwrap_or_default())[..8].to_owned()
+    skep_agent::resource::file::sha256(&serde_json::to_vec(target).unwrap_or_default())[..8].to_owned()
 }
 
 /// The file of a state, which no other process uses while this exists.
@@ -107,7 +107,7 @@ impl StateFile {
     /// Writes only what has changed, because memory cards wear out.
     pub(super) fn store(&mut self, state: &State) -> io::Result<()> {
         if *state != self.stored {
-            crate::atomic::write(&self.path, serde_json::to_string_pretty(state)? + "\n", 0o600)?;
+            skep_base::atomic::write(&self.path, serde_json::to_string_pretty(state)? + "\n", 0o600)?;
             self.stored = state.clone();
         }
         Ok(())

@@ -10,15 +10,15 @@ use std::ops::Range;
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use skep_inventory::model::NodeName;
+use skep_inventory::notify::NotifySettings;
+use skep_plan::cluster::Finding;
+use skep_watch::ProblemKind::{self, *};
+use skep_watch::{Look, Problem, Subject};
 
 use super::decide::Decider;
 use super::message::Message;
 use super::rules::{DAY, HOUR, MINUTE};
-use crate::cluster::Finding;
-use crate::inventory::model::NodeName;
-use crate::inventory::notify::NotifySettings;
-use crate::watch::ProblemKind::{self, *};
-use crate::watch::{Look, Problem, Subject};
 
 /// 2027-01-04.
 const MONDAY: i64 = 1_799_020_800;

@@ -1,13 +1,13 @@
 //! Turns news into the words of a message: what and why, since when, what it takes along, and what to do.
 
 use jiff::tz::TimeZone;
+use skep_agent::mask::masked;
+use skep_base::words::{count, list, rough_time, shortened};
+use skep_watch::{Look, Problem, ProblemKind, Subject};
 
 use super::cases::{Case, Change, News};
 use super::message::{Message, MessageKind, time_of_day};
 use super::rules;
-use crate::mask::masked;
-use crate::watch::{Look, Problem, ProblemKind, Subject};
-use crate::words::{count, list, rough_time, shortened};
 
 /// The most characters of a finding. A long one must not push the next command out of the message.
 const LONGEST_LINE: usize = 300;

@@ -8,6 +8,13 @@ mod ports;
 
 use std::collections::BTreeMap;
 
+use skep_audit::{Changes, Report};
+use skep_base::words::count;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::obstacle::why_unread;
+use skep_plan::cluster::{Evidence, Severity};
+use skep_plan::rules::grouped;
+
 #[cfg(test)]
 use explain::markdown;
 pub use explain::{explanation, list};
@@ -16,12 +23,6 @@ pub use page::page;
 use super::errors::commands;
 use super::surface::{Surface, Tone};
 use super::text::{clean, clean_lines, fit, names, pad, wrapped};
-use crate::audit::{Changes, Report};
-use crate::cluster::obstacle::why_unread;
-use crate::cluster::{Evidence, Severity};
-use crate::inventory::model::NodeName;
-use crate::rules::grouped;
-use crate::words::count;
 use findings::{Detail, Grouped, merged};
 use ports::Grid;
 

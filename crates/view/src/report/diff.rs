@@ -1,12 +1,12 @@
 //! The changes of a file's text, as a unified diff with masked secrets.
 
 use similar::{Change, ChangeTag, DiffableStr, TextDiff};
+use skep_agent::mask::masked_output;
+use skep_agent::resource::TextChange;
+use skep_base::words::count;
 
 use super::surface::{Surface, Tone};
 use super::text::{clean, printable};
-use crate::mask::masked_output;
-use crate::resource::TextChange;
-use crate::words::count;
 
 /// Maximum number of lines of a diff without `-v`.
 const MOST: usize = 40;
@@ -24,6 +24,32 @@ pub(super) fn lines(change: &TextChange, title: &str, origin: &[String], surface
         lines.push(surface.paint(Tone::Dim, &more));
     }
     lines
+}
+
+/// How a change differs from that of another node. None if that is no shorter than the change itself, and with `-v`.
+pub(super) fn compared(
+    change: &TextChange,
+    node: &str,
+    its: &TextChange,
+    surface: &Surface,
+) -> Option<Vec<String>> {
+    let (other, own) = (body(its, &[], surface), body(change, &[], surface));
+    let only = |one: &[String], other: &[String]| {
+        let (one, other) = (one.join("\n") + "\n", other.join("\n") + "\n");
+        let diff = TextDiff::from_lines(other.as_str(), one.as_str());
+        let new = diff.iter_all_changes().filter(|change| change.tag() == ChangeTag::Insert);
+        Vec::from_iter(new.map(|change| change.value().trim_end_matches('\n').to_owned()))
+    };
+    let (with, without) = (only(&own, &other), only(&other, &own));
+    let (first, second) = match (with.is_empty(), without.is_empty()) {
+        (true, true) => (", except for hidden values", None),
+        (true, false) => (", but without", None),
+        (false, true) => (", and also", None),
+        (false, false) => (", but with", Some("in place of")),
+    };
+    let mut lines = vec![surface.paint(Tone::Dim, &format!("as on {node}{first}"))];
+    lines.extend(with.into_iter().chain(second.map(|words| surface.paint(Tone::Dim, words))).chain(without));
+    (!surface.verbose && lines.len() < own.len().min(MOST)).then_some(lines)
 }
 
 fn heading(change: &TextChange, title: &str) -> Option<String> {
@@ -118,6 +144,18 @@ mod tests {
         let cut = lines(&added, "", &[], &Surface::PLAIN);
         assert_eq!((cut.len(), cut.last().map(String::as_str)), (42, Some("… 60 lines more, shown by -v")));
         assert_eq!(lines(&added, "", &[], &Surface { verbose: true, ..Surface::PLAIN }).len(), 101);
+    }
+
+    #[test]
+    fn the_file_of_a_second_node_shows_only_what_differs() {
+        let file = |own: &str| change(None, Some(&format!("a\nb\n{own}c\nd\ne\n")));
+        let show =
+            |own, surface| compared(&file(own), "n1", &file("ip 1\n"), surface).map(|all| all.join("|"));
+        assert_eq!(show("ip 2\n", &Surface::PLAIN).unwrap(), "as on n1, but with|+ip 2|in place of|+ip 1");
+        assert_eq!(show("ip 1\nx\n", &Surface::PLAIN).unwrap(), "as on n1, and also|+x");
+        assert_eq!(show("", &Surface::PLAIN).unwrap(), "as on n1, but without|+ip 1");
+        assert_eq!(show("ip 2\n", &Surface { verbose: true, ..Surface::PLAIN }), None);
+        assert_eq!(compared(&change(None, Some("x\n")), "n1", &file(""), &Surface::PLAIN), None);
     }
 
     #[test]

@@ -1,11 +1,12 @@
 //! Errors and findings as text. All have the same form: the subject, the cause, and the fix.
 
+use skep_agent::host::Fault;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
+
 use super::surface::{Surface, Tone};
 use super::text::wrapped;
 use super::text::{clean, clean_lines, names};
-use crate::cluster::Finding;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
 
 /// How bad a problem is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -7,12 +7,12 @@ use minijinja::{AutoEscape, Environment, UndefinedBehavior};
 use serde::Serialize;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
+use skep_agent::mask::masked;
+use skep_plan::cluster::{Obstacle, Severity};
 
 use super::audits::{Style, style};
 use super::errors::quoted;
 use super::text::printable;
-use crate::cluster::{Obstacle, Severity};
-use crate::mask::masked;
 
 /// Templates that escape every value. They can import `text` and `sign` from `macros`.
 pub(super) fn environment() -> Environment<'static> {

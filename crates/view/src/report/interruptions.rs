@@ -1,8 +1,9 @@
 //! The table of a plan that says what happens to services.
 
+use skep_plan::plan::task_effect::Interruption;
+
 use super::surface::Surface;
 use super::table::Table;
-use crate::plan::task_effect::Interruption;
 
 /// None if no task stops.
 pub(super) fn table(interruptions: &[Interruption], surface: &Surface) -> Option<String> {

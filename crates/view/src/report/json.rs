@@ -3,12 +3,11 @@
 use std::io::Write;
 
 use serde::Serialize;
+use skep_agent::mask::masked;
+use skep_event::Event;
 
 use super::printer::write_line;
 use super::{Reporter, Status};
-use crate::audit;
-use crate::event::Event;
-use crate::mask::masked;
 
 /// Writes events as JSON lines.
 pub(super) struct Json {
@@ -36,7 +35,7 @@ impl Reporter for Json {
         self.line(status);
     }
 
-    fn audit(&mut self, report: &audit::Report, since: Option<&audit::Changes>) {
+    fn audit(&mut self, report: &skep_audit::Report, since: Option<&skep_audit::Changes>) {
         if let Some(changes) = since {
             self.line(changes);
         }
@@ -46,8 +45,9 @@ impl Reporter for Json {
 
 #[cfg(test)]
 mod tests {
+    use skep_agent::host::Fault;
+
     use super::*;
-    use crate::host::Fault;
     use crate::report::samples::{Closed, SharedBuffer, calm_run, eventful_run};
 
     #[test]

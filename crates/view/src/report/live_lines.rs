@@ -5,15 +5,14 @@ use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressState, ProgressStyle};
+use skep_agent::host::locked;
+use skep_event::Event;
 
 use super::node_lines::{Board, FRAME};
 use super::plain::Plain;
 use super::surface::Surface;
 use super::terminal::Screen;
 use super::{Reporter, Status};
-use crate::audit;
-use crate::event::Event;
-use crate::host::locked;
 
 /// Draws the board, and prints the lines of [`Plain`] above it.
 pub(super) struct Live {
@@ -101,7 +100,7 @@ impl Reporter for Live {
         self.above.status(status);
     }
 
-    fn audit(&mut self, report: &audit::Report, since: Option<&audit::Changes>) {
+    fn audit(&mut self, report: &skep_audit::Report, since: Option<&skep_audit::Changes>) {
         self.hide();
         self.above.audit(report, since);
     }

@@ -16,13 +16,13 @@ use minijinja::Environment;
 use minijinja::value::Serde;
 use serde::Serialize;
 use serde_json::{Value, json};
+use skep_agent::mask::masked_output;
+use skep_base::words::shortened;
+use skep_watch::details::LogLine;
 
 use super::Overview;
 use super::html::{self, hash};
 use super::text::printable;
-use crate::mask::masked_output;
-use crate::watch::details::LogLine;
-use crate::words::shortened;
 
 const STYLE: &str = concat!(include_str!("html/base.css"), include_str!("live_page/page.css"));
 const SCRIPT: &str = concat!(

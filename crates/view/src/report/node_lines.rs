@@ -7,16 +7,16 @@ mod state;
 use std::time::Duration;
 
 use console::measure_text_width;
+use skep_agent::resource::Progress;
+use skep_base::words::count;
+use skep_event::Event;
+use skep_inventory::model::NodeName;
+use skep_plan::plan::CONTROLLER;
+use skep_stack::image::Image;
 
 use self::state::{State, transferred};
 use super::surface::{Surface, Tone};
 use super::text::{clean, fit, pad, seconds};
-use crate::event::Event;
-use crate::inventory::model::NodeName;
-use crate::plan::CONTROLLER;
-use crate::resource::Progress;
-use crate::stack::image::Image;
-use crate::words::count;
 
 /// Lines of the terminal that stay free for earlier output.
 const KEPT_ROWS: usize = 4;
@@ -286,8 +286,9 @@ fn bar(done: u64, total: u64, surface: &Surface) -> String {
 
 #[cfg(test)]
 mod tests {
+    use skep_plan::plan::PhaseName;
+
     use super::*;
-    use crate::plan::PhaseName;
     use crate::report::samples::{begun, eventful_run, nodes, progress};
 
     const AT: Duration = Duration::from_millis(12_300);

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
+use skep_inventory::model::NodeName;
+use skep_watch::details::{DatedProblem, Deployment, NodeDetails, ServiceDetails, Watcher};
 
 use super::Status;
-use crate::inventory::model::NodeName;
-use crate::watch::details::{DatedProblem, Deployment, NodeDetails, ServiceDetails, Watcher};
 
 /// The cluster after a look. Its texts come from nodes, services and commits, and are not cleaned.
 #[derive(Debug, Clone, PartialEq, Eq)]

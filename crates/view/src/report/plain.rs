@@ -4,6 +4,13 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::time::{Duration, Instant};
 
+use skep_base::words::count;
+use skep_event::{Event, Summary};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
+use skep_plan::plan::PhaseName;
+use skep_stack::image::Image;
+
 use super::errors::{Level, findings};
 use super::node_lines::Board;
 use super::printer::{Printer, Verbosity, write_line};
@@ -11,13 +18,6 @@ use super::seen::{Goal, Nodes};
 use super::surface::{Surface, Tone};
 use super::text::{bytes, clean, duration, pad};
 use super::{Reporter, Status, audits, plan, quiet, stack, status, summary};
-use crate::audit;
-use crate::cluster::Finding;
-use crate::event::{Event, Summary};
-use crate::inventory::model::NodeName;
-use crate::plan::PhaseName;
-use crate::stack::image::Image;
-use crate::words::count;
 
 /// How often a long transfer gets a line.
 const NOW_AND_THEN: Duration = Duration::from_secs(15);
@@ -237,11 +237,12 @@ impl Reporter for Plain {
     }
 
     fn status(&mut self, status: &Status) {
+        self.nodes.note_shown(&status.findings);
         let text = status::status(status, self.printer.stdout());
         self.write(&[Line::Out(text)]);
     }
 
-    fn audit(&mut self, report: &audit::Report, since: Option<&audit::Changes>) {
+    fn audit(&mut self, report: &skep_audit::Report, since: Option<&skep_audit::Changes>) {
         let text = match self.printer.verbosity() {
             Verbosity::Quiet => audits::errors(report, self.printer.stdout()),
             _ => audits::text(report, since, self.printer.stdout()),

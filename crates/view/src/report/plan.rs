@@ -3,17 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use console::measure_text_width;
+use skep_agent::resource::Description;
+use skep_base::words::count;
+use skep_inventory::model::NodeName;
+use skep_plan::plan::swarm::SwarmAction;
+use skep_plan::plan::{Action, CONTROLLER, Exclusion, Origin, Phase, PhaseName, Plan, Step};
 
 use super::diff;
 use super::errors::{Level, findings};
 use super::seen::{Goal, Nodes};
 use super::surface::{Surface, Tone};
 use super::text::{clean, names, pad, wrap};
-use crate::inventory::model::NodeName;
-use crate::plan::swarm::SwarmAction;
-use crate::plan::{Action, CONTROLLER, Exclusion, Origin, Phase, PhaseName, Plan, Step};
-use crate::resource::Description;
-use crate::words::count;
 
 /// Maximum width of the column with the names of nodes. More names continue on the next line.
 const NAMES: usize = 24;
@@ -39,6 +39,12 @@ struct Row {
     later: Option<&'static str>,
     /// Whether it keeps a line of its own, because the order of such steps is what the user has to see.
     stands_alone: bool,
+}
+
+impl Row {
+    fn changes_the_file_of(&self, other: &Self) -> bool {
+        self.what.text.as_ref().zip(other.what.text.as_ref()).is_some_and(|(own, its)| own.path == its.path)
+    }
 }
 
 /// The same step on one or several nodes.
@@ -85,8 +91,9 @@ fn render(sections: &[Section], plan: &Plan, nodes: &Nodes, surface: &Surface) -
     let mut blocks: Vec<String> = vec![];
     for (name, groups) in &folded {
         let mut lines = vec![surface.paint(Tone::Strong, &name.to_string())];
-        for group in groups {
-            lines.extend(group_lines(group, &who(&group.nodes, all, surface), width, surface));
+        for (at, group) in groups.iter().enumerate() {
+            let model = groups[..at].iter().find(|earlier| earlier.row.changes_the_file_of(group.row));
+            lines.extend(group_lines(group, model, &who(&group.nodes, all, surface), width, surface));
         }
         blocks.push(lines.join("\n"));
     }
@@ -133,7 +140,14 @@ fn who(nodes: &[NodeName], all: &[NodeName], surface: &Surface) -> String {
     names(nodes, surface)
 }
 
-fn group_lines(group: &Group<'_>, who: &str, width: usize, surface: &Surface) -> Vec<String> {
+/// `model` is an earlier step that has shown the same file of another node.
+fn group_lines(
+    group: &Group<'_>,
+    model: Option<&Group<'_>>,
+    who: &str,
+    width: usize,
+    surface: &Surface,
+) -> Vec<String> {
     let indent = 2 + width + 2;
     let room = surface.width.map_or(usize::MAX, |columns| columns.saturating_sub(indent).max(30));
     let mut titles = title(group.row, room, surface).into_iter();
@@ -148,7 +162,11 @@ fn group_lines(group: &Group<'_>, who: &str, width: usize, surface: &Surface) ->
         lines.push(format!("  {left}  {}", right.unwrap_or_default()).trim_end().to_owned());
     }
     let Row { what, origin, .. } = group.row;
-    let diff = what.text.iter().flat_map(|text| diff::lines(text, &what.title, origin, surface));
+    let model = model.and_then(|model| Some((&model.nodes[0], model.row.what.text.as_ref()?)));
+    let diff = what.text.iter().flat_map(|text| {
+        let short = model.and_then(|(node, its)| diff::compared(text, &clean(&node.0), its, surface));
+        short.unwrap_or_else(|| diff::lines(text, &what.title, origin, surface))
+    });
     lines.extend(diff.map(|line| format!("{}{line}", " ".repeat(indent + 2))));
     lines
 }
@@ -188,7 +206,7 @@ fn verdict(sections: &[Section], plan: &Plan, nodes: &Nodes, surface: &Surface) 
         in_order(&mut who, &nodes.all);
         let names = names(&who, surface);
         let who = if measure_text_width(&names) > 2 * NAMES { count(who.len(), "node") } else { names };
-        line.push_str(&format!("; {} on {who}", surface.paint(Tone::Warn, &what)));
+        line.push_str(&format!("; on {who}: {}", surface.paint(Tone::Warn, &what)));
     }
     if problems > 0 {
         let note = format!("; {} cannot be resolved by skep", count(problems, "error"));

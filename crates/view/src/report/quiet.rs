@@ -1,11 +1,12 @@
 //! Shows only results that the user asked for, errors and final failures. A successful `skep up` prints nothing.
 
+use skep_event::Event;
+
 use super::errors::{Level, findings};
 use super::plain::Line;
 use super::seen::Nodes;
 use super::surface::Surface;
 use super::{plan, stack, summary};
-use crate::event::Event;
 
 /// The lines for an event with `--quiet`.
 pub(super) fn lines(event: &Event, nodes: &Nodes, out: &Surface, err: &Surface) -> Vec<Line> {
@@ -31,10 +32,11 @@ pub(super) fn lines(event: &Event, nodes: &Nodes, out: &Surface, err: &Surface) 
 
 #[cfg(test)]
 mod tests {
+    use skep_plan::cluster::health::Health;
+    use skep_plan::cluster::quorum::Managers;
+    use skep_plan::plan::Plan;
+
     use super::*;
-    use crate::cluster::health::Health;
-    use crate::cluster::quorum::Managers;
-    use crate::plan::Plan;
     use crate::report::plain::{Plain, Streams};
     use crate::report::samples::{
         SharedBuffer, begun, calm_run, eventful_run, finding, no_route, swarm_plan,

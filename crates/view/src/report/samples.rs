@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::sync::{Arc, Mutex};
 
-use crate::cluster::Finding;
-use crate::event::{Event, NodeSummary, Outcome, Summary};
-use crate::host::Fault;
-use crate::inventory::model::{NodeName, Role};
-use crate::plan::swarm::SwarmAction;
-use crate::plan::{Action, Phase, PhaseName, Plan, Step};
-use crate::resource::Progress;
+use skep_agent::host::Fault;
+use skep_agent::resource::Progress;
+use skep_event::{Event, NodeSummary, Outcome, Summary};
+use skep_inventory::model::{NodeName, Role};
+use skep_plan::cluster::Finding;
+use skep_plan::plan::swarm::SwarmAction;
+use skep_plan::plan::{Action, Phase, PhaseName, Plan, Step};
 
 pub(super) fn node_names(names: &[&str]) -> Vec<NodeName> {
     names.iter().map(|name| NodeName::from(*name)).collect()
@@ -81,7 +81,7 @@ pub(super) fn ended(node: &str, outcome: Outcome, changed: usize, ms: u64) -> No
 pub(super) fn begun(number: usize) -> Event {
     Event::Started {
         run: "r1".into(),
-        command: crate::event::Command::Up,
+        command: skep_event::Command::Up,
         version: "0.1.0".into(),
         nodes: nodes(number),
         inventory: "cluster.yml".into(),

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::cluster::{Finding, Obstacles};
-use crate::event::{Command, Event};
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
+use skep_agent::host::Fault;
+use skep_event::{Command, Event};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::{Finding, Obstacles};
 
 /// The nodes of a run.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -23,6 +23,8 @@ pub(super) struct Nodes {
     pub(super) obstacles: Obstacles,
     /// Whether the last thing that happened is a plan with errors.
     is_at_errors: bool,
+    /// The nodes whose failed connection a finding has shown.
+    pub(super) shown: BTreeSet<NodeName>,
 }
 
 /// What a run brings about.
@@ -76,6 +78,13 @@ impl Nodes {
             Event::StepStarted { .. } => self.is_at_errors = false,
             _ => {}
         }
+    }
+
+    pub(super) fn note_shown(&mut self, findings: &[Finding]) {
+        let is_shown = |(node, fault): &(&NodeName, &Fault)| {
+            findings.iter().any(|it| it.nodes.contains(node) && it.message.contains(&fault.to_string()))
+        };
+        self.shown = self.unreachable.iter().filter(is_shown).map(|(node, _)| node.clone()).collect();
     }
 
     /// The failed connections that are shown before the plan, because its errors may follow from them.

@@ -3,20 +3,20 @@
 use std::collections::BTreeMap;
 
 use console::measure_text_width;
+use skep_agent::resource::Progress;
+use skep_base::words::{count, list};
+use skep_inventory::model::NodeName;
+use skep_plan::plan::volumes::rights;
+use skep_stack::compare::Change;
+use skep_stack::health::Condition;
+use skep_stack::image::Image;
+use skep_stack::plan::{ServiceAction, ServicePlan, StackPlan};
+use skep_stack::plugins::Plugin;
 
 use super::diff;
 use super::errors::{Level, findings};
 use super::surface::{Surface, Tone};
 use super::text::{clean, duration, pad};
-use crate::inventory::model::NodeName;
-use crate::plan::volumes::rights;
-use crate::resource::Progress;
-use crate::stack::compare::Change;
-use crate::stack::health::Condition;
-use crate::stack::image::Image;
-use crate::stack::plan::{ServiceAction, ServicePlan, StackPlan};
-use crate::stack::plugins::Plugin;
-use crate::words::{count, list};
 
 /// Digits of an image's digest that are shown.
 const DIGITS: usize = 12;
@@ -217,10 +217,11 @@ pub(super) fn addresses(services: &BTreeMap<String, Vec<String>>, surface: &Surf
 
 #[cfg(test)]
 mod tests {
+    use skep_agent::resource::TextChange;
+    use skep_plan::cluster::Finding;
+    use skep_stack::plan::{Folder, NewFile};
+
     use super::*;
-    use crate::cluster::Finding;
-    use crate::resource::TextChange;
-    use crate::stack::plan::{Folder, NewFile};
 
     fn service(
         name: &str,
@@ -242,7 +243,7 @@ mod tests {
         let (before, after) = (digest("a"), digest("b"));
         let plan = StackPlan {
             interruptions: Vec::new(),
-            images: vec![crate::stack::plan::NewImage {
+            images: vec![skep_stack::plan::NewImage {
                 image: format!("nginx:1@sha256:{}", "4c".repeat(32)),
                 nodes: vec!["n1".into(), "n2".into()],
                 shared: true,

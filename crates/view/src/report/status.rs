@@ -7,19 +7,20 @@ use std::net::Ipv4Addr;
 
 use boxes::Item;
 use serde::{Deserialize, Serialize};
+use skep_agent::host::Fault;
+use skep_base::words::{count, needed, size};
+use skep_inventory::model::{NodeName, Role};
+use skep_plan::cluster::Obstacle;
+use skep_plan::cluster::health::{Health, Missing, NodeHealth, NodeRef};
+use skep_plan::cluster::{Finding, NODE_LABEL};
+use skep_stack::health::{Condition, ServiceHealth};
+use skep_watch::usage::{NodeUsage, Portion};
+use skep_watch::{Look, ProblemKind, Subject};
 
 use super::errors::{Level, findings};
 use super::surface::{Surface, Tone};
 use super::table::{Cell, Table};
 use super::text::clean;
-use crate::cluster::Obstacle;
-use crate::cluster::health::{Health, Missing, NodeHealth, NodeRef};
-use crate::cluster::{Finding, NODE_LABEL};
-use crate::host::Fault;
-use crate::inventory::model::{NodeName, Role};
-use crate::stack::health::{Condition, ServiceHealth};
-use crate::watch::usage::{NodeUsage, Portion};
-use crate::words::{count, size};
 
 /// Version of [`Status`]'s JSON form. Raise it when an old reader would misread a new status.
 pub const STATUS_VERSION: u32 = 1;
@@ -75,7 +76,6 @@ impl Status {
     }
 
     /// The status without the findings that only repeat the fault of a host with an obstacle.
-    #[doc(hidden)]
     pub fn without_repetitions(&self) -> Self {
         let is_blocked = |node: &NodeName| self.obstacles.contains_key(node);
         let is_nothing_known =
@@ -89,10 +89,31 @@ impl Status {
             ..self.clone()
         }
     }
+
+    /// One error for each member that is down and does not answer: with the cause, and with what the swarm risks.
+    pub fn by_cause(mut self, look: &Look) -> Self {
+        let mut take = |kind: ProblemKind, subject: Subject| {
+            let problem = look.problems.iter().find(|it| it.kind == kind && it.subject == subject)?;
+            let at = self.findings.iter().position(|finding| *finding == problem.finding)?;
+            Some(self.findings.remove(at))
+        };
+        let mut merged = Vec::new();
+        for (node, fault) in self.unreachable.iter().filter(|(node, _)| !self.obstacles.contains_key(*node)) {
+            let Some(down) = take(ProblemKind::NodeDown, Subject::Node(node.clone())) else { continue };
+            let is_manager = self.health.member(node).is_some_and(|member| member.role == Role::Manager);
+            let risk = is_manager.then(|| take(ProblemKind::NoSpareManager, Subject::Swarm)).flatten();
+            let lines =
+                [down.message.clone(), fault.to_string()].into_iter().chain(risk.map(|it| it.message));
+            let help = fault.help.clone().unwrap_or_else(|| down.help());
+            merged.push(Finding::of(node, Vec::from_iter(lines).join("\n"), help));
+        }
+        self.findings.splice(..0, merged);
+        self
+    }
 }
 
-/// The drawing, the table of all members, and the findings. The reason why a host was not reached is in the run's
-/// summary, as for every command.
+/// The drawing, the table of all members, and the findings. If no finding says why a host was not reached, the run's
+/// summary does, as for every command.
 pub fn status(status: &Status, surface: &Surface) -> String {
     let mut blocks = vec![headline(status, surface)];
     blocks.extend(boxes::draw(&groups(&status.health, surface), surface));
@@ -133,8 +154,8 @@ pub(super) fn prospect(Status { health, obstacles, .. }: &Status) -> (Tone, Stri
         return (Tone::Bad, why.to_owned());
     }
     if health.leader.is_none() || reachable < health.quorum {
-        let needed = health.quorum;
-        return (Tone::Bad, format!("no quorum: {reachable} of {total} answer, {needed} are needed"));
+        let needed = needed(health.quorum);
+        return (Tone::Bad, format!("no quorum: {reachable} of {total} answer, {needed}"));
     }
     let more = if reachable < total { "more " } else { "" };
     match health.tolerance {
@@ -236,7 +257,7 @@ fn table(Status { health, usage, .. }: &Status) -> Table<'static> {
 fn floating(status: &Status) -> String {
     let lines = status.floating.iter().map(|(address, holders)| match holders.as_slice() {
         [] => format!("{address} is on none of the nodes that answer"),
-        holders => format!("{address} is on {}", clean(&crate::words::list(holders))),
+        holders => format!("{address} is on {}", clean(&skep_base::words::list(holders))),
     });
     lines.collect::<Vec<_>>().join("\n")
 }
@@ -281,7 +302,7 @@ fn labels(node: &NodeHealth) -> String {
     let own = node
         .labels
         .iter()
-        .filter(|(key, _)| *key != NODE_LABEL && !key.starts_with(crate::inventory::hardware::LABEL));
+        .filter(|(key, _)| *key != NODE_LABEL && !key.starts_with(skep_inventory::hardware::LABEL));
     own.map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" ")
 }
 

@@ -1,16 +1,17 @@
 //! How a run ended: the nodes, then the failures with their fixes, then the commands to run next.
 
+use skep_agent::host::Fault;
+use skep_base::words::count;
+use skep_event::{NodeSummary, Outcome, Summary};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Obstacles;
+use skep_plan::plan::{CONTROLLER, PhaseName};
+
 use super::errors::{Level, fault_as};
 use super::seen::Nodes;
 use super::surface::{Surface, Tone};
 use super::table::{Cell, Table};
 use super::text::{clean, duration};
-use crate::cluster::Obstacles;
-use crate::event::{NodeSummary, Outcome, Summary};
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::plan::{CONTROLLER, PhaseName};
-use crate::words::count;
 
 /// If there are more nodes than this, those with nothing to do are only counted.
 const QUIET_NODES: usize = 10;
@@ -128,7 +129,11 @@ pub(super) fn failures(summary: &Summary, nodes: &Nodes, surface: &Surface) -> V
         _ => None,
     });
     let level = if summary.exit_code == 0 { Level::Warning } else { Level::Error };
-    fold(level, faults.filter(|(node, fault)| shown.get(node) != Some(fault)), surface)
+    fold(
+        level,
+        faults.filter(|(node, fault)| shown.get(node) != Some(fault) && !nodes.shown.contains(node)),
+        surface,
+    )
 }
 
 /// The failures to show before a plan.

@@ -10,8 +10,7 @@ use std::sync::Mutex;
 
 use console::measure_text_width;
 use indicatif::TermLike;
-
-use crate::host::locked;
+use skep_agent::host::locked;
 
 /// Returns the columns and rows of a terminal.
 type Size = fn() -> (u16, u16);

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use console::measure_text_width;
+use skep_agent::mask::masked;
+use skep_inventory::model::NodeName;
 
 use super::surface::Surface;
-use crate::inventory::model::NodeName;
-use crate::mask::masked;
 
 /// Returns the text as one line that is safe to print: without escape sequences, control characters and marks that
 /// change the writing direction. Secrets are masked.
@@ -27,7 +27,6 @@ pub(super) fn clean_lines(text: &str) -> Vec<String> {
 }
 
 /// The line without escape sequences, control characters and invisible marks. Spaces stay unchanged.
-#[doc(hidden)]
 pub fn printable(line: &str) -> String {
     let without_escapes = anstream::adapter::strip_str(line).to_string();
     without_escapes.chars().filter(|c| !c.is_control() && !is_invisible(*c)).collect()

@@ -5,16 +5,14 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use skep_agent::host::locked;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::sleep;
-
-use crate::host::locked;
 
 const CONNECTIONS: usize = 256;
 const CONNECTIONS_OF_ONE: usize = 64;
 
 /// Runs `converse` for each connection in a task of its own, with the client's address. Never returns.
-#[doc(hidden)]
 pub async fn accept<F>(socket: TcpListener, converse: impl Fn(TcpStream, IpAddr) -> F)
 where
     F: Future<Output = ()> + Send + 'static,

@@ -8,10 +8,10 @@ use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use jiff::Timestamp;
 use ring::hmac::{self, HMAC_SHA256, Key};
 use secrecy::{ExposeSecret, SecretString};
+use skep_agent::host::hex;
 use tokio::sync::Mutex;
 
 use super::token::is_same;
-use crate::host::hex;
 
 const COOKIE: &str = "skep_login";
 /// How long a login lasts after the last request, in seconds.

@@ -6,14 +6,14 @@ use std::time::Duration;
 use futures_util::{Stream, StreamExt, stream};
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use skep_agent::host::locked;
+use skep_watch::details::LogLine;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 
 use super::{Feed, LogRequest};
-use crate::host::locked;
 use crate::report::Overview;
 use crate::report::live_page::{Content, log_line, log_text};
-use crate::watch::details::LogLine;
 
 const MOST_STREAMS: usize = 50;
 /// The longest silence. Proxies end a silent stream, and the script takes one for broken.

@@ -5,8 +5,7 @@ use std::net::SocketAddr;
 use ring::hmac::{self, HMAC_SHA256, Key};
 use ring::rand::{SecureRandom, SystemRandom};
 use secrecy::{ExposeSecret, SecretString};
-
-use crate::host::hex;
+use skep_agent::host::hex;
 
 /// 256 random bits. They are the path of the page, and not a cookie, because browsers send cookies to all ports.
 #[derive(Debug, Clone)]

@@ -4,9 +4,9 @@ use std::ops::Range;
 
 use jiff::Timestamp;
 use serde_json::json;
-use skep_stack::watch::details::LogLine;
 use skep_view::report::Overview;
 use skep_view::web::{Access, LogRequest, Token};
+use skep_watch::details::LogLine;
 
 use crate::browser::Browser;
 use crate::live_page::{HASH, house};
@@ -127,7 +127,7 @@ fn turns_grey_without_news(browser: &mut Browser, server: &Server) {
     browser.wait_until(&format!("{is_grey} && document.title === 'No news · home'"));
     assert_eq!(
         browser.evaluate("text('#stale')"),
-        "Last seen 2 Jan 2026, 14:03. skep has not finished another look."
+        "Last seen 2 Jan 2026, 14:03. skep has not finished another check."
     );
     browser.screenshot("stale");
     // A look from the future stays fresh however slow this computer is.

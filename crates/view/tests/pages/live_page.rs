@@ -169,3 +169,12 @@ fn nothing_about_the_cluster_is_sent_before_a_login() {
     assert_has(&server.send("GET /?update", &headers, "").whole(), &["HTTP/1.1 200", "web_app"]);
     assert_has(&server.send("DELETE /", &headers, "").whole(), &["HTTP/1.1 405"]);
 }
+
+#[test]
+fn errors_stand_above_warnings() {
+    let mut overview = troubled();
+    overview.problems.reverse();
+    let content = Content::of(&overview).document(ago(0));
+    let (error, warning) = (content.rfind("card problem error"), content.find("card problem warning"));
+    assert!(error.unwrap() < warning.unwrap());
+}

@@ -8,13 +8,13 @@ use skep_inventory::model::{NodeName, Role};
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::health::{Health, Missing, NodeHealth, NodeRef};
 use skep_plan::cluster::quorum::Managers;
-use skep_stack::stack::health::{Condition, ServiceHealth};
-use skep_stack::watch::details::{
+use skep_stack::health::{Condition, ServiceHealth};
+use skep_view::report::{Overview, Status};
+use skep_watch::details::{
     DatedProblem, Deployment, NodeDetails, Point, ServiceDetails, TaskDetails, Watcher, WatcherNote,
 };
-use skep_stack::watch::usage::{Disk, NodeUsage, Portion};
-use skep_stack::watch::{Problem, ProblemKind, Subject};
-use skep_view::report::{Overview, Status};
+use skep_watch::usage::{Disk, NodeUsage, Portion};
+use skep_watch::{Problem, ProblemKind, Subject};
 
 /// Markup, quotes, an escape sequence and a mark of writing direction.
 pub(crate) const MARKUP: &str = "\"'><img src=x onerror=window.isOwned=1></script>\u{1b}[31m\u{202e}`<u>`";

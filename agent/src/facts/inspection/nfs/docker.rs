@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use skep_docker::{ContainerFile, VolumeFile};
 
 use super::super::path::{End, follow};
 use super::is_nfs;
-use crate::docker::{ContainerFile, VolumeFile};
 use crate::facts::read::names_in;
 use crate::host::mounts::Row;
 use crate::host::{Host, engine_data, text};

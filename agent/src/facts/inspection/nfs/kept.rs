@@ -6,10 +6,10 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use skep_docker::ContainerFile;
 
 use super::super::path::{End, follow};
 use super::{docker, is_nfs};
-use crate::docker::ContainerFile;
 use crate::facts::read::mount_table;
 use crate::host::Host;
 use crate::host::mounts::{Row, covering};

@@ -63,7 +63,7 @@ fn whether_it_comes_back() {
 fn whether_it_waits_for_its_shares() {
     let mounting = || {
         cluster().inventory(|inventory| {
-            inventory.shares.push(crate::inventory::model::Share {
+            inventory.shares.push(skep_inventory::model::Share {
                 keeps_owner: false,
                 keeps_mode: false,
                 elsewhere: None,
@@ -73,9 +73,9 @@ fn whether_it_waits_for_its_shares() {
                 path: "/srv".into(),
                 clients: vec!["192.168.2.0/24".into()],
                 options: Vec::new(),
-                owner: crate::inventory::model::Owner { uid: 0, gid: 0 },
+                owner: skep_inventory::model::Owner { uid: 0, gid: 0 },
                 mode: 0o755,
-                mount: Some(crate::inventory::model::ShareMount {
+                mount: Some(skep_inventory::model::ShareMount {
                     at: "/mnt/shared".into(),
                     on: vec!["n2".into()],
                     options: Vec::new(),

@@ -1,8 +1,9 @@
 //! Results of `--deep`.
 
+use skep_agent::wire::exercise::{Exercised, Step};
+
 use super::*;
 use crate::deep::STRANGER;
-use crate::wire::exercise::{Exercised, Step};
 
 /// All steps succeeded, and the file belongs to the user that the server maps all others to.
 fn well(user: u32) -> Exercised {

@@ -1,7 +1,8 @@
 //! Docker's NFS volumes, and containers that fail on a share.
 
+use skep_agent::facts::inspection::nfs::docker::{Failed, Volume};
+
 use super::*;
-use crate::facts::inspection::nfs::docker::{Failed, Volume};
 
 fn volume(name: &str, fstype: &str, options: &str) -> Volume {
     let device = if fstype.is_empty() { "" } else { ":/srv/web" };

@@ -1,10 +1,11 @@
+use skep_agent::facts::port_holders::Program;
+use skep_agent::wire::reach::Datagram;
+use skep_inventory::model::{Owner, Position, Share, ShareMount};
+use skep_world::{World, ip};
+
 use super::*;
 use crate::Protocol::{Tcp as T, Udp as U};
 use crate::TryResult::{Blocked, Open, Untried};
-use crate::facts::port_holders::Program;
-use crate::inventory::model::{Owner, Position, Share, ShareMount};
-use crate::wire::reach::Datagram;
-use crate::world::{World, ip};
 
 fn inventory() -> Inventory {
     World::new("home").manager("n1").worker("n2").worker("n3").inventory

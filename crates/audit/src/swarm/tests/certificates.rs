@@ -1,8 +1,9 @@
 //! The age of certificates, and their owners.
 
+use skep_agent::facts::engine::Trust;
+use skep_agent::facts::inspection::engine::Pem;
+
 use super::*;
-use crate::facts::engine::Trust;
-use crate::facts::inspection::engine::Pem;
 
 const NODE_PEM: &str = include_str!("../../../../../tests/fixtures/audit/swarm-node.crt");
 const ROOT_PEM: &str = include_str!("../../../../../tests/fixtures/audit/swarm-root-ca.crt");
@@ -10,11 +11,11 @@ const DAY_MS: i64 = 24 * 3600 * 1000;
 
 /// A swarm of one node with the certificate of the fixture, so many days after the certificate begins.
 fn aged(days: i64, pem: &str) -> Audited {
-    let certificate = crate::cluster::certificate::Certificate::parse(NODE_PEM).expect("a certificate");
+    let certificate = skep_plan::cluster::certificate::Certificate::parse(NODE_PEM).expect("a certificate");
     let mut world =
         World::new("home").manager("n1").swarm("ours", Some("home"), &[("n1", Manager)]).options(|cluster| {
             for node in cluster.nodes.iter_mut().flatten() {
-                node.id = crate::cluster::certificate::Certificate::parse(NODE_PEM)
+                node.id = skep_plan::cluster::certificate::Certificate::parse(NODE_PEM)
                     .expect("a certificate")
                     .common_name;
             }
@@ -96,7 +97,7 @@ fn what_a_dead_certificate_needs() {
 
 #[test]
 fn whose_certificates_are() {
-    let seen = |change: &dyn Fn(&mut crate::facts::engine::Running)| {
+    let seen = |change: &dyn Fn(&mut skep_agent::facts::engine::Running)| {
         aged(10, NODE_PEM).facts("n1", |facts| {
             if let Engine::Running(running) = &mut facts.engine {
                 change(running);

@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use serde_json::Value;
+use skep_agent::backup::places::{PROGRAM, SWARM_FILE, repository_parts};
+use skep_agent::backup::stored::{Answer, Question};
+use skep_agent::backup::{State, restic_cause, restic_fault};
+use skep_agent::host::Fault;
+use skep_base::words::shell_word;
+use skep_inventory::model::NodeName;
 use tokio::time::timeout;
 
 use super::MOST_PRINTED;
-use crate::backup::places::{PROGRAM, SWARM_FILE, repository_parts};
-use crate::backup::stored::{Answer, Question};
-use crate::backup::{State, restic_cause, restic_fault};
 use crate::fleet::HostSession;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::words::shell_word;
 
 /// What a node knew about its backups when it last wrote to its repository.
 ///

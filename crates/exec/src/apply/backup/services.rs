@@ -3,17 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use skep_agent::backup::folders::label_key;
+use skep_agent::host::Fault;
+use skep_agent::resource::Progress;
+use skep_inventory::model::NodeName;
+use skep_stack::pins;
+use skep_volumes::{Start, StartWatch};
 use tokio::time::sleep;
 
 use crate::apply::Executor;
 use crate::apply::engine_steps::StepError;
 use crate::apply::stack::{Manager, START_LIMIT};
-use crate::backup::folders::label_key;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::resource::Progress;
-use crate::stack::pins;
-use crate::volumes::{Start, StartWatch};
 
 impl Executor<'_> {
     pub(super) async fn label_volumes(
@@ -73,7 +73,9 @@ impl Executor<'_> {
             match (watch.look(&observed, begun.elapsed()), observed.service(service)) {
                 (Start::Runs, _) | (_, None) => return Ok(()),
                 (Start::Fails(cause), _) => return Err(fault(&cause).into()),
-                (Start::NeedsRestart, Some(running)) => drop(manager.force(running).await?),
+                (Start::NeedsRestart, Some(running)) => {
+                    drop(manager.force(skep_docker::Service(running)).await?)
+                }
                 (Start::Waits(_), _) if self.stop.is_asked() => {
                     let fault = Fault::new(service, "skep was stopped while it waited for this service");
                     return Err(fault

@@ -6,21 +6,21 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use skep_agent::facts::Facts;
+use skep_agent::host::Fault;
+use skep_agent::resource::{Change, Key, Observed, Receipt, Resource, directory};
+use skep_agent::wire::{Answer, Body, LockOwner, Outcome, Reply, Request, frame, hello};
+use skep_event::{Event, Sink};
+use skep_plan::plan::{Action, Phase, PhaseName, Plan, Step};
+use skep_ssh::ExecError;
 use tokio::io::{AsyncWriteExt, BufReader, DuplexStream, duplex, split};
 
 use crate::apply::{Account, ExecuteOptions, Sessions, Stop, execute_steps};
 use crate::download::{Downloads, Mode};
-use crate::event::{Event, Sink};
-use crate::facts::Facts;
 use crate::fleet::{
     Agents, Channel, Elevation, Exit, HostSession, Keep, LogIn, Passwords, Privilege, Refusal, Remote,
     Status, frames,
 };
-use crate::host::Fault;
-use crate::plan::{Action, Phase, PhaseName, Plan, Step};
-use crate::resource::{Change, Key, Observed, Receipt, Resource, directory};
-use crate::ssh::ExecError;
-use crate::wire::{Answer, Body, LockOwner, Outcome, Reply, Request, frame, hello};
 
 /// The next request and its answer. Without an answer, the connection breaks.
 type Turn = (&'static str, Option<Answer>);
@@ -186,7 +186,7 @@ async fn run(script: Vec<Turn>, steps: usize, stop: &Stop) -> Ran {
     let phase = Phase { name: PhaseName::Exports, steps: vec![step; steps] };
     let plan = Plan::new(vec![phase]);
     let sessions = Sessions::from([("n1".into(), session)]);
-    let inventory = crate::world::World::new("home").inventory;
+    let inventory = skep_world::World::new("home").inventory;
     let means = ExecuteOptions {
         sessions: &sessions,
         swarm: None,

@@ -7,22 +7,22 @@ use std::path::{Path, PathBuf};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use secrecy::ExposeSecret;
-
-use super::program::{Glibc, Programs};
-use crate::encoding;
-use crate::fleet::Agents;
-use crate::host::{Fault, hex};
-use crate::inventory::SecretSource;
-use crate::inventory::model::{Inventory, NodeName};
-use crate::inventory::notify::Unresolved;
-use crate::inventory::serve::Serve;
-use crate::inventory::serve::keys::{age_keys, git_login};
-use crate::plan::serve::WantedFile::{self, Absent, Kept, NotHere, Sent};
-use crate::plan::serve::{
+use skep_agent::host::{Fault, hex};
+use skep_agent::resource::file::sha256;
+use skep_base::encoding;
+use skep_inventory::SecretSource;
+use skep_inventory::model::{Inventory, NodeName};
+use skep_inventory::notify::Unresolved;
+use skep_inventory::serve::Serve;
+use skep_inventory::serve::keys::{age_keys, git_login};
+use skep_plan::plan::serve::WantedFile::{self, Absent, Kept, NotHere, Sent};
+use skep_plan::plan::serve::{
     Content, GIVEN_FILES, HOST_KEYS, Installed, KnownNode, NODES_FILE, NOTIFY_FILE, PAGE_PASSWORD,
     PAGE_PROXY_SECRET, Rights, Settings, UNIT, WantedFiles, unit_text,
 };
-use crate::resource::file::sha256;
+
+use super::program::{Glibc, Programs};
+use crate::fleet::Agents;
 
 /// The cost of the hash of the page's password: log N, r and p. Checking a password takes 8 MB on the manager.
 const COST: (u8, u32, u32) = (13, 8, 4);
@@ -35,7 +35,6 @@ pub struct FileSources<'a> {
     folder: Option<&'a Path>,
     programs: Programs<'a>,
     /// The C library of each serving node that has said it.
-    #[doc(hidden)]
     pub libraries: BTreeMap<NodeName, Glibc>,
     agents: Option<BTreeMap<String, Content>>,
     shared: Option<Result<WantedFiles, Fault>>,
@@ -128,7 +127,7 @@ fn key<T: Into<Vec<u8>>>(
 ) -> Result<WantedFile, Fault> {
     let Some(path) = path else { return Ok(Absent) };
     let fault = |cause: String| Fault::new(path.display(), cause);
-    match crate::user_file::read(path) {
+    match skep_base::user_file::read(path) {
         Ok(bytes) => convert(bytes).map(sent).map_err(fault),
         Err(error) => unread(path, &error),
     }
@@ -144,7 +143,7 @@ fn given(inventory: &Inventory, serve: &Serve) -> Result<WantedFile, Fault> {
     let mut contents = BTreeMap::new();
     for name in &serve.files {
         let path = inventory.path.with_file_name("").join(name);
-        match crate::user_file::read(&path) {
+        match skep_base::user_file::read(&path) {
             Ok(bytes) => drop(contents.insert(name, STANDARD.encode(bytes))),
             Err(error) => return unread(&path, &error),
         }

@@ -9,21 +9,19 @@ use std::path::{Path, PathBuf};
 use elf::ElfBytes;
 use elf::abi::VER_FLG_WEAK;
 use elf::endian::AnyEndian;
+use skep_agent::host::Fault;
+use skep_inventory::model::NodeName;
+use skep_plan::plan::serve::Content;
 
 use crate::fleet::HostSession;
 use crate::fleet::this_computer::IS_LINUX;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::plan::serve::Content;
 
 /// A version of the C library.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
 pub struct Glibc(u32, u32);
 
 impl Glibc {
     /// The version of a host. None if the host does not say it.
-    #[doc(hidden)]
     pub async fn of(session: &HostSession) -> Option<Self> {
         let printed = session.output_of("getconf GNU_LIBC_VERSION", 100).await.ok()?;
         Self::parse(String::from_utf8_lossy(&printed).trim().strip_prefix("glibc ")?)
@@ -51,7 +49,6 @@ impl fmt::Display for Glibc {
 }
 
 /// The builds of skep on this computer. Each is read once, however many nodes get it.
-#[doc(hidden)]
 pub struct Programs<'a> {
     /// The folder in which the user keeps programs for other architectures.
     folder: Option<&'a Path>,
@@ -59,13 +56,12 @@ pub struct Programs<'a> {
 }
 
 impl<'a> Programs<'a> {
-    #[doc(hidden)]
+    /// Searches in `folder` first, if the user has named one.
     pub fn new(folder: Option<&'a Path>) -> Self {
         Self { folder, read: BTreeMap::new() }
     }
 
     /// The first build that starts on a node with this architecture and this C library.
-    #[doc(hidden)]
     pub fn for_node(&mut self, node: &NodeName, machine: &str, has: Option<Glibc>) -> Result<Content, Fault> {
         // macOS names the link by which a program was started, for example that of Homebrew.
         let own = std::env::current_exe().and_then(fs::canonicalize);

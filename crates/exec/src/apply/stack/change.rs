@@ -6,16 +6,16 @@ use futures_util::future::try_join_all;
 use secrecy::SecretString;
 use serde_json::Value;
 use skep_agent::server::task_files::{COMMAND, TaskFiles};
+use skep_docker::{Service, name};
+use skep_engine::Error;
+use skep_gate::{Checked, StackChange};
+use skep_inventory::model::NodeName;
+use skep_stack::convert::Stack;
+use skep_stack::login::Logins;
+use skep_stack::plan::{Planned, Versions, of_stack};
 
 use super::{Contents, Deploy, Manager, Waiting};
-use crate::docker::{Service, name};
-use crate::engine::Error;
 use crate::fleet::agent_commands::AgentCommands;
-use crate::gate::{Checked, StackChange};
-use crate::inventory::model::NodeName;
-use crate::stack::convert::Stack;
-use crate::stack::login::Logins;
-use crate::stack::plan::{Planned, Versions, of_stack};
 
 /// What the tasks of services have stored on these nodes. Leaves out nodes that do not answer.
 pub async fn task_files(
@@ -32,9 +32,13 @@ pub async fn task_files(
 
 /// The nodes must have their images already.
 pub struct StackExecutor<'a> {
+    /// Gets the changes.
     pub manager: &'a Manager,
+    /// Pull the images and hand addresses over.
     pub nodes: &'a dyn AgentCommands,
+    /// What the gate has allowed.
     pub change: &'a Checked<StackChange>,
+    /// How long to wait for the new tasks, and where to report.
     pub waiting: Waiting<'a>,
 }
 
@@ -69,7 +73,7 @@ impl StackExecutor<'_> {
     /// The same with the swarm's own rollback, unless the gate has added a pin to the previous specification.
     pub async fn roll_back(&self) -> Result<bool, Error> {
         self.send_all(async |running, spec| match Service(running).previous() {
-            Some(previous) if previous.0 == spec => self.manager.send_back(running).await,
+            Some(previous) if previous.0 == spec => self.manager.send_back(Service(running)).await,
             _ => self.manager.send(Some(running), spec.clone(), None).await,
         })
         .await
@@ -108,7 +112,7 @@ impl StackExecutor<'_> {
             ties.iter().flat_map(|tie| &tie.services).any(|service| service == name(running))
         });
         for running in &tied {
-            self.manager.unchanged(running).await?;
+            self.manager.unchanged(Service(running)).await?;
         }
         for label in &planned.shown.labels {
             self.manager.label_here(&label.node_id, std::slice::from_ref(&label.volume)).await?;

@@ -4,18 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use serde_json::Value;
+use skep_docker::{ConfigKind, EditSpec, Service};
+use skep_engine::Error;
+use skep_stack::converge::Sent;
+use skep_stack::convert::Stack;
+use skep_stack::health::Condition;
+use skep_stack::image::Image;
+use skep_stack::login::Logins;
+use skep_stack::plan::{Planned, ServiceChange, Versions};
+use skep_stack::tasks::name;
 
 use super::wait::{Waiting, Watch};
 use super::{Contents, Manager};
-use crate::docker::{ConfigKind, EditSpec, Service};
-use crate::engine::Error;
-use crate::stack::converge::Sent;
-use crate::stack::convert::Stack;
-use crate::stack::health::Condition;
-use crate::stack::image::Image;
-use crate::stack::login::Logins;
-use crate::stack::plan::{Planned, ServiceChange, Versions};
-use crate::stack::tasks::name;
 
 /// What a deployment needs in addition to the manager.
 pub struct Deploy<'a> {
@@ -56,7 +56,7 @@ pub(super) async fn deploy(
         .iter()
         .partition(|old| stop_first.contains(name(old)) || work.iter().any(|work| work.needs_a_port_of(old)));
     for service in &first {
-        manager.delete_service(service).await?;
+        manager.delete_service(Service(service)).await?;
     }
     first.retain(|old| stop_first.contains(name(old)));
     if !first.is_empty() {
@@ -66,7 +66,7 @@ pub(super) async fn deploy(
     let rollout = Rollout { manager, deploy, ids, unsent: work.clone(), watch };
     let went_well = rollout.run().await?;
     for service in last.into_iter().filter(|_| !deploy.waiting.stop.is_asked()) {
-        manager.delete_service(service).await?;
+        manager.delete_service(Service(service)).await?;
     }
     Ok(went_well)
 }
@@ -165,7 +165,7 @@ impl Rollout<'_> {
         }
         let mut running = work.running.as_ref();
         if let Some(old) = running.take_if(|_| work.replace) {
-            self.manager.delete_service(old).await?;
+            self.manager.delete_service(Service(old)).await?;
             // Whatever the old tasks do, the service must not stay deleted.
             let _ = self.manager.await_no_tasks(&[old]).await;
         }

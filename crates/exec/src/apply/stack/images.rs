@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
 use serde_json::Value;
+use skep_docker::{Distribution, Platform, Service};
+use skep_stack::convert::Stack;
+use skep_stack::image::{Image, has_image};
+use skep_stack::login::Logins;
+use skep_stack::plan::{ImageSource, Images, Observed, Resolved};
 
 use super::Manager;
-use crate::docker::{Distribution, Platform, Service};
-use crate::stack::convert::Stack;
-use crate::stack::image::{Image, has_image};
-use crate::stack::login::Logins;
-use crate::stack::plan::{ImageSource, Images, Observed, Resolved};
 
 /// How many registries are asked at the same time.
 const RELAYS: usize = 4;
@@ -29,7 +29,7 @@ pub enum Resolve {
 
 /// The images of a stack to ask about.
 pub fn to_resolve<'s>(stack: &'s Stack, observed: &Observed, resolve: Resolve) -> BTreeSet<&'s str> {
-    let is_known = |service: &&crate::stack::convert::Service| {
+    let is_known = |service: &&skep_stack::convert::Service| {
         let running = observed.service(&service.name);
         running.is_some_and(|running| has_image(Service(running).spec(), &service.image))
     };
@@ -61,7 +61,7 @@ pub async fn images(manager: &Manager, asked: &[&str], logins: &Logins) -> Image
 ///
 /// # Errors
 /// Returns why there is no answer.
-pub async fn image(api: &crate::engine::Api, image: &str, logins: &Logins) -> Result<Resolved, String> {
+pub async fn image(api: &skep_engine::Api, image: &str, logins: &Logins) -> Result<Resolved, String> {
     let name = Image::read(image);
     let login = logins.to(&name.registry);
     let answer = api.image(&name.familiar(), login.as_ref()).await;

@@ -6,10 +6,10 @@ use std::time::Duration;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use jiff::Timestamp;
+use skep_engine::{Api, Error, take_frame};
 use tokio::time::timeout;
 
 use super::Manager;
-use crate::engine::{Api, Error, take_frame};
 
 /// How many of its last lines are shown for a task that failed.
 const LAST: usize = 5;
@@ -106,7 +106,7 @@ fn masked_line(text: &str, secrets: &[&str]) -> String {
         secrets.iter().flat_map(|secret| secret.lines()).map(str::trim).filter(|it| it.len() > 5).collect();
     known.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
     let plain = console::strip_ansi_codes(text).into_owned();
-    crate::mask::masked_output(&known.iter().fold(plain, |line, secret| line.replace(secret, "***")))
+    skep_agent::mask::masked_output(&known.iter().fold(plain, |line, secret| line.replace(secret, "***")))
 }
 
 impl Manager {

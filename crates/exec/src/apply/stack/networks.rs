@@ -3,12 +3,12 @@
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use skep_docker::Network;
+use skep_engine::{Error, query};
+use skep_stack::networks::unallocated;
 use tokio::time::sleep;
 
 use super::Manager;
-use crate::docker::Network;
-use crate::engine::{Error, query};
-use crate::stack::networks::unallocated;
 
 const DOING: &str = "make a network";
 
@@ -21,7 +21,6 @@ const ALLOCATION: Duration = Duration::from_secs(5);
 impl Manager {
     /// Makes a network, and waits until it has addresses. One that gets none is removed again, because it cannot be
     /// corrected.
-    #[doc(hidden)]
     pub async fn make_network(&self, spec: &Value) -> Result<(), Error> {
         let (made, begun) = (self.create_network(spec).await?, Instant::now());
         let id = Network(&made).id();

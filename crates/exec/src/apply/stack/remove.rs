@@ -3,15 +3,14 @@
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use skep_docker::{ConfigKind, Service, Spec, Task, id};
+use skep_engine::{Error, query};
+use skep_event::{Event, Sink};
+use skep_stack::plan::{Observed, of_stack};
+use skep_stack::tasks::name;
 use tokio::time::sleep;
 
 use super::Manager;
-use crate::docker::{ConfigKind, Service, Spec, Task, id};
-
-use crate::engine::{Error, query};
-use crate::event::{Event, Sink};
-use crate::stack::plan::{Observed, of_stack};
-use crate::stack::tasks::name;
 
 /// How long tasks may take to stop, in addition to their `stop_grace_period`.
 const STOPPING: Duration = Duration::from_secs(120);
@@ -27,7 +26,7 @@ pub(super) async fn remove(
     let services: Vec<_> = of_stack(&observed.services, stack).collect();
     for service in &services {
         sink(Event::ServiceStarted { service: name(service).to_owned() });
-        manager.delete_service(service).await?;
+        manager.delete_service(Service(service)).await?;
     }
     manager.await_no_tasks(&services).await?;
     for service in services {
@@ -63,8 +62,8 @@ pub async fn clean(manager: &Manager, stack: &str, observed: &Observed) {
 }
 
 impl Manager {
-    pub(super) async fn delete_service(&self, service: &Value) -> Result<(), Error> {
-        self.api.delete("remove a service", &format!("/services/{}", id(service))).await
+    pub(super) async fn delete_service(&self, service: Service<'_>) -> Result<(), Error> {
+        self.api.delete("remove a service", &format!("/services/{}", service.id())).await
     }
 
     /// Waits until the tasks of removed services have stopped. Those of jobs and of nodes that are down stay on record.

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use secrecy::SecretString;
 use serde_json::Value;
+use skep_docker::{EditSpec, Service};
+use skep_engine::Error;
+use skep_stack::converge::Sent;
 use tokio::time::sleep;
 
 use super::Manager;
 use super::wait::{Waiting, Watch};
-use crate::docker::{EditSpec, Service, id};
-use crate::engine::Error;
-use crate::stack::converge::Sent;
 
 /// How often a request is sent that is refused for a passing reason.
 const TRIES: usize = 20;
@@ -33,14 +33,14 @@ impl Manager {
                 None => self.api.post("make a service", "/services/create", &spec, login).await,
             };
             match sent {
-                Ok(made) => return self.read_service(running.as_ref().unwrap_or(&made)).await,
+                Ok(made) => return self.read_service(Service(running.as_ref().unwrap_or(&made))).await,
                 Err(error) if may_pass(&error) && tries.next().is_some() => {
                     sleep(Duration::from_millis(100)).await
                 }
                 Err(error) => return Err(error),
             }
             if let Some(running) = &mut running {
-                *running = self.unchanged(running).await?;
+                *running = self.unchanged(Service(running)).await?;
             }
         }
     }
@@ -63,20 +63,20 @@ impl Manager {
     }
 
     /// Lets a service go back to its previous specification.
-    pub(super) async fn send_back(&self, service: &Value) -> Result<Value, Error> {
-        if let Some(previous) = Service(service).previous().filter(|previous| !previous.has_placement()) {
-            return self.send(Some(service), previous.0.clone(), None).await;
+    pub(super) async fn send_back(&self, service: Service<'_>) -> Result<Value, Error> {
+        if let Some(previous) = service.previous().filter(|previous| !previous.has_placement()) {
+            return self.send(Some(service.0), previous.0.clone(), None).await;
         }
         let path = Service(&self.unchanged(service).await?).update_path() + "&rollback=previous";
-        self.api.post("roll a service back", &path, Service(service).spec().0, None).await?;
+        self.api.post("roll a service back", &path, service.spec().0, None).await?;
         self.read_service(service).await
     }
 
     /// Replaces the tasks of a service by new ones of the same specification.
-    pub(in crate::apply) async fn force(&self, service: &Value) -> Result<Value, Error> {
-        let mut spec = Service(service).spec().0.clone();
+    pub(in crate::apply) async fn force(&self, service: Service<'_>) -> Result<Value, Error> {
+        let mut spec = service.spec().0.clone();
         EditSpec(&mut spec).force_update();
-        self.send(Some(service), spec, None).await
+        self.send(Some(service.0), spec, None).await
     }
 
     /// The service with this name or ID.
@@ -84,14 +84,14 @@ impl Manager {
         self.api.get("read a service", &format!("/services/{name}")).await
     }
 
-    async fn read_service(&self, service: &Value) -> Result<Value, Error> {
-        self.service(id(service)).await
+    async fn read_service(&self, service: Service<'_>) -> Result<Value, Error> {
+        self.service(service.id()).await
     }
 
     /// The service with its newest version number. Fails if its specification has changed.
-    pub(super) async fn unchanged(&self, service: &Value) -> Result<Value, Error> {
+    pub(super) async fn unchanged(&self, service: Service<'_>) -> Result<Value, Error> {
         let now = self.read_service(service).await?;
-        if Service(&now).spec() == Service(service).spec() {
+        if Service(&now).spec() == service.spec() {
             return Ok(now);
         }
         let message = "somebody else has changed the service; check `skep stack diff`, then deploy again";

@@ -3,17 +3,16 @@
 use std::time::Duration;
 
 use serde_json::Value;
+use skep_agent::backup::folders::label_key;
+use skep_docker::Service;
+use skep_engine::{Engine, Error};
+use skep_gate::Tie;
+use skep_plan::cluster::volume_labels::Place;
 
 use super::Manager;
-use crate::backup::folders::label_key;
-use crate::cluster::volume_labels::Place;
-use crate::docker::Service;
-use crate::engine::{Engine, Error};
-use crate::gate::Tie;
 
 impl Manager {
     /// Labels the nodes, and then pins those of the services that exist.
-    #[doc(hidden)]
     pub async fn tie(&self, ties: &[Tie]) -> Result<(), Error> {
         for tie in ties {
             self.label_here(&tie.node_id, &tie.volumes).await?;

@@ -4,11 +4,11 @@
 
 use secrecy::SecretString;
 use serde_json::Value;
+use skep_engine::Error;
+use skep_event::Sink;
+use skep_stack::plan::Observed;
 
 use super::{Deploy, Manager, Waiting};
-use crate::engine::Error;
-use crate::event::Sink;
-use crate::stack::plan::Observed;
 
 /// Carries out a plan, and waits until each service runs or has failed. Returns whether all run.
 ///
@@ -28,12 +28,14 @@ pub async fn remove(manager: &Manager, stack: &str, observed: &Observed, sink: &
 
 /// Rolls services back, and waits until each one runs or has failed. Returns whether all run.
 pub async fn rollback(manager: &Manager, services: &[&Value], waiting: Waiting<'_>) -> bool {
-    manager.send_each(services.iter().map(|it| (*it, manager.send_back(it))), waiting).await
+    manager
+        .send_each(services.iter().map(|it| (*it, manager.send_back(skep_docker::Service(it)))), waiting)
+        .await
 }
 
 /// Replaces the tasks of services as their `update_config` says, and waits. Returns whether all run.
 pub async fn restart(manager: &Manager, services: &[&Value], waiting: Waiting<'_>) -> bool {
-    manager.send_each(services.iter().map(|it| (*it, manager.force(it))), waiting).await
+    manager.send_each(services.iter().map(|it| (*it, manager.force(skep_docker::Service(it)))), waiting).await
 }
 
 /// Gives a service another specification, and waits. Returns whether it runs.

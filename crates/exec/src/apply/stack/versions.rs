@@ -14,16 +14,16 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use secrecy::{ExposeSecret, SecretSlice, SecretString};
 use serde_json::Value;
+use skep_agent::resource::TextChange;
+use skep_docker::{Config, ConfigKind, Service, id};
+use skep_engine::Error;
+use skep_inventory::Diagnostic;
+use skep_stack::convert::{FileObject, Stack};
+use skep_stack::load::Project;
+use skep_stack::plan::{Observed, Version, Versions, of_stack};
 
 use super::Manager;
 use crate::content;
-use crate::docker::{Config, ConfigKind, Service, id};
-use crate::engine::Error;
-use crate::inventory::Diagnostic;
-use crate::resource::TextChange;
-use crate::stack::convert::{FileObject, Stack};
-use crate::stack::load::Project;
-use crate::stack::plan::{Observed, Version, Versions, of_stack};
 
 /// The label of later versions. Its value is the name of the first version.
 pub(super) const VERSION_OF: &str = "skep.version-of";

@@ -5,18 +5,18 @@ use std::time::{Duration, Instant};
 
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::Value;
+use skep_agent::mask::is_secret_name;
+use skep_agent::resource::Progress;
+use skep_docker::{EditSpec, Service, id};
+use skep_event::{Event, Sink};
+use skep_stack::compare::RESUMED;
+use skep_stack::converge::{Sent, ServiceWatcher, State};
+use skep_stack::plan::Observed;
+use skep_stack::tasks::{hint, name};
 use tokio::time::sleep;
 
 use super::Manager;
 use crate::apply::{Stop, millis};
-use crate::docker::{EditSpec, Service, id};
-use crate::event::{Event, Sink};
-use crate::mask::is_secret_name;
-use crate::resource::Progress;
-use crate::stack::compare::RESUMED;
-use crate::stack::converge::{Sent, ServiceWatcher, State};
-use crate::stack::plan::Observed;
-use crate::stack::tasks::{hint, name};
 
 /// How a command waits for services.
 #[derive(Clone, Copy)]
@@ -132,7 +132,7 @@ impl<'a> Watch<'a> {
                 let lines = self.manager.last_lines(&task, &secrets.collect::<Vec<_>>()).await;
                 self.fail_with_log(name(service), cause, lines)
             }
-            State::Resumable => self.resume(service).await,
+            State::Resumable => self.resume(Service(service)).await,
             State::Underway(health) => {
                 let (done, total) = (health.running as u64, health.wanted as u64);
                 let progress = Progress { text: health.reason.clone(), done, total };
@@ -154,12 +154,12 @@ impl<'a> Watch<'a> {
         }
     }
 
-    async fn resume(&mut self, service: &Value) {
-        let mut spec = Service(service).spec().0.clone();
-        EditSpec(&mut spec).set_label(RESUMED, &Service(service).version().to_string());
-        match self.manager.send(Some(service), spec, None).await {
+    async fn resume(&mut self, service: Service<'_>) {
+        let mut spec = service.spec().0.clone();
+        EditSpec(&mut spec).set_label(RESUMED, &service.version().to_string());
+        match self.manager.send(Some(service.0), spec, None).await {
             Ok(stored) => _ = self.follow(stored, Sent::NewTasks),
-            Err(error) => self.fail(name(service), error),
+            Err(error) => self.fail(service.name(), error),
         }
     }
 }

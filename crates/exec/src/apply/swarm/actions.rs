@@ -1,16 +1,16 @@
 //! What each change of the swarm does. Every action has one arm here, so a new one does not compile without its work.
 
+use skep_agent::host::Fault;
+use skep_agent::resource::Change;
+use skep_agent::resource::swarm_addresses::Addresses;
+use skep_engine::{Engine, Error};
+use skep_inventory::model::{NodeName, Role};
+use skep_plan::plan::swarm::{SwarmAction, SwarmReceipt};
 use tokio::time::sleep;
 
 use super::{Attempt, PAUSE, StepError, keep_labels, labels_receipt};
 use crate::apply::Executor;
 use crate::apply::state_files::{NODE_KEY, StateFiles};
-use crate::engine::{self, Engine, Error};
-use crate::host::Fault;
-use crate::inventory::model::{NodeName, Role};
-use crate::plan::swarm::{SwarmAction, SwarmReceipt};
-use crate::resource::Change;
-use crate::resource::swarm_addresses::Addresses;
 
 type Done = Result<Option<SwarmReceipt>, Fault>;
 
@@ -29,7 +29,7 @@ impl Executor<'_> {
         let swarm = &self.swarm;
         match action {
             &Init { advertise, ref name, ref address_pool, subnet_size, task_history } => {
-                let init = engine::Init { advertise, name, address_pool, subnet_size, task_history };
+                let init = skep_engine::Init { advertise, name, address_pool, subnet_size, task_history };
                 self.enter(node, async |at| at.init(&init).await).await
             }
             Join { role, advertise } => {

@@ -2,15 +2,14 @@
 
 use std::time::Instant;
 
+use skep_agent::facts::SwarmState;
+use skep_agent::host::Fault;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::waits;
 use tokio::time::sleep;
 
 use super::{PAUSE, StepError, SwarmExecutor};
 use crate::apply::Executor;
-use crate::cluster::waits;
-use crate::engine;
-use crate::facts::SwarmState;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
 
 impl Executor<'_> {
     /// Waits until a node is back in the swarm after a restart of its engine.
@@ -102,7 +101,7 @@ impl SwarmExecutor<'_> {
     }
 }
 
-fn lost_its_place(node: &NodeName, local: &engine::Local) -> Fault {
+fn lost_its_place(node: &NodeName, local: &skep_engine::Local) -> Fault {
     let how = match local.state {
         SwarmState::Inactive => "it is no longer in a swarm".to_owned(),
         SwarmState::Locked => "it waits for the swarm's unlock key".to_owned(),

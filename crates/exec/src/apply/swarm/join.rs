@@ -4,17 +4,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
+use skep_agent::facts::{SwarmNode, SwarmState};
+use skep_agent::host::Fault;
+use skep_agent::resource::{Change, daemon};
+use skep_engine::{Error, Init};
+use skep_inventory::model::Role;
+use skep_plan::cluster::membership::{is_ready, kept};
+use skep_plan::cluster::waits;
 use tokio::time::timeout;
 
 use super::{Attempt, StepError, keep_labels};
 use crate::apply::Executor;
-use crate::cluster::membership::{is_ready, kept};
-use crate::cluster::waits;
-use crate::engine::{Error, Init};
-use crate::facts::{SwarmNode, SwarmState};
-use crate::host::Fault;
-use crate::inventory::model::Role;
-use crate::resource::{Change, daemon};
 
 /// How long skep waits for a join that it did not start. A manager that answers needs only seconds.
 const GOES_ON: Duration = Duration::from_secs(30);

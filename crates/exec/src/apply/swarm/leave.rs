@@ -1,13 +1,14 @@
 //! Takes members out of the swarm.
 
+use skep_agent::facts::{SwarmNode, SwarmState};
+use skep_agent::host::Fault;
+use skep_base::words::count;
+use skep_engine::{Engine, Error, Local};
+use skep_inventory::model::Role;
+use skep_plan::cluster::membership::{is_manager, is_ready, kept, role};
+use skep_plan::plan::swarm::SwarmReceipt;
+
 use super::{Attempt, StepError};
-use crate::cluster::membership::{is_manager, is_ready, kept, role};
-use crate::engine::{Engine, Error, Local};
-use crate::facts::{SwarmNode, SwarmState};
-use crate::host::Fault;
-use crate::inventory::model::Role;
-use crate::plan::swarm::SwarmReceipt;
-use crate::words::count;
 
 impl Attempt<'_> {
     /// Drains a member, demotes it, lets it leave and removes its record. Each part may be done already, because a run

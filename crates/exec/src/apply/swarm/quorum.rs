@@ -3,14 +3,14 @@
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
+use skep_agent::facts::SwarmNode;
+use skep_engine::Engine;
+use skep_plan::cluster::membership::is_manager;
+use skep_plan::cluster::quorum::quorum;
+use skep_plan::cluster::{labelled_name, waits};
 use tokio::time::{sleep, timeout};
 
 use super::{Attempt, PAUSE, StepError};
-use crate::cluster::membership::is_manager;
-use crate::cluster::quorum::quorum;
-use crate::cluster::{labelled_name, waits};
-use crate::engine::Engine;
-use crate::facts::SwarmNode;
 
 /// How long an engine may take to say that it takes part. One that does not takes 20 seconds to answer.
 const ANSWERS: Duration = Duration::from_secs(10);

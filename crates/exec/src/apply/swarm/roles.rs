@@ -3,14 +3,14 @@
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
+use skep_agent::facts::SwarmState;
+use skep_engine::Engine;
+use skep_inventory::model::Role;
+use skep_plan::cluster::on_disk::is_certified_manager;
+use skep_plan::plan::swarm::SwarmReceipt;
 use tokio::time::sleep;
 
 use super::{Attempt, PAUSE, StepError};
-use crate::cluster::on_disk::is_certified_manager;
-use crate::engine::{self, Engine};
-use crate::facts::SwarmState;
-use crate::inventory::model::Role;
-use crate::plan::swarm::SwarmReceipt;
 
 /// How long a demoted node may take to get the certificate of a worker. Each time no manager gives it one, its engine
 /// waits longer before it asks again.
@@ -43,7 +43,7 @@ impl Attempt<'_> {
             // This may be done already, if the connection was lost after it.
             Ok(before) => Some(if self.again { Role::Manager } else { before }),
             // The node has restarted and made itself a manager again, after the other managers had removed it.
-            Err(engine::Error::Timeout { .. }) if !self.is_certified_manager().await? => None,
+            Err(skep_engine::Error::Timeout { .. }) if !self.is_certified_manager().await? => None,
             Err(error) => return Err(error.into()),
         };
         if let Some(before) = before

@@ -2,12 +2,12 @@
 
 use std::time::{Duration, Instant};
 
+use skep_agent::host::Fault;
+use skep_agent::resource::Progress;
+use skep_inventory::model::NodeName;
 use tokio::time::sleep;
 
 use super::{PAUSE, StepError, SwarmExecutor};
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::resource::Progress;
 
 /// How long the members may take. The managers ask 30 members for a new certificate every three seconds, and those then
 /// wait for each other.

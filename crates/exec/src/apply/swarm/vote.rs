@@ -5,13 +5,13 @@
 
 use std::time::{Duration, Instant};
 
+use skep_agent::facts::SwarmFiles;
+use skep_agent::host::Fault;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::waits;
 use tokio::time::sleep;
 
 use super::{PAUSE, StepError, SwarmExecutor};
-use crate::cluster::waits;
-use crate::facts::SwarmFiles;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
 
 impl SwarmExecutor<'_> {
     /// Waits until `node` has all that another manager has now, and knows the leader. The time limit starts again

@@ -8,10 +8,10 @@ use std::sync::{Arc, Once};
 use std::time::{Duration, SystemTime};
 
 use nix::sys::statvfs::{Statvfs, statvfs};
+use skep_base::words::size;
 use tempfile::{NamedTempFile, TempPath};
 
 use crate::download::content::Content;
-use crate::words::size;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 

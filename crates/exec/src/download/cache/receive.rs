@@ -11,13 +11,13 @@ use http_body_util::BodyExt;
 use hyper::body::Bytes;
 use hyper::{Response, StatusCode, header};
 use ring::digest::{Context, SHA256};
+use skep_agent::host::hex;
+use skep_http::header as value_of;
+use skep_http::request::{Body, explain};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 use crate::download::content::{Arrival, Miss, blocking};
-use crate::host::hex;
-use crate::registry::header as value_of;
-use crate::registry::http::{Body, explain};
 
 /// How long a server may send nothing.
 const SILENCE: Duration = Duration::from_secs(20);

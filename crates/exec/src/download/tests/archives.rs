@@ -3,9 +3,9 @@
 use std::io::{Cursor, Write};
 
 use serde_json::{Value, json};
+use skep_stack::image::Image;
 
 use super::{digest, run_in};
-use crate::stack::image::Image;
 
 /// A content that begins with `->` is a link.
 fn tar(files: &[(String, String)]) -> Vec<u8> {

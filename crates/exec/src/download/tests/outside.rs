@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use skep_agent::host::locked;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
-
-use crate::host::locked;
 
 /// A server outside. It sends the first half of each file at once.
 #[derive(Clone)]

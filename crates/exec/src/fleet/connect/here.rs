@@ -5,13 +5,13 @@ use std::time::Instant;
 
 use futures_util::FutureExt;
 use futures_util::future::ready;
+use skep_agent::host::Fault;
+use skep_event::Event;
+use skep_inventory::model::{Connection, Node};
 
 use super::{Connector, Missed};
-use crate::event::Event;
 use crate::fleet::this_computer::IS_LINUX;
 use crate::fleet::{Agents, HostSession, Keyring, Local, Passwords, Remote};
-use crate::host::Fault;
-use crate::inventory::model::{Connection, Node};
 
 impl Connector<'_> {
     pub(super) async fn open_here(

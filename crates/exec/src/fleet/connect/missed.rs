@@ -1,12 +1,13 @@
 //! Why there is no session on a host, with the cause as a type.
 
+use skep_agent::host::Fault;
+use skep_inventory::model::Node;
+use skep_plan::cluster::Obstacle;
+use skep_plan::cluster::open_hosts::FIRST_LOGIN;
+use skep_ssh::{ConnectError, ConnectFailure};
+
 use super::here;
-use crate::cluster::Obstacle;
-use crate::cluster::open_hosts::FIRST_LOGIN;
 use crate::fleet::Bootstrap;
-use crate::host::Fault;
-use crate::inventory::model::Node;
-use crate::ssh::{ConnectError, ConnectFailure};
 
 /// Why there is no session on a host.
 #[derive(Debug, Clone)]
@@ -34,12 +35,10 @@ impl From<NoSession> for Fault {
 
 /// Why there is no session on a host, and its obstacle.
 #[derive(Debug, Clone)]
-#[doc(hidden)]
 pub struct Missed {
-    #[doc(hidden)]
+    /// Why the host has no session.
     pub no_session: NoSession,
     /// None if the host does not answer.
-    #[doc(hidden)]
     pub obstacle: Option<Obstacle>,
 }
 
@@ -70,7 +69,7 @@ impl Missed {
             ),
             (Some(_), _) if takes_only_keys(error) => format!(
                 "the host takes no passwords: use the key of its first login (`ssh-add FILE`, or `key` in the \
-                 inventory), or add your public key to ~{}/.ssh/authorized_keys on its card",
+                 inventory), or add your public key to ~{}/.ssh/authorized_keys on its SD card",
                 error.target.user
             ),
             (Some(_), ConnectFailure::HostKeyChanged { .. }) => {
@@ -118,8 +117,9 @@ mod tests {
     use std::io::ErrorKind;
     use std::sync::Arc;
 
+    use skep_ssh::Unreachable;
+
     use super::*;
-    use crate::ssh::Unreachable;
 
     #[test]
     fn only_a_host_that_may_be_off_has_no_obstacle() {

@@ -1,10 +1,9 @@
-//! Runs the commands of a first login with a time limit. On a worn card a command may hang for ever, and skep with it.
+//! Runs the commands of a first login with a time limit. On a worn SD card a command may hang for ever, and skep with it.
 
 use std::time::Duration;
 
+use skep_ssh::{ExecError, Output, Session};
 use tokio::time::timeout;
-
-use crate::ssh::{ExecError, Output, Session};
 
 /// How long a command may take.
 pub(super) const LIMIT: Duration = Duration::from_secs(120);

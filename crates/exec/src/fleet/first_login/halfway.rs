@@ -1,6 +1,9 @@
 //! Recognises hosts that a key opens, but on which a killed run has not set the final password.
 
 use secrecy::{ExposeSecret, SecretString};
+use skep_inventory::model::Node;
+use skep_plan::plan::password_that_stays;
+use skep_ssh::{ExecError, Target};
 use tokio::io::AsyncWriteExt;
 
 use super::command;
@@ -8,9 +11,6 @@ use super::password::{ARMBIAN, transition};
 use crate::fleet::denied::DenialReason;
 use crate::fleet::failure::Bootstrap;
 use crate::fleet::remote::{Channel, Remote};
-use crate::inventory::model::Node;
-use crate::plan::password_that_stays;
-use crate::ssh::{self, ExecError, Target};
 
 /// Reads one password from its input for each try.
 const TRY: &str = "LC_ALL=C sudo -S -p '' true";
@@ -22,7 +22,7 @@ pub(in crate::fleet) async fn is_left_halfway(
     error: &Bootstrap,
     node: &Node,
     target: &Target,
-    ssh: &ssh::Options,
+    ssh: &skep_ssh::Options,
 ) -> bool {
     let Some(first) = &node.first_login else { return false };
     let wrong = DenialReason::WrongPassword(first.user.clone());
@@ -35,7 +35,7 @@ pub(in crate::fleet) async fn is_left_halfway(
         None => Ok(SecretString::from(ARMBIAN)),
     };
     let Ok(image) = image else { return false };
-    let Ok(session) = ssh::connect(target, ssh).await else { return false };
+    let Ok(session) = skep_ssh::connect(target, ssh).await else { return false };
     let old = [transition(&first.user, &image), image];
     command::within(command::LIMIT, "sudo", sudo_takes(&session, &old)).await.unwrap_or(false)
 }

@@ -1,9 +1,10 @@
 //! Installs public keys on a host.
 
+use skep_agent::host::Fault;
+use skep_inventory::model::NodeName;
+use skep_ssh::Session;
+
 use super::command;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::ssh::Session;
 
 /// Reads keys, one per line, and adds those that are missing. The file is complete before it gets its name.
 const INSTALL: &str = "sh -c 'set -e; umask 077; cd; mkdir -p .ssh; cd .ssh; \

@@ -13,13 +13,13 @@ use ring::rand::{SecureRandom, SystemRandom};
 use secrecy::zeroize::Zeroizing;
 use secrecy::{ExposeSecret, SecretString};
 use sha2::Sha256;
+use skep_agent::host::hex;
+use skep_ssh::dialogue::{Asked, Dialogue};
+use skep_ssh::{Exec, ExecError, Session};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
 use super::command::{LIMIT, within};
-use crate::host::hex;
-use crate::ssh::dialogue::{Asked, Dialogue};
-use crate::ssh::{Exec, ExecError, Session};
 
 /// The password of `root` on Armbian's images, from Armbian's build system.
 pub const ARMBIAN: &str = "1234";

@@ -1,15 +1,15 @@
 //! Replaces the image's password, whether skep logged in with that password or with a key that was there before.
 
 use secrecy::{ExposeSecret, SecretString};
+use skep_agent::host::Fault;
+use skep_event::Sink;
+use skep_inventory::model::FirstLogin;
+use skep_plan::plan::password_note;
+use skep_ssh::Session;
 
 use super::password::{ARMBIAN, random, transition};
 use super::{command, tell};
-use crate::event::Sink;
 use crate::fleet::session::HostSession;
-use crate::host::Fault;
-use crate::inventory::model::FirstLogin;
-use crate::plan::password_note;
-use crate::ssh::Session;
 
 /// Exists on a host from the early change of root's password until the first login ends, or the host reboots.
 pub(super) const BEGUN: &str = "/run/skep-first-login";

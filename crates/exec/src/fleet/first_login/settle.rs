@@ -2,12 +2,13 @@
 
 use std::time::{Duration, Instant};
 
+use skep_agent::host::Fault;
+use skep_event::Sink;
+use skep_inventory::model::NodeName;
+use skep_ssh::{ExecError, Session, Target};
+
 use super::replace::BEGUN;
 use super::{command, gone};
-use crate::event::Sink;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::ssh::{self, ExecError, Session, Target};
 
 /// How long the first boot may take. With a slow card, creating RSA keys takes a minute.
 const FIRST_BOOT_LIMIT: Duration = Duration::from_secs(300);
@@ -93,7 +94,7 @@ pub(super) async fn look(session: &Session) -> Result<Option<FirstBoot>, ExecErr
 pub(in crate::fleet) async fn settle(
     mut session: Session,
     target: &Target,
-    ssh: &ssh::Options,
+    ssh: &skep_ssh::Options,
     sink: &Sink,
 ) -> Result<(Session, FirstBoot), Fault> {
     let node = NodeName(target.node.clone());
@@ -139,9 +140,9 @@ pub(in crate::fleet) async fn settle(
     }
 }
 
-pub(super) async fn connect(target: &Target, ssh: &ssh::Options) -> Result<Session, Fault> {
-    let ssh = ssh::Options { retry_for: ssh.retry_for.max(super::SSHD_RESTART_LIMIT), ..ssh.clone() };
-    ssh::connect(target, &ssh).await.map_err(|error| gone(&error))
+pub(super) async fn connect(target: &Target, ssh: &skep_ssh::Options) -> Result<Session, Fault> {
+    let ssh = skep_ssh::Options { retry_for: ssh.retry_for.max(super::SSHD_RESTART_LIMIT), ..ssh.clone() };
+    skep_ssh::connect(target, &ssh).await.map_err(|error| gone(&error))
 }
 
 /// Whether a first login has begun in this boot, and has not ended.

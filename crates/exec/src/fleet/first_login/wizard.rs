@@ -8,11 +8,12 @@
 
 use std::time::{Duration, Instant};
 
+use skep_agent::host::Fault;
+use skep_event::Sink;
+use skep_inventory::model::NodeName;
+use skep_ssh::{ExecError, Session, Target};
+
 use super::{command, keys, settle, tell};
-use crate::event::Sink;
-use crate::host::Fault;
-use crate::inventory::model::NodeName;
-use crate::ssh::{self, ExecError, Session, Target};
 
 /// How long the wizard may work. It may run a script of the owner that installs packages.
 const WIZARD_LIMIT: Duration = Duration::from_secs(900);
@@ -44,7 +45,7 @@ async fn works(session: &Session, user: &str) -> Result<bool, ExecError> {
 pub(in crate::fleet) async fn outlast(
     mut session: Session,
     target: &Target,
-    ssh: &ssh::Options,
+    ssh: &skep_ssh::Options,
     sink: &Sink,
     keys: &[String],
 ) -> Result<Session, Fault> {

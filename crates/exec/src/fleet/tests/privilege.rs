@@ -3,6 +3,8 @@
 use std::sync::{Arc, Mutex};
 
 use secrecy::SecretString;
+use skep_inventory::model::NodeName;
+use skep_ssh::AskSecret;
 
 use super::super::HostSession;
 use super::super::password::Keyring;
@@ -10,8 +12,6 @@ use super::super::session::Privilege;
 use super::*;
 use crate::fleet::Denied;
 use crate::fleet::first_login::sudo_takes;
-use crate::inventory::model::NodeName;
-use crate::ssh::AskSecret;
 
 /// A sudo that wants the password `sesame` of `OWNER`, three times at most, like the real one. It records how it was
 /// called and which passwords it got.

@@ -100,10 +100,11 @@ fn without_a_manager_each_node_is_told() {
 
 #[test]
 fn each_node_that_is_no_member_is_told_what_helps_it() {
-    use crate::facts::{Engine, SwarmState};
+    use skep_agent::facts::{Engine, SwarmState};
+
     use crate::world::outside;
     let silent = Engine::Silent { cause: "timed out".to_owned() };
-    let stranger = crate::facts::SwarmView { node_id: "x".to_owned(), ..outside(SwarmState::Active) };
+    let stranger = skep_agent::facts::SwarmView { node_id: "x".to_owned(), ..outside(SwarmState::Active) };
     let world = || three_managers().swarm("c1", Some("home"), &[("n1", Role::Manager)]);
     let table = [
         (world(), "run `skep up`"),
@@ -124,7 +125,7 @@ fn each_node_that_is_no_member_is_told_what_helps_it() {
 
 #[test]
 fn without_a_manager_those_that_stand_alike_are_told_as_one() {
-    use crate::facts::Engine;
+    use skep_agent::facts::Engine;
     let help = |world: World| Health::of(&world.view()).findings(&world.view())[0].help().clone();
     assert_eq!(help(three_managers()), "run `skep up`, which makes the swarm");
     let stopped = Engine::Stopped { swarm: true };

@@ -1,10 +1,11 @@
 //! Finds records that a host of the inventory has left behind in the swarm: from before it was installed again, and from
 //! joins that were interrupted.
 
+use skep_agent::facts::SwarmNode;
+use skep_inventory::model::NodeName;
+
 use crate::cluster::membership::{Membership, NodeStanding, is_manager, is_ready};
 use crate::cluster::{is_labelled, labelled_name};
-use crate::facts::SwarmNode;
-use crate::inventory::model::NodeName;
 
 impl Membership {
     /// Old records of a host. It has another node ID now, or none. They are down, or have its address and will soon be

@@ -1,13 +1,14 @@
 //! Finds out how one host relates to our swarm, from its engine, its files and the records of the managers.
 
+use skep_agent::facts::engine::Cluster;
+use skep_agent::facts::{Engine, Facts, SwarmNode, SwarmState, SwarmView, unmounted};
+use skep_inventory::model::NodeName;
+
 use crate::cluster::membership::{
     CutOff, NodeStanding, Other, OurSwarm, Unknown, is_manager, is_ready, role, role_differs,
 };
 use crate::cluster::on_disk::OnDisk;
 use crate::cluster::{Host, SWARM_LABEL, View, is_labelled, labelled_name};
-use crate::facts::engine::Cluster;
-use crate::facts::{Engine, Facts, SwarmNode, SwarmState, SwarmView, unmounted};
-use crate::inventory::model::NodeName;
 
 /// The swarms that hosts of the inventory manage, in the order of the inventory. A manager without a quorum cannot list
 /// its nodes, so it is not here.

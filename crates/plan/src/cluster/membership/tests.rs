@@ -1,7 +1,8 @@
+use skep_agent::facts::engine::log::LogEnd;
+use skep_agent::facts::{Engine, SwarmState};
+
 use crate::cluster::NODE_LABEL;
 use crate::cluster::membership::*;
-use crate::facts::engine::log::LogEnd;
-use crate::facts::{Engine, SwarmState};
 use crate::world::{World, down, outside, record, running};
 
 fn three() -> World {

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use skep_agent::backup::folders::label_key;
+use skep_agent::backup::{Purpose, Unrepairable};
+use skep_base::words::list;
+use skep_inventory::model::NodeName;
 
-use crate::backup::folders::label_key;
-use crate::backup::{Purpose, Unrepairable};
 use crate::cluster::volume_labels::Place;
-use crate::inventory::model::NodeName;
 use crate::plan::Exclusion;
-use crate::words::list;
 
 /// A step about the data in volumes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -224,7 +224,6 @@ impl BackupAction {
     }
 
     /// Whether it is a part of a move, a restore or a choice.
-    #[doc(hidden)]
     pub fn is_about_data(&self) -> bool {
         self.exclusion() == Exclusion::Data
     }

@@ -1,8 +1,9 @@
+use skep_agent::backup::{Entry, State};
+use skep_agent::host::Fault;
+use skep_inventory::SecretSource;
+use skep_inventory::backup::Secrets;
+
 use super::*;
-use crate::backup::{Entry, State};
-use crate::host::Fault;
-use crate::inventory::SecretSource;
-use crate::inventory::backup::Secrets;
 use crate::world::World;
 
 fn backup(to: &str) -> Backup {

@@ -1,11 +1,12 @@
 //! Tests hosts that share identities.
 
+use skep_agent::facts::Engine;
+use skep_agent::resource::{Observed, file};
+use skep_inventory::model::Role;
+
 use super::*;
-use crate::facts::Engine;
-use crate::inventory::model::Role;
 use crate::plan::make;
 use crate::plan::tests::{on_bare_hosts, on_settled_hosts, titles};
-use crate::resource::{Observed, file};
 use crate::world::World;
 
 const ED1: &str =
@@ -21,7 +22,7 @@ fn swarm() -> World {
     let members = [("n1", Role::Manager), ("n2", Role::Worker)];
     let world =
         World::new("home").manager("n1").worker("n2").worker("n3").swarm("c1", Some("home"), &members);
-    let other = crate::world::running(crate::world::outside(crate::facts::SwarmState::Inactive));
+    let other = crate::world::running(crate::world::outside(skep_agent::facts::SwarmState::Inactive));
     on_settled_hosts(asked(world.engine("n3", other)))
 }
 
@@ -180,7 +181,7 @@ fn a_copied_membership_is_forgotten_where_it_is_certain_whose_it_is() {
         for (name, address) in [("n2", "192.168.2.3/24"), ("n3", "192.168.2.2/24")] {
             let mac = card(name);
             let interface = crate::world::interface("eth0", &[address]);
-            world.facts_mut(name).network = vec![crate::facts::Interface { mac, ..interface }];
+            world.facts_mut(name).network = vec![skep_agent::facts::Interface { mac, ..interface }];
         }
     };
     let away = |world: &mut World| {
@@ -242,7 +243,7 @@ fn one_machine_with_two_names_is_no_copy_and_a_limit_hides_none() {
     }
     world.choices.limit = Some([NodeName::from("n1")].into());
     let (_, refusals) = outcome(&world);
-    assert_eq!(refusals, ["n3 is a copy of another node's card, and `--limit` leaves it out"]);
+    assert_eq!(refusals, ["n3 is a copy of another node's SD card, and `--limit` leaves it out"]);
     world.choices.limit = Some([NodeName::from("n2")].into());
     let (_, refusals) = outcome(&world);
     assert!(!refusals.iter().any(|refusal| refusal.contains("copy")), "{refusals:?}");

@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
+use skep_agent::facts::Engine;
+use skep_agent::facts::engine::setup::{Command, SNAP_DATA, UNFIT_FILE_SYSTEMS};
+use skep_agent::resource::packages::version::is_older;
+use skep_agent::resource::{Change, Problem, daemon, packages};
+use skep_inventory::model::NodeName;
 
 use super::UNIT;
 use crate::cluster::{Finding, Host, View};
-use crate::facts::Engine;
-use crate::facts::engine::setup::{Command, SNAP_DATA, UNFIT_FILE_SYSTEMS};
-use crate::inventory::model::NodeName;
 use crate::plan::draft::Draft;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::{Action, PhaseName, Step};
-use crate::resource::packages::version::is_older;
-use crate::resource::{Change, Problem, daemon, packages};
 use crate::rules::{distribution, engine_options};
 
 /// Something on a host that the user has to change first.
@@ -87,7 +87,7 @@ fn remove_steps(node: &NodeName, stops: Stops, phases: &mut BTreeMap<PhaseName, 
 fn obstacles(view: &View<'_>, host: &Host, steps: &[&Step]) -> Vec<Obstacle> {
     let setup = &host.facts.engine_setup;
     let start = |problem| Obstacle { stops: Stops::Start, problem };
-    let masked = setup.masked.iter().map(|unit| crate::resource::unit::masked(unit));
+    let masked = setup.masked.iter().map(|unit| skep_agent::resource::unit::masked(unit));
     let shim = shim(host, steps);
     let program = setup.command.as_ref().and_then(|command| program(command, coming(host, steps)));
     let listening = listening(&hosts(view, host), setup.command.as_ref());

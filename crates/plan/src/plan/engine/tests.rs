@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use skep_agent::facts::Engine;
+use skep_agent::facts::Support::{BuiltIn, Missing};
+use skep_agent::resource::iptables::{self, Backend};
+use skep_agent::resource::{Key, Observed, hold, packages, repository, unit};
+use skep_inventory::model::{EngineSource, NodeName, Proxy, Repository, RepositoryKey, Role};
+
 use crate::cluster::{AVAILABILITY_LABEL, Finding};
-use crate::facts::Engine;
-use crate::facts::Support::{BuiltIn, Missing};
-use crate::inventory::model::{EngineSource, NodeName, Proxy, Repository, RepositoryKey, Role};
 use crate::plan::templates::Texts;
 use crate::plan::tests::{bare, see, titles};
 use crate::plan::{Plan, desire, make};
-use crate::resource::iptables::{self, Backend};
-use crate::resource::{Key, Observed, hold, packages, repository, unit};
 use crate::rules::distribution;
 use crate::world::{World, know};
 
@@ -49,7 +50,7 @@ fn with_packages(mut world: World, installed: &[(&str, &str)]) -> World {
             host.facts.engine = Engine::Absent { swarm: false };
         } else if !host.facts.engine.is_installed() {
             host.facts.engine =
-                crate::world::running(crate::world::outside(crate::facts::SwarmState::Inactive));
+                crate::world::running(crate::world::outside(skep_agent::facts::SwarmState::Inactive));
         }
         see(host, desire::keys(&world.inventory, node, &world.choices), |key| match key {
             Key::Packages(packages::Asked { names, .. }) => Observed::Packages(packages::Observed {
@@ -67,7 +68,7 @@ fn with_packages(mut world: World, installed: &[(&str, &str)]) -> World {
                 masked_by_package: false,
             }),
             Key::Sysctl(key) => {
-                Observed::Sysctl(crate::plan::tests::set(&crate::resource::sysctl::Desired {
+                Observed::Sysctl(crate::plan::tests::set(&skep_agent::resource::sysctl::Desired {
                     key: key.clone(),
                     value: "1".to_owned(),
                 }))
@@ -257,7 +258,7 @@ fn repository_of(world: &World) -> repository::Desired {
         &Texts::new(&world.inventory.templates, node),
     );
     let wanted = resources.into_iter().find_map(|(_, resource)| match resource {
-        crate::resource::Resource::Repository(wanted) => Some(wanted),
+        skep_agent::resource::Resource::Repository(wanted) => Some(wanted),
         _ => None,
     });
     wanted.unwrap()
@@ -362,7 +363,7 @@ fn a_node_that_its_user_drained_stays_drained() {
 
 #[test]
 fn what_a_killed_run_left_drained_gets_its_tasks_back() {
-    let left = |node: &mut crate::facts::SwarmNode| {
+    let left = |node: &mut skep_agent::facts::SwarmNode| {
         node.availability = "drain".to_owned();
         node.labels.insert(AVAILABILITY_LABEL.to_owned(), "active".to_owned());
     };

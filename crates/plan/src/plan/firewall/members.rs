@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use skep_agent::facts::SwarmNode;
+use skep_agent::resource::own_unit;
+use skep_inventory::model::{Node, NodeName};
+
 use super::{NAME, RULES};
 use crate::cluster::new_address::NewAddress;
 use crate::cluster::{View, advertise};
-use crate::facts::SwarmNode;
-use crate::inventory::model::{Node, NodeName};
 use crate::plan::floating;
-use crate::resource::own_unit;
 
 /// The name of all members that the inventory lacks. No node can have it.
 pub(super) const OTHERS: &str = "(not in the inventory)";

@@ -1,11 +1,12 @@
 //! Users that Armbian's wizard created before skep came. Their passwords may come from presets that skep never saw.
 
+use skep_agent::resource::{Change, Problem, wizard};
+use skep_inventory::model::{Login, Node, Sudo};
+
 use super::wizard_of;
 use crate::cluster::{Finding, Host, View};
-use crate::inventory::model::{Login, Node, Sudo};
 use crate::plan::draft::Draft;
 use crate::plan::{Action, PhaseName};
-use crate::resource::{Change, Problem, wizard};
 
 fn users(host: &Host) -> impl Iterator<Item = &String> {
     wizard_of(host).into_iter().flat_map(|wizard| &wizard.preset_users)
@@ -47,12 +48,13 @@ pub(in crate::plan) fn preset_passwords(view: &View<'_>) -> Vec<Finding> {
 
 #[cfg(test)]
 mod tests {
+    use skep_agent::resource::{Key, Observed};
+    use skep_inventory::SecretSource;
+
     use super::super::tests::boards;
     use super::*;
-    use crate::inventory::SecretSource;
     use crate::plan::make;
     use crate::plan::tests::titles;
-    use crate::resource::{Key, Observed};
 
     #[test]
     fn a_password_is_replaced_after_the_rule_for_sudo_unless_skep_may_need_it() {

@@ -1,11 +1,11 @@
 //! Tests what follows from the next release and the next options of an engine. The answers are those of 29.7.2.
 
 use serde_json::json;
+use skep_agent::facts::{Engine, SwarmState};
+use skep_agent::resource::daemon;
 
 use super::*;
-use crate::facts::{Engine, SwarmState};
 use crate::plan::PhaseName;
-use crate::resource::daemon;
 use crate::world::{World, outside, running};
 
 const ON: &str = r#"{"features": {"containerd-snapshotter": true}}"#;

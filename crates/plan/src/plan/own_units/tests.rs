@@ -2,15 +2,16 @@
 
 use std::net::Ipv4Addr;
 
+use skep_agent::facts::Support;
+use skep_agent::resource::{Change, Key, Observed, file, own_unit};
+use skep_inventory::firewall::{Firewall, Limit};
+use skep_inventory::floating::{Floating, Probe};
+use skep_inventory::model::Position;
+use skep_inventory::model::Role::{Manager, Worker};
+
 use crate::cluster::floating::findings;
-use crate::facts::Support;
-use crate::inventory::firewall::{Firewall, Limit};
-use crate::inventory::floating::{Floating, Probe};
-use crate::inventory::model::Position;
-use crate::inventory::model::Role::{Manager, Worker};
 use crate::plan::tests::{on_settled_hosts, share};
 use crate::plan::{Action, PhaseName, Plan, firewall, floating, make};
-use crate::resource::{Change, Key, Observed, file, own_unit};
 use crate::world::{World, down, interface, know};
 
 const ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 168, 2, 50);

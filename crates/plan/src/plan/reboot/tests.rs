@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use skep_agent::facts::{Support, SwarmNode};
+use skep_agent::resource::boot::{self, BootSettings, Loader};
+use skep_agent::resource::{Key, Observed};
+use skep_inventory::model::{NodeName, RebootPolicy, Role};
+
 use crate::cluster::AVAILABILITY_LABEL;
-use crate::facts::{Support, SwarmNode};
-use crate::inventory::model::{NodeName, RebootPolicy, Role};
 use crate::plan::tests::{on_settled_hosts, titles};
 use crate::plan::{Plan, make};
-use crate::resource::boot::{self, BootSettings, Loader};
-use crate::resource::{Key, Observed};
 use crate::world::{World, know};
 
 const NODES: [(&str, Role); 4] =

@@ -5,11 +5,11 @@ use std::fmt;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use skep_agent::resource::file::sha256;
+use skep_base::words::list;
+use skep_inventory::model::{Inventory, NodeName};
 
 use super::{AGENT, KnownNode, needs_agents};
-use crate::inventory::model::{Inventory, NodeName};
-use crate::resource::file::sha256;
-use crate::words::list;
 
 /// The content of a file, which may be a secret. It is neither printed nor written to a journal.
 #[derive(Clone, Default, PartialEq, Eq)]

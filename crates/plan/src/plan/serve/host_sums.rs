@@ -3,16 +3,56 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-
-use crate::inventory::SecretSource;
-use crate::inventory::model::{Inventory, Placed, Share};
-use crate::inventory::notify::{AddressSource, Notify, Target};
-use crate::resource::file::sha256;
+use skep_agent::resource::file::sha256;
+use skep_inventory::SecretSource;
+use skep_inventory::model::{Inventory, Node, Placed, Share, Swarm};
+use skep_inventory::notify::{AddressSource, Notify, Target};
 
 /// A sum for each section, and for each entry of `files`. They are the same on every computer.
 pub fn host_sums(inventory: &Inventory) -> BTreeMap<String, String> {
-    let Inventory { nodes, engine, shares, files, plugins, swarm, boot, templates, .. } = inventory;
-    let nodes = nodes.iter().map(|node| json!([node.name, node.address, node.role, node.labels]));
+    // Without `..`, a new key does not compile until it is summed or left out here. `serve` deploys the stacks itself.
+    let Inventory {
+        nodes,
+        engine,
+        shares,
+        files,
+        plugins,
+        swarm,
+        boot,
+        templates,
+        backup,
+        serve,
+        notify,
+        path: _,
+        name: _,
+        stacks: _,
+        hooks: _,
+    } = inventory;
+    let Swarm {
+        authorities,
+        floating,
+        firewall,
+        hardware,
+        address_pool: _,
+        subnet_size: _,
+        task_history: _,
+        keep_images: _,
+    } = swarm;
+    let nodes = nodes.iter().map(|node| {
+        let Node {
+            name,
+            address,
+            role,
+            labels,
+            place: _,
+            host_name: _,
+            mac: _,
+            advertise: _,
+            login: _,
+            first_login: _,
+        } = node;
+        json!([name, address, role, labels])
+    });
     let templates = templates.own.iter().map(|own| json!([own.name, own.text]));
     let sections = [
         ("nodes", nodes.collect()),
@@ -24,7 +64,7 @@ pub fn host_sums(inventory: &Inventory) -> BTreeMap<String, String> {
         ("templates", templates.collect()),
         (
             "serve",
-            match &inventory.serve {
+            match serve {
                 Some(serve) if !serve.files.is_empty() => json!([serve.policy, serve.files]),
                 serve => json!(serve.as_ref().map(|serve| &serve.policy)),
             },
@@ -32,7 +72,7 @@ pub fn host_sums(inventory: &Inventory) -> BTreeMap<String, String> {
     ];
     let files = files.iter().filter(|placed| !placed.credentials).map(|one| (files_key(one), placed(one)));
     // The paths of the secrets differ between computers.
-    let backup = inventory.backup.as_ref().map(|it| {
+    let backup = backup.as_ref().map(|it| {
         let to = if it.further.is_empty() {
             json!(it.to)
         } else {
@@ -40,28 +80,25 @@ pub fn host_sums(inventory: &Inventory) -> BTreeMap<String, String> {
         };
         ("backup", json!([to, it.at, it.keep, it.longest_freeze, it.volumes]))
     });
-    let notify = inventory.notify.is_set().then(|| ("notify", messages(&inventory.notify)));
+    let notify = notify.is_set().then(|| ("notify", messages(notify)));
     let all = sections
         .into_iter()
         .chain(backup)
         .chain(notify)
+        .chain(Some(hardware).filter(|all| !all.is_empty()).map(|all| ("disks and devices", json!(all))))
         .chain(
-            Some(&swarm.hardware).filter(|all| !all.is_empty()).map(|all| ("disks and devices", json!(all))),
-        )
-        .chain(
-            Some(&swarm.floating)
+            Some(floating)
                 .filter(|all| !all.is_empty())
                 .map(|all| ("floating", all.iter().map(|one| json!([one.name, one])).collect())),
         )
-        .chain(swarm.firewall.as_ref().map(|firewall| ("firewall", json!(firewall))))
-        .chain(Some(&swarm.authorities.pem).filter(|pem| !pem.is_empty()).map(|pem| ("ca", json!(pem))))
+        .chain(firewall.as_ref().map(|firewall| ("firewall", json!(firewall))))
+        .chain(Some(&authorities.pem).filter(|pem| !pem.is_empty()).map(|pem| ("ca", json!(pem))))
         .map(|(name, value)| (name.to_owned(), value))
         .chain(files);
     all.map(|(name, value)| (name, sha256(value.to_string().as_bytes())[..16].to_owned())).collect()
 }
 
 /// The sections that only the user's own `skep up` gives to `skep serve`.
-#[doc(hidden)]
 pub const ONLY_BY_UP: [&str; 2] = ["serve", "notify"];
 
 /// The folders of secrets differ between computers.

@@ -30,17 +30,14 @@ pub const PLACES: [(&str, &str); 8] = [
 
 /// The key with which it logs in to the nodes, and its public part. sshd obeys only the first line that has a key, and
 /// the repository may be on a node. So this is not the deploy key.
-#[doc(hidden)]
 pub const LOGIN_KEY: [&str; 2] = ["login-key", "login-key.pub"];
 /// The deploy key and the secret of webhooks. A node makes them once, and all others get copies.
 pub const GENERATED: [&str; 3] = ["key", "key.pub", "secret"];
 /// The file with the [`KnownNode`](super::KnownNode)s.
 pub const NODES_FILE: &str = "nodes.json";
 /// The file in the runtime folder that exists while the git server refuses the key of the node.
-#[doc(hidden)]
 pub const KEY_REFUSED: &str = "key-refused";
 /// The file with those of `serve.files`: their contents in Base64, by their paths.
-#[doc(hidden)]
 pub const GIVEN_FILES: &str = "files.json";
 /// The file with the targets of messages, and their secrets.
 pub const NOTIFY_FILE: &str = "notify.json";

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use skep_inventory::model::{Inventory, NodeName, Proxy, Role};
+use skep_inventory::serve::ServePolicy;
 
 use super::{ONLY_BY_UP, host_sums};
-use crate::inventory::model::{Inventory, NodeName, Proxy, Role};
-use crate::inventory::serve::ServePolicy;
 use crate::plan::layout::Layout;
 
 /// Version of [`Settings`].
@@ -18,14 +18,12 @@ pub fn watches(inventory: &Inventory) -> bool {
 }
 
 /// Whether `skep serve` has a login to all nodes and an agent there: to watch them, or to look after their images.
-#[doc(hidden)]
 pub fn needs_agents(inventory: &Inventory) -> bool {
     let updates = |policy: &ServePolicy| policy.repository.is_some() || !policy.images.is_empty();
     watches(inventory) || inventory.serve.as_ref().is_some_and(|serve| updates(&serve.policy))
 }
 
 /// The ports on which other computers reach `skep serve`.
-#[doc(hidden)]
 pub fn ports(inventory: &Inventory) -> impl Iterator<Item = u16> {
     inventory.serve.iter().flat_map(|serve| {
         let is_open = serve.page_password.is_some() || serve.page_proxy_secret.is_some();
@@ -63,7 +61,6 @@ pub struct Settings {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proxy: Option<Proxy>,
     /// What the gate needs for updates of images, and the page for its floating addresses. None if neither needs it.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub layout: Option<Layout>,
 }
@@ -81,7 +78,7 @@ impl Settings {
             host_sums,
             watches: watches(inventory),
             layout: (!policy.images.is_empty()
-                || (policy.page.is_some() && !inventory.swarm.floating.is_empty()))
+                || (policy.page.is_some() && !inventory.floating().is_empty()))
             .then(|| Layout::of(inventory)),
             keep_images: inventory.swarm.keep_images,
             proxy: Some(inventory.engine.proxy.clone())

@@ -9,13 +9,13 @@ use std::path::PathBuf;
 
 use SwarmAction::*;
 use serde::{Deserialize, Serialize};
+use skep_agent::resource::Effect;
+use skep_inventory::model::{NodeName, Role};
 
 use super::SwarmReceipt;
 use super::undo::{SwarmUndo, Undone};
-use crate::inventory::model::{NodeName, Role};
 use crate::plan::Exclusion;
 use crate::plan::task_effect::{Absence, TaskEffect};
-use crate::resource::Effect;
 
 /// A change of the swarm. `advertise` is the address at which the others reach the node, and `root` is the data
 /// directory of its engine.

@@ -7,17 +7,18 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use skep_agent::facts::engine::failure::Damaged;
+use skep_base::words::list;
+use skep_inventory::model::Node;
+
 use crate::cluster::membership::{NodeStanding, is_manager};
 use crate::cluster::new_address::{self, NewAddress};
 use crate::cluster::on_disk::{OnDisk, ip};
 use crate::cluster::quorum::quorum;
 use crate::cluster::{Finding, Host, View};
-use crate::facts::engine::failure::Damaged;
-use crate::inventory::model::Node;
 use crate::plan::Step;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::steps::Planner;
-use crate::words::list;
 
 /// A host with the files of our swarm.
 struct Member<'a> {

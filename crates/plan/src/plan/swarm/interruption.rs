@@ -31,7 +31,7 @@ pub fn warnings(plan: &Plan, services: &[Service]) -> Vec<Finding> {
     let without_data = finding(
         |service| !service.volumes.is_empty() && !service.pinned,
         "keep data in volumes of one node and may start on another without them",
-        "stop here and tie each to its volume: `skep volume move VOLUME NODE`, with the node that has it",
+        "stop here and pin each to its volume: `skep volume move VOLUME NODE`, with the node that has it",
     );
     stop.into_iter().chain(without_data).collect()
 }

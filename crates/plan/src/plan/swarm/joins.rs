@@ -1,10 +1,11 @@
 //! Joins, and repairs of members that do not agree with the managers on their role or membership.
 
+use skep_inventory::model::{Node, Role};
+
 use crate::cluster::membership::{CutOff, NodeStanding, is_manager, role_differs};
 use crate::cluster::on_disk::{OnDisk, ip};
 use crate::cluster::quorum::Shift;
 use crate::cluster::{Finding, advertise, disk};
-use crate::inventory::model::{Node, Role};
 use crate::plan::Step;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::steps::Planner;
@@ -146,8 +147,9 @@ impl Planner<'_> {
 
 #[cfg(test)]
 mod tests {
+    use skep_agent::facts::SwarmNode;
+
     use super::*;
-    use crate::facts::SwarmNode;
     use crate::plan::swarm::steps::steps;
     use crate::world::{World, lead};
 

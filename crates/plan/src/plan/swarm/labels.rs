@@ -2,14 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::backup::folders::labelled_volume;
+use skep_agent::backup::folders::labelled_volume;
+use skep_agent::facts::SwarmNode;
+use skep_inventory::hardware;
+use skep_inventory::model::Node;
+
 use crate::cluster::kept_labels::{self, Labels};
 use crate::cluster::membership::{NodeStanding, kept};
 use crate::cluster::volume_labels::Place;
 use crate::cluster::{NODE_LABEL, View};
-use crate::facts::SwarmNode;
-use crate::inventory::hardware;
-use crate::inventory::model::Node;
 use crate::plan::Step;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::steps::Planner;
@@ -100,7 +101,8 @@ fn inherited(view: &View<'_>, node: &Node, ghosts: &[&SwarmNode]) -> BTreeMap<St
     let mut labels: BTreeMap<String, String> = ghosts.iter().flat_map(|ghost| kept(ghost).0).collect();
     labels.retain(|key, _| !key.starts_with(hardware::LABEL));
     labels.extend(
-        hardware::of(view.inventory, &node.name)
+        view.inventory
+            .hardware(&node.name)
             .devices
             .values()
             .map(|path| (hardware::label(path), "true".to_owned())),

@@ -1,13 +1,14 @@
 //! Keeps an old copy of the inventory from taking back what others have done since.
 
+use skep_agent::facts::SwarmNode;
+use skep_base::words::list;
+use skep_inventory::model::NodeName;
+
 use crate::cluster::membership::{Membership, OurSwarm, is_ready};
 use crate::cluster::remedy::other_name;
 use crate::cluster::revisions::{Revision, Revisions};
 use crate::cluster::{Finding, View, labelled_name};
-use crate::facts::SwarmNode;
-use crate::inventory::model::NodeName;
 use crate::plan::swarm::outsiders;
-use crate::words::list;
 
 /// How many revisions a message lists.
 const LISTED: usize = 3;

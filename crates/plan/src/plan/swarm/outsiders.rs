@@ -3,11 +3,12 @@
 //! Managers count in every quorum, so skep removes those that it added itself. Other members are only reported, because
 //! somebody else may need them.
 
+use skep_agent::facts::SwarmNode;
+use skep_inventory::model::{Inventory, Node, NodeName};
+
 use crate::cluster::membership::{Membership, NodeStanding, OurSwarm, is_manager, kept, role_differs};
 use crate::cluster::quorum::Shift;
 use crate::cluster::{Finding, labelled_name};
-use crate::facts::SwarmNode;
-use crate::inventory::model::{Inventory, Node, NodeName};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::steps::Planner;
 
@@ -101,10 +102,11 @@ pub(super) fn leaves(inventory: &Inventory, record: &SwarmNode) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use skep_inventory::model::Role;
+
     use super::*;
     use crate::cluster::Choices;
     use crate::cluster::NODE_LABEL;
-    use crate::inventory::model::Role;
     use crate::plan::Action;
     use crate::plan::swarm::steps::steps;
     use crate::world::{World, down, lead, record};

@@ -3,13 +3,14 @@
 //! An even number survives no more losses than the odd number below it, and two managers are worse than one. So one more
 //! node keeps its role until the others can change too.
 
+use skep_base::words::even_managers;
+use skep_inventory::model::{Node, NodeName, Role};
+
 use crate::cluster::membership::is_manager;
 use crate::cluster::{Finding, join, obstacle};
-use crate::inventory::model::{Node, NodeName, Role};
 use crate::plan::Action;
 use crate::plan::swarm::SwarmAction::{AwaitJoin, FinishJoin};
 use crate::plan::swarm::steps::{Planner, for_all_nodes};
-use crate::words::even_managers;
 
 /// The changes of roles that a plan can do without.
 #[derive(Debug, Default)]

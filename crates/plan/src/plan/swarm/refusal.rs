@@ -2,14 +2,16 @@
 
 use std::collections::BTreeSet;
 
+use skep_agent::facts::SwarmNode;
+use skep_base::words::needed;
+use skep_inventory::model::NodeName;
+
 use crate::cluster::membership::{Membership, NodeStanding, Other, Unknown, is_manager};
 use crate::cluster::obstacle::{self, why_unread};
 use crate::cluster::quorum::{Managers, Shift, quorum};
 use crate::cluster::remedy::{of_foreign, remedy};
 use crate::cluster::twins::{Duplicates, Identity};
 use crate::cluster::{Choices, Finding, NODE_LABEL, View, join};
-use crate::facts::SwarmNode;
-use crate::inventory::model::NodeName;
 
 /// Refuses hosts in other swarms, and a swarm to take over that was not found.
 pub(super) fn strangers(membership: &Membership, adopt: Option<&str>) -> Vec<Finding> {
@@ -68,7 +70,7 @@ fn foreign(name: &NodeName, standing: &NodeStanding, membership: &Membership) ->
     Some(Finding::of(name, message, remedy(&name.0, standing, membership)))
 }
 
-/// Refuses hosts with the same node ID, as copies of one card have.
+/// Refuses hosts with the same node ID, as copies of one SD card have.
 pub fn clones(view: &View<'_>) -> Vec<Finding> {
     let told = |Duplicates { value, nodes, help }: Duplicates| {
         Finding::new(&nodes, format!("{} have the same node ID: {value}", join(&nodes)), help)
@@ -309,10 +311,9 @@ impl Managers {
     }
 
     pub(super) fn too_few(self, what: &str, name: &NodeName) -> Finding {
-        let (Self { total, reachable }, needed) = (self, quorum(self.total));
-        let why = format!(
-            "{reachable} of {total} managers answer, {needed} are needed, and the step would leave too few"
-        );
+        let (Self { total, reachable }, needed) = (self, needed(quorum(self.total)));
+        let why =
+            format!("{reachable} of {total} managers answer, {needed}, and the step would leave too few");
         let help = "bring back the managers that are off, then run `skep up` again";
         Finding::of(name, format!("cannot {what} {name}: {why}"), help)
     }

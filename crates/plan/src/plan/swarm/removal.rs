@@ -1,15 +1,16 @@
 //! Plans how nodes leave the swarm for good.
 
-use crate::backup::folders::labelled_volume;
+use skep_agent::backup::folders::labelled_volume;
+use skep_agent::facts::SwarmNode;
+use skep_inventory::hardware;
+use skep_inventory::model::NodeName;
+
 use crate::cluster::membership::{Membership, NodeStanding, Unknown, is_manager, kept};
 use crate::cluster::obstacle::{self, why_unread};
 use crate::cluster::quorum::{Managers, Shift};
 use crate::cluster::remedy::remedy;
 use crate::cluster::volume_labels::Place;
 use crate::cluster::{Finding, NODE_LABEL, View, is_labelled, kept_labels};
-use crate::facts::SwarmNode;
-use crate::inventory::hardware;
-use crate::inventory::model::NodeName;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::{PhaseName, Plan, Step};
 
@@ -24,7 +25,6 @@ pub fn removal(view: &View<'_>, nodes: &[NodeName]) -> Plan {
 
 /// What becomes of the labels of a node that leaves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum LabelsAfter {
     /// It gets them back with its next join.
     Kept,
@@ -33,7 +33,6 @@ pub enum LabelsAfter {
 }
 
 /// The [`removal`], after the steps that keep or forget the labels of these nodes.
-#[doc(hidden)]
 pub fn with_labels(view: &View<'_>, nodes: &[NodeName], after: LabelsAfter) -> Plan {
     let (mut plan, membership, before) =
         (removal(view, nodes), view.membership(), kept_labels::all(view.membership()));
@@ -146,8 +145,9 @@ fn leave(membership: &Membership, managers: &mut Managers, name: &NodeName) -> R
 
 #[cfg(test)]
 mod tests {
+    use skep_inventory::model::Role;
+
     use super::*;
-    use crate::inventory::model::Role;
     use crate::world::{World, down, lead};
 
     /// The steps and refusals for a swarm in which `off` are down and do not answer.

@@ -1,10 +1,11 @@
 //! Why `skep node replace` cannot put a new machine in the place of an old one. The new one need not be read for this.
 
+use skep_agent::facts::SwarmNode;
+use skep_inventory::model::Node;
+
 use super::refusal::rival;
 use crate::cluster::membership::NodeStanding;
 use crate::cluster::{Finding, View, is_labelled};
-use crate::facts::SwarmNode;
-use crate::inventory::model::Node;
 
 /// The refusals for the chosen nodes. The inventory already has their new addresses.
 pub fn refusals(view: &View<'_>) -> Vec<Finding> {

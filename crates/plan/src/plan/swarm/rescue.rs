@@ -3,6 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use skep_agent::resource::packages::version::is_older;
+use skep_inventory::model::{NodeName, Role};
+
 use crate::cluster::backup::Manifest;
 use crate::cluster::health::Health;
 use crate::cluster::membership::{Membership, NodeStanding, Unknown};
@@ -10,10 +13,8 @@ use crate::cluster::obstacle::{self, why_unread};
 use crate::cluster::on_disk::{OnDisk, ip};
 use crate::cluster::quorum::quorum;
 use crate::cluster::{Finding, Host, View, advertise, disk, join, leaderless};
-use crate::inventory::model::{NodeName, Role};
 use crate::plan::swarm::{SwarmAction, addresses};
 use crate::plan::{Phase, PhaseName, Plan, Step, in_turn};
-use crate::resource::packages::version::is_older;
 
 /// Copies the state of one manager. Its engine stops for that, so it is not the leader if there are others.
 pub fn backup(view: &View<'_>) -> Plan {

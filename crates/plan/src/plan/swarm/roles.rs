@@ -1,10 +1,11 @@
 //! Promotions and demotions. A step is only planned if the managers keep their quorum.
 
+use skep_agent::facts::SwarmNode;
+use skep_inventory::model::{Node, NodeName, Role};
+
 use crate::cluster::Finding;
 use crate::cluster::membership::{is_manager, is_reachable, is_ready, role};
 use crate::cluster::quorum::Shift;
-use crate::facts::SwarmNode;
-use crate::inventory::model::{Node, NodeName, Role};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::steps::Planner;
 

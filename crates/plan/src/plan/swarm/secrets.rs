@@ -1,10 +1,11 @@
 //! Plans changes of the swarm's secrets: join tokens, root certificate, unlock key.
 
+use skep_agent::facts::SwarmNode;
+use skep_inventory::model::NodeName;
+
 use crate::cluster::health::Health;
 use crate::cluster::membership::{Membership, OurSwarm, is_manager, is_reachable};
 use crate::cluster::{Finding, View, join};
-use crate::facts::SwarmNode;
-use crate::inventory::model::NodeName;
 use crate::plan::swarm::SwarmAction;
 use crate::plan::{PhaseName, Plan, Step};
 
@@ -86,8 +87,9 @@ pub(crate) fn through_manager(
 
 #[cfg(test)]
 mod tests {
+    use skep_inventory::model::Role;
+
     use super::*;
-    use crate::inventory::model::Role;
     use crate::world::{World, down, lead};
 
     fn three(off: &str) -> World {

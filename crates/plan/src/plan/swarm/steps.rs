@@ -7,13 +7,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ipnet::IpNet;
+use skep_inventory::model::{Inventory, Node, NodeName, Role};
 
 use crate::cluster::advertise::{self, Address};
 use crate::cluster::membership::{Membership, NodeStanding, OurSwarm};
 use crate::cluster::new_address::NewAddress;
 use crate::cluster::quorum::{Managers, check_inventory};
 use crate::cluster::{Finding, View, disk, leaderless};
-use crate::inventory::model::{Inventory, Node, NodeName, Role};
 use crate::plan::Step;
 use crate::plan::swarm::parity::Parity;
 use crate::plan::swarm::{SwarmAction, labels, outsiders, refusal};
@@ -230,7 +230,7 @@ impl<'a> Planner<'a> {
         if then < now {
             let message = format!(
                 "the swarm survives the loss of {} now, but {} afterwards",
-                crate::words::count(now, "manager"),
+                skep_base::words::count(now, "manager"),
                 if then == 0 { "of none".to_owned() } else { format!("only of {then}") }
             );
             self.plan.warnings.push(Finding::new(

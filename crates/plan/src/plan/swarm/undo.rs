@@ -9,13 +9,14 @@ mod options;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_base::words::even_managers;
+use skep_inventory::model::NodeName;
+
 use crate::cluster::membership::Membership;
 use crate::cluster::quorum::Managers;
 use crate::cluster::{Finding, Holdings, View};
-use crate::inventory::model::NodeName;
 use crate::plan::Plan;
 use crate::plan::swarm::{SwarmAction, SwarmReceipt};
-use crate::words::even_managers;
 
 /// The help if the swarm is not in a state for the undo.
 const LOOK_AND_REPEAT: &str = "look at `skep status`, then run the undo again";

@@ -4,11 +4,11 @@ use std::ops::Range;
 use std::path::Path;
 
 use minijinja::ErrorKind;
+use skep_inventory::diagnostic::{Diagnostic, Severity, line_and_column};
+use skep_inventory::model::OwnTemplate;
+use skep_inventory::suggestion;
 
 use super::{TEMPLATES, Template};
-use crate::inventory::diagnostic::{Diagnostic, Severity, line_and_column};
-use crate::inventory::model::OwnTemplate;
-use crate::inventory::suggestion;
 
 /// An error in a template. It is shown like an error in an inventory.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

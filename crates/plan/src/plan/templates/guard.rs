@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
+use skep_agent::resource::exports;
 
 use super::Template;
-use crate::resource::exports;
 
 /// Why a text would be wrong.
 #[derive(Debug, PartialEq, Eq)]
@@ -54,7 +54,8 @@ fn floating_flaw(context: &Value, text: &str) -> Option<Flaw> {
     let lines: Vec<_> = text.lines().map(|line| Vec::from_iter(line.split_whitespace()).join(" ")).collect();
     let addresses =
         context["addresses"].as_array().into_iter().flatten().filter_map(|one| one["address"].as_str());
-    let mut wanted = addresses.map(|address| format!("{address}/32 label {}", crate::facts::floating::NAME));
+    let mut wanted =
+        addresses.map(|address| format!("{address}/32 label {}", skep_agent::facts::floating::NAME));
     let missing = wanted.find(|wanted| !lines.iter().any(|line| line.starts_with(wanted)))?;
     Some(Flaw { line: None, cause: format!("it does not say `{missing}`") })
 }

@@ -1,9 +1,10 @@
 //! An undo does not touch the data in volumes, because services have written to them since. It names the way back.
 
+use skep_base::words::{list, typed_word};
+use skep_inventory::model::NodeName;
+
 use crate::cluster::Finding;
-use crate::inventory::model::NodeName;
 use crate::plan::backup::BackupAction;
-use crate::words::{list, typed_word};
 
 /// One warning for each move, restore or choice among these steps.
 pub(super) fn warnings(steps: &[(NodeName, BackupAction)]) -> Vec<Finding> {

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_agent::resource::{Change, Receipt, disk};
+use skep_inventory::model::NodeName;
+
 use crate::cluster::membership::NodeStanding;
 use crate::cluster::{Finding, View};
-use crate::inventory::model::NodeName;
 use crate::plan::undo::PastRun;
 use crate::plan::{Action, Phase, Step};
-use crate::resource::{Change, Receipt, disk};
 use crate::rules::distribution::ENGINES;
 
 /// Plans the undo on the hosts, and collects the findings.

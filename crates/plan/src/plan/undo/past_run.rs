@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::inventory::model::NodeName;
+use skep_agent::resource::{Key, Receipt};
+use skep_inventory::model::NodeName;
+
 use crate::plan::PhaseName;
 use crate::plan::backup::BackupAction;
 use crate::plan::swarm::{SwarmAction, SwarmReceipt};
-use crate::resource::{Key, Receipt};
 
 /// What a past run did, according to its journal.
 #[derive(Debug, Clone, PartialEq, Default)]
@@ -26,7 +27,6 @@ pub struct PastRun {
     /// The titles of steps that cannot be undone: first logins, repairs of clones, hooks.
     pub lasting: Vec<(NodeName, String)>,
     /// The steps about the data in volumes.
-    #[doc(hidden)]
     pub about_data: Vec<(NodeName, BackupAction)>,
     /// The number of lines of its journal that cannot be read.
     pub unread: usize,

@@ -2,13 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_agent::facts::{Engine, SwarmState};
+use skep_agent::resource::{Change, Key, Observed, Receipt, daemon, file, packages, sysctl, unit};
+use skep_inventory::model::{NodeName, Role};
+
 use super::{PastAction, PastRun, PastStep, make};
 use crate::cluster::{Finding, Holdings};
-use crate::facts::{Engine, SwarmState};
-use crate::inventory::model::{NodeName, Role};
 use crate::plan::swarm::{SwarmAction, SwarmReceipt};
 use crate::plan::{PhaseName, Plan};
-use crate::resource::{Change, Key, Observed, Receipt, daemon, file, packages, sysctl, unit};
 use crate::world::{World, down, outside, running};
 
 fn past_run(list: Vec<(&str, PhaseName, PastAction)>) -> PastRun {
@@ -161,7 +162,7 @@ fn what_is_as_before_needs_nothing_and_what_somebody_changed_is_named() {
     observe(&mut world, "n1", &x, Observed::File(file::Observed::Absent));
     observe(&mut world, "n1", &y, Observed::File(file::Observed::Absent));
     assert_eq!(told(&undo(&past_run, &world)), [""; 0]);
-    let fault = crate::host::Fault::new("/etc/x", "Input/output error");
+    let fault = skep_agent::host::Fault::new("/etc/x", "Input/output error");
     world.hosts.get_mut(&NodeName::from("n1")).unwrap().observed.insert(x, Err(fault));
     assert_eq!(told(&undo(&past_run, &world)), ["problem: n1: /etc/x: Input/output error"]);
 }

@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use skep_agent::resource::packages::version::is_older;
+use skep_base::words::list;
+
 use crate::cluster::{Finding, Host};
-use crate::resource::packages::version::is_older;
 use crate::rules::distribution::DOCKER_ENGINE;
-use crate::words::list;
 
 /// Major, minor and patch version.
 pub(crate) type Release = (u32, u32, u32);
@@ -27,7 +28,7 @@ pub(super) struct Uses<'a> {
 
 /// Reads `5:28.5.2-1~debian.12~bookworm` or `20.10.24`.
 pub fn release(version: &str) -> Option<Release> {
-    let plain = crate::resource::packages::version::plain(version);
+    let plain = skep_agent::resource::packages::version::plain(version);
     let mut numbers = plain.split(['.', '~']).map_while(|part| part.parse().ok());
     Some((numbers.next()?, numbers.next()?, numbers.next().unwrap_or_default()))
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::resource::packages::version::fits;
+use skep_agent::resource::packages::version::fits;
 
 /// Fetches the package lists, then prints what apt would upgrade, and all versions of these packages. Only the lists on
 /// the host change.

@@ -4,18 +4,19 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use ipnet::IpNet;
+use skep_base::words::count;
+use skep_inventory::{is_everyone, network};
 
 use super::export::{self, Export};
 use super::files;
 use crate::cluster::Finding;
 use crate::cluster::Severity::{Error, Note, Warning};
-use crate::inventory::{is_everyone, network};
 use crate::rules::InspectedHost;
-use crate::words::count;
 
 /// Files that no other computer may read.
 const SECRETS: [&str; 4] = ["/etc/shadow", "/etc/ssh", "/root/.ssh", "/var/lib/docker/swarm"];
 
+/// Finds exports that let the wrong clients in, or give them too much.
 pub fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let exports = export::all(subject);
     if exports.is_empty() {

@@ -2,17 +2,19 @@
 
 use std::path::Path;
 
+use skep_agent::facts::inspection::nfs::bound::Bound;
+use skep_agent::facts::inspection::nfs::docker::Failed;
+use skep_agent::facts::inspection::nfs::kept::Kept;
+use skep_agent::resource::exports::options;
+use skep_inventory::model::Share;
+use skep_inventory::sharing;
+
 use super::SKEP_UP;
 use super::export::anonymous;
 use crate::cluster::Finding;
-use crate::facts::inspection::nfs::bound::Bound;
-use crate::facts::inspection::nfs::docker::Failed;
-use crate::facts::inspection::nfs::kept::Kept;
-use crate::inventory::model::Share;
-use crate::inventory::sharing;
-use crate::resource::exports::options;
 use crate::rules::InspectedHost;
 
+/// Finds containers that do not see the share which they should.
 pub fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let nfs = subject.nfs();
     let found = nfs.bound.iter().map(|bound| below(subject, bound)).chain(nfs.kept.iter().map(keeps));

@@ -2,16 +2,18 @@
 
 use std::path::{Path, PathBuf};
 
+use skep_agent::facts::inspection::nfs::SERVED;
+use skep_agent::facts::inspection::nfs::place::{Found, InspectedPath};
+use skep_agent::resource::exports::options::{Effective, effective, is_on};
+use skep_base::words::{list, shell_word};
+use skep_inventory::model::Share;
+
 use super::SKEP_UP;
 use super::export::{self, Export, anonymous};
 use crate::cluster::Finding;
-use crate::facts::inspection::nfs::SERVED;
-use crate::facts::inspection::nfs::place::{Found, InspectedPath};
-use crate::inventory::model::Share;
-use crate::resource::exports::options::{Effective, effective, is_on};
 use crate::rules::InspectedHost;
-use crate::words::{list, shell_word};
 
+/// Finds exported directories that are missing, or that clients cannot write to.
 pub fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let mut findings = [misplaced(subject), moved(subject), of_others(subject)].concat();
     findings.extend(well_placed(subject).flat_map(|share| shared(subject, share)));

@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use skep_agent::facts::inspection::nfs::ETAB;
+use skep_agent::resource::exports::options::{self, Effective};
+use skep_agent::resource::exports::served::same_client;
+use skep_agent::resource::exports::{self, ExportEntry};
+use skep_inventory::sharing;
+
 use crate::cluster::Finding;
-use crate::facts::inspection::nfs::ETAB;
-use crate::inventory::sharing;
-use crate::resource::exports::options::{self, Effective};
-use crate::resource::exports::{self, ExportEntry, served::same_client};
 use crate::rules::InspectedHost;
 
 /// One export, and its sources.

@@ -2,15 +2,17 @@
 
 use std::path::Path;
 
+use skep_agent::facts::inspection::nfs::declared::Declared;
+use skep_agent::facts::inspection::nfs::is_nfs;
+use skep_agent::facts::inspection::nfs::place::{Found, InspectedPath};
+use skep_agent::host::mounts::Row;
+
 use super::export::{self, Export};
 use super::fsids;
 use crate::cluster::Finding;
-use crate::facts::inspection::nfs::declared::Declared;
-use crate::facts::inspection::nfs::is_nfs;
-use crate::facts::inspection::nfs::place::{Found, InspectedPath};
-use crate::host::mounts::Row;
 use crate::rules::InspectedHost;
 
+/// Finds exports on file systems that NFS cannot serve well.
 pub fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let exports = export::all(subject);
     let each = export::one_a_directory(&exports).into_iter().flat_map(|export| judge_export(subject, export));

@@ -2,14 +2,17 @@
 
 use std::path::Path;
 
+use skep_agent::facts::inspection::nfs::{ETAB, File};
+use skep_agent::resource::exports::served::same_client;
+use skep_agent::resource::exports::{FILE, Flaw, FlawKind, Parsed, parse};
+use skep_base::words::count;
+
 use super::SKEP_UP;
 use super::export::{self, Export};
 use crate::cluster::{Finding, Severity};
-use crate::facts::inspection::nfs::{ETAB, File};
-use crate::resource::exports::{FILE, Flaw, FlawKind, Parsed, parse, served::same_client};
 use crate::rules::InspectedHost;
-use crate::words::count;
 
+/// Finds mistakes in the exports files.
 pub fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let nfs = subject.nfs();
     let unread =

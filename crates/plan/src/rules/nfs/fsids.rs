@@ -1,8 +1,9 @@
 //! The `fsid` of exports. A client names a file by it, so with one for two paths, it gets the files of the other.
 
+use skep_agent::resource::exports::options::{free_fsids, own_fsid};
+
 use super::export::{self, Export};
 use crate::cluster::Finding;
-use crate::resource::exports::options::{free_fsids, own_fsid};
 use crate::rules::InspectedHost;
 
 /// One error for each export with the `fsid` of another path.

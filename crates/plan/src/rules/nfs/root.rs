@@ -1,10 +1,12 @@
 //! The root of NFSv4. A server has one at most, and it hides all exports that are not below it.
 
+use skep_inventory::sharing;
+
 use super::export::{self, Export};
 use crate::cluster::Finding;
-use crate::inventory::sharing;
 use crate::rules::InspectedHost;
 
+/// Finds exports that an `fsid=0` root hides.
 pub fn judge(subject: &InspectedHost<'_>) -> Vec<Finding> {
     let exports = export::all(subject);
     let mut roots: Vec<&Export> = exports.iter().filter(|export| export.is_root()).collect();

@@ -1,8 +1,8 @@
 use proptest::prelude::*;
 use serde_json::json;
+use skep_inventory::model::Role::{Manager, Worker};
 
 use super::*;
-use crate::inventory::model::Role::{Manager, Worker};
 use crate::world::{World, interface};
 
 fn route(to: &str, link: &str, router: Option<&str>) -> Route {

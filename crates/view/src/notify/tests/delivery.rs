@@ -3,9 +3,10 @@
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 
+use skep_inventory::notify::{ShellCommand, Target};
+
 use super::server::{Server, open};
 use super::*;
-use crate::inventory::notify::{ShellCommand, Target};
 use crate::notify::{Delivery, Notifier};
 
 const NTFY: &str = "ntfy+http://HOST/hunter2";

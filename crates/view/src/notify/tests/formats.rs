@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use skep_inventory::notify::{Address, ShellCommand, Target};
 use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::{self, ServerConfig};
 
 use super::server::{Received, Server, open};
 use super::*;
-use crate::inventory::notify::{Address, ShellCommand, Target};
 use crate::notify::request::Envelope;
 use crate::notify::signature::{Proof, Secrets};
 

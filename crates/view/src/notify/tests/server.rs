@@ -9,10 +9,10 @@ use hyper::http::request::Parts;
 use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
+use skep_inventory::notify::{Address, Target};
 use tokio::net::TcpListener;
 
 use super::*;
-use crate::inventory::notify::{Address, Target};
 use crate::notify::Notifier;
 
 pub(super) struct Received {

@@ -43,7 +43,8 @@ fn routine(week: &mut Timeline) {
 fn hardware(week: &mut Timeline) {
     // A node with a weak supply restarts again and again for three hours.
     let help = "use a stronger power supply or a shorter cable, and power USB disks separately";
-    let supply = of_node(UnderVoltage, "n6", "the supply of n6 is too weak, which can damage its card", help);
+    let supply =
+        of_node(UnderVoltage, "n6", "the supply of n6 is too weak, which can damage its SD card", help);
     for turn in 0..15 {
         let start = at(0, 14, 12 * turn);
         week.add(start - 3 * MINUTE, 3 * MINUTE, supply.clone());

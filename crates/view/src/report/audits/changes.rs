@@ -1,8 +1,9 @@
 //! What changed since an earlier audit, as text.
 
+use skep_audit::{Change, ChangeKind, Changes, NodeChange, NodeChanged};
+use skep_inventory::model::NodeName;
+
 use super::{MessageRow, names_width, style, whom};
-use crate::audit::{Change, ChangeKind, Changes, NodeChange, NodeChanged};
-use crate::inventory::model::NodeName;
 use crate::report::surface::{Surface, Tone};
 use crate::report::text::clean;
 
@@ -82,8 +83,9 @@ pub(super) fn when(timestamp: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use skep_plan::cluster::Severity;
+
     use super::*;
-    use crate::cluster::Severity;
 
     #[test]
     fn what_is_gone_is_well_only_where_its_check_says_so() {

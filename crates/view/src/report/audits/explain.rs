@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use crate::audit::{Check, Family};
+use skep_audit::{Check, Family};
+use skep_plan::rules::grouped;
+
 use crate::report::surface::{Surface, Tone};
 use crate::report::table::{Cell, Table};
 use crate::report::text::wrap;
-use crate::rules::grouped;
 
 /// Maximum width of an explanation.
 const READABLE: usize = 80;

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use crate::audit::Report;
-use crate::cluster::{Evidence, Finding, Severity};
-use crate::inventory::model::NodeName;
+use skep_audit::Report;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::{Evidence, Finding, Severity};
 
 /// The same result of a check for one or more nodes.
 #[derive(Debug, PartialEq, Eq)]
@@ -115,8 +115,9 @@ pub(super) fn counts(report: &Report) -> Counts {
 
 #[cfg(test)]
 mod tests {
+    use skep_plan::cluster::Finding;
+
     use super::*;
-    use crate::cluster::Finding;
 
     fn verdict(nodes: &[&str], judgement: Finding) -> Finding {
         Finding {

@@ -17,18 +17,18 @@ use parts::PageFinding;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use skep_agent::host::Fault;
+use skep_agent::mask::masked;
+use skep_audit::{AuditedNode, Changes, Check, Report};
+use skep_base::words::count;
+use skep_plan::cluster::Severity;
+use skep_plan::rules::grouped;
 
 use super::changes::ChangeRow;
 use super::findings::{Grouped, counts, merged};
 use super::{changes, noun, style};
-use crate::audit::{AuditedNode, Changes, Check, Report};
-use crate::cluster::Severity;
-use crate::host::Fault;
-use crate::mask::masked;
 use crate::report::html::{LOST, Sign, Span, clean, environment, hash, sign, spans};
 use crate::report::surface::Tone;
-use crate::rules::grouped;
-use crate::words::count;
 
 const TEMPLATE: &str = include_str!("page/page.html");
 const STYLE: &str = concat!(include_str!("../html/base.css"), include_str!("page/page.css"));

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use skep_audit::{PathMtu, Protocol, Reach, Report, Try, TryResult};
+use skep_inventory::model::NodeName;
+
 use super::{style, wrapped};
-use crate::audit::{PathMtu, Protocol, Reach, Report, Try, TryResult};
-use crate::inventory::model::NodeName;
 use crate::report::surface::{Surface, Tone};
 use crate::report::table::{Cell, Table};
 use crate::report::text::clean;

@@ -1,5 +1,6 @@
+use skep_plan::cluster::Finding;
+
 use super::*;
-use crate::cluster::Finding;
 
 pub(super) fn sample() -> Report {
     Report::read(include_str!("../../../../../tests/fixtures/audit/v1.json")).unwrap()
@@ -109,7 +110,7 @@ fn of_long_evidence_only_the_first_lines_are_shown() {
 fn the_ports_are_shown_only_where_something_is_in_the_way() {
     let mut report = sample();
     let reach = report.reach.as_mut().unwrap();
-    reach.tries.retain(|one| one.result == crate::audit::TryResult::Open);
+    reach.tries.retain(|one| one.result == skep_audit::TryResult::Open);
     reach.mtus.retain(|mtu| mtu.bytes == Some(mtu.interface));
     assert!(!text(&report, None, &Surface::PLAIN).contains("between the nodes"));
     let all = text(&report, None, &Surface { verbose: true, ..Surface::PLAIN });
@@ -127,7 +128,7 @@ fn no_text_of_a_host_steers_the_terminal() {
         verdict.remedy = vec![evil.clone()];
     }
     for one in &mut report.reach.as_mut().unwrap().tries {
-        one.result = crate::audit::TryResult::Blocked(evil.clone());
+        one.result = skep_audit::TryResult::Blocked(evil.clone());
     }
     let changes = Changes::between(&sample(), &report);
     let told = text(&report, Some(&changes), &Surface { verbose: true, ..NARROW });
@@ -141,13 +142,13 @@ fn ascii_is_ascii() {
 
 #[test]
 fn the_manual_lists_all_checks() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/audit.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/audit.md");
     let manual = std::fs::read_to_string(path).unwrap();
     let (before, rest) = manual.split_once("the_manual_lists -->\n").unwrap();
     let (_, after) = rest.split_once("<!-- end of checks -->").unwrap();
     let wanted = format!(
         "{before}the_manual_lists -->\n{}<!-- end of checks -->{after}",
-        markdown(crate::audit::CHECKS)
+        markdown(skep_audit::CHECKS)
     );
     if std::env::var_os("SKEP_BLESS").is_some() {
         std::fs::write(path, &wanted).unwrap();
@@ -155,21 +156,21 @@ fn the_manual_lists_all_checks() {
     let manual = std::fs::read_to_string(path).unwrap();
     assert_eq!(
         manual, wanted,
-        "docs/audit.md is out of date: SKEP_BLESS=1 cargo test --lib the_manual_lists"
+        "docs/reference/audit.md is out of date: SKEP_BLESS=1 cargo test --lib the_manual_lists"
     );
 }
 
-const CHECKS: &[&crate::audit::Check] = &[
-    &crate::audit::Check {
+const CHECKS: &[&skep_audit::Check] = &[
+    &skep_audit::Check {
         id: "kernel-overlay",
-        family: crate::audit::Family::Kernel,
+        family: skep_audit::Family::Kernel,
         title: "overlay networks",
         explanation: "Overlay networks are VXLAN, and without it no task reaches one on another node, whatever else is right.\nLoad it.",
         examine: |_| Vec::new(),
     },
-    &crate::audit::Check {
+    &skep_audit::Check {
         id: "clock",
-        family: crate::audit::Family::System,
+        family: skep_audit::Family::System,
         title: "the clock",
         explanation: "Certificates need it.",
         examine: |_| Vec::new(),

@@ -2,9 +2,9 @@
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use skep_watch::details::Point;
 
 use crate::report::Overview;
-use crate::watch::details::Point;
 
 /// The seconds of one unit, and the units of a day.
 const STEP: i64 = 300;

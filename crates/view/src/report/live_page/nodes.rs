@@ -1,18 +1,18 @@
 //! The swarm, and a card for each node.
 
 use serde_json::{Value, json};
+use skep_base::words::{size, small_size};
+use skep_inventory::model::{NodeName, Role};
+use skep_plan::cluster::Severity;
+use skep_plan::cluster::health::{Missing, NodeHealth};
+use skep_watch::details::TaskDetails;
+use skep_watch::usage::{Disk, NodeUsage, Portion};
+use skep_watch::{ProblemKind, Subject};
 
 use super::problems::{current, worst};
-use crate::cluster::Severity;
-use crate::cluster::health::{Missing, NodeHealth};
-use crate::inventory::model::{NodeName, Role};
 use crate::report::html::{Sign, lost, sign};
 use crate::report::status::{display_name, prospect, state, title_of_missing};
 use crate::report::{Overview, Tone};
-use crate::watch::details::TaskDetails;
-use crate::watch::usage::{Disk, NodeUsage, Portion};
-use crate::watch::{ProblemKind, Subject};
-use crate::words::{size, small_size};
 
 /// A member of the swarm, or a node of the inventory that is not one.
 struct Node<'a> {

@@ -1,16 +1,16 @@
 //! The sentence at the top, and the problems.
 
 use serde_json::{Value, json};
+use skep_base::words::{count, rough_time};
+use skep_plan::cluster::Severity;
+use skep_stack::health::Condition;
+use skep_watch::details::DatedProblem;
+use skep_watch::{Problem, Subject};
 
 use super::moment;
-use crate::cluster::Severity;
 use crate::notify::rules::explains;
 use crate::report::Overview;
 use crate::report::html::{sign, spans};
-use crate::stack::health::Condition;
-use crate::watch::details::DatedProblem;
-use crate::watch::{Problem, Subject};
-use crate::words::{count, rough_time};
 
 /// The problems that have not ended.
 pub(super) fn current(overview: &Overview) -> impl Iterator<Item = &Problem> {
@@ -70,6 +70,7 @@ pub(super) fn problems(overview: &Overview) -> Value {
     let (mut current, ended): (Vec<_>, Vec<_>) =
         overview.problems.iter().partition(|dated| dated.ended.is_none());
     current.retain(|dated| cause_of(overview, &dated.problem).is_none());
+    current.sort_by_key(|dated| dated.problem.finding.severity);
     let shown =
         |list: Vec<&DatedProblem>| list.into_iter().map(|dated| problem(overview, dated)).collect::<Value>();
     json!({"current": shown(current), "ended": shown(ended)})

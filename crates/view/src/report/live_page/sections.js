@@ -19,8 +19,8 @@ const serverNow = () => clock.now + sinceClock();
 
 function age(at) {
   const seconds = (serverNow() - at) / 1000, span = Math.abs(seconds);
-  if (span < 60) return "just now";
-  const [unit, name] = span < 7200 ? [60, "min"] : span < 172800 ? [3600, "h"] : [86400, "days"];
+  if (span < 30) return "just now";
+  const [unit, name] = span < 60 ? [1, "s"] : span < 7200 ? [60, "min"] : span < 172800 ? [3600, "h"] : [86400, "days"];
   const words = `${Math.floor(span / unit)} ${name}`;
   return seconds < 0 ? `in ${words}` : `${words} ago`;
 }

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
+use skep_plan::cluster::Severity;
+use skep_stack::health::{Condition, ServiceHealth};
+use skep_watch::Subject;
+use skep_watch::details::Deployment;
 
 use super::moment;
 use super::problems::worst;
-use crate::cluster::Severity;
 use crate::report::Overview;
 use crate::report::html::{Sign, sign};
-use crate::stack::health::{Condition, ServiceHealth};
-use crate::watch::Subject;
-use crate::watch::details::Deployment;
 
 fn severity(condition: Condition) -> Severity {
     match condition {

@@ -69,11 +69,12 @@ function tick() {
   const hasLook = clock.look !== null, old = hasLook ? serverNow() - clock.look : 0;
   const isStale = old > (document.hidden || sinceShown() < GRACE ? UNWATCHED : STALE);
   const look = hasLook ? (isToday(clock.look) ? inSeconds : withDay)(clock.look) : "";
-  const cause = isBroken ? "skep does not answer." : "skep has not finished another look.";
+  const cause = isBroken ? "skep does not answer." : "skep has not finished another check.";
+  document.body.classList.toggle("old", old > STALE);
   document.body.classList.toggle("stale", isStale);
   document.body.classList.toggle("broken", isBroken);
   setText(byId("stale"), isStale ? `Last seen ${look}. ${cause}` : "");
-  setText(byId("look"), [hasLook && `last look ${look}`, isBroken && "connecting again…"].filter(Boolean).join(" · "));
+  setText(byId("look"), [hasLook && `last check ${look}`, isBroken && "connecting again…"].filter(Boolean).join(" · "));
   showTimes(document);
   showInTab(isStale);
 }

@@ -1,15 +1,15 @@
 //! Certificates, the backup, and the watcher itself.
 
 use serde_json::{Value, json};
+use skep_plan::cluster::Severity;
+use skep_watch::ProblemKind;
+use skep_watch::details::WatcherNote;
+use skep_watch::{Problem, Subject};
 
 use super::moment;
 use super::problems::worst;
-use crate::cluster::Severity;
 use crate::report::Overview;
 use crate::report::html::{sign, spans};
-use crate::watch::ProblemKind;
-use crate::watch::details::WatcherNote;
-use crate::watch::{Problem, Subject};
 
 pub(super) fn notes(overview: &Overview) -> Value {
     let mut ends: Vec<_> =

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use skep_agent::resource::Progress;
+
 use crate::report::text::{bytes, clean};
-use crate::resource::Progress;
 
 /// What one node is doing.
 #[derive(Debug, Clone, PartialEq)]

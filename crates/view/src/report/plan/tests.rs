@@ -1,7 +1,8 @@
+use skep_agent::resource::Effect;
+use skep_agent::resource::TextChange;
+
 use super::*;
 use crate::report::samples::{finding, node_names, nodes, swarm_plan};
-use crate::resource::Effect;
-use crate::resource::TextChange;
 
 const COLOURED: Surface = Surface { colour: true, width: Some(80), ..Surface::PLAIN };
 
@@ -178,7 +179,7 @@ fn no_text_of_a_host_steers_the_terminal() {
 
 #[test]
 fn the_steps_of_a_move_keep_their_order() {
-    use crate::plan::backup::BackupAction::{AwaitStop, Check, RemoveCopy};
+    use skep_plan::plan::backup::BackupAction::{AwaitStop, Check, RemoveCopy};
     let (wait, remove) = (AwaitStop { volumes: Vec::new() }, RemoveCopy { volume: "db".to_owned() });
     let actions = [("n1", wait.clone()), ("n1", remove), ("n2", wait), ("n1", Check), ("n2", Check)];
     let steps = actions.map(|(node, action)| Step { node: node.into(), action: Action::Backup(action) });

@@ -1,7 +1,8 @@
+use skep_plan::cluster::quorum::Managers;
+use skep_watch::usage::Disk;
+
 use super::*;
-use crate::cluster::quorum::Managers;
 use crate::report::samples::{finding, no_route};
-use crate::watch::usage::Disk;
 
 fn node(name: &str, role: Role) -> NodeHealth {
     let number = name.trim_start_matches(|c: char| !c.is_ascii_digit());
@@ -213,4 +214,29 @@ fn use_and_addresses_stand_in_the_tables() {
             && text.contains("1/1 running  http://192.168.2.1:8080"),
         "{text}"
     );
+}
+
+#[test]
+fn a_dead_manager_is_one_error_with_its_cause_and_the_risk() {
+    let down = finding(&["n3"], "n3 is down, not ready", "check that n3 is on");
+    let risk = finding(&[], "the swarm stops if another manager fails", "bring it back");
+    let other = finding(&["n3"], "web_db waits for n3", "switch it on");
+    let problems = [
+        (ProblemKind::NodeDown, Subject::Node("n3".into()), down.clone()),
+        (ProblemKind::NoSpareManager, Subject::Swarm, risk.clone()),
+    ];
+    let problems =
+        problems.map(|(kind, subject, finding)| skep_watch::Problem { kind, subject, finding }).into();
+    let look = Look {
+        at: Default::default(),
+        problems,
+        is_complete: true,
+        unread: [].into(),
+        busy: Default::default(),
+    };
+    let unreachable = BTreeMap::from([("n3".into(), no_route())]);
+    let status =
+        Status { unreachable, findings: vec![risk, down, other.clone()], ..troubled() }.by_cause(&look);
+    let message = format!("n3 is down, not ready\n{}\nthe swarm stops if another manager fails", no_route());
+    assert_eq!(status.findings, [finding(&["n3"], &message, &no_route().help.unwrap()), other]);
 }

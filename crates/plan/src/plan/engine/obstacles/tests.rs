@@ -1,11 +1,12 @@
 //! Tests hosts with one obstacle: without an engine, with a stopped one and with one that runs.
 
+use skep_agent::facts::engine::setup::{Setup, Snap};
+use skep_agent::resource::{Key, Observed};
+use skep_inventory::model::{EngineSource, Role};
+
 use super::*;
-use crate::facts::engine::setup::{Setup, Snap};
-use crate::inventory::model::{EngineSource, Role};
 use crate::plan::tests::{on_bare_hosts, on_settled_hosts, titles};
 use crate::plan::{Plan, make};
-use crate::resource::{Key, Observed};
 use crate::world::World;
 
 fn command(program: &str, exists: bool, hosts: &[&str]) -> Command {

@@ -1,9 +1,9 @@
 use jiff::Timestamp;
+use skep_inventory::model::Role::{Manager, Worker};
 
 use super::*;
 use crate::cluster::REVISIONS_LABEL;
 use crate::cluster::revisions::FileState;
-use crate::inventory::model::Role::{Manager, Worker};
 use crate::world::{World, down, know};
 
 /// A label of version 1: n1 and n2 at first, then two more managers from another computer.

@@ -7,11 +7,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_agent::facts::{SwarmNode, SwarmState};
+use skep_inventory::model::NodeName;
+use skep_inventory::model::Role::{self, Manager, Worker};
+
 use super::steps;
 use crate::cluster::quorum::{Managers, Shift};
-use crate::facts::{SwarmNode, SwarmState};
-use crate::inventory::model::NodeName;
-use crate::inventory::model::Role::{self, Manager, Worker};
 use crate::plan::Action;
 use crate::plan::swarm::SwarmAction;
 use crate::world::{World, down, lead, outside};

@@ -1,8 +1,9 @@
+use skep_agent::facts::{Engine, SwarmNode, SwarmState};
+
 use crate::plan::Action;
 use std::collections::BTreeMap;
 
 use crate::cluster::{AVAILABILITY_LABEL, Choices, NODE_LABEL};
-use crate::facts::{Engine, SwarmNode, SwarmState};
 use crate::plan::swarm::steps::*;
 use crate::world::{World, down, interface, lead, outside, record, running};
 
@@ -183,7 +184,8 @@ fn members_that_do_not_answer_are_never_called_new() {
 #[test]
 fn no_swarm_is_made_while_one_may_be_there() {
     let silent = Engine::Silent { cause: "refused".to_owned() };
-    let error = { crate::facts::SwarmView { error: "expired".to_owned(), ..outside(SwarmState::Error) } };
+    let error =
+        { skep_agent::facts::SwarmView { error: "expired".to_owned(), ..outside(SwarmState::Error) } };
     let without_manager = {
         let mut view = outside(SwarmState::Active);
         view.node_id = "x".to_owned();
@@ -486,7 +488,7 @@ fn the_swarms_options() {
 
 #[test]
 fn foreign_swarms_are_named_and_refused() {
-    let stranger = |node_id: &str, manager: &str| crate::facts::SwarmView {
+    let stranger = |node_id: &str, manager: &str| skep_agent::facts::SwarmView {
         node_id: node_id.to_owned(),
         managers: vec![manager.to_owned()],
         ..outside(SwarmState::Active)
@@ -494,7 +496,11 @@ fn foreign_swarms_are_named_and_refused() {
     let ours = three().swarm("c1", Some("home"), &THREE[..3]);
     let second = {
         let cluster = crate::world::cluster("c2", None, Vec::new());
-        crate::facts::SwarmView { control: true, cluster: Some(cluster), ..stranger("y", "192.168.2.4:2377") }
+        skep_agent::facts::SwarmView {
+            control: true,
+            cluster: Some(cluster),
+            ..stranger("y", "192.168.2.4:2377")
+        }
     };
     let table: Vec<(&str, World, &[&str])> = vec![
         (
@@ -529,7 +535,7 @@ fn foreign_swarms_are_named_and_refused() {
             World::new("home").manager("n1").worker("n2").swarm("c1", None, &[("n1", M)]).sees("n2", {
                 let cluster =
                     crate::world::cluster("c2", None, vec![record("y", M, "192.168.2.2".parse().unwrap())]);
-                crate::facts::SwarmView {
+                skep_agent::facts::SwarmView {
                     control: true,
                     cluster: Some(cluster),
                     ..stranger("y", "192.168.2.2:2377")
@@ -582,8 +588,10 @@ fn members_that_the_inventory_lacks_are_counted() {
 
 #[test]
 fn members_that_cannot_work_are_told_and_the_others_go_on() {
-    let error =
-        crate::facts::SwarmView { error: "certificate has expired".to_owned(), ..outside(SwarmState::Error) };
+    let error = skep_agent::facts::SwarmView {
+        error: "certificate has expired".to_owned(),
+        ..outside(SwarmState::Error)
+    };
     let world = three().worker("n5").swarm("c1", Some("home"), THREE);
     let plan = plan(&world.sees("n2", outside(SwarmState::Locked)).sees("n4", error));
     assert_findings("stuck", &plan.problems, &["n2 is a manager that waits for its unlock key"]);
@@ -673,7 +681,7 @@ fn only_nodes_within_the_limit_are_changed() {
     assert_eq!(short(&one.steps), ["n5 join worker"]);
     assert_eq!(short(&one.labels), ["n5 label ? skep.node=n5"]);
 
-    let stranger = crate::facts::SwarmView { node_id: "x".to_owned(), ..outside(SwarmState::Active) };
+    let stranger = skep_agent::facts::SwarmView { node_id: "x".to_owned(), ..outside(SwarmState::Active) };
     let beside = plan_with(&world.sees("n4", stranger), limit(&["n1"]));
     assert_findings("nothing to change within the limit", &beside.refusals, &[]);
 
@@ -688,7 +696,7 @@ fn only_nodes_within_the_limit_are_changed() {
 #[test]
 fn the_limit_hides_nothing_that_keeps_a_swarm_from_being_made() {
     let limit = |limited: &[&str]| Choices { limit: Some(names(limited)), ..Choices::default() };
-    let stranger = crate::facts::SwarmView { node_id: "x".to_owned(), ..outside(SwarmState::Active) };
+    let stranger = skep_agent::facts::SwarmView { node_id: "x".to_owned(), ..outside(SwarmState::Active) };
     let first = plan_with(&three(), limit(&["n2", "n4"]));
     assert_eq!(short(&first.steps), ["n2 init", "n4 join worker"]);
 
@@ -712,10 +720,10 @@ fn the_limit_hides_nothing_that_keeps_a_swarm_from_being_made() {
 #[test]
 fn the_limit_hides_no_conflict_while_the_swarm_is_changed() {
     let world = three().worker("n5").worker("n6").swarm("c1", Some("home"), &THREE[..3]);
-    let stranger = crate::facts::SwarmView { node_id: "x".to_owned(), ..outside(SwarmState::Active) };
+    let stranger = skep_agent::facts::SwarmView { node_id: "x".to_owned(), ..outside(SwarmState::Active) };
     let manager = {
         let cluster = crate::world::cluster("c2", None, Vec::new());
-        crate::facts::SwarmView { control: true, cluster: Some(cluster), ..stranger.clone() }
+        skep_agent::facts::SwarmView { control: true, cluster: Some(cluster), ..stranger.clone() }
     };
     let clone = world.clone().engine_view("n3").clone();
     let one_address = {

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_inventory::model::{NodeName, Role};
+
 use super::{LOOK_AND_REPEAT, SwarmUndo, Undone};
 use crate::cluster::membership::{NodeStanding, is_ready, role};
 use crate::cluster::quorum::{Managers, Shift};
 use crate::cluster::{Finding, kept_labels};
-use crate::inventory::model::{NodeName, Role};
 use crate::plan::swarm::{SwarmAction, SwarmReceipt};
 
 impl SwarmUndo<'_> {

@@ -1,11 +1,12 @@
 //! Undoes joins: members leave, and the swarm ends with the last one.
 
+use skep_agent::facts::SwarmNode;
+use skep_inventory::model::NodeName;
+
 use super::{LOOK_AND_REPEAT, SwarmUndo, Undone};
 use crate::cluster::Finding;
 use crate::cluster::membership::{NodeStanding, is_manager};
 use crate::cluster::quorum::{Managers, Shift};
-use crate::facts::SwarmNode;
-use crate::inventory::model::NodeName;
 use crate::plan::swarm::{SwarmAction, SwarmReceipt};
 
 impl SwarmUndo<'_> {

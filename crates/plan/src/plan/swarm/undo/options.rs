@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_inventory::model::NodeName;
+
 use super::{SwarmUndo, Undone};
 use crate::cluster::{Finding, SWARM_LABEL};
-use crate::inventory::model::NodeName;
 use crate::plan::swarm::{SwarmAction, SwarmReceipt};
 
 impl SwarmUndo<'_> {

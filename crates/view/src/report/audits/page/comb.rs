@@ -2,10 +2,10 @@
 //! finding.
 
 use serde::Serialize;
+use skep_audit::{AuditedNode, PLACES, Report};
+use skep_inventory::model::Role;
 
 use super::parts;
-use crate::audit::{AuditedNode, PLACES, Report};
-use crate::inventory::model::Role;
 use crate::report::html::Sign;
 
 /// Length of a side of a large and of a small tile, in the drawing's units.

@@ -3,14 +3,14 @@
 use std::collections::HashSet;
 
 use serde::Serialize;
+use skep_audit::{Check, Report};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Severity;
+use skep_plan::rules::grouped;
 
 use super::parts::{Subject, whom};
-use crate::audit::{Check, Report};
-use crate::cluster::Severity;
-use crate::inventory::model::NodeName;
 use crate::report::audits::findings::Grouped;
 use crate::report::html::{Sign, lost, sign};
-use crate::rules::grouped;
 
 /// If there are more columns than this, their headings are vertical.
 const LEVEL: usize = 10;

@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 
 use serde::Serialize;
+use skep_audit::{Protocol, Reach, Report, Try, TryResult};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Severity;
 
-use crate::audit::{Protocol, Reach, Report, Try, TryResult};
-use crate::cluster::Severity;
-use crate::inventory::model::NodeName;
 use crate::report::audits::findings::Grouped;
 use crate::report::audits::ports::{Grid, PairResults};
 use crate::report::html::sign;
@@ -168,12 +168,13 @@ fn of_mtu(pair: &PairResults<'_>, findings: &Findings<'_>) -> PortCell {
 
 #[cfg(test)]
 mod tests {
+    use skep_audit::{CheckInput, PathMtu, check};
+    use skep_plan::cluster::Finding;
+    use skep_world::World;
+
     use super::*;
-    use crate::audit::{CheckInput, PathMtu, check};
-    use crate::cluster::Finding;
     use crate::report::audits::findings::merged;
     use crate::report::audits::tests::sample;
-    use crate::world::World;
 
     const OVERLAY: u16 = 4789;
 

@@ -1,10 +1,10 @@
 //! Elements that several parts of the page use: signs of nodes, and findings.
 
 use serde::Serialize;
+use skep_audit::{Check, Report};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::{Evidence, Severity};
 
-use crate::audit::{Check, Report};
-use crate::cluster::{Evidence, Severity};
-use crate::inventory::model::NodeName;
 use crate::report::audits::findings::{Detail, Grouped};
 use crate::report::html::{Sign, Span, lost, sign, spans};
 

@@ -1,7 +1,8 @@
+use skep_audit::{Family, TryResult};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Evidence;
+
 use super::*;
-use crate::audit::{Family, TryResult};
-use crate::cluster::Evidence;
-use crate::inventory::model::NodeName;
 use crate::report::audits::tests::{day_before, sample};
 
 const OVERLAY: &Check = &Check {
@@ -104,7 +105,7 @@ fn an_audit_of_nothing_and_a_large_one_are_pages_too() {
     report.verdicts = report
         .nodes
         .iter()
-        .map(|node| crate::cluster::Finding { nodes: vec![node.name.clone()], ..bad.clone() })
+        .map(|node| skep_plan::cluster::Finding { nodes: vec![node.name.clone()], ..bad.clone() })
         .collect();
     let page = shown(&report);
     assert_eq!(page.matches("<details class=\"finding ").count(), 1);

@@ -1,0 +1,243 @@
+//! Makes the plan of a deployment from the files, the swarm, and what nodes and registries have answered. Nothing here does
+//! input or output.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+use skep_agent::facts::hardware::{DataDisk, DiskState};
+use skep_base::fetch::engine_help;
+use skep_base::words::list;
+use skep_docker::{EditSpec, Labels, Network, Spec};
+use skep_inventory::model::{Inventory, NodeName};
+use skep_plan::cluster::Finding;
+use skep_plan::cluster::hardware::of_disk;
+use skep_stack::compare::COMMIT;
+use skep_stack::convert::{Service, Stack};
+use skep_stack::hosts::{self, HostAnswer};
+use skep_stack::plan::{Images, Observed, Options, Planned, ServiceChange, Versions, advice, of_stack, plan};
+use skep_stack::plugins::{self, Plugin};
+use skep_stack::trial::VolumeTrouble;
+use skep_stack::volumes::folder;
+use skep_stack::writers::Writers;
+use skep_stack::{devices, disks, pins, share_users};
+use skep_volumes::ties::{self, Ties};
+use skep_volumes::{Catalog, folders, help_for_waiting, renames, rules};
+
+use crate::StackChange;
+
+/// What follows the comparison, in this order. The swarm that a pass gets has the new labels of volumes.
+const PASSES: &[fn(&Deployment<'_>, &Observed, &mut Planned)] = &[
+    label_volumes,
+    warn_of_data,
+    explain_waits,
+    refuse_taken_devices,
+    check_hosts,
+    add_plugins,
+    mark_commit,
+    add_notes,
+];
+
+/// Everything that the plan is made from.
+pub struct Deployment<'a> {
+    /// What the files want.
+    pub stack: &'a Stack,
+    /// What the swarm has.
+    pub swarm: &'a Observed,
+    /// The inventory.
+    pub inventory: &'a Inventory,
+    /// What the user has chosen.
+    pub options: &'a Options,
+    /// The commit that `skep serve` deploys.
+    pub commit: Option<&'a str>,
+    /// What was read.
+    pub facts: DeploymentFacts,
+}
+
+/// The answers of registries, nodes and this computer. What to ask the nodes follows from a first plan without them.
+#[derive(Default)]
+pub struct DeploymentFacts {
+    /// The digests and platforms of the images.
+    pub images: Images,
+    /// The versions of configs and secrets.
+    pub versions: Versions,
+    /// Where the real copies of the volumes are.
+    pub ties: Ties,
+    /// The paths, ports and plugins of the nodes.
+    pub hosts: BTreeMap<NodeName, HostAnswer>,
+    /// Their data disks.
+    pub disks: Vec<(NodeName, DataDisk)>,
+    /// The rights that the missing plugins want, or why they are not known.
+    pub rights: BTreeMap<String, Result<Value, String>>,
+    /// Warnings about this computer.
+    pub notes: Vec<Finding>,
+    /// The warning for a change of a stack that runs.
+    pub if_changed: Option<Finding>,
+}
+
+impl Deployment<'_> {
+    /// Makes the plan.
+    pub fn plan(&self) -> StackChange {
+        let Self { stack, inventory, facts, .. } = self;
+        let predecessors = renames::predecessors(stack, self.swarm, inventory);
+        let mut swarm = self.labelled();
+        swarm
+            .services
+            .retain(|service| !Labels::of(service).stack().is_some_and(|it| predecessors.contains(it)));
+        let options =
+            Options { caches: ties::caches(self.specs().iter(), inventory), ..self.options.clone() };
+        let planned = plan(stack, &swarm, &facts.images, &facts.versions, &options);
+        let mut change = StackChange {
+            planned,
+            images: facts.images.clone(),
+            detach: options.detach,
+            ..StackChange::default()
+        };
+        predecessors.iter().for_each(|earlier| change.remove_first(earlier, self.swarm));
+        PASSES.iter().for_each(|pass| pass(self, &swarm, &mut change.planned));
+        change
+    }
+
+    /// The swarm with the labels that the deployment adds.
+    pub fn labelled(&self) -> Observed {
+        pins::with_labels(self.swarm, &self.facts.ties.labels)
+    }
+
+    /// The services that it is about, with the platforms of their images.
+    pub fn specs(&self) -> Vec<Value> {
+        let spec = |service: &Service| {
+            let mut spec = service.spec.clone();
+            if let Some(Ok(found)) = self.facts.images.get(&service.image) {
+                EditSpec(&mut spec).set_image(&service.image, found.platforms.clone().into());
+            }
+            spec
+        };
+        self.stack.services.iter().filter(|service| self.options.includes(service)).map(spec).collect()
+    }
+}
+
+fn label_volumes(
+    Deployment { facts, .. }: &Deployment<'_>,
+    _: &Observed,
+    Planned { shown, .. }: &mut Planned,
+) {
+    shown.labels.clone_from(&facts.ties.labels);
+    if !facts.ties.problems.is_empty() {
+        // Whatever else is wrong with the placement follows from these.
+        (shown.problems, shown.warnings) = (facts.ties.problems.clone(), Vec::new());
+    }
+    shown.warnings.extend(facts.ties.warnings.clone());
+}
+
+fn warn_of_data(input: &Deployment<'_>, swarm: &Observed, Planned { shown, work, .. }: &mut Planned) {
+    let (inventory, specs) = (input.inventory, input.specs());
+    shown.warnings.extend(folders::warning(specs.iter(), inventory));
+    shown.warnings.extend(rules::warnings(&specs, swarm, inventory));
+    shown.warnings.extend(share_users::warnings(work, &swarm.nodes, &inventory.shares));
+    shown.warnings.extend(
+        work.iter().filter_map(|work| Some(Writers::of(Spec(&work.spec), &inventory.shares)?.planned())),
+    );
+    let points = Vec::from_iter(input.facts.disks.iter().map(|(node, disk)| (node.clone(), disk.at.clone())));
+    shown.warnings.extend(disks::warnings(work, &swarm.nodes, inventory, &points));
+}
+
+fn explain_waits(input: &Deployment<'_>, swarm: &Observed, Planned { shown, unsettled, .. }: &mut Planned) {
+    if unsettled.is_empty() {
+        return;
+    }
+    let known = input.facts.ties.catalog.clone().unwrap_or_else(|| Catalog::of_inventory(input.inventory));
+    let catalog = Catalog { swarm: swarm.clone(), ..known };
+    for service in unsettled {
+        let waits = help_for_waiting(skep_docker::Service(service), &catalog);
+        let name = skep_docker::name(service);
+        shown.warnings.extend(waits.map(|(cause, help)| advice(format!("{name}: {cause}"), help)));
+    }
+}
+
+fn refuse_taken_devices(input: &Deployment<'_>, swarm: &Observed, planned: &mut Planned) {
+    planned.shown.problems.extend(devices::taken(input.stack, swarm, input.inventory));
+}
+
+impl Deployment<'_> {
+    /// The encrypted networks that these changes use, each with the nodes on which its services may run.
+    pub fn encrypted_networks(
+        &self,
+        work: &[ServiceChange],
+        nodes: &[Value],
+    ) -> BTreeMap<String, BTreeSet<NodeName>> {
+        let wanted = self.stack.networks.iter().filter_map(|network| network.spec.as_ref());
+        let all = wanted.chain(&self.swarm.networks).map(Network).filter(|network| network.is_encrypted());
+        let used = all.map(|network| {
+            let uses = |work: &&ServiceChange| {
+                Spec(&work.spec)
+                    .template()
+                    .networks()
+                    .any(|own| [network.name(), network.id()].contains(&own))
+            };
+            (network.name().to_owned(), hosts::nodes_of(work.iter().filter(uses), nodes))
+        });
+        used.filter(|(_, on)| !on.is_empty()).collect()
+    }
+}
+
+fn check_hosts(input: &Deployment<'_>, swarm: &Observed, Planned { shown, work, .. }: &mut Planned) {
+    let mut seen = input.facts.hosts.clone();
+    for seen in seen.values_mut() {
+        // `up` installs these before it deploys.
+        let listed = || input.inventory.plugins.iter().map(|plugin| plugin.name.clone());
+        seen.plugins.iter_mut().for_each(|plugins| plugins.extend(listed()));
+        seen.volumes.retain(|(volume, fault)| match fault {
+            // skep creates the folders of its own shares.
+            VolumeTrouble::NoDirectory => {
+                folder(volume, input.inventory).map(|new| shown.folders.push(new)).is_none()
+            }
+            VolumeTrouble::Mount(_) => !input.options.detach,
+            _ => true,
+        });
+    }
+    shown.folders.sort();
+    shown.folders.dedup();
+    if !seen.is_empty() {
+        let unmounted = input.facts.disks.iter().filter(|(_, disk)| disk.state == DiskState::Missing);
+        let unmounted =
+            Vec::from_iter(unmounted.filter_map(|(node, disk)| Some((&*disk.at, of_disk(node, disk)?))));
+        let (errors, warnings) = hosts::findings_with_disks(work, &swarm.nodes, &seen, &unmounted);
+        let encrypted = input.encrypted_networks(work, &swarm.nodes);
+        shown
+            .problems
+            .extend(encrypted.iter().filter_map(|(network, on)| hosts::without_esp(network, on, &seen)));
+        shown.problems.extend(errors);
+        shown.warnings.extend(warnings);
+    }
+}
+
+fn add_plugins(input: &Deployment<'_>, swarm: &Observed, Planned { shown, work, .. }: &mut Planned) {
+    for (name, nodes) in plugins::missing(work, &swarm.nodes) {
+        let nodes = Vec::from_iter(nodes);
+        match input.facts.rights.get(&name).cloned().unwrap_or(Ok(Value::Null)) {
+            Ok(rights) => shown.plugins.push(Plugin { name, nodes, rights }),
+            Err(error) => {
+                let message = format!(
+                    "{} lack the volume plugin `{name}`, and it cannot be installed: {error}",
+                    list(&nodes)
+                );
+                shown.problems.push(advice(message, engine_help(&error)));
+            }
+        }
+    }
+}
+
+fn mark_commit(input: &Deployment<'_>, _: &Observed, Planned { shown, work, .. }: &mut Planned) {
+    if let Some(commit) = input.commit {
+        shown.services.retain(|service| !input.options.kept.contains(&service.name));
+        work.iter_mut().for_each(|work| EditSpec(&mut work.spec).set_label(COMMIT, commit));
+    }
+}
+
+fn add_notes(
+    Deployment { stack, facts, .. }: &Deployment<'_>,
+    swarm: &Observed,
+    Planned { shown, .. }: &mut Planned,
+) {
+    let changes = of_stack(&swarm.services, &stack.name).next().is_some() && !shown.is_empty();
+    shown.warnings.extend(facts.notes.iter().chain(facts.if_changed.iter().filter(|_| changes)).cloned());
+}

@@ -1,0 +1,211 @@
+//! A home in which each safeguard has something to lose on n2.
+
+mod commands;
+
+use serde_json::{Value, json};
+use skep_agent::server::task_files::Anonymous;
+use skep_docker::NAMESPACE;
+use skep_plan::plan::swarm::SwarmAction;
+use skep_plan::plan::{Action, PhaseName};
+use skep_world::World;
+
+use super::*;
+
+struct Home {
+    swarm: Observed,
+    world: World,
+}
+
+impl Home {
+    /// `db` has files in a folder. `app` has an anonymous volume, and a stick that n3 lacks. `dns` has an address.
+    fn new() -> Self {
+        let mut home = Self {
+            swarm: Observed::default(),
+            world: World::new("home").manager("n1").worker("n2").worker("n3"),
+        };
+        home.world.facts_mut("n3").surroundings.hardware.missing.push("/dev/stick".into());
+        for (node, role) in [("n1", "manager"), ("n2", "worker"), ("n3", "worker")] {
+            let spec = json!({"Availability": "active", "Role": role, "Labels": {"skep.node": node, "room": "hall"}});
+            home.swarm.nodes.push(json!({"ID": node, "Spec": spec, "Status": {"State": "ready"}}));
+        }
+        home.add("db", "/srv/db", &["n2"]);
+        home.add("app", "/dev/stick", &["n2"]);
+        let dns = home.add("dns", "/etc/localtime", &["n2", "n3"]);
+        dns["Mode"] = json!({"Global": {}});
+        dns["EndpointSpec"] = json!({"Ports": [{"PublishedPort": 53, "TargetPort": 53, "Protocol": "udp", "PublishMode": "host"}]});
+        home
+    }
+
+    fn add(&mut self, name: &str, path: &str, nodes: &[&str]) -> &mut Value {
+        let task = json!({
+            "ContainerSpec": {"Image": name, "Mounts": [{"Type": "bind", "Source": path, "Target": "/data"}]},
+            "Placement": {"Constraints": ["node.role == worker", "node.labels.room == hall"]},
+        });
+        let spec = json!({"Name": name, "Labels": {NAMESPACE: "web"}, "Mode": {"Replicated": {"Replicas": 1}}, "TaskTemplate": task});
+        self.swarm.tasks.extend(nodes.iter().map(|node| {
+            json!({"ID": format!("{name}-{node}"), "ServiceID": name, "NodeID": node, "DesiredState": "running", "Status": {"State": "running"}})
+        }));
+        self.swarm.services.push(json!({"ID": name, "Spec": spec}));
+        &mut self.swarm.services.last_mut().unwrap()["Spec"]
+    }
+
+    fn input(&self) -> GateInput<'_> {
+        let address = Address {
+            socket: "192.0.2.53:53".parse().unwrap(),
+            protocol: "udp".into(),
+            on: vec!["n2".into(), "n3".into()],
+        };
+        let layout = Layout {
+            addresses: vec![address],
+            disks: vec![("n2".into(), "/mnt/disk".into())],
+            ..Layout::default()
+        };
+        let anonymous = vec![Anonymous {
+            service: "app".into(),
+            target: "/var/db".into(),
+            files: 1,
+            ..Anonymous::default()
+        }];
+        let files = [("n2".into(), TaskFiles { filled: vec!["/srv/db".into()], anonymous })].into();
+        GateInput { files, ..GateInput::new(&self.swarm, layout, self.world.view().hosts) }
+    }
+}
+
+fn plan(node: &str, actions: impl IntoIterator<Item = Action>) -> Plan {
+    Plan::of(PhaseName::Swarm, actions.into_iter().map(|action| Step { node: node.into(), action }).collect())
+}
+
+fn set(availability: &str) -> SwarmAction {
+    SwarmAction::SetAvailability {
+        node_id: "n2".into(),
+        name: "n2".into(),
+        availability: availability.into(),
+    }
+}
+
+fn relabel(node: &str) -> SwarmAction {
+    SwarmAction::Label {
+        node_id: Some(node.into()),
+        labels: [("room".into(), "cellar".into())].into(),
+        remove: [].into(),
+    }
+}
+
+fn table(input: &GateInput<'_>, actions: &[SwarmAction]) -> Vec<String> {
+    let checked = check(&plan("n2", actions.iter().cloned().map(Action::Swarm)), input);
+    checked.interruptions.iter().map(|it| format!("{} {}", it.service, it.what)).collect()
+}
+
+#[test]
+fn the_table_says_what_happens() {
+    let home = Home::new();
+    assert_eq!(
+        table(&home.input(), &[set("drain")]),
+        ["app moves to n3", "db waits until n2 is back", "dns loses its task on n2"]
+    );
+    assert_eq!(table(&home.input(), &[relabel("n2")])[1], "db stays down: /srv/db is on n2");
+    // n1 still has the label, but is not a worker.
+    assert_eq!(
+        table(&home.input(), &["n2", "n3"].map(relabel))[0],
+        "app stays down: no node meets all its constraints"
+    );
+    assert_eq!(
+        table(&home.input(), &["n1", "n2", "n3"].map(relabel))[0],
+        "app stays down: no node has the label room=hall"
+    );
+}
+
+#[test]
+fn only_a_service_that_is_known_to_need_no_files_moves() {
+    let mut home = Home::new();
+    let db = |input: GateInput<'_>| table(&input, &[set("drain")]).remove(1);
+    assert_eq!(db(GateInput { files: [].into(), ..home.input() }), "db waits until n2 is back");
+    assert_eq!(
+        db(GateInput { files: [("n2".into(), TaskFiles::default())].into(), ..home.input() }),
+        "db moves to n3"
+    );
+    assert_eq!(
+        db(GateInput { layout: Layout { shared: vec!["/srv".into()], ..Layout::default() }, ..home.input() }),
+        "db moves to n3"
+    );
+    home.swarm.services[0]["Spec"]["Labels"]["skep.anywhere"] = "true".into();
+    assert_eq!(db(home.input()), "db moves to n3");
+}
+
+#[test]
+fn an_image_matters_only_for_a_task_that_moves() {
+    let (home, drain) = (Home::new(), plan("n2", [Action::Swarm(set("drain"))]));
+    let is_refused = |image: &str| {
+        check(
+            &drain,
+            &GateInput {
+                unobtainable: [(("n3".into(), image.into()), String::new())].into(),
+                ..home.input()
+            },
+        )
+        .is_refused()
+    };
+    assert_eq!(["app", "db", "dns"].map(is_refused), [true, false, false]);
+}
+
+#[test]
+fn a_plan_that_leaves_tasks_alone_asks_nobody() {
+    assert!(
+        !concerns_tasks(&Plan::default())
+            && !concerns_tasks(&plan("n1", [Action::Swarm(SwarmAction::ReplaceTokens)]))
+    );
+    let (home, idle) = (Home::new(), StackChange::default());
+    assert_eq!(idle.forecast(&home.input(), &[]).stopping(), Default::default());
+    assert_eq!(*check(&idle, &home.input()).verdict(), Verdict::default());
+}
+
+#[test]
+fn a_renamed_node_keeps_its_tasks() {
+    let rename = SwarmAction::Label {
+        node_id: Some("n2".into()),
+        labels: [("skep.node".into(), "two".into())].into(),
+        remove: [].into(),
+    };
+    assert_eq!(table(&Home::new().input(), &[rename]), [""; 0]);
+}
+
+#[test]
+fn a_service_with_one_possible_node_is_tied_only_if_it_is_left_without_a_task() {
+    let mut home = Home::new();
+    home.swarm.nodes[2]["Spec"]["Labels"]["room"] = "cellar".into();
+    let ties = |action| check(&plan("n2", [Action::Swarm(action)]), &home.input()).verdict.ties.len();
+    assert_eq!([set("drain"), SwarmAction::RestartEngine { node_id: "n2".into() }].map(ties), [1, 0]);
+    assert_eq!(
+        check(&StackChange::remove("web", &home.swarm), &home.input()).verdict.ties[0].volumes,
+        ["/srv/db"]
+    );
+}
+
+#[test]
+fn a_renamed_volume_is_refused_also_while_its_node_is_not_a_member() {
+    let mut home = Home::new();
+    let db = home.add("store", "", &[]);
+    db["TaskTemplate"]["ContainerSpec"]["Mounts"] =
+        json!([{"Type": "volume", "Source": "old", "Target": "/data"}]);
+    let mut renamed = db.clone();
+    renamed["TaskTemplate"]["ContainerSpec"]["Mounts"][0]["Source"] = "new".into();
+    skep_stack::pins::add(db, &["old".to_owned()]);
+    let change = StackChange::replace([(home.swarm.services.last().unwrap(), renamed)], &home.swarm);
+    let refusals = check(&change, &home.input()).verdict.refusals;
+    assert_eq!(
+        refusals[0].message,
+        "store would start on the empty volume new, but its data are in old on its earlier node"
+    );
+}
+
+#[test]
+fn a_node_that_leaves_keeps_the_label_of_a_new_tie() {
+    let keep =
+        SwarmAction::KeepLabels { name: "n2".into(), labels: [("skep.node".into(), "n2".into())].into() };
+    let checked = check(&plan("n2", [keep, set("drain")].map(Action::Swarm)), &Home::new().input());
+    let Action::Swarm(SwarmAction::KeepLabels { labels, .. }) = &checked.steps().next().unwrap().1.action
+    else {
+        panic!("the first step keeps the labels");
+    };
+    assert_eq!(labels["skep.folder.srv.db"], "lost");
+}

@@ -1,0 +1,106 @@
+//! Compares the wanted specification of a service with the running one.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use skep_agent::mask::{is_secret_name, masked, masked_arguments};
+use skep_agent::resource::file::sha256;
+use skep_docker::Spec;
+use skep_docker::compare::{COMMANDS, has_same_mode, parts, replaces_tasks, without_defaults};
+
+/// The label of a service whose update skep has resumed. Only a changed specification ends an update that hangs.
+pub const RESUMED: &str = "skep.resumed";
+
+/// The label with the commit from which `skep serve` deployed a service. It is not a difference.
+pub const COMMIT: &str = "skep.commit";
+
+/// A difference in one part of a service.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Change {
+    /// The key of the compose file, such as `image` or `environment.TZ`.
+    pub key: String,
+    /// The running value, if there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub before: Option<String>,
+    /// The wanted value, if there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub after: Option<String>,
+}
+
+/// What an update does to a service.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Difference {
+    /// The changed parts. Empty if there are none.
+    pub changes: Vec<Change>,
+    /// Whether its tasks are replaced.
+    pub restarts: bool,
+    /// Whether the service must be removed and created again, because engines cannot change its mode.
+    pub replaces: bool,
+}
+
+/// Compares two specifications as engines store them. `names` are the names of networks by their IDs.
+pub fn compare_services(running: &Value, wanted: &Value, names: &BTreeMap<String, String>) -> Difference {
+    compare(&usual(Spec(running), names), &usual(Spec(wanted), names))
+}
+
+/// Compares two specifications without default values.
+fn compare(running: &Value, wanted: &Value) -> Difference {
+    if running == wanted {
+        return Difference::default();
+    }
+    let (running, wanted) = (Spec(running), Spec(wanted));
+    let (before, after) = (parts(running), parts(wanted));
+    let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
+    let differs = keys.into_iter().filter(|key| before.get(*key) != after.get(*key));
+    let shown = |key: &str, value: Option<&String>| value.map(|value| show(key, value));
+    let mut changes: Vec<Change> = differs
+        .map(|key| {
+            let (mut before, mut after) = (shown(key, before.get(key)), shown(key, after.get(key)));
+            if before.is_some() && before == after {
+                (before, after) = (Some("***".to_owned()), Some("*** (another value)".to_owned()));
+            }
+            Change { key: key.clone(), before, after }
+        })
+        .collect();
+    if changes.is_empty() {
+        changes.push(Change { key: "specification".to_owned(), before: None, after: None });
+    }
+    Difference {
+        changes,
+        restarts: replaces_tasks(running, wanted),
+        replaces: !has_same_mode(running, wanted),
+    }
+}
+
+pub(super) fn usual(spec: Spec<'_>, names: &BTreeMap<String, String>) -> Value {
+    let clean = |path: &str| super::source::clean(path.as_ref()).display().to_string();
+    without_defaults(spec, names, &[RESUMED, COMMIT], clean)
+}
+
+/// The value as it is shown to users: with units, and with `***` if it looks like a secret.
+fn show(key: &str, value: &str) -> String {
+    if COMMANDS.contains(&key) {
+        return masked_arguments(&serde_json::from_str::<Vec<String>>(value).unwrap_or_default()).join(" ");
+    }
+    let last = key.rsplit('.').next().unwrap_or(key);
+    let is_own_name =
+        ["environment.", "labels.", "options", "Options."].iter().any(|part| key.contains(part));
+    if is_own_name && is_secret_name(key.split_once('.').map_or(key, |(_, name)| name)) {
+        return "***".to_owned();
+    }
+
+    match value.parse::<u64>() {
+        Ok(nanoseconds) if super::units::DURATIONS.contains(&last) => {
+            format!("{:?}", std::time::Duration::from_nanos(nanoseconds))
+        }
+        Ok(bytes) if last == "memory" && bytes % (1 << 20) == 0 => format!("{}M", bytes >> 20),
+        #[expect(clippy::cast_precision_loss, reason = "processors are few")]
+        Ok(nano) if last == "cpus" => format!("{}", nano as f64 / 1e9),
+        _ if key == "security_opt.seccomp.profile" => format!("sha256:{:.12}", sha256(value.as_bytes())),
+        _ => masked(value),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,182 @@
+//! Decides when waiting for a service is over, from its [health](super::health) at several moments.
+//!
+//! The swarm restarts the failed tasks of a new service for ever, and it forgets old tasks. So skep counts the failures
+//! here.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde_json::Value;
+use skep_docker::{Rollback, Spec, Task};
+
+use super::health::{CHECKING, Condition, MONITOR, ServiceHealth};
+use super::plan::Observed;
+use super::replicas::{Replica, Replicas};
+use super::tasks::cause;
+
+/// A service has failed after this many failures of one replica.
+const TRIES: usize = 3;
+
+/// How long the scheduler may take to find a node, after the old tasks have stopped.
+const SCHEDULING: Duration = Duration::from_secs(10);
+
+/// The state of a watched service.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum State {
+    /// The wait goes on. Only the replicas with the newest specification count as running here.
+    Underway(ServiceHealth),
+    /// Its update was stopped, but its new tasks run. If they did not, going on would cost more of the old ones.
+    Resumable,
+    /// The service runs, or its job is complete. Contains the number of tasks as text.
+    Done(String),
+    /// It has failed.
+    Failed {
+        /// The reason.
+        cause: String,
+        /// The ID of a failed task whose log may explain more.
+        task: Option<String>,
+    },
+}
+
+/// What this run has done with the service.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum Sent {
+    /// Nothing: it has the right specification already.
+    #[default]
+    Nothing,
+    /// A change that keeps its tasks.
+    Settings,
+    /// A change that starts tasks, which have to run for some time.
+    NewTasks,
+}
+
+/// Watches one service.
+#[derive(Debug, Clone, Default)]
+pub struct ServiceWatcher {
+    /// The specification as the engine stored it.
+    spec: Value,
+    sent: Sent,
+    /// Whether its tasks have to run for some time before they count.
+    must_last: bool,
+    /// Whether another service waits for its end.
+    pub must_finish: bool,
+    /// The IDs of the running tasks, and since when they are the same.
+    stable: (BTreeSet<String>, Duration),
+    /// The IDs of the tasks that had ended at the first look.
+    history: Option<BTreeSet<String>>,
+    /// The IDs of the tasks that have failed since, by their slot.
+    failed: BTreeMap<String, BTreeSet<String>>,
+    /// Since when the scheduler finds no node.
+    stuck: Option<Duration>,
+}
+
+impl ServiceWatcher {
+    /// Watches a service. `spec` is its specification as the engine stored it.
+    pub fn new(spec: Value, sent: Sent) -> Self {
+        Self { spec, sent, must_last: sent == Sent::NewTasks, ..Self::default() }
+    }
+
+    /// Watches a service that gets new tasks without an update, because a label of a node has changed.
+    pub fn for_new_tasks(spec: Value) -> Self {
+        Self { must_last: true, ..Self::new(spec, Sent::Nothing) }
+    }
+
+    /// Whether it watches this specification.
+    pub fn is_for(&self, spec: Spec<'_>) -> bool {
+        self.spec == *spec.0
+    }
+
+    /// Returns the state of the service. `now` is the time since the wait began.
+    pub fn look(&mut self, service: &Value, observed: &Observed, now: Duration) -> State {
+        let replicas = Replicas::of(skep_docker::Service(service), observed);
+        let health = ServiceHealth { running: replicas.up_to_date(), ..replicas.health() };
+        if !self.is_for(replicas.service.spec()) {
+            return taken_back(&replicas, health);
+        }
+        let states = replicas.states();
+        let is_stable = self.is_stable(&states, now);
+        let is_stopped = health.condition == Condition::Stopped;
+        if self.gives_up(&replicas, &states, now) || (is_stopped && self.sent != Sent::Nothing) {
+            let has_no_node = matches!(states.first(), Some((Replica::Unplaced, _)));
+            let task = replicas.failed_in_update().filter(|_| !has_no_node);
+            let is_explained = health.condition > Condition::Starting;
+            return failed(task.filter(|_| !is_explained).map_or(health.reason, |task| cause(task.0)), task);
+        }
+        let waits =
+            |reason: &str| State::Underway(ServiceHealth { reason: reason.to_owned(), ..health.clone() });
+        match health.condition {
+            Condition::Stopped if is_stable && states.iter().all(|(state, _)| *state >= Replica::Runs) => {
+                State::Resumable
+            }
+            Condition::Running if health.wanted > 0 && self.must_finish && replicas.may_end() => {
+                waits("waiting for its end")
+            }
+            Condition::Running if health.wanted > 0 && self.must_last && !is_stable => waits(CHECKING),
+            Condition::Running | Condition::Finished => {
+                State::Done(health.summary() + &replicas.about_lost_nodes())
+            }
+            _ => State::Underway(health),
+        }
+    }
+
+    fn is_stable(&mut self, states: &[(Replica, Task<'_>)], now: Duration) -> bool {
+        let running =
+            states.iter().filter(|(state, _)| *state == Replica::Runs).map(|(_, task)| id(*task)).collect();
+        if running != self.stable.0 {
+            self.stable = (running, now);
+        }
+        now.saturating_sub(self.stable.1) >= Spec(&self.spec).monitor().unwrap_or(MONITOR)
+    }
+
+    /// Failures from before the wait do not count, because their cause may be gone.
+    fn gives_up(&mut self, replicas: &Replicas<'_>, states: &[(Replica, Task<'_>)], now: Duration) -> bool {
+        let history = self.history.get_or_insert_with(|| {
+            replicas.tasks.iter().copied().filter(|task| task.has_ended()).map(id).collect()
+        });
+        for (slot, tasks) in &replicas.slots {
+            let failed =
+                tasks.iter().copied().filter(|task| replicas.has_failed(*task) && replicas.is_current(*task));
+            self.failed
+                .entry(slot.clone())
+                .or_default()
+                .extend(failed.map(id).filter(|id| !history.contains(id)));
+        }
+        let any = |wanted| states.iter().any(|(state, _)| *state == wanted);
+        self.stuck = any(Replica::Unplaced).then(|| self.stuck.unwrap_or(now));
+        any(Replica::GivenUp)
+            || self.failed.values().any(|failed| failed.len() >= TRIES)
+            || self.stuck.is_some_and(|since| now >= since + SCHEDULING)
+    }
+}
+
+/// The state of a service that no longer has the watched specification.
+fn taken_back(replicas: &Replicas<'_>, health: ServiceHealth) -> State {
+    let what = match replicas.service.rollback() {
+        Some(Rollback::Underway) if health.condition <= Condition::Starting => {
+            return State::Underway(ServiceHealth {
+                reason: "the update failed; going back".to_owned(),
+                ..health
+            });
+        }
+        Some(Rollback::Done | Rollback::DoneAsUpdate) => {
+            "the update failed, and the swarm has gone back to the old version"
+        }
+        Some(Rollback::Underway | Rollback::Paused) => {
+            "the update failed, and the swarm could not go back to the old version"
+        }
+        _ => return failed("somebody else has deployed another version in the meantime".to_owned(), None),
+    };
+    let task = replicas.failed_in_update();
+    failed(task.map_or_else(|| what.to_owned(), |task| format!("{what}: {}", cause(task.0))), task)
+}
+
+fn failed(cause: String, task: Option<Task<'_>>) -> State {
+    State::Failed { cause, task: task.map(id) }
+}
+
+fn id(task: Task<'_>) -> String {
+    task.id().to_owned()
+}
+
+#[cfg(test)]
+mod tests;

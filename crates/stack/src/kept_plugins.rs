@@ -1,0 +1,108 @@
+//! Compares the volume plugins of the inventory with those of a node.
+
+use serde_json::Value;
+use skep_inventory::model::{Plugin, PluginKind};
+use skep_plan::plan::volumes::VolumeAction;
+
+use super::image::Image;
+use super::program;
+
+/// What a node has.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct InstalledPlugins {
+    /// Its architecture, by dpkg's name for it.
+    pub architecture: String,
+    /// The plugins that its engine runs, as the engine lists them.
+    pub images: Value,
+    /// What [`program::script`] printed.
+    pub programs: String,
+}
+
+/// What a node needs for a plugin. None if it has it.
+///
+/// # Errors
+/// Fails with the architecture if the plugin has no program for it.
+pub fn missing(plugin: &Plugin, seen: &InstalledPlugins) -> Result<Option<VolumeAction>, String> {
+    let name = plugin.name.clone();
+    match &plugin.kind {
+        PluginKind::Image { image, settings } => {
+            let local = Image::read(&name).familiar();
+            let own = skep_docker::Plugin::all(&seen.images).find(|plugin| plugin.name() == local);
+            let missing = !own.is_some_and(|own| {
+                own.is_enabled()
+                    && Image::read(own.image()).familiar() == Image::read(image).familiar()
+                    && settings.iter().all(|setting| own.has(setting))
+            });
+            Ok(missing.then(|| VolumeAction::Plugin {
+                name,
+                image: image.clone(),
+                settings: settings.clone(),
+                rights: Value::Null,
+                update: own.is_some(),
+            }))
+        }
+        PluginKind::Program { downloads, arguments } => {
+            let download = downloads.get(&seen.architecture).ok_or_else(|| seen.architecture.clone())?;
+            let state = program::state(&seen.programs, &name, &download.sha256, arguments);
+            Ok((state != program::Installation::Current).then(|| VolumeAction::Program {
+                name,
+                url: download.url.clone(),
+                sha256: download.sha256.clone(),
+                arguments: arguments.clone(),
+                update: state == program::Installation::Other,
+            }))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use serde_json::json;
+    use skep_inventory::plugins::Download;
+
+    use super::*;
+
+    #[test]
+    fn plugins_of_engines_are_compared_with_image_and_settings() {
+        let settings = vec!["DEBUG=1".to_owned(), "keys.source=/root/.ssh".to_owned()];
+        let plugin =
+            Plugin { name: "fs".into(), kind: PluginKind::Image { image: "vieux/sshfs".into(), settings } };
+        let own = |reference: &str, debug: &str, enabled: bool| {
+            let settings = json!({"Env": [debug], "Mounts": [{"Name": "keys", "Source": "/root/.ssh"}]});
+            json!([{"Name": "fs:latest", "PluginReference": reference, "Enabled": enabled, "Settings": settings}])
+        };
+        let update = |images: Value| match missing(
+            &plugin,
+            &InstalledPlugins { images, ..InstalledPlugins::default() },
+        ) {
+            Ok(Some(VolumeAction::Plugin { update, .. })) => Some(update),
+            other => {
+                assert_eq!(other, Ok(None));
+                None
+            }
+        };
+        assert_eq!(update(own("docker.io/vieux/sshfs:latest", "DEBUG=1", true)), None);
+        assert_eq!(update(own("docker.io/vieux/sshfs:1.3", "DEBUG=1", true)), Some(true));
+        assert_eq!(update(own("docker.io/vieux/sshfs:latest", "DEBUG=0", true)), Some(true));
+        assert_eq!(update(own("docker.io/vieux/sshfs:latest", "DEBUG=1", false)), Some(true));
+        assert_eq!(update(json!([])), Some(false));
+    }
+
+    #[test]
+    fn each_architecture_needs_its_program() {
+        let download = Download { url: "https://x/y".into(), sha256: "abc".into() };
+        let downloads = BTreeMap::from([("arm64".to_owned(), download)]);
+        let plugin =
+            Plugin { name: "fs".into(), kind: PluginKind::Program { downloads, arguments: Vec::new() } };
+        let on = |architecture: &str| {
+            missing(
+                &plugin,
+                &InstalledPlugins { architecture: architecture.into(), ..InstalledPlugins::default() },
+            )
+        };
+        assert_eq!(on("amd64"), Err("amd64".to_owned()));
+        assert!(matches!(on("arm64"), Ok(Some(VolumeAction::Program { update: false, .. }))));
+    }
+}

@@ -1,0 +1,102 @@
+//! What `skep serve` has deployed, and what the user has paused.
+
+mod standing;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+use skep_inventory::model::NodeName;
+use skep_inventory::serve::names_service;
+
+pub use self::standing::{ServiceRecord, Standing, fingerprint};
+
+/// What `skep serve` has deployed, as the swarm's config `skep-serve` stores it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Ledger {
+    /// The last commit that was tried.
+    pub commit: Option<CommitRecord>,
+    /// For each stack, what its files said about each service when that was last deployed; see `serve/sources.rs`.
+    /// A sum is empty from the start of a deployment until the service runs.
+    pub sources: BTreeMap<String, BTreeMap<String, String>>,
+    /// What `skep serve` itself has last given the hosts.
+    pub host_sums: BTreeMap<String, String>,
+    /// The newest image that was seen, by service.
+    pub images: BTreeMap<String, ImageRecord>,
+    /// Patterns of the services that must stay as they are.
+    pub paused: BTreeSet<String>,
+    /// The node that is deploying, and a number that it keeps increasing.
+    pub lease: Option<(NodeName, u64)>,
+    /// Why its looks fail, if they have done so several times and no commit or image is the cause.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failure: Option<String>,
+    /// Which problems the user has got messages about. A node that stands by goes on from there.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub told: Option<String>,
+    /// The stacks that a commit has had, for as long as they run.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub stacks: BTreeSet<String>,
+    /// The files that the last `skep up` has read and that git does not track, by their paths from the inventory's folder.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub untracked: BTreeSet<PathBuf>,
+    /// Since when some images cannot be looked up, and why.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unchecked: Option<(Timestamp, String)>,
+}
+
+/// The result of the last commit.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CommitRecord {
+    /// Git's hash.
+    pub id: String,
+    /// When the result was written.
+    pub at: Timestamp,
+    /// A sum of the settings, keys and pauses. If these change, the commit may lead to something else.
+    pub basis: String,
+    /// What has failed.
+    pub problems: Vec<String>,
+    /// How many more tries there will be.
+    pub tries_left: u8,
+    /// The parts of the inventory that wait for `skep up`, and the services that wait for those.
+    pub waiting: Vec<String>,
+    /// Those of them that `skep up` or `skep node` has changed since, so the repository is what lacks something.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ahead: Vec<String>,
+    /// How each service has compared with the commit, by stack and name. None if the files could not be read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compared: Option<BTreeMap<String, BTreeMap<String, ServiceRecord>>>,
+}
+
+/// The newest image of a service's tag, and what became of it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ImageRecord {
+    /// With its tag.
+    pub image: String,
+    /// The one that the registry has named last.
+    pub digest: String,
+    /// Whether the service has got it.
+    pub state: ImageState,
+}
+
+/// What `skep serve` has done with a newer image.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ImageState {
+    /// The rule is `tell`.
+    Available,
+    /// It waits for the window, or for the end of a pause.
+    Waiting,
+    /// The service has run it. If it runs another one now, the user wanted that.
+    Deployed,
+    /// It is not tried again.
+    Failed(String),
+}
+
+impl Ledger {
+    /// Whether a pause names the service, its stack, or everything.
+    pub fn is_paused(&self, stack: &str, service: &str) -> bool {
+        self.paused.iter().any(|pattern| names_service(pattern, stack, service))
+    }
+}

@@ -1,0 +1,175 @@
+//! How each service compares with the last commit.
+//!
+//! Only `skep serve` has the files of the commit. With each result it records a sum of the service that it has compared,
+//! so every reader of the swarm can see whether the result still holds.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use skep_agent::resource::file::sha256;
+use skep_docker::{EditSpec, Service, Spec};
+
+use super::Ledger;
+use crate::compare::usual;
+use crate::image::without_digest;
+use crate::plan::{Observed, of_stack};
+use crate::tasks::name;
+
+/// How a service, or a part of the inventory, stands to the last commit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Standing {
+    /// Nothing differs.
+    AsCommitted,
+    /// It needs files that only `skep up` gives the hosts.
+    Waiting,
+    /// The hosts have a newer version of this part of the inventory than the commit. No service has this standing.
+    Ahead,
+    /// Its deployment has failed.
+    Failed,
+    /// `skep serve pause` holds it back.
+    Paused,
+    /// It was as in the commit, and has changed since.
+    ChangedByHand,
+    /// Its stack has left the inventory.
+    Left,
+}
+
+/// The last result for a service.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServiceRecord {
+    /// As of that deployment.
+    pub standing: Standing,
+    /// The [`fingerprint`] of what was compared. None if the swarm did not have the service.
+    pub spec: Option<String>,
+    /// The commit whose deployment has failed, until the service changes again. The swarm forgets it in a rollback.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_in: Option<String>,
+}
+
+impl Standing {
+    /// What helps against [`Self::ChangedByHand`].
+    pub const APPLY_AGAIN: &str =
+        "`skep serve diff` shows the differences; `skep serve now --all` applies the commit again";
+}
+
+impl fmt::Display for Standing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::AsCommitted => "is as in the commit",
+            Self::Waiting => "will change with the next `skep up`",
+            Self::Ahead => "changed in an inventory that is not pushed yet",
+            Self::Failed => "has failed",
+            Self::Paused => "is paused",
+            Self::ChangedByHand => "was changed by hand",
+            Self::Left => "still runs, but its stack has left the inventory",
+        })
+    }
+}
+
+/// A sum of a service. A restart or a newer image of its tag does not change it.
+pub fn fingerprint(service: Service<'_>) -> String {
+    let running = service.spec();
+    let names_digest = running.written_image().is_some_and(|image| image.contains('@'));
+    let image = if names_digest { running.image().to_owned() } else { without_digest(running.image()) };
+    let mut spec = running.0.clone();
+    EditSpec(&mut spec).set_image(&image, Value::Null);
+    EditSpec(&mut spec).keep_forced_updates(Spec(&Value::Null));
+    sha256(usual(Spec(&spec), &BTreeMap::new()).to_string().as_bytes())[..16].to_owned()
+}
+
+impl super::CommitRecord {
+    /// The parts of the inventory in which the hosts differ from the commit, and who is behind.
+    pub fn waiting_parts(&self) -> impl Iterator<Item = (&str, Standing)> {
+        let standing = |part| if self.ahead.contains(part) { Standing::Ahead } else { Standing::Waiting };
+        self.waiting.iter().map(move |part| (part.as_str(), standing(part)))
+    }
+}
+
+impl Ledger {
+    /// The last result for a service.
+    pub fn record(&self, service: &str) -> Option<&ServiceRecord> {
+        self.commit.as_ref()?.compared.as_ref()?.values().find_map(|services| services.get(service))
+    }
+
+    /// The services that were changed, made or removed since they were compared.
+    pub fn changed_since<'a>(&'a self, swarm: &'a Observed) -> impl Iterator<Item = &'a str> {
+        let stacks = self.commit.iter().flat_map(|commit| &commit.compared).flatten();
+        stacks.flat_map(move |(stack, services)| {
+            let changed = services
+                .iter()
+                .filter(|(own, record)| swarm.service(own).map(Service).map(fingerprint) != record.spec);
+            let new = of_stack(&swarm.services, stack).map(name).filter(|own| !services.contains_key(*own));
+            changed.map(|(own, _)| own.as_str()).chain(new)
+        })
+    }
+
+    /// The services that are not as the last commit says. Empty during a deployment.
+    pub fn differences<'a>(&'a self, swarm: &'a Observed) -> BTreeMap<&'a str, Standing> {
+        let compared = self.commit.as_ref().and_then(|commit| commit.compared.as_ref());
+        let Some(compared) = compared.filter(|_| self.lease.is_none()) else { return BTreeMap::new() };
+        let recorded =
+            compared.values().flatten().map(|(service, record)| (service.as_str(), record.standing));
+        let changed = self.changed_since(swarm).map(|service| (service, Standing::ChangedByHand));
+        let left = self.stacks.iter().filter(|stack| !compared.contains_key(*stack));
+        let left =
+            left.flat_map(|stack| of_stack(&swarm.services, stack)).map(|one| (name(one), Standing::Left));
+        let mut all = BTreeMap::new();
+        all.extend(recorded.chain(changed).chain(left));
+        all.retain(|_, standing| *standing != Standing::AsCommitted);
+        all
+    }
+
+    /// What has become of the last commit, and whether it is what runs.
+    pub fn outcome(&self, swarm: &Observed) -> Option<(&'static str, bool)> {
+        let commit = self.commit.as_ref()?;
+        let differs = self.differences(swarm).values().any(|standing| *standing != Standing::Left);
+        Some(match () {
+            () if !commit.problems.is_empty() => ("has failed", false),
+            () if differs || !commit.waiting.is_empty() => ("differs from what runs", false),
+            () => ("is deployed", true),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use skep_docker::NAMESPACE;
+
+    use super::*;
+    use crate::ledger::CommitRecord;
+
+    fn service(name: &str, image: &str, restarts: u8) -> Value {
+        let task = json!({"ContainerSpec": {"Image": image}, "ForceUpdate": restarts});
+        json!({"Spec": {"Name": name, "Labels": {NAMESPACE: name.split('_').next()}, "TaskTemplate": task}})
+    }
+
+    #[test]
+    fn a_result_holds_only_for_the_service_that_was_compared() {
+        let record = |name: &str| {
+            let spec = Some(fingerprint(Service(&service(name, "app:1@sha256:1", 0))));
+            (name.to_owned(), ServiceRecord { standing: Standing::AsCommitted, spec, failed_in: None })
+        };
+        let compared = Some([("web".to_owned(), ["web_a", "web_b", "web_c"].map(record).into())].into());
+        let (id, at, basis, problems, waiting) = Default::default();
+        let commit =
+            Some(CommitRecord { id, at, basis, problems, ahead: vec![], tries_left: 0, waiting, compared });
+        let ledger = Ledger { commit, stacks: ["web", "old"].map(String::from).into(), ..Ledger::default() };
+        let services = vec![
+            service("web_a", "app:1@sha256:2", 3),
+            service("web_b", "app:2@sha256:1", 0),
+            service("web_d", "app:1", 0),
+            service("old_a", "app:1", 0),
+            service("own_a", "app:1", 0),
+        ];
+        let (swarm, by_hand) = (Observed { services, ..Observed::default() }, Standing::ChangedByHand);
+        assert_eq!(
+            Vec::from_iter(ledger.differences(&swarm)),
+            [("old_a", Standing::Left), ("web_b", by_hand), ("web_c", by_hand), ("web_d", by_hand)]
+        );
+        assert_eq!(ledger.outcome(&swarm), Some(("differs from what runs", false)));
+    }
+}

@@ -1,0 +1,300 @@
+//! Plans how to make a swarm match the files of a stack. The plan depends only on the given data.
+
+mod shown;
+mod specification;
+
+use std::collections::BTreeMap;
+
+use skep_agent::resource::TextChange;
+use skep_docker::{EditSpec, Labels, Network, Port, Spec};
+use skep_plan::cluster::Finding;
+
+use serde_json::Value;
+pub use shown::{Folder, NewFile, NewImage, ServiceAction, ServicePlan, StackPlan};
+use specification::specification;
+
+use super::compare::{Difference, compare_services};
+use super::convert::{Service, Stack};
+use super::health::{Condition, ServiceHealth};
+pub use super::observed::Observed;
+
+use super::tasks::{is_job, name};
+use super::{check, features, pins, placement};
+
+/// What a registry reports about an image.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Resolved {
+    /// The current digest of the image.
+    pub digest: String,
+    /// The platforms of the image, in the engine's format.
+    pub platforms: Vec<Value>,
+    /// Where nodes can get the image.
+    pub source: ImageSource,
+}
+
+/// Where nodes can get an image.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ImageSource {
+    /// From its registry.
+    Registry,
+    /// Only from this computer.
+    Controller,
+    /// Only from this computer, and only under a [local name](super::image::Image::local).
+    Local,
+}
+
+/// The answers of the registries, by the names of the images. An error says why an answer is missing.
+pub type Images = BTreeMap<String, Result<Resolved, String>>;
+
+/// The version of a config or secret that has the wanted content.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Version {
+    /// Its name in the swarm.
+    pub name: String,
+    /// Its ID, if it exists already.
+    pub id: Option<String>,
+    /// The old and the new text, for configs only.
+    pub text: Option<TextChange>,
+}
+
+/// Versions of configs and secrets by their names in the files.
+pub type Versions = BTreeMap<String, Version>;
+
+/// The options that the user chose.
+#[derive(Debug, Clone, Default)]
+pub struct Options {
+    /// Remove services that the files do not name.
+    pub prune: bool,
+    /// Deploy only these services. If empty, deploy all.
+    pub only: Vec<String>,
+    /// Services that stay as they are, whatever the files say, by their names in the swarm.
+    pub kept: Vec<String>,
+    /// Services may start later, for example when a file server is on again.
+    pub detach: bool,
+    /// The volumes and folders that services do not follow.
+    pub caches: Vec<String>,
+}
+
+impl Options {
+    /// Whether the deployment is about this service.
+    pub fn includes(&self, service: &Service) -> bool {
+        (self.only.is_empty() || self.only.contains(&service.key)) && !self.kept.contains(&service.name)
+    }
+}
+
+/// Creates an error or warning for the plan, with a message and a way to fix it.
+pub fn advice(message: impl Into<String>, help: impl Into<String>) -> Finding {
+    Finding::new(&[], message, help)
+}
+
+/// A service to create or change.
+#[derive(Debug, Clone, Default)]
+pub struct ServiceChange {
+    /// Its name in the files.
+    pub key: String,
+    /// The new specification. Its configs and secrets have no IDs yet.
+    pub spec: Value,
+    /// The service as the swarm has it, if it exists.
+    pub running: Option<Value>,
+    /// Whether the change replaces tasks.
+    pub restarts: bool,
+    /// The services that have to give up ports for this one.
+    pub takes_ports_of: Vec<String>,
+    /// Whether the running service is removed first.
+    pub replace: bool,
+    /// The image as written in the file. The nodes may have to log in to its registry.
+    pub image: String,
+}
+
+impl ServiceChange {
+    /// Its name in the swarm.
+    pub fn name(&self) -> &str {
+        Spec(&self.spec).name()
+    }
+
+    /// Whether it publishes a port that another service has, in any mode.
+    pub fn needs_a_port_of(&self, other: &Value) -> bool {
+        Spec(&self.spec)
+            .ports()
+            .any(|port| Port { on_host: false, ..port }.conflicts_with(skep_docker::Service(other).spec()))
+    }
+}
+
+/// A plan with the data that the deployment needs.
+#[derive(Debug, Clone, Default)]
+pub struct Planned {
+    /// The plan as users see it.
+    pub shown: StackPlan,
+    /// Services to create and change. Each comes after the services that it depends on.
+    pub work: Vec<ServiceChange>,
+    /// Services to remove.
+    pub remove: Vec<Value>,
+    /// Services to wait for, although they do not change.
+    pub unsettled: Vec<Value>,
+}
+
+/// Makes the plan.
+pub fn plan(
+    stack: &Stack,
+    observed: &Observed,
+    images: &Images,
+    versions: &Versions,
+    options: &Options,
+) -> Planned {
+    let files = versions.iter().filter_map(new_file).collect();
+    let mut shown = StackPlan { files, ..StackPlan::of(&stack.name) };
+    check::networks(stack, observed, &mut shown);
+    check::names(stack, observed, &mut shown);
+    let mut planned = Planned { shown, ..Planned::default() };
+    for service in in_order(&stack.services).into_iter().filter(|service| options.includes(service)) {
+        let running = observed.service(&service.name);
+        let mut spec = specification(service, running, images, versions, &mut planned.shown.warnings);
+        pins::follow(&mut spec, running, &observed.nodes, &options.caches);
+        planned.shown.warnings.extend(features::fit(
+            &mut spec,
+            running.map(|running| skep_docker::Service(running).spec().0),
+            &observed.nodes,
+        ));
+        let (key, image) = (service.key.clone(), service.image.clone());
+        planned.add(
+            ServiceChange { key, spec, image, running: running.cloned(), ..ServiceChange::default() },
+            observed,
+        );
+    }
+    let created: Vec<&ServiceChange> = planned.work.iter().filter(|work| work.running.is_none()).collect();
+    check::risky_settings(&created, &mut planned.shown);
+    planned.remove = services_not_in_files(stack, observed, options, &mut planned.shown);
+    check::ports(observed, &mut planned);
+    planned
+}
+
+impl Planned {
+    /// Compares a wanted service with the swarm, and adds what follows.
+    fn add(&mut self, mut work: ServiceChange, observed: &Observed) {
+        let mut shown = ServicePlan {
+            name: work.name().to_owned(),
+            fate: ServiceAction::Created,
+            restarts: false,
+            changes: Vec::new(),
+        };
+        if let Some(running) = &work.running {
+            let Difference { changes, restarts, replaces } = compare_services(
+                skep_docker::Service(running).spec().0,
+                &work.spec,
+                &network_names(observed),
+            );
+            let health = ServiceHealth::of(running, observed);
+            if changes.is_empty() {
+                self.shown.services.push(ServicePlan { fate: ServiceAction::Unchanged, ..shown });
+                if !health.is_well() {
+                    self.shown.unsettled.push(health);
+                    self.unsettled.push(running.clone());
+                }
+                return;
+            }
+            if !restarts {
+                EditSpec(&mut work.spec).keep_tasks(skep_docker::Service(running).spec());
+            }
+            let allowed = placement::eligible(&work.spec, &observed.nodes);
+            let mut used = observed
+                .tasks_of(running)
+                .filter(|task| observed.runs(task))
+                .filter_map(|task| observed.node_of(task));
+            // Each update runs a job again, and resumes an update that was stopped.
+            work.restarts = restarts
+                || is_job(&work.spec)
+                || health.condition == Condition::Stopped
+                || used.any(|node| !allowed.contains(&node));
+            work.replace = replaces;
+            let fate = if replaces { ServiceAction::Replaced } else { ServiceAction::Updated };
+            shown = ServicePlan { fate, restarts: work.restarts, changes, ..shown };
+        }
+        self.shown.services.push(shown);
+        check::scheduling(&work, observed, &mut self.shown);
+        self.shown.warnings.extend(taken_back(&work, observed));
+        self.work.push(work);
+    }
+}
+
+/// Warns if a service gets the image from which it was rolled back. The swarm only remembers that in its old tasks.
+fn taken_back(work: &ServiceChange, observed: &Observed) -> Option<Finding> {
+    let (running, image) = (skep_docker::Service(work.running.as_ref()?), Spec(&work.spec).image());
+    let has_run =
+        observed.tasks_of(running.0).any(|task| skep_docker::Task(task).template().image() == image);
+    let is_back = running.rollback().is_some();
+    let message = format!("{}: it gets the image again from which it was rolled back", work.name());
+    (has_run && is_back && image.contains('@') && running.spec().image() != image).then(|| {
+        advice(message, "if that image is broken, write the tag or the digest of a good one into the file")
+    })
+}
+
+fn new_file((key, version): (&String, &Version)) -> Option<NewFile> {
+    let kind = key.split_once('/').map_or("config", |(kind, _)| kind).trim_end_matches('s').to_owned();
+    version.id.is_none().then(|| NewFile { kind, name: version.name.clone(), text: version.text.clone() })
+}
+
+/// The names of networks by their IDs.
+pub fn network_names(observed: &Observed) -> BTreeMap<String, String> {
+    observed.networks.iter().map(Network).map(|one| (one.id().to_owned(), one.name().to_owned())).collect()
+}
+
+/// Sorts the services, so that each comes after those that it depends on. In a circle of dependencies, one is ignored.
+fn in_order(services: &[Service]) -> Vec<&Service> {
+    fn visit<'s>(
+        service: &'s Service,
+        all: &'s [Service],
+        seen: &mut Vec<&'s str>,
+        ordered: &mut Vec<&'s Service>,
+    ) {
+        if seen.contains(&service.key.as_str()) {
+            return;
+        }
+        seen.push(&service.key);
+        for (needed, _) in &service.after {
+            if let Some(needed) = all.iter().find(|other| other.key == *needed) {
+                visit(needed, all, seen, ordered);
+            }
+        }
+        ordered.push(service);
+    }
+    let (mut seen, mut ordered) = (Vec::new(), Vec::new());
+    services.iter().for_each(|service| visit(service, services, &mut seen, &mut ordered));
+    ordered
+}
+
+/// Adds the running services that the files do not name to the plan. Returns those to remove.
+fn services_not_in_files(
+    stack: &Stack,
+    observed: &Observed,
+    options: &Options,
+    shown: &mut StackPlan,
+) -> Vec<Value> {
+    let mut remove = Vec::new();
+    for running in of_stack(&observed.services, &stack.name) {
+        let name = name(running);
+        if stack.services.iter().any(|service| service.name == name) {
+            continue;
+        }
+        let prune = options.prune && options.only.is_empty() && !options.kept.iter().any(|kept| kept == name);
+        let fate = if prune { ServiceAction::Removed } else { ServiceAction::Left };
+        shown.services.push(ServicePlan {
+            name: name.to_owned(),
+            fate,
+            restarts: false,
+            changes: Vec::new(),
+        });
+        if prune {
+            remove.push(running.clone());
+        }
+    }
+    remove
+}
+
+/// The items of a list that belong to a stack.
+pub fn of_stack<'v>(list: &'v [Value], stack: &str) -> impl Iterator<Item = &'v Value> {
+    let stack = stack.to_owned();
+    list.iter().filter(move |one| Labels::of(one).stack() == Some(&stack))
+}
+
+#[cfg(test)]
+mod tests;

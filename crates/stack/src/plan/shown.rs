@@ -1,0 +1,165 @@
+//! The plan of a stack as users see it.
+
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+use skep_agent::resource::TextChange;
+use skep_inventory::model::NodeName;
+use skep_inventory::yaml::joined;
+use skep_plan::cluster::Finding;
+
+use super::advice;
+use crate::compare::Change;
+use crate::health::{Condition, ServiceHealth};
+use crate::pins;
+use crate::plugins::Plugin;
+
+/// The plan as users see it, also in JSON.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct StackPlan {
+    /// The stack.
+    pub stack: String,
+    /// Networks to create.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub networks: Vec<String>,
+    /// Configs and secrets to create.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub files: Vec<NewFile>,
+    /// Folders to create on the servers of shares.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub folders: Vec<Folder>,
+    /// Volume plugins to install.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub plugins: Vec<Plugin>,
+    /// Labels of volumes to give to nodes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub labels: Vec<pins::NewLabel>,
+    /// Images that nodes get before a service changes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub images: Vec<NewImage>,
+    /// The services of the stack, with and without changes.
+    pub services: Vec<ServicePlan>,
+    /// Services without changes whose tasks are not as they should be. A deploy waits for them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unsettled: Vec<ServiceHealth>,
+    /// What happens to the services whose tasks stop. The gate adds it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub interruptions: Vec<skep_plan::plan::task_effect::Interruption>,
+    /// Warnings, which do not prevent the deployment.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<Finding>,
+    /// Errors that prevent the deployment.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub problems: Vec<Finding>,
+}
+
+/// An image to give to nodes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewImage {
+    /// Its name in the services.
+    pub image: String,
+    /// The nodes.
+    pub nodes: Vec<NodeName>,
+    /// Whether they get it from this computer, and not from its registry.
+    pub shared: bool,
+}
+
+/// A folder to create in a share.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Folder {
+    /// The server of the share.
+    pub node: NodeName,
+    /// The path there.
+    pub path: PathBuf,
+}
+
+/// A config or secret to create.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct NewFile {
+    /// `config` or `secret`.
+    pub kind: String,
+    /// Its name.
+    pub name: String,
+    /// The change of its text, for configs only.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub text: Option<TextChange>,
+}
+
+/// What the plan does with a service.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct ServicePlan {
+    /// Its name in the swarm.
+    pub name: String,
+    /// What happens to it.
+    pub fate: ServiceAction,
+    /// Whether its tasks are replaced.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub restarts: bool,
+    /// What changes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<Change>,
+}
+
+/// What happens to a service.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ServiceAction {
+    /// The service already matches the files.
+    Unchanged,
+    /// The service is created.
+    Created,
+    /// The service is changed.
+    Updated,
+    /// The service is removed and created again, because engines cannot change the mode of a service.
+    Replaced,
+    /// The service is removed, because the files do not name it.
+    Removed,
+    /// The service stays, although the files do not name it.
+    Left,
+}
+
+impl StackPlan {
+    /// An empty plan.
+    pub fn of(stack: &str) -> Self {
+        Self { stack: stack.to_owned(), ..Self::default() }
+    }
+
+    /// Makes one finding of those that differ only in their service.
+    pub fn join_findings(&mut self) {
+        let services = &self.services;
+        let split = |finding: Finding| match finding.message.split_once(": ") {
+            Some((name, rest)) if services.iter().any(|service| service.name == name) => {
+                (vec![name.to_owned()], advice(rest, finding.help()))
+            }
+            _ => (Vec::new(), finding),
+        };
+        let whole = |(mut names, finding): (Vec<String>, Finding)| {
+            names.dedup();
+            if names.is_empty() {
+                finding
+            } else {
+                advice(format!("{}: {}", skep_base::words::list(&names), finding.message), finding.help())
+            }
+        };
+        for findings in [&mut self.warnings, &mut self.problems] {
+            let groups = joined(
+                findings.drain(..).map(split),
+                |(_, finding)| Some(finding.message.clone()),
+                |all, one| all.0.extend(one.0),
+            );
+            *findings = groups.into_iter().map(whole).collect();
+        }
+    }
+
+    /// Whether there is nothing to send.
+    pub fn is_empty(&self) -> bool {
+        let rests =
+            |service: &ServicePlan| matches!(service.fate, ServiceAction::Unchanged | ServiceAction::Left);
+        self.networks.is_empty()
+            && self.files.is_empty()
+            && self.labels.is_empty()
+            && self.images.is_empty()
+            && self.services.iter().all(rests)
+            && self.unsettled.iter().all(|health| health.condition != Condition::Stopped)
+    }
+}

@@ -1,0 +1,70 @@
+//! Completes the specification of a service with what the registry and the swarm have.
+
+use serde_json::{Value, json};
+use skep_base::fetch::engine_help;
+use skep_docker::{ConfigKind, EditSpec, Spec};
+use skep_plan::cluster::Finding;
+
+use super::{ImageSource, Images, Resolved, Versions, advice};
+use crate::convert::Service;
+use crate::image::{Image, has_image};
+
+/// The specification to send, with the digest of the image and the current versions of configs and secrets.
+pub(super) fn specification(
+    service: &Service,
+    running: Option<&Value>,
+    images: &Images,
+    versions: &Versions,
+    warnings: &mut Vec<Finding>,
+) -> Value {
+    let (mut spec, running) =
+        (service.spec.clone(), running.map(|running| skep_docker::Service(running).spec()));
+    let mut edit = EditSpec(&mut spec);
+    for kind in ConfigKind::ALL {
+        edit.rename_configs(kind, |name| Some(versions.get(&kind.key(name))?.name.clone()));
+    }
+    let (image, platforms) = image(service, running, images, warnings);
+    edit.set_image(&image, platforms);
+    running.into_iter().for_each(|running| edit.keep_forced_updates(running));
+    spec
+}
+
+/// The image with its digest, and its platforms. If the registry does not answer, the running image stays.
+fn image(
+    service: &Service,
+    running: Option<Spec<'_>>,
+    images: &Images,
+    warnings: &mut Vec<Finding>,
+) -> (String, Value) {
+    let image = Image::read(&service.image);
+    let runs = running.map(Spec::image).filter(|image| !image.is_empty());
+    let runs_on = || running.map(|running| running.platforms().clone()).unwrap_or_default();
+    let same_name = running.is_some_and(|running| has_image(running, &service.image));
+    match images.get(&service.image) {
+        Some(Ok(Resolved { digest, platforms, source })) => {
+            let real = if image.digest.is_some() { image.familiar() } else { image.pinned(digest) };
+            let local = image.local(digest).familiar();
+            // The same image keeps its name if the nodes get a line.
+            let is_local = runs == Some(&local) || *source == ImageSource::Local;
+            let pinned = if is_local { local } else { real };
+            // If only the platforms differ, the service needs no update.
+            let platforms = if runs == Some(&pinned) { runs_on() } else { json!(platforms) };
+            (pinned, platforms)
+        }
+        Some(Err(why)) => {
+            let kept = runs.filter(|_| same_name);
+            let effect = match kept {
+                Some(_) => "the running image stays",
+                None => "each node looks for the image itself, and nodes may find different versions",
+            };
+            let message =
+                format!("{}: cannot look up the image `{}`, so {effect}: {why}", service.name, service.image);
+            warnings.push(advice(message, engine_help(why)));
+            (kept.map_or_else(|| image.familiar(), str::to_owned), runs_on())
+        }
+        None => match runs.filter(|_| same_name) {
+            Some(runs) => (runs.to_owned(), runs_on()),
+            None => (image.familiar(), Value::Null),
+        },
+    }
+}

@@ -1,0 +1,224 @@
+//! The tasks of one service, grouped by the replica that they belong to.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use jiff::SignedDuration;
+use skep_docker::{Node, Service, Task, UpdateState};
+
+use super::placement::eligible;
+use super::plan::Observed;
+
+/// Tasks that fail sooner than this after their start count as one series.
+const SHORT_LIFE: SignedDuration = SignedDuration::from_secs(120);
+
+/// With such a delay before each restart, a task that ends is meant to run periodically.
+const PERIODIC: Duration = Duration::from_secs(30);
+
+/// What a replica does with the newest specification, and the task that shows it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Replica {
+    /// It has failed, and gets no new task.
+    GivenUp,
+    /// Its tasks fail again and again.
+    Crashes,
+    /// The scheduler finds no node, or a network has no addresses.
+    Unplaced,
+    Starts,
+    Runs,
+    Finished,
+}
+
+/// The one judge of whether a service runs. Deploys, drains, moves of volumes and the status all ask here.
+pub(super) struct Replicas<'a> {
+    pub(super) service: Service<'a>,
+    pub(super) observed: &'a Observed,
+    /// All tasks, the oldest first.
+    pub(super) tasks: Vec<Task<'a>>,
+    /// Those that count, by slot or node.
+    pub(super) slots: BTreeMap<String, Vec<Task<'a>>>,
+    pub(super) wanted: usize,
+}
+
+impl<'a> Replicas<'a> {
+    pub(super) fn of(service: Service<'a>, observed: &'a Observed) -> Self {
+        let mut tasks: Vec<_> = observed.tasks_of(service.0).map(Task).collect();
+        tasks.sort_by_cached_key(|task| task.created());
+        let spec = service.spec();
+        let nodes = eligible(spec.0, &observed.nodes).into_iter().map(Node);
+        let nodes: Vec<_> = nodes.filter(|node| node.takes_tasks()).collect();
+        let mut slots: BTreeMap<String, Vec<Task<'_>>> = BTreeMap::new();
+        for &task in tasks.iter().filter(|task| service.is_newest_run(**task)) {
+            let slot = match spec.is_global() {
+                true => nodes.iter().find(|node| task.is_on(**node)).map(|node| node.id().to_owned()),
+                false => Some(task.slot().unwrap_or_default().to_string()),
+            };
+            if let Some(slot) = slot {
+                slots.entry(slot).or_default().push(task);
+            }
+        }
+        let wanted = match spec.is_global() {
+            // A node that came after the job does not always run it.
+            true if spec.is_job() && !slots.is_empty() => slots.len(),
+            true => nodes.len(),
+            false => spec.tasks_in_all().unwrap_or(1) as usize,
+        };
+        Self { service, observed, tasks, slots, wanted }
+    }
+
+    /// Whether a task was made after the last update began.
+    pub(super) fn is_of_update(&self, task: Task<'_>) -> bool {
+        self.service.update_began().is_none_or(|began| task.created() >= began)
+    }
+
+    /// Whether a task has the newest specification.
+    pub(super) fn is_current(&self, task: Task<'_>) -> bool {
+        let spec = self.service.spec();
+        if let Some(current) = &self.observed.current {
+            return current.contains(task.id());
+        }
+        // A task does not show its ports.
+        let has_old_ports = self.service.update() == UpdateState::Paused
+            && !self.is_of_update(task)
+            && self.service.previous().is_some_and(|previous| !spec.has_endpoint_of(previous));
+        !has_old_ports && task.template().is_same(spec.template())
+    }
+
+    /// The state of each replica that has the newest specification, the worst first.
+    pub(super) fn states(&self) -> Vec<(Replica, Task<'a>)> {
+        let mut states: Vec<_> = self.slots.values().filter_map(|tasks| self.replica(tasks)).collect();
+        // A swarm keeps the history of replicas that are no longer wanted.
+        if states.iter().filter(|(state, _)| *state != Replica::GivenUp).count() >= self.wanted {
+            states.retain(|(state, _)| *state != Replica::GivenUp);
+        }
+        states.sort_by_key(|(state, _)| *state);
+        states
+    }
+
+    /// How many replicas run or have finished with the newest specification.
+    pub(super) fn up_to_date(&self) -> usize {
+        self.count(|tasks| self.is_up_to_date(tasks))
+    }
+
+    /// How many replicas run or have finished, with any specification.
+    pub(super) fn running(&self) -> usize {
+        self.count(|tasks| self.is_up_to_date(tasks) || tasks.iter().any(|task| self.is_old(*task)))
+    }
+
+    /// How many replicas have a task that the swarm is going to run. With `placed`, it must have found a node.
+    pub(super) fn coming(&self, placed: bool) -> usize {
+        self.count(|tasks| tasks.iter().any(|task| task.should_run() && !(placed && task.is_unplaced())))
+    }
+
+    fn count(&self, counts: impl Fn(&[Task<'a>]) -> bool) -> usize {
+        self.slots.values().filter(|tasks| counts(tasks)).count().min(self.wanted)
+    }
+
+    fn is_up_to_date(&self, tasks: &[Task<'a>]) -> bool {
+        self.replica(tasks).is_some_and(|(state, _)| state >= Replica::Runs)
+    }
+
+    fn replica(&self, tasks: &[Task<'a>]) -> Option<(Replica, Task<'a>)> {
+        let Some(at) = tasks.iter().rposition(|task| task.should_run() && self.is_current(*task)) else {
+            let last = tasks.last().copied().filter(|last| last.has_ended() && self.is_current(*last))?;
+            // For a moment, a failed task has no successor. One that is rejected has none until its restart's delay is over.
+            let goes_on = ["ready", "running"].contains(&last.desired_state())
+                && self.has_failed(last)
+                && self.crashes(tasks);
+            return if goes_on { Some((Replica::Crashes, last)) } else { self.ended(last) };
+        };
+        let (task, before) = (tasks[at], tasks[..at].last().copied());
+        let before = before.filter(|before| self.is_current(*before));
+        Some(match () {
+            () if task.is_unplaced() && !self.observed.has_stopping_tasks() => (Replica::Unplaced, task),
+            () if self.lacks_network(task).is_some() => (Replica::Unplaced, task),
+            () if self.crashes(&tasks[..=at]) => (Replica::Crashes, before?),
+            () if self.observed.runs(task.0) => (Replica::Runs, task),
+            () if self.is_periodic() && before.is_some_and(|before| self.has_succeeded(before)) => {
+                (Replica::Finished, task)
+            }
+            () => (Replica::Starts, before.filter(|before| self.has_failed(*before)).unwrap_or(task)),
+        })
+    }
+
+    fn ended(&self, last: Task<'a>) -> Option<(Replica, Task<'a>)> {
+        let is_limited = self.service.spec().template().has_limited_restarts()
+            || (self.may_end() && last.state() == "complete");
+        match self.has_succeeded(last) {
+            true => Some((Replica::Finished, last)),
+            false => (is_limited && last.desired_state() == "shutdown").then_some((Replica::GivenUp, last)),
+        }
+    }
+
+    /// Whether the two tasks before the last one failed, and the last one has not yet run for longer than they did.
+    fn crashes(&self, tasks: &[Task<'_>]) -> bool {
+        let &[.., first, second, last] = tasks else { return false };
+        let life = |task: Task<'_>, next: Task<'_>| next.created().duration_since(task.created());
+        let longest = life(first, second).max(life(second, last));
+        // An engine reports 255 for the containers that a reboot has ended, and 143 for those that it has stopped with itself.
+        let is_unhealthy = second.error().is_some_and(|error| error.contains("unhealthy"));
+        let was_stopped = matches!(second.exit_code(), Some(255 | 143)) && !is_unhealthy;
+        let is_suspect = !was_stopped && second.state() != "rejected";
+        let is_unproven = is_suspect
+            && longest < SHORT_LIFE
+            && self.age(last).is_some_and(|age| age < longest.unsigned_abs());
+        [first, second].into_iter().all(|task| self.has_failed(task) && self.is_current(task))
+            && (last.state() != "running" || is_unproven)
+    }
+
+    /// How long a task has had its state. None if the clocks differ too much to know.
+    pub(super) fn age(&self, task: Task<'_>) -> Option<Duration> {
+        self.observed.at.duration_since(task.since()).try_into().ok()
+    }
+
+    fn is_periodic(&self) -> bool {
+        self.service.spec().template().restart_delay() >= Some(PERIODIC)
+    }
+
+    /// Whether a task that ends without an error gets no successor.
+    pub(super) fn may_end(&self) -> bool {
+        self.service.spec().is_job() || !self.service.spec().template().restarts_after_success()
+    }
+
+    fn has_succeeded(&self, task: Task<'_>) -> bool {
+        let is_meant = self.service.spec().is_job()
+            || (!task.template().has_health_check() && (self.may_end() || self.is_periodic()));
+        task.state() == "complete" && is_meant
+    }
+
+    pub(super) fn has_failed(&self, task: Task<'_>) -> bool {
+        ["failed", "rejected", "complete"].contains(&task.state())
+            && !self.has_succeeded(task)
+            && !task.is_evicted()
+            && !task.failed_in_clean_up()
+    }
+
+    /// Why a task gets no addresses. None unless one of its networks has none.
+    pub(super) fn lacks_network(&self, task: Task<'_>) -> Option<String> {
+        task.is_unallocated().then(|| super::networks::unallocated_of(self.service.spec(), self.observed))?
+    }
+
+    /// How many tasks of an earlier specification run.
+    pub(super) fn old(&self) -> usize {
+        self.slots.values().flatten().filter(|task| self.is_old(**task)).count()
+    }
+
+    fn is_old(&self, task: Task<'_>) -> bool {
+        self.observed.runs(task.0) && !self.is_current(task)
+    }
+
+    /// The nodes whose loss explains why tasks are missing. It does not explain a program that ends by itself.
+    pub(super) fn nodes_to_blame(&self) -> Vec<&'a str> {
+        let crashes =
+            |(state, task): &(Replica, Task<'_>)| *state <= Replica::Crashes && task.state() != "rejected";
+        if self.states().first().is_some_and(crashes) { Vec::new() } else { self.lost_nodes(|_| true) }
+    }
+
+    /// The nodes that went down with some of the tasks.
+    pub(super) fn lost_nodes(&self, counts: impl Fn(Task<'_>) -> bool) -> Vec<&'a str> {
+        let tasks = self.tasks.iter().filter(|task| !task.has_ended() && counts(**task));
+        let nodes =
+            tasks.filter_map(|task| self.observed.node_of(task.0)).map(Node).filter(|node| node.is_down());
+        nodes.map(Node::name).collect::<BTreeSet<_>>().into_iter().collect()
+    }
+}

@@ -1,0 +1,128 @@
+//! The files of a project, and the problems in them.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use skep_base::words::list;
+use skep_inventory::yaml::joined;
+use skep_inventory::{Diagnostic, Location};
+
+/// How many messages are shown, and how many places of one message.
+const MAX_SHOWN: usize = 50;
+
+/// The files that a project was read from.
+#[derive(Debug, Clone, Default)]
+pub struct Sources {
+    files: Vec<Source>,
+    /// Also the files that were not there.
+    pub(super) asked: BTreeSet<PathBuf>,
+}
+
+/// A file of a project.
+#[derive(Clone)]
+pub struct Source {
+    /// Its path.
+    pub path: PathBuf,
+    /// Its text.
+    pub text: String,
+    /// The folder that its relative paths start from.
+    pub folder: PathBuf,
+}
+
+/// Leaves out the text, because it may contain a password.
+impl std::fmt::Debug for Source {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Source").field("path", &self.path).finish_non_exhaustive()
+    }
+}
+
+impl Sources {
+    /// Adds a file and returns its number.
+    pub fn add(&mut self, source: Source) -> usize {
+        self.files.push(source);
+        self.files.len() - 1
+    }
+
+    /// The file that a problem is in.
+    pub fn of(&self, problem: &Diagnostic) -> Option<&Source> {
+        self.files.get(problem.source)
+    }
+
+    /// Resolves a path that is written at a place. A relative path starts from the file's folder.
+    pub fn resolve(&self, place: &Location, path: &Path) -> PathBuf {
+        self.files.get(place.file).map_or_else(|| path.to_owned(), |source| clean(&source.folder.join(path)))
+    }
+
+    /// The problem with its file, line and column.
+    pub fn diagnostic(&self, problem: &Diagnostic) -> Diagnostic {
+        let (path, text) = self.of(problem).map_or((Path::new("-"), ""), |file| (&*file.path, &*file.text));
+        let problem = Diagnostic { file: path.into(), ..problem.clone() };
+        if text.is_empty() { problem } else { problem.in_file(path, text) }
+    }
+
+    /// The problems as text, with the lines that cause them. A message for several places is shown once.
+    pub fn render<'p>(&self, problems: impl Iterator<Item = &'p Diagnostic>, colour: bool) -> String {
+        let each = problems.map(|problem| vec![problem]);
+        let groups = joined(each, |group| Some(group[0].message.clone()), Vec::extend);
+        let mut blocks: Vec<_> =
+            groups.iter().take(MAX_SHOWN).map(|group| self.render_group(group, colour)).collect();
+        if groups.len() > MAX_SHOWN {
+            blocks.push(format!("and {} more\n", groups.len() - MAX_SHOWN));
+        }
+        blocks.join("\n")
+    }
+
+    fn render_group(&self, group: &[&Diagnostic], colour: bool) -> String {
+        let line = |problem: &&Diagnostic| {
+            let file = self.of(problem)?.path.file_name()?.display();
+            Some(format!("{file}:{}", self.diagnostic(problem).line))
+        };
+        let lines =
+            joined(group.iter().take(MAX_SHOWN).filter_map(line), |line| Some(line.clone()), |_, _| ());
+        let mut first = self.diagnostic(group[0]);
+        if lines.len() > 1 {
+            first.message += &format!(" (also at {})", list(&lines[1..]));
+        }
+        first.render(self.of(group[0]).map_or("", |file| &file.text), colour) + "\n"
+    }
+}
+
+/// Removes `.` and resolves `..`, except at the start of a relative path. Docker sends paths such as `./folder` like
+/// this.
+pub fn clean(path: &Path) -> PathBuf {
+    let mut cleaned = PathBuf::new();
+    for part in path.components() {
+        match part {
+            std::path::Component::CurDir => {}
+            std::path::Component::ParentDir if cleaned.file_name().is_some() || cleaned.has_root() => {
+                cleaned.pop();
+            }
+            part => cleaned.push(part),
+        }
+    }
+    cleaned
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn paths_start_from_the_folder_of_their_file() {
+        let mut sources = Sources::default();
+        let source =
+            |folder: &str| Source { path: "x.yml".into(), text: String::new(), folder: folder.into() };
+        sources.add(source("/a/b"));
+        sources.add(source("/c"));
+        let at = |file| Location { file, span: 0..0 };
+        for (file, path, meant) in [
+            (0, "./site", "/a/b/site"),
+            (0, "../site/./x", "/a/site/x"),
+            (1, "site", "/c/site"),
+            (1, "/etc/hosts", "/etc/hosts"),
+            (1, "../../..", "/"),
+        ] {
+            assert_eq!(sources.resolve(&at(file), Path::new(path)), Path::new(meant), "{path}");
+        }
+    }
+}

@@ -1,0 +1,150 @@
+//! Reads tasks, services and nodes as a manager reports them.
+
+use serde_json::Value;
+use skep_base::fetch::{Asker, Cause};
+use skep_docker::{Node, Spec, Task};
+
+pub use skep_docker::{duration, name, text, time};
+
+/// The name of a node in the inventory.
+pub fn inventory_name(node: &Value) -> Option<&str> {
+    Node(node).inventory_name()
+}
+
+/// The same, or else its host name.
+pub fn node_name(node: &Value) -> &str {
+    Node(node).name()
+}
+
+/// Whether the managers have given a node up. After an election, nodes are `unknown` for a moment and keep running.
+pub fn is_down(node: &Value) -> bool {
+    Node(node).is_down()
+}
+
+/// Whether a node gets new tasks.
+pub fn takes_tasks(node: &Value) -> bool {
+    Node(node).takes_tasks()
+}
+
+/// Whether a specification is that of a job.
+pub fn is_job(spec: &Value) -> bool {
+    Spec(spec).is_job()
+}
+
+/// Whether a specification asks for one task on each node.
+pub fn is_global(spec: &Value) -> bool {
+    Spec(spec).is_global()
+}
+
+/// The state of a task, such as `running`.
+pub fn state(task: &Value) -> &str {
+    Task(task).state()
+}
+
+/// Whether a task will never run again.
+pub fn has_ended(task: &Value) -> bool {
+    Task(task).has_ended()
+}
+
+/// Whether the swarm wants a task to run, now or after a delay.
+pub fn should_run(task: &Value) -> bool {
+    Task(task).should_run()
+}
+
+/// The name of a task for people: `web_app.2`.
+pub fn task_name(service: &str, task: &Value) -> String {
+    Task(task).slot().map_or_else(|| service.to_owned(), |slot| format!("{service}.{slot}"))
+}
+
+/// Why a task does not run. Passwords are hidden, because an engine may repeat the options of a mount.
+pub fn cause(task: &Value) -> String {
+    let task = Task(task);
+    match (task.error().unwrap_or_default(), task.exit_code()) {
+        // An engine stops an unhealthy container, and reports no error if it then ends properly.
+        ("", Some(0)) if task.template().has_health_check() && task.state() == "complete" => {
+            "its health check failed, or its program ended by itself".to_owned()
+        }
+        ("", Some(0)) if task.state() == "complete" => {
+            "its program ended without an error, or a health check of its image failed".to_owned()
+        }
+        ("", Some(code)) => format!("its container ended with exit code {code}"),
+        ("", None) => task.message().unwrap_or("it does not run").to_owned(),
+        (error, _) if error.contains("unhealthy container") => "its health check failed".to_owned(),
+        (error, _) => {
+            let error = without_passwords(error.trim_start_matches("task: "));
+            hint(&error).map_or(error.clone(), |hint| format!("{error}; {hint}"))
+        }
+    }
+}
+
+/// What to do about a message of an engine or a program, if skep knows it.
+pub fn hint(message: &str) -> Option<&'static str> {
+    const NO_NFS: &str = "the node's kernel lacks this file system; `skep audit` names the module";
+    const HINTS: [(&str, &str); 4] = [
+        (
+            "port is already allocated",
+            "another container has the port; if `docker ps` shows none, `skep up` frees it",
+        ),
+        ("unknown filesystem type", NO_NFS),
+        (": no such device", NO_NFS),
+        (
+            "field not found, node:",
+            "this version of Traefik does not know the option; version 3 needs `--providers.swarm`",
+        ),
+    ];
+    // The message may be of any program, so only causes with signs of their own count.
+    let of_registry = || match Cause::of_engine(message) {
+        cause @ (Cause::NoTls | Cause::Compression) => cause.help(Asker::Engine),
+        _ => None,
+    };
+    // From 29.7 on, an engine reports the failed pull in place of "No such image".
+    const NO_IMAGE: [&str; 4] =
+        ["No such image", "failed to resolve reference", "pull access denied", "manifest unknown"];
+    let no_image = NO_IMAGE
+        .iter()
+        .any(|part| message.contains(part))
+        .then_some("check its name, and that the nodes can pull it");
+    HINTS
+        .iter()
+        .find(|(part, _)| message.contains(part))
+        .map(|(_, hint)| *hint)
+        .or_else(of_registry)
+        .or(no_image)
+}
+
+/// Replaces the values after `password=`, `passwd=` and `pass=` with `***`.
+pub(super) fn without_passwords(text: &str) -> String {
+    let (mut kept, mut rest) = (String::new(), text);
+    while let Some(at) =
+        ["password=", "passwd=", "pass="].iter().filter_map(|word| Some(rest.find(word)? + word.len())).min()
+    {
+        kept = kept + &rest[..at] + "***";
+        let value = rest[at..].split([',', '"', '\'', '\n']).next().unwrap_or_default();
+        let word = value.split(char::is_whitespace).next().unwrap_or_default();
+        // A password may have blanks. The engine's reason follows after `: `.
+        let more =
+            value[word.len()..].split(": ").next().filter(|more| !word.ends_with(':') && !more.contains('='));
+        rest = &rest[at + word.len() + more.map_or(0, str::len)..];
+    }
+    kept + rest
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn known_errors_come_with_their_fix() {
+        for (error, part) in [
+            ("http: server gave HTTP response to HTTPS client", "`insecure-registries`"),
+            (
+                "failed to mount local volume: mount :/x:/y, data: addr=10.0.0.1: no such device",
+                "the node's kernel",
+            ),
+            ("failed to resolve reference \"r/t:9\": r/t:9: not found", "check its name"),
+            ("unknown filesystem type 'nfs4'", "the node's kernel"),
+            ("task: non-zero exit (137): dockerexec: unhealthy container", "its health check failed"),
+        ] {
+            let cause = super::cause(&serde_json::json!({"Status": {"Err": error}}));
+            assert!(cause.contains(part), "{cause}");
+        }
+    }
+}

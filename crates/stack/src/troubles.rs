@@ -1,0 +1,81 @@
+//! What a watcher needs to know about a service beside its health: what has happened to it lately.
+
+use jiff::{SignedDuration, Timestamp};
+use serde_json::Value;
+use skep_docker::{Rollback, Service, Task, UpdateState};
+
+use super::health::ServiceHealth;
+use super::plan::Observed;
+use super::replicas::Replicas;
+use super::tasks::cause;
+
+/// Failures of a replica count for this long.
+const LATELY: SignedDuration = SignedDuration::from_mins(10);
+
+/// How long a busy swarm may take to begin a rollback.
+const ROLLBACK_DELAY: SignedDuration = SignedDuration::from_mins(1);
+
+/// A service at one moment, with its recent past.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Troubles {
+    /// How it is.
+    pub health: ServiceHealth,
+    /// How many tasks of an earlier specification run.
+    pub old: usize,
+    /// The nodes that went down with some of its tasks.
+    pub lost_nodes: Vec<String>,
+    /// How often its worst replica has failed in the last ten minutes, and why it did last.
+    pub failures: Option<(usize, String)>,
+    /// When the swarm took its last update back by itself, and why.
+    pub rolled_back: Option<(Timestamp, String)>,
+    /// Whether the swarm is updating it, or taking an update back.
+    pub is_updating: bool,
+    /// When it was last changed, or got a new task.
+    pub changed: Timestamp,
+}
+
+impl Troubles {
+    /// Those of one service.
+    pub fn of(service: &Value, observed: &Observed) -> Self {
+        let (replicas, service) = (Replicas::of(Service(service), observed), Service(service));
+        let newest = replicas.tasks.last().map(|task| task.created()).unwrap_or_default();
+        Self {
+            health: replicas.health(),
+            old: replicas.old(),
+            lost_nodes: replicas.nodes_to_blame().into_iter().map(str::to_owned).collect(),
+            failures: replicas.slots.values().filter_map(|tasks| failures(&replicas, tasks)).max(),
+            rolled_back: cause_of_rollback(&replicas).map(|why| (service.updated(), why)),
+            is_updating: replicas.is_updating(),
+            changed: newest.max(service.updated()),
+        }
+    }
+}
+
+/// Why the swarm has taken the last update back. None if it has not, or if somebody asked for it.
+fn cause_of_rollback(replicas: &Replicas<'_>) -> Option<String> {
+    let service = replicas.service;
+    let delay = match service.rollback()? {
+        // A rollback by hand begins as a new update, so the tasks that failed before it do not count.
+        Rollback::Done => SignedDuration::ZERO,
+        Rollback::DoneAsUpdate => ROLLBACK_DELAY,
+        Rollback::Possible if service.update() == UpdateState::None => ROLLBACK_DELAY,
+        Rollback::Possible | Rollback::Underway | Rollback::Paused => return None,
+    };
+    let began = service.update_began().unwrap_or_default();
+    let mut given_up = replicas.tasks.iter().copied().rev().filter(|task| !replicas.is_current(*task));
+    let is_cause =
+        |task: &Task<'_>| replicas.has_failed(*task) && began.duration_since(task.since()) <= delay;
+    // The swarm also goes back if a new task is stopped, as when its node is silent for a moment.
+    let was_stopped = |task: Task<'_>| service.update_began().is_some_and(|began| task.created() >= began);
+    match given_up.clone().find(is_cause) {
+        Some(task) => Some(cause(task.0)),
+        None => given_up.any(was_stopped).then(|| "a new task ended early".to_owned()),
+    }
+}
+
+fn failures(replicas: &Replicas<'_>, tasks: &[Task<'_>]) -> Option<(usize, String)> {
+    let is_recent = |task: Task<'_>| replicas.observed.at.duration_since(task.since()) < LATELY;
+    let counts = |task: Task<'_>| replicas.has_failed(task) && replicas.is_current(task) && is_recent(task);
+    let failed: Vec<_> = tasks.iter().filter(|task| counts(**task)).collect();
+    Some((failed.len(), cause(failed.last()?.0)))
+}

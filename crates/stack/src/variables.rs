@@ -1,0 +1,333 @@
+//! Replaces variables in values: `$NAME` and `${NAME}`, with defaults (`:-`, `-`), alternatives (`:+`, `+`) and errors
+//! for missing values (`:?`, `?`). These may contain variables, too. `$$` is a dollar sign.
+
+use skep_inventory::yaml::{Value, Yaml};
+use skep_inventory::{Diagnostic, Location};
+
+/// How deep variables may be nested in the defaults of others.
+const MAX_DEPTH: usize = 16;
+
+/// How many problems of one value are reported.
+const MAX_PROBLEMS: usize = 1000;
+
+/// Returns the value of a variable, or None if it is not set.
+pub(super) type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+/// The end of the warning about a variable without a value.
+pub(super) const UNSET: &str = "is not set, so it is empty here";
+
+/// Replaces the variables in all values of a file, except below top-level `x-` keys, which have no effect themselves.
+/// Adds problems to `problems`.
+pub(super) fn substitute(node: &mut Yaml, source: &str, lookup: Lookup<'_>, problems: &mut Vec<Diagnostic>) {
+    let mut substitution = Substitution { source, lookup, problems };
+    match &mut node.value {
+        Value::Map(entries) => {
+            let used = entries.iter_mut().filter(|entry| !entry.key.starts_with("x-"));
+            used.for_each(|entry| substitution.node(&mut entry.value));
+        }
+        _ => substitution.node(node),
+    }
+}
+
+struct Substitution<'a> {
+    source: &'a str,
+    lookup: Lookup<'a>,
+    problems: &'a mut Vec<Diagnostic>,
+}
+
+impl Substitution<'_> {
+    fn node(&mut self, node: &mut Yaml) {
+        match &mut node.value {
+            Value::Plain(text) | Value::Text(text) if text.contains('$') => {
+                let replaced = self.text(text, &node.place);
+                // `${REPLICAS}` can still be a number: `scalar` reads numbers from text, too.
+                node.value = Value::Text(replaced);
+            }
+            Value::List(items) => items.iter_mut().for_each(|item| self.node(item)),
+            Value::Map(entries) => entries.iter_mut().for_each(|entry| self.node(&mut entry.value)),
+            _ => {}
+        }
+    }
+
+    fn text(&mut self, text: &str, place: &Location) -> String {
+        let (replaced, faults) = expand(text, self.lookup);
+        for fault in faults.into_iter().take(MAX_PROBLEMS) {
+            let place = self.find(fault.written(), place);
+            self.problems.push(fault.at(&place));
+        }
+        replaced
+    }
+
+    /// The place of a part of a value. If the file spells the part differently, the place of the whole value.
+    fn find(&self, part: &str, place: &Location) -> Location {
+        let value = self.source.get(place.span.clone()).unwrap_or_default();
+        match value.find(part) {
+            Some(at) => {
+                let start = place.span.start + at;
+                Location { file: place.file, span: start..start + part.len() }
+            }
+            None => place.clone(),
+        }
+    }
+}
+
+/// A problem with a variable.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum VariableProblem {
+    /// The variable is not set and has no default.
+    Unset {
+        /// The name of the variable.
+        name: String,
+        /// The variable as written in the file.
+        written: String,
+    },
+    /// The variable is not set, but the file requires it.
+    Required {
+        /// The name of the variable.
+        name: String,
+        /// The file's own error message.
+        message: String,
+        /// The variable as written in the file.
+        written: String,
+    },
+    /// A `${` that does not begin a variable.
+    Invalid {
+        /// The variable as written in the file.
+        written: String,
+    },
+}
+
+impl VariableProblem {
+    pub(super) fn at(self, place: &Location) -> Diagnostic {
+        match self {
+            Self::Unset { name, .. } => Diagnostic::warning(
+                place,
+                format!("the variable `{name}` {UNSET}"),
+                format!("set it in the environment or in `.env`, or write a default: `${{{name}:-value}}`"),
+            ),
+            Self::Required { name, message, .. } => {
+                let why = if message.is_empty() { String::new() } else { format!(": {message}") };
+                let help = "set it in the environment, in `.env` or in a file for `--env-file`";
+                Diagnostic::error(place, format!("the variable `{name}` must be set{why}"), help)
+            }
+            Self::Invalid { written } => Diagnostic::error(
+                place,
+                format!("`{written}` is not a variable"),
+                "write `$$` for a dollar sign, and `${NAME}` for a variable",
+            ),
+        }
+    }
+
+    fn written(&self) -> &str {
+        let (Self::Unset { written, .. } | Self::Required { written, .. } | Self::Invalid { written }) = self;
+        written
+    }
+}
+
+/// Replaces the variables in a text. Also returns the problems with them.
+pub(super) fn expand(text: &str, lookup: Lookup<'_>) -> (String, Vec<VariableProblem>) {
+    let mut faults = Vec::new();
+    let expanded = expand_within(text, lookup, &mut faults, 0);
+    (expanded, faults)
+}
+
+fn expand_within(text: &str, lookup: Lookup<'_>, faults: &mut Vec<VariableProblem>, depth: usize) -> String {
+    let mut expanded = String::with_capacity(text.len());
+    let mut rest = text;
+    while let Some(at) = rest.find('$') {
+        expanded.push_str(&rest[..at]);
+        let from = &rest[at..];
+        let after = &from[1..];
+        let name = name_length(after);
+        rest = if let Some(after) = after.strip_prefix('$') {
+            expanded.push('$');
+            after
+        } else if name > 0 {
+            let written = &from[..=name];
+            expanded.push_str(&value_or_fault(&after[..name], written, lookup, faults));
+            &after[name..]
+        } else if !after.starts_with('{') {
+            expanded.push('$');
+            after
+        } else if let Some(end) = closing_brace(after).filter(|_| depth < MAX_DEPTH) {
+            let written = &from[..=end + 1];
+            expanded.push_str(&braced(&after[1..end], written, lookup, faults, depth));
+            &after[end + 1..]
+        } else {
+            let end = after.find(char::is_whitespace).unwrap_or(after.len()).min(20);
+            let end = (0..=end).rev().find(|end| after.is_char_boundary(*end)).unwrap_or(0);
+            faults.push(VariableProblem::Invalid { written: from[..=end].to_owned() });
+            ""
+        };
+    }
+    expanded + rest
+}
+
+/// The value of an expression in braces.
+fn braced(
+    inside: &str,
+    written: &str,
+    lookup: Lookup<'_>,
+    faults: &mut Vec<VariableProblem>,
+    depth: usize,
+) -> String {
+    let (name, operation) = inside.split_at(name_length(inside));
+    let odd = || VariableProblem::Invalid { written: written.to_owned() };
+    if name.is_empty() {
+        faults.push(odd());
+        return String::new();
+    }
+    let (also_empty, operation) = match operation.strip_prefix(':') {
+        Some(operation) => (true, operation),
+        None => (false, operation),
+    };
+    let value = lookup(name).filter(|value| !(also_empty && value.is_empty()));
+    let Some(sign) = operation.chars().next() else {
+        if also_empty {
+            faults.push(odd());
+        }
+        return value_or_fault(name, written, lookup, faults);
+    };
+    let argument = &operation[sign.len_utf8()..];
+    match (sign, value) {
+        ('-' | '?', Some(value)) => value,
+        ('-', None) | ('+', Some(_)) => expand_within(argument, lookup, faults, depth + 1),
+        ('+', None) => String::new(),
+        ('?', None) => {
+            let message = expand_within(argument, lookup, faults, depth + 1);
+            faults.push(VariableProblem::Required {
+                name: name.to_owned(),
+                message,
+                written: written.to_owned(),
+            });
+            String::new()
+        }
+        _ => {
+            faults.push(odd());
+            String::new()
+        }
+    }
+}
+
+fn value_or_fault(
+    name: &str,
+    written: &str,
+    lookup: Lookup<'_>,
+    faults: &mut Vec<VariableProblem>,
+) -> String {
+    lookup(name).unwrap_or_else(|| {
+        faults.push(VariableProblem::Unset { name: name.to_owned(), written: written.to_owned() });
+        String::new()
+    })
+}
+
+fn name_length(text: &str) -> usize {
+    if text.starts_with(|c: char| c.is_ascii_digit()) {
+        return 0;
+    }
+    text.find(|c: char| !(c.is_ascii_alphanumeric() || c == '_')).unwrap_or(text.len())
+}
+
+/// The place of the brace that closes the first one. If the line has too few, that of its last one.
+fn closing_brace(text: &str) -> Option<usize> {
+    let (mut open, mut last) = (0_usize, None);
+    for (at, c) in text.char_indices() {
+        match c {
+            '{' => open += 1,
+            '}' if open == 1 => return Some(at),
+            '}' => (open, last) = (open - 1, Some(at)),
+            '\n' if last.is_some() => break,
+            _ => {}
+        }
+    }
+    last
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn lookup(name: &str) -> Option<String> {
+        match name {
+            "A" | "TAG" => Some("one".to_owned()),
+            "EMPTY" => Some(String::new()),
+            "_x1" => Some("two".to_owned()),
+            _ => None,
+        }
+    }
+
+    #[test]
+    fn all_forms_are_known() {
+        for (text, value) in [
+            ("plain", "plain"),
+            ("$A", "one"),
+            ("${A}", "one"),
+            ("$TAG-arm64", "one-arm64"),
+            ("x$_x1/y", "xtwo/y"),
+            ("$$A and $$", "$A and $"),
+            ("${A:-no}${B:-b}${EMPTY:-e}", "onebe"),
+            ("${A-no}${B-b}${EMPTY-e}", "oneb"),
+            ("${A:+yes}${B:+no}${EMPTY:+no}", "yes"),
+            ("${A+yes}${B+no}${EMPTY+yes}", "yesyes"),
+            ("${B:-${C:-deep}}", "deep"),
+            ("${B:-$A}", "one"),
+            ("${B:-a b: {}}", "a b: {}"),
+            ("${A:?must}${A?}", "oneone"),
+            ("${B:-}", ""),
+            ("${A:-{}} ${B:-{}}", "one {}"),
+            ("$(date) $1 100$", "$(date) $1 100$"),
+        ] {
+            assert_eq!(expand(text, &lookup), (value.to_owned(), vec![]), "{text}");
+        }
+    }
+
+    #[test]
+    fn what_is_unset_or_odd_is_named() {
+        let faults = |text: &str| expand(text, &lookup).1;
+        let unset = |name: &str, written: &str| {
+            vec![VariableProblem::Unset { name: name.into(), written: written.into() }]
+        };
+        assert_eq!(faults("a $B c"), unset("B", "$B"));
+        assert_eq!(faults("a ${B} c"), unset("B", "${B}"));
+        assert!(matches!(
+            &faults("${B:?say it}")[..],
+            [VariableProblem::Required { message, .. }] if message == "say it"
+        ));
+        assert!(matches!(&faults("${EMPTY:?}")[..], [VariableProblem::Required { .. }]));
+        for odd in ["${", "${1}", "${A!x}", "${A:}"] {
+            assert!(
+                matches!(&faults(odd)[..], [VariableProblem::Invalid { .. }]),
+                "{odd}: {:?}",
+                faults(odd)
+            );
+        }
+    }
+
+    #[test]
+    fn problems_point_at_the_variable() {
+        let text = "services:\n  web:\n    image: \"nginx:$MISSING\"\nx-old: $(date)\n";
+        let mut node = skep_inventory::yaml::documents(text, skep_inventory::yaml::Dialect::Compose(0))
+            .expect("YAML")
+            .remove(0);
+        let mut problems = Vec::new();
+        substitute(&mut node, text, &lookup, &mut problems);
+        assert_eq!(problems.len(), 1, "{problems:?}");
+        assert_eq!(&text[problems[0].span.clone()], "$MISSING");
+    }
+
+    proptest! {
+        #[test]
+        fn escaped_text_stays(text in "[a-z${}:?+ -]{0,30}") {
+            let (expanded, faults) = expand(&text.replace('$', "$$"), &lookup);
+            prop_assert_eq!(expanded, text);
+            prop_assert!(faults.is_empty());
+        }
+
+        #[test]
+        fn any_text_is_read_quickly(text in "([$][{]?|[A-C]|:-|[}]|[?+]| |é){0,60}") {
+            let _ = expand(&text, &lookup);
+        }
+    }
+}

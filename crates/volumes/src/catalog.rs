@@ -1,0 +1,351 @@
+//! What is known about the volumes of all nodes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+use skep_agent::backup::folders::{folder_name, is_folder, rule_for};
+use skep_agent::backup::volume::Volume;
+use skep_agent::backup::{Entry, Presence, Snapshot, State};
+use skep_agent::facts::hardware::{DataDisk, DiskState};
+use skep_agent::host::Fault;
+use skep_base::words::list;
+use skep_docker::{Node, Service, Spec, Task};
+use skep_inventory::backup::VolumeRule;
+use skep_inventory::model::{Inventory, NodeName};
+use skep_inventory::suggestion;
+use skep_plan::cluster::volume_labels::Place;
+use skep_plan::cluster::{Finding, Host, View, kept_labels};
+use skep_plan::plan::layout::Layout;
+use skep_stack::local_files::data_of;
+use skep_stack::pins;
+use skep_stack::plan::Observed;
+use skep_stack::tasks::{inventory_name, is_down, node_name};
+
+use super::Whereabouts;
+use super::copies::{Measures, is_unique};
+
+/// Why a command does not work that needs the backups, and what helps.
+pub const NO_BACKUP: &str = "the inventory has no `backup`, through which skep copies volumes";
+/// The help if the inventory has no `backup`.
+pub const ADD_BACKUP: &str =
+    "add `backup: {to: /mnt/nas/backup, password: {file: backup.password}}`, and run `skep up`";
+
+/// The volumes of all nodes, their backups, and the services that use them.
+#[derive(Debug, Clone, Default)]
+pub struct Catalog {
+    /// The disks of the nodes.
+    pub layout: Layout,
+    /// The volumes and shares of each node whose engine has answered.
+    pub volumes: BTreeMap<NodeName, Vec<Volume>>,
+    /// The sizes of their volumes in bytes, if these were measured.
+    pub sizes: BTreeMap<NodeName, BTreeMap<String, u64>>,
+    /// The state of each node's backups. For a node that does not answer, it comes from its repository.
+    pub states: BTreeMap<NodeName, State>,
+    /// The nodes that answer, and on which the backups are set up.
+    pub ready: BTreeSet<NodeName>,
+    /// Whether the inventory has no `backup`.
+    pub is_unwanted: bool,
+    /// The swarm. Empty if no manager has answered.
+    pub swarm: Observed,
+    /// The time, in seconds since 1970.
+    pub now: u64,
+    /// The rules under `backup.volumes`.
+    pub rules: BTreeMap<String, VolumeRule>,
+    /// What was found at paths of the nodes, by node and by the name of the volume or folder.
+    pub measures: Measures,
+    /// The nodes among the states that the inventory does not have. They have backups, but no copies.
+    pub former: BTreeSet<NodeName>,
+    /// Whether the states are those of all repositories.
+    pub repositories: Repositories,
+    /// The volumes that have a backup at another target, with its number from 0.
+    pub at_other_target: BTreeMap<String, usize>,
+    /// The newest backup of each volume at those targets, with the number of its target.
+    pub newest_elsewhere: BTreeMap<String, (usize, Snapshot)>,
+    /// The disks that are not mounted.
+    pub missing_disks: Vec<MissingDisk>,
+    /// The nodes that have left the swarm, by the volumes whose labels they had.
+    pub left: BTreeMap<String, NodeName>,
+    /// Whether skep has not looked for the folders that get no backups.
+    pub lacks_folders: bool,
+}
+
+/// How much of the target was read.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Repositories {
+    /// All its repositories.
+    #[default]
+    Read,
+    /// Only what the nodes know themselves.
+    NotAsked,
+    /// Not all, for this reason.
+    Failed(Fault),
+}
+
+/// A disk that a node has not mounted.
+#[derive(Debug, Clone)]
+pub struct MissingDisk {
+    pub(super) node: NodeName,
+    pub(super) disk: DataDisk,
+    /// Whether it has the engine's volumes.
+    pub(super) has_volumes: bool,
+}
+
+impl Catalog {
+    /// What the facts of the hosts say, without a further question. `target` counts from 0.
+    pub fn of_view(view: &View<'_>, target: usize, now: u64) -> Self {
+        let mut catalog =
+            Self { now, left: kept_labels::volumes(view), ..Self::of_inventory(view.inventory) };
+        for (node, Host { facts, .. }) in view.hosts {
+            for (number, state) in facts.backup.iter().flat_map(|has| has.states()).enumerate() {
+                // The inventory of `skep serve` has no `backup`.
+                catalog.is_unwanted &= facts.usage.is_none();
+                match number == target {
+                    true => drop(catalog.states.insert(node.clone(), state.clone())),
+                    false => catalog.add_other_target(number, state),
+                }
+            }
+            let volume = |name: &String| match is_folder(name) {
+                true => Volume::folder(name),
+                false => Volume { name: name.clone(), ..Volume::default() },
+            };
+            let volumes = facts.usage.as_ref().map(|usage| usage.volumes.iter().map(volume).collect());
+            catalog.volumes.extend(volumes.map(|volumes| (node.clone(), volumes)));
+            let missing =
+                facts.surroundings.hardware.disks.iter().filter(|it| it.state == DiskState::Missing);
+            catalog.missing_disks.extend(missing.map(|disk| MissingDisk {
+                node: node.clone(),
+                disk: disk.clone(),
+                has_volumes: facts.swarm_files.data_directory().starts_with(&disk.at),
+            }));
+        }
+        catalog
+    }
+
+    /// What is known before any node was asked.
+    pub fn of_inventory(inventory: &Inventory) -> Self {
+        Self {
+            is_unwanted: inventory.backup.is_none(),
+            layout: Layout::of(inventory),
+            rules: inventory.backup.as_ref().map(|backup| backup.volumes.clone()).unwrap_or_default(),
+            repositories: Repositories::NotAsked,
+            lacks_folders: true,
+            ..Self::default()
+        }
+    }
+
+    /// Notes which volumes have backups in a state at another target.
+    pub fn add_other_target(&mut self, number: usize, state: &State) {
+        for (name, last) in
+            state.volumes.iter().filter_map(|(name, entry)| Some((name, entry.backup.as_ref()?)))
+        {
+            self.at_other_target.entry(name.clone()).or_insert(number);
+            let is_newer =
+                |(_, known): &(_, Snapshot)| (last.generation, last.time) > (known.generation, known.time);
+            if self.newest_elsewhere.get(name).is_none_or(is_newer) {
+                self.newest_elsewhere.insert(name.clone(), (number, last.clone()));
+            }
+        }
+    }
+
+    pub(super) fn volume(&self, node: &NodeName, name: &str) -> Option<&Volume> {
+        self.volumes.get(node)?.iter().find(|volume| volume.name == name)
+    }
+
+    pub(super) fn entry(&self, node: &NodeName, name: &str) -> Option<&Entry> {
+        self.states.get(node)?.volumes.get(name)
+    }
+
+    pub(super) fn size(&self, node: &NodeName, name: &str) -> Option<u64> {
+        let measured = self.measures.get(&(node.clone(), name.to_owned())).and_then(|measure| measure.bytes);
+        measured.or_else(|| self.sizes.get(node)?.get(name).copied())
+    }
+
+    /// Whether a volume gets backups, if the inventory has any. A folder needs a rule for that.
+    pub fn is_copied(&self, name: &str) -> bool {
+        rule_for(&self.rules, name).map_or(!is_folder(name), VolumeRule::is_copied)
+    }
+
+    /// The nodes that have a copy. For a node that does not answer, its last backup says so.
+    pub(super) fn copies(&self, volume: &str) -> Vec<NodeName> {
+        let presence = |node: &NodeName| self.entry(node, volume).map(|entry| entry.presence);
+        let silent =
+            self.states.keys().filter(|node| !self.volumes.contains_key(node) && !self.former.contains(node));
+        let silent = silent.filter(|node| presence(node).is_some_and(|presence| presence != Presence::Gone));
+        let all = self
+            .holders(volume)
+            .into_iter()
+            .chain(silent)
+            .filter(|node| presence(node) != Some(Presence::Awaited));
+        Vec::from_iter(all.cloned().collect::<BTreeSet<_>>())
+    }
+
+    /// The volumes with dumps of this one, if it is not copied itself. `specs` are services.
+    pub(super) fn dumps_of<'s>(
+        &self,
+        volume: &str,
+        specs: impl Iterator<Item = &'s Value> + Clone,
+    ) -> Vec<String> {
+        let is_its = |(dump, rule): &(&String, &VolumeRule)| {
+            specs.clone().filter(|spec| data_of(spec).any(|own| own == volume)).any(|spec| match rule {
+                VolumeRule::BeforeIn { service, .. } if service == Spec(spec).name() => true,
+                _ => rule.dump().is_some() && data_of(spec).any(|own| own == **dump),
+            })
+        };
+        let is_skipped = rule_for(&self.rules, volume) == Some(&VolumeRule::Skip);
+        self.rules.iter().filter(|_| is_skipped).filter(is_its).map(|(dump, _)| dump.clone()).collect()
+    }
+
+    /// The specifications of all services of the swarm.
+    pub(super) fn specs(&self) -> impl Iterator<Item = &Value> + Clone {
+        self.swarm.services.iter().map(|service| Service(service).spec().0)
+    }
+
+    /// Whether the inventory accepts that a volume starts empty after its node is lost.
+    pub(super) fn may_be_lost(&self, volume: &str) -> bool {
+        !self.is_copied(volume) && self.dumps_of(volume, self.specs()).is_empty()
+    }
+
+    /// The folder that a volume only binds, or else the name itself.
+    pub fn data_name(&self, name: &str) -> String {
+        let bound = self
+            .volumes
+            .values()
+            .flatten()
+            .filter(|volume| volume.name == name)
+            .find_map(|volume| volume.binds.clone());
+        bound.or_else(|| folder_name(name)).unwrap_or_else(|| name.to_owned())
+    }
+
+    /// The nodes that answer and have a volume with this name.
+    pub(super) fn holders(&self, name: &str) -> Vec<&NodeName> {
+        self.volumes.keys().filter(|node| self.volume(node, name).is_some()).collect()
+    }
+
+    /// The record of a node. A machine that was replaced may have left one with the same name.
+    pub(super) fn member(&self, node: &NodeName) -> Option<&Value> {
+        let named = self.swarm.nodes.iter().filter(|member| inventory_name(member) == Some(&node.0));
+        named.min_by_key(|member| is_down(member))
+    }
+
+    /// The members that have a label for this volume.
+    pub(super) fn labelled(&self, volume: &str) -> Vec<(&Value, Place)> {
+        self.swarm
+            .nodes
+            .iter()
+            .filter_map(|member| Some((member, self.place(Node(member), volume)?)))
+            .collect()
+    }
+
+    /// What the label of a member says. That of a move to a node which has gone says nothing.
+    pub(super) fn place(&self, member: Node<'_>, volume: &str) -> Option<Place> {
+        let has_gone = |place: &Place| matches!(place, Place::MovingTo(to) if self.member(&to.as_str().into()).is_none());
+        pins::place(member.0, volume).filter(|place| !has_gone(place))
+    }
+
+    /// The same, without the node that a move has already taken the data from.
+    pub(super) fn past_moves(&self, volume: &str) -> Vec<(&Value, Place)> {
+        let mut labelled = self.labelled(volume);
+        if labelled.iter().any(|(_, place)| !matches!(place, Place::MovingTo(_))) {
+            labelled.retain(|(_, place)| !matches!(place, Place::MovingTo(_)));
+        }
+        // That node may have been replaced since.
+        if labelled.len() > 1
+            && labelled.iter().any(|(_, place)| *place != Place::Lost)
+            && is_unique(volume, self.specs())
+        {
+            labelled.retain(|(_, place)| *place != Place::Lost);
+        }
+        labelled
+    }
+
+    /// The nodes whose label says that they have the valid data.
+    pub(super) fn valid_on(&self, volume: &str) -> Vec<NodeName> {
+        let labelled = self.past_moves(volume);
+        Vec::from_iter(
+            labelled.into_iter().map(|(member, _)| node_name(member).into()).collect::<BTreeSet<_>>(),
+        )
+    }
+
+    /// The nodes whose copy of a volume counts.
+    pub(super) fn current(&self, volume: &str) -> Vec<NodeName> {
+        let (labelled, holders) =
+            (self.valid_on(volume), || self.holders(volume).into_iter().cloned().collect());
+        if !labelled.is_empty() || !self.is_single(volume) {
+            return if labelled.is_empty() { holders() } else { labelled };
+        }
+        match self.whereabouts(volume) {
+            Whereabouts::OnItsNode(node) | Whereabouts::OnOtherNode(node) | Whereabouts::Away(node, _) => {
+                vec![node]
+            }
+            Whereabouts::InBackups if self.home(volume).is_some() => Vec::new(),
+            _ => holders(),
+        }
+    }
+
+    /// Whether a service runs only on the node with the label of a volume.
+    pub(super) fn is_followed(&self, volume: &str) -> bool {
+        self.specs().any(|spec| pins::of(spec).contains(volume))
+    }
+
+    /// The services that use a volume on any node.
+    pub(super) fn services(&self, volume: &str) -> Vec<&Value> {
+        self.swarm.services.iter().filter(|service| self.uses(Service(service), volume)).collect()
+    }
+
+    /// Whether a service uses a volume. The name in a service may be a template, so containers count too.
+    pub(super) fn uses(&self, service: Service<'_>, volume: &str) -> bool {
+        let copies = self.volumes.values().flatten().filter(|copy| copy.name == volume);
+        data_of(service.spec().0).any(|own| own == volume)
+            || pins::of(service.spec().0).contains(volume)
+            || copies.flat_map(Volume::alive).any(|user| user.service.as_deref() == Some(service.name()))
+    }
+
+    /// The members on which a service has tasks.
+    pub(super) fn runs_on(&self, service: Service<'_>) -> Vec<&Value> {
+        let has_task = |member: &&Value| {
+            self.swarm
+                .tasks_of(service.0)
+                .any(|task| Task(task).is_on(Node(member)) && self.swarm.is_alive(task))
+        };
+        self.swarm.nodes.iter().filter(has_task).collect()
+    }
+
+    /// Fails unless a node can do jobs.
+    pub(super) fn check_ready(&self, node: &NodeName) -> Result<(), Finding> {
+        match self.volumes.contains_key(node) {
+            true if self.ready.contains(node) => Ok(()),
+            true if self.is_unwanted => Err(Finding::new(&[], NO_BACKUP, ADD_BACKUP)),
+            true => Err(Finding::of(node, format!("the backups are not set up on {node}"), "run `skep up`")),
+            false => Err(Finding::of(
+                node,
+                format!("skep cannot read {node} or its engine"),
+                "look at `skep status`",
+            )),
+        }
+    }
+
+    /// The refusal for a name that is not what a command needs.
+    pub(super) fn unknown(&self, volume: &str, message: String) -> Finding {
+        let own = self.volumes.values().flatten().map(|volume| &volume.name);
+        let known: Vec<_> = own.chain(self.states.values().flat_map(|state| state.volumes.keys())).collect();
+        let known: Vec<_> = known.into_iter().map(String::as_str).filter(|name| *name != volume).collect();
+        let in_stack = known.iter().copied().find(|name| name.ends_with(&format!("_{volume}")));
+        let help = match in_stack.or(suggestion(volume, &known)) {
+            Some(name) => format!("did you mean `{name}`?"),
+            None => "`skep volume ls` lists the volumes and their backups".to_owned(),
+        };
+        Finding::new(&[], message, help)
+    }
+}
+
+/// The only node of a list. `option` is how the user names one of several.
+pub(super) fn only(nodes: Vec<NodeName>, what: &str, option: &str) -> Result<Option<NodeName>, Finding> {
+    match &nodes[..] {
+        [first, _, ..] => Err(Finding::new(
+            &[],
+            format!("{} have {what}", list(&nodes)),
+            format!("choose one: `{option} {first}`"),
+        )),
+        _ => Ok(nodes.into_iter().next()),
+    }
+}

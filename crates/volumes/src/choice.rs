@@ -1,0 +1,172 @@
+//! `skep volume use`: the user says which copy of a volume is the real one, or starts it empty.
+
+use skep_agent::backup::{Presence, Purpose};
+use skep_base::words::typed_word;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
+use skep_plan::cluster::volume_labels::Place;
+use skep_plan::plan::backup::BackupAction;
+use skep_plan::plan::{PhaseName, Plan, Step};
+use skep_stack::pins;
+
+use super::hold::Hold;
+use super::moves::tied;
+use super::restore::refuse_open_move;
+use super::{Catalog, Whereabouts, step};
+
+/// What the user has chosen.
+#[derive(Debug, Clone)]
+pub struct Choice {
+    /// The volume or folder.
+    pub volume: String,
+    /// The node whose copy counts.
+    pub node: NodeName,
+    /// Whether it starts there without files.
+    pub is_empty: bool,
+    /// Whether the files in anonymous volumes may be lost.
+    pub force: bool,
+}
+
+/// Plans the choice. No file is removed.
+pub fn plan(catalog: &Catalog, choice: &Choice) -> Plan {
+    let mut plan = steps(catalog, choice)
+        .map_or_else(|refusal| Plan::refused(vec![refusal]), |steps| Plan::of(PhaseName::Backup, steps));
+    plan.warn(better_data(catalog, choice).filter(|_| !plan.is_empty()));
+    plan
+}
+
+/// Warns if skep knows of data that are newer than the chosen ones.
+fn better_data(catalog: &Catalog, Choice { volume, node, is_empty, .. }: &Choice) -> Option<Finding> {
+    let found = catalog.whereabouts(volume);
+    let place = match &found {
+        Whereabouts::OnItsNode(own) | Whereabouts::OnOtherNode(own) | Whereabouts::Away(own, _)
+            if own != node =>
+        {
+            format!("on {own}")
+        }
+        Whereabouts::InBackups if catalog.newest_backup(volume).is_some() => "in its backups".to_owned(),
+        _ => return None,
+    };
+    let effect = if *is_empty { "without any" } else { "with other ones" };
+    let message = format!("the newest data of {volume} are {place}, and its services will run {effect}");
+    Some(
+        Finding::warning(message)
+            .remedy(format!("to keep them, stop here: {}", catalog.words_for(volume, &found, &node.0))),
+    )
+}
+
+fn steps(catalog: &Catalog, choice: &Choice) -> Result<Vec<Step>, Finding> {
+    let Choice { volume, node, is_empty, force } = choice;
+    check(catalog, choice)?;
+    let member = catalog.member(node);
+    let member = member.ok_or_else(|| {
+        Finding::of(
+            node,
+            format!("{node} is not a member of a swarm that has a leader"),
+            "look at `skep status`",
+        )
+    })?;
+    let mut volumes = if *is_empty { vec![volume.clone()] } else { tied(catalog, node, volume) };
+    volumes.retain(|one| {
+        one == volume || catalog.entry(node, one).is_none_or(|entry| entry.presence != Presence::Awaited)
+    });
+    refuse_open_move(catalog, &volumes)?;
+    let mut hold = Hold::of(catalog, &volumes, node);
+    let (siblings, is_whole) = hold.take_siblings()?;
+    hold.check_pins(|_| format!("give it the constraint `{}` first", pins::constraint(volume)))?;
+    let is_ready = catalog.ready.contains(node);
+    let mut steps = Vec::new();
+    if *is_empty && is_ready && catalog.volume(node, volume).is_none() {
+        steps.push(step(
+            node,
+            BackupAction::StartEmpty { volume: volume.clone(), dumps: dumps(catalog, volume, node) },
+        ));
+    }
+    let running: Vec<_> =
+        hold.services.iter().flat_map(|service| catalog.runs_on(skep_docker::Service(service))).collect();
+    let is_settled = |one: &String| {
+        catalog.recorded(one).as_ref() == Some(node)
+            && catalog.entry(node, one).is_none_or(|entry| entry.presence != Presence::Awaited)
+    };
+    let begins =
+        catalog.begin(node, &volumes).filter(|_| !steps.is_empty() || !volumes.iter().all(is_settled));
+    let others = hold.labelled().into_iter().filter(|other| *other != member);
+    steps.extend(others.map(|other| hold.relabel(skep_docker::Node(other), None)).chain(begins.clone()));
+    // A task that runs on the chosen node keeps running.
+    steps.extend(hold.label(skep_docker::Node(member), Some(Place::Here)));
+    steps.extend(hold.pin(&[]).into_iter().chain(siblings));
+    let is_moved = running.iter().all(|own| *own != member);
+    for one in &volumes {
+        for other in catalog.holders(one).into_iter().filter(|other| *other != node) {
+            hold.check_stop(other, *force)?;
+            steps.push(step(other, BackupAction::SetAside { volume: one.clone() }));
+        }
+    }
+    steps.extend(hold.await_services().filter(|_| is_moved && is_whole));
+    let lacks_backup = |one: &&String| {
+        catalog.is_copied(one)
+            && (begins.is_some() || catalog.newest_backup(one).is_none_or(|(of, _)| of != node))
+    };
+    let volumes: Vec<_> = volumes.iter().filter(lacks_backup).cloned().collect();
+    steps.extend(
+        (is_ready && !is_empty && !volumes.is_empty())
+            .then(|| step(node, BackupAction::Copy { volumes, purpose: Purpose::Arrived })),
+    );
+    Ok(steps)
+}
+
+fn check(catalog: &Catalog, Choice { volume, node, is_empty, .. }: &Choice) -> Result<(), Finding> {
+    let (word, files) =
+        (typed_word(volume), catalog.measures.get(&(node.clone(), volume.clone())).map(|own| own.files));
+    let is_labelled =
+        catalog.member(node).and_then(|member| pins::place(member, volume)) == Some(Place::Here);
+    let (message, help) = match catalog.volume(node, volume) {
+        _ if !catalog.volumes.contains_key(node) => {
+            (format!("skep cannot read {node} or its engine"), "look at `skep status`".to_owned())
+        }
+        Some(own) if !own.kind.is_movable() => (
+            format!("{volume} is not on a disk of {node}"),
+            "only named local volumes and bound folders have copies".to_owned(),
+        ),
+        Some(_) if *is_empty && files != Some(0) && !is_labelled => {
+            (format!("{volume} on {node} has files"), "leave out `--empty` to use them".to_owned())
+        }
+        None if !is_empty && catalog.holders(volume).is_empty() && catalog.services(volume).is_empty() => {
+            return Err(catalog.unknown(volume, format!("no node that answers has the volume {volume}")));
+        }
+        None if !is_empty => {
+            let (condition, found) = match catalog.whereabouts(volume) {
+                Whereabouts::Away(own, _) => {
+                    (format!("if {own} is lost, "), catalog.without(volume, Some(&own)))
+                }
+                found => (String::new(), found),
+            };
+            let help = match found {
+                Whereabouts::OnItsNode(_) => format!("`skep volume move {word} {node}` brings it there"),
+                // This command has looked at all nodes that answer.
+                Whereabouts::Unsure(nodes) if nodes.is_empty() => format!(
+                    "switch all nodes on; if those that are off are lost, {}",
+                    catalog.words_for(volume, &Whereabouts::Nowhere, &node.0)
+                ),
+                found => condition + &catalog.words_for(volume, &found, &node.0),
+            };
+            (format!("{node} does not have {volume}"), help)
+        }
+        _ => return Ok(()),
+    };
+    Err(Finding::of(node, message, help))
+}
+
+/// The dumps that an empty volume would overwrite. Without its service, these are all on the node that nothing uses.
+fn dumps(catalog: &Catalog, volume: &str, node: &NodeName) -> Vec<String> {
+    let mut dumps = catalog.dumps_of(volume, catalog.specs());
+    if catalog.services(volume).is_empty() && !catalog.is_copied(volume) {
+        let all = catalog
+            .rules
+            .iter()
+            .filter(|(name, rule)| rule.dump().is_some() && catalog.services(name).is_empty());
+        dumps.extend(all.map(|(name, _)| name.clone()));
+    }
+    dumps.retain(|dump| catalog.volume(node, dump).is_some());
+    dumps
+}

@@ -1,0 +1,230 @@
+//! Stops the services of volumes while their data change, and starts them on the node that has the data afterwards.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+use skep_agent::backup::volume::{Volume, VolumeKind};
+use skep_base::words::typed_word;
+use skep_docker::{Node, Service};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
+use skep_plan::cluster::volume_labels::Place;
+use skep_plan::plan::Step;
+use skep_plan::plan::backup::BackupAction;
+use skep_stack::pins;
+use skep_stack::placement::{Unfit, unfit};
+use skep_stack::tasks::{name, takes_tasks};
+
+use super::{Catalog, step};
+
+/// The services that have to follow some volumes to a node.
+pub(super) struct Hold<'c> {
+    catalog: &'c Catalog,
+    volumes: &'c [String],
+    /// The node that has the data afterwards. It does the steps that change the swarm.
+    target: &'c NodeName,
+    pub(super) services: Vec<&'c Value>,
+    /// Their other volumes whose labels come along.
+    siblings: Vec<String>,
+}
+
+impl<'c> Hold<'c> {
+    /// All services of the volumes.
+    pub(super) fn of(catalog: &'c Catalog, volumes: &'c [String], target: &'c NodeName) -> Self {
+        let uses = |service: &&Value| volumes.iter().any(|volume| catalog.uses(Service(service), volume));
+        Self {
+            catalog,
+            volumes,
+            target,
+            services: catalog.swarm.services.iter().filter(uses).collect(),
+            siblings: Vec::new(),
+        }
+    }
+
+    /// The other volumes that the services follow, and that no node has which answers. Returns the steps that bring their
+    /// labels along, and whether the services can start then. They keep waiting for a volume whose data matter.
+    pub(super) fn take_siblings(&mut self) -> Result<(Vec<Step>, bool), Finding> {
+        let (catalog, mut steps, mut is_whole) = (self.catalog, Vec::new(), true);
+        let Some(target) = catalog.member(self.target) else { return Ok((steps, true)) };
+        let followed: BTreeSet<_> =
+            self.services.iter().flat_map(|service| pins::of(Service(service).spec().0)).collect();
+        for volume in followed
+            .into_iter()
+            .filter(|one| !self.volumes.contains(one) && pins::place(target, one) != Some(Place::Here))
+        {
+            if let Some(node) =
+                catalog.valid_on(&volume).iter().find(|node| catalog.volume(node, &volume).is_some())
+            {
+                let message = format!("{} belongs with {volume}, which is on {node}", self.volumes[0]);
+                let help = format!(
+                    "`skep volume move {} {}` takes all volumes of a service along",
+                    typed_word(&volume),
+                    self.target
+                );
+                return Err(Finding::new(&[], message, help));
+            }
+            let hold = Hold::of(catalog, std::slice::from_ref(&volume), self.target);
+            let place = if catalog.may_be_lost(&volume) { Place::Here } else { Place::Lost };
+            is_whole &= place == Place::Here;
+            let others = hold.labelled().into_iter().filter(|other| *other != target);
+            steps.extend(
+                others
+                    .map(|other| hold.relabel(Node(other), None))
+                    .chain(hold.label(Node(target), Some(place))),
+            );
+            self.siblings.push(volume);
+        }
+        Ok((steps, is_whole))
+    }
+
+    /// For a caller that labels each volume of the services itself.
+    pub(super) fn ignore_other_volumes(&mut self) {
+        self.siblings =
+            self.services.iter().flat_map(|service| pins::of(Service(service).spec().0)).collect();
+    }
+
+    /// The volumes that a service uses, but does not follow yet.
+    pub(super) fn unpinned(&self, service: Service<'_>) -> Vec<String> {
+        let pinned = pins::of(service.spec().0);
+        let lacks = |volume: &&String| self.catalog.uses(service, volume) && !pinned.contains(*volume);
+        self.volumes.iter().filter(lacks).cloned().collect()
+    }
+
+    /// Whether a constraint may tie a service to one node. That would change what it is if it runs on several, and it
+    /// would run a job again.
+    pub(super) fn can_pin(&self, service: Service<'_>) -> bool {
+        let spec = service.spec();
+        !spec.is_global() && !spec.is_job() && self.catalog.runs_on(service).len() < 2
+    }
+
+    /// Fails if a service cannot follow the volumes. `advice` says what the user can do about that instead.
+    pub(super) fn check_pins(&self, advice: impl Fn(&Value) -> String) -> Result<(), Finding> {
+        for service in &self.services {
+            let spec = Service(service).spec();
+            if let (Some(volume), false) =
+                (self.unpinned(Service(service)).first(), self.can_pin(Service(service)))
+            {
+                let what = if spec.is_job() { "is a job" } else { "is meant for several nodes" };
+                let message =
+                    format!("{} uses {volume} and {what}, so skep cannot stop it for that", name(service));
+                return Err(Finding::new(&[], message, advice(service)));
+            }
+            let Some(member) = self.catalog.member(self.target) else {
+                let message = format!("{} is not a member of the swarm", self.target);
+                return Err(Finding::of(self.target, message, "run `skep up`"));
+            };
+            let (free, member) = (
+                pins::without(spec.0, &[self.volumes, &self.siblings].concat()),
+                std::slice::from_ref(member),
+            );
+            if let Some(unfit) = unfit(skep_docker::Spec(&free), member) {
+                let cause = match unfit {
+                    Unfit::Constraint(text) => format!("it does not meet the constraint `{text}`"),
+                    Unfit::Combination => "the image is not made for its architecture".to_owned(),
+                };
+                let help = format!(
+                    "if a constraint only keeps it with its data, replace it by `{}` and deploy the stack",
+                    pins::constraint(&self.volumes[0])
+                );
+                return Err(Finding::new(
+                    &[],
+                    format!("{} cannot run on {}: {cause}", name(service), self.target),
+                    help,
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails if the containers on a node would not stop, or would lose data if they did.
+    pub(super) fn check_stop(&self, node: &NodeName, drops_anonymous: bool) -> Result<(), Finding> {
+        let is_held = |service: &Option<String>| {
+            self.services.iter().any(|held| service.as_deref() == Some(name(held)))
+        };
+        let is_paused = self.catalog.member(node).is_some_and(|member| Node(member).is_paused());
+        for volume in self.catalog.volumes.get(node).into_iter().flatten() {
+            let (is_ours, name) = (self.volumes.contains(&volume.name), &volume.name);
+            for user in volume.alive() {
+                let (message, help) = match (is_ours, is_held(&user.service)) {
+                    (true, false) => (
+                        format!(
+                            "the container {:.12} on {node} uses {name}, and skep cannot stop it",
+                            user.id
+                        ),
+                        format!(
+                            "stop it first; if it is a task, `skep status` must show a leader: `docker stop {:.12}`",
+                            user.id
+                        ),
+                    ),
+                    (true, true) if is_paused => (
+                        format!("{node} is paused, so the swarm would not stop its tasks"),
+                        format!("run `skep node activate {node}` first"),
+                    ),
+                    (false, true) if !drops_anonymous && self.would_lose(node, volume) => (
+                        format!(
+                            "{} has files in the anonymous volume {name:.12} on {node}, which the engine removes \
+                             together with its task",
+                            user.service.as_deref().unwrap_or_default()
+                        ),
+                        "give that folder a named volume, or add `--force` if the files do not matter"
+                            .to_owned(),
+                    ),
+                    _ => continue,
+                };
+                return Err(Finding::of(node, message, help));
+            }
+        }
+        Ok(())
+    }
+
+    fn would_lose(&self, node: &NodeName, volume: &Volume) -> bool {
+        volume.kind == VolumeKind::Anonymous && self.catalog.size(node, &volume.name) != Some(0)
+    }
+
+    /// Lets all services follow the volumes. `now_on` get the label first, so that no task is replaced.
+    pub(super) fn pin(&self, now_on: &[&Value]) -> Vec<Step> {
+        let pin = |service: &&Value| {
+            let (volumes, service) = (self.unpinned(Service(service)), name(service).to_owned());
+            (!volumes.is_empty()).then(|| step(self.target, BackupAction::Pin { service, volumes }))
+        };
+        let pins: Vec<_> = self.services.iter().filter_map(pin).collect();
+        let is_unlabelled =
+            |member: &&&Value| self.volumes.iter().all(|volume| self.is_free(Node(member), volume));
+        let first = now_on.iter().filter(|_| !pins.is_empty()).filter(is_unlabelled);
+        first.filter_map(|member| self.label(Node(member), Some(Place::Here))).chain(pins.clone()).collect()
+    }
+
+    /// Whether no interrupted run keeps the services of a volume from a member.
+    fn is_free(&self, member: Node<'_>, volume: &str) -> bool {
+        pins::place(member.0, volume).is_none_or(|place| place == Place::Here)
+    }
+
+    /// Sets or removes the labels of a member, unless it has them so already.
+    pub(super) fn label(&self, member: Node<'_>, place: Option<Place>) -> Option<Step> {
+        let differs = self.volumes.iter().any(|volume| pins::place(member.0, volume) != place);
+        differs.then(|| self.relabel(member, place))
+    }
+
+    /// The same, for a member whose labels an earlier step has changed.
+    pub(super) fn relabel(&self, member: Node<'_>, place: Option<Place>) -> Step {
+        let (node_id, name) = (member.id().to_owned(), member.name().to_owned());
+        let (volumes, value) = (self.volumes.to_vec(), place.map(|place| place.to_string()));
+        step(self.target, BackupAction::Label { node_id, name, volumes, value })
+    }
+
+    /// The members that have a label for any of the volumes.
+    pub(super) fn labelled(&self) -> Vec<&'c Value> {
+        let has_one =
+            |member: &&Value| self.volumes.iter().any(|volume| pins::place(member, volume).is_some());
+        self.catalog.swarm.nodes.iter().filter(has_one).collect()
+    }
+
+    /// Waits for the services that should run.
+    pub(super) fn await_services(&self) -> Option<Step> {
+        let should_run =
+            self.services.iter().filter(|one| !Service(one).spec().is_off() && !Service(one).spec().is_job());
+        let services: Vec<_> = should_run.map(|service| name(service).to_owned()).collect();
+        let can_run = self.catalog.member(self.target).is_some_and(takes_tasks);
+        (can_run && !services.is_empty()).then(|| step(self.target, BackupAction::AwaitServices { services }))
+    }
+}

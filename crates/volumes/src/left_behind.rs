@@ -1,0 +1,134 @@
+//! Names the volumes that stay on a node which is drained, removed, replaced or switched off.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+use skep_agent::backup::folders::{is_folder, labelled_volume};
+use skep_agent::backup::volume::SHARE;
+use skep_docker::{Node, Service, Task};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
+use skep_plan::cluster::local_files::{written_folders, written_volumes};
+use skep_plan::cluster::volume_backups::age;
+use skep_stack::pins;
+use skep_stack::placement::eligible;
+use skep_stack::tasks::takes_tasks;
+
+use super::listing::{Row, RowState, row, rows};
+use super::{Catalog, Whereabouts};
+
+/// What happens to a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Departure {
+    /// Its tasks move to other nodes.
+    Drain,
+    /// It leaves the swarm.
+    Removal,
+    /// Another machine takes its place, and gets its volumes.
+    Replacement,
+    /// All nodes are switched off.
+    Shutdown,
+}
+
+/// One warning for each of these nodes that has volumes.
+pub fn warnings(catalog: &Catalog, nodes: &[NodeName], departure: Departure) -> Vec<Finding> {
+    let mut rows = rows(catalog);
+    rows.retain(|row| matches!(row.state, RowState::Current | RowState::NodeOff | RowState::Awaited));
+    // A drain names the services that wait for their folders.
+    let is_for_good = matches!(departure, Departure::Removal | Departure::Replacement);
+    rows.retain(|row| {
+        !is_folder(&row.volume)
+            || catalog.is_copied(&row.volume)
+            || (is_for_good && catalog.layout.stays_behind(&row.volume))
+    });
+    for node in nodes.iter().filter(|node| is_for_good && !catalog.volumes.contains_key(node)) {
+        let unlisted = |volume: &String| rows.iter().all(|row| (&row.node, &row.volume) != (node, volume));
+        let more = Vec::from_iter(last_used(catalog, node).into_iter().filter(unlisted));
+        rows.extend(more.iter().map(|volume| row(catalog, node, volume, RowState::NodeOff)));
+    }
+    // A drained node still serves its shares.
+    rows.retain(|row| departure != Departure::Drain || !row.volume.starts_with(SHARE));
+    let is_free =
+        |other: &&NodeName| !nodes.contains(other) && catalog.member(other).is_some_and(takes_tasks);
+    let other = |volume: &str| {
+        let users = catalog.services(volume).into_iter().map(|service| pins::untied(Service(service).spec()));
+        let places = Vec::from_iter(users.map(|spec| eligible(&spec, &catalog.swarm.nodes)));
+        let fits = |node: &&NodeName| {
+            catalog.member(node).is_some_and(|it| places.iter().all(|all| all.contains(&it)))
+        };
+        catalog.volumes.keys().filter(is_free).find(fits).map_or("NODE", |other| &other.0)
+    };
+    let warning = |node: &NodeName| {
+        let own: Vec<_> = rows.iter().filter(|row| row.node == *node).collect();
+        let first = own.iter().min_by_key(|row| {
+            (
+                row.volume.starts_with(SHARE),
+                is_folder(&row.volume) && !catalog.is_copied(&row.volume),
+                row.state == RowState::NodeOff && row.backup.is_none(),
+            )
+        })?;
+        let described: Vec<_> = own.iter().map(|row| described(row, catalog.now)).collect();
+        let place = if departure == Departure::Replacement { "the old machine of " } else { "" };
+        let message = format!("these volumes stay on {place}{node}: {}", described.join(", "));
+        let (on, is_off) = (other(&first.volume), !catalog.volumes.contains_key(node));
+        let followed = || {
+            own.iter().map(|row| &row.volume).filter(|it| catalog.is_followed(it) && catalog.is_copied(it))
+        };
+        let is_plain = |volume: &String| {
+            other(volume) == on && catalog.without(volume, Some(node)) == Whereabouts::InBackups
+        };
+        let help = match departure == Departure::Removal && is_off && !followed().all(is_plain) {
+            true => {
+                Vec::from_iter(followed().map(|volume| catalog.way_back(volume, Some(node), other(volume))))
+                    .join("; ")
+            }
+            false => help(catalog, first, on, departure),
+        };
+        Some(Finding::warning_of(node, message, help))
+    };
+    nodes.iter().filter_map(warning).collect()
+}
+
+/// What the swarm knows of the files on a node that is off: its labels, and what its last tasks have written to.
+fn last_used(catalog: &Catalog, node: &NodeName) -> BTreeSet<String> {
+    let Some(member) = catalog.member(node).map(Node) else { return BTreeSet::new() };
+    let was_there = |service: &&Value| catalog.swarm.tasks_of(service).any(|task| Task(task).is_on(member));
+    let specs = catalog.swarm.services.iter().filter(was_there).map(|service| Service(service).spec().0);
+    let written =
+        specs.flat_map(|spec| written_volumes(spec).map(str::to_owned).chain(written_folders(spec)));
+    let written =
+        written.filter(|name| catalog.layout.stays_behind(name) && catalog.labelled(name).is_empty());
+    written.chain(member.labels().pairs().filter_map(|(key, _)| labelled_volume(key))).collect()
+}
+
+fn described(row: &Row, now: u64) -> String {
+    let backup =
+        row.backup.as_ref().map_or("no backup".to_owned(), |last| format!("backup {}", age(last, now)));
+    format!("{} ({backup})", row.volume)
+}
+
+fn help(
+    catalog: &Catalog,
+    Row { node, volume, backup, .. }: &Row,
+    other: &str,
+    departure: Departure,
+) -> String {
+    match departure {
+        _ if catalog.states.is_empty() => {
+            "with `backup` in the inventory, skep copies and moves volumes".to_owned()
+        }
+        _ if is_folder(volume) && !catalog.is_copied(volume)
+            || (backup.is_none() && !catalog.volumes.contains_key(node)) =>
+        {
+            format!("if you need these files, copy them from the disk of {node}")
+        }
+        Departure::Shutdown => "`skep volume backup` copies them now".to_owned(),
+        Departure::Replacement => {
+            "the new machine gets them from their backups, unless you add `--no-restore`".to_owned()
+        }
+        _ if catalog.volumes.contains_key(node) && !volume.starts_with(SHARE) => {
+            format!("to take each along, stop here and run `skep volume move {volume} {other}`")
+        }
+        _ => format!("`skep volume restore --all --of {node} --on {other}` restores them, also later"),
+    }
+}

@@ -1,0 +1,42 @@
+//! Which node has which volume, and the plans that copy, restore and move volumes. Nothing here does any I/O.
+
+#![cfg_attr(not(test), warn(unused_crate_dependencies))]
+
+mod catalog;
+pub mod choice;
+pub mod copies;
+pub mod copy;
+pub mod first_label;
+pub mod folders;
+mod generations;
+mod hold;
+pub mod left_behind;
+pub mod listing;
+pub mod moves;
+mod new_place;
+pub mod renames;
+pub mod restore;
+pub mod restored;
+pub mod rules;
+pub mod snapshots;
+mod start;
+#[cfg(test)]
+mod tests;
+pub mod ties;
+mod waits;
+mod way_back;
+mod whereabouts;
+
+use skep_inventory::model::NodeName;
+use skep_plan::plan::backup::BackupAction;
+use skep_plan::plan::{Action, Step};
+
+pub use catalog::Catalog;
+pub use catalog::{ADD_BACKUP, NO_BACKUP, Repositories};
+pub use start::{Start, StartWatch};
+pub use waits::help_for_waiting;
+pub use whereabouts::Whereabouts;
+
+fn step(node: &NodeName, action: BackupAction) -> Step {
+    Step { node: node.clone(), action: Action::Backup(action) }
+}

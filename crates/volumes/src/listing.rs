@@ -1,0 +1,170 @@
+//! The lines of `skep volume ls`.
+
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+use skep_agent::backup::folders::{is_folder, rule_for};
+use skep_agent::backup::volume::{Volume, VolumeKind};
+use skep_agent::backup::{Entry, Presence, Snapshot};
+use skep_inventory::backup::VolumeRule;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
+use skep_plan::cluster::volume_labels::Place;
+use skep_stack::pins;
+use skep_stack::tasks::name;
+
+use super::copies::{is_unique, warning};
+use super::{Catalog, Whereabouts};
+
+/// A volume of one node.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Row {
+    /// The node.
+    pub node: NodeName,
+    /// The volume, or `shares/NAME`.
+    pub volume: String,
+    /// What this copy is.
+    pub state: RowState,
+    /// The services that use it.
+    pub services: Vec<String>,
+    /// Its size, or else that of its backup.
+    pub bytes: Option<u64>,
+    /// Its newest good backup.
+    pub backup: Option<Snapshot>,
+    /// Whether the inventory excludes it from backups.
+    pub is_skipped: bool,
+    /// Why its last backup has failed.
+    pub failure: Option<String>,
+    /// The command that finishes an interrupted move or restore.
+    pub unfinished: Option<String>,
+    /// For an old copy: the nodes with the current one.
+    pub current_on: Vec<NodeName>,
+    /// For a volume with the option `bind`: its folder, which has a row of its own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub binds: Option<String>,
+}
+
+/// What a copy of a volume is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RowState {
+    /// It has the data that count.
+    Current,
+    /// Its services use the copy of another node.
+    OldCopy,
+    /// A restore has made it, for data that are not in use.
+    SetAside,
+    /// It has no name, and goes with its container.
+    Anonymous,
+    /// Its files are on a server, or a plugin has them.
+    Elsewhere,
+    /// Its node does not answer.
+    NodeOff,
+    /// An earlier machine had it, and it is not restored yet.
+    Awaited,
+    /// Only its backups are left.
+    Removed,
+    /// A service needs it, and only its backups are left.
+    Lost,
+    /// Its disk is not mounted.
+    DiskAway,
+}
+
+/// All volumes, by node and name. A volume that has moved is not listed on its earlier node.
+pub fn rows(catalog: &Catalog) -> Vec<Row> {
+    let present = catalog.volumes.iter().flat_map(|(node, all)| all.iter().map(move |one| (node, one)));
+    let mut rows: Vec<_> = present.map(|(node, volume)| present_row(catalog, node, volume)).collect();
+    for (node, state) in &catalog.states {
+        for (volume, entry) in
+            state.volumes.iter().filter(|(volume, _)| catalog.volume(node, volume).is_none())
+        {
+            rows.extend(absent(catalog, node, volume, entry).map(|state| row(catalog, node, volume, state)));
+        }
+    }
+    rows.sort_by(|one, other| (&one.node, &one.volume).cmp(&(&other.node, &other.volume)));
+    rows
+}
+
+/// What the state of a node says about a volume that it does not have, or that skep cannot see. None if that is history.
+fn absent(catalog: &Catalog, node: &NodeName, volume: &str, entry: &Entry) -> Option<RowState> {
+    let is_newest = catalog.newest_backup(volume).is_some_and(|(of, _)| of == node);
+    let is_home = catalog.home(volume).map_or(is_newest, |home| home == *node);
+    let is_gone = entry.presence == Presence::Gone || catalog.former.contains(node);
+    Some(match catalog.whereabouts(volume) {
+        Whereabouts::Away(own, Some(_)) if own == *node => RowState::DiskAway,
+        _ if entry.presence == Presence::Awaited && !is_gone && catalog.volumes.contains_key(node) => {
+            RowState::Awaited
+        }
+        Whereabouts::InBackups if is_home && (catalog.is_followed(volume) || entry.failure.is_some()) => {
+            RowState::Lost
+        }
+        _ if is_gone && (!is_newest || !catalog.holders(volume).is_empty()) => return None,
+        Whereabouts::OnItsNode(_)
+            if catalog.volumes.contains_key(node) && !is_home && catalog.is_single(volume) =>
+        {
+            return None;
+        }
+        _ if is_gone || catalog.volumes.contains_key(node) => RowState::Removed,
+        _ if catalog.valid_on(volume).iter().any(|valid| valid != node) => RowState::OldCopy,
+        _ => RowState::NodeOff,
+    })
+}
+
+/// The warnings about volumes that services wait for.
+pub fn missed(catalog: &Catalog) -> Vec<Finding> {
+    let followed: BTreeSet<_> = catalog.specs().flat_map(pins::of).collect();
+    followed.iter().filter_map(|volume| catalog.missed(volume)).collect()
+}
+
+/// The warnings about volumes that have several copies.
+pub fn doubled(catalog: &Catalog) -> Vec<Finding> {
+    let names: BTreeSet<_> =
+        catalog.volumes.values().flatten().filter(|one| one.kind.is_movable()).map(|one| &one.name).collect();
+    let unique = names.into_iter().filter(|name| {
+        is_unique(name, catalog.specs()) && rule_for(&catalog.rules, name) != Some(&VolumeRule::Cache)
+    });
+    let unique = unique.filter(|name| !is_folder(name) || catalog.is_copied(name));
+    unique
+        .filter_map(|name| {
+            warning(name, &catalog.copies(name), &catalog.swarm, &catalog.measures, catalog.now)
+        })
+        .collect()
+}
+
+fn present_row(catalog: &Catalog, node: &NodeName, volume: &Volume) -> Row {
+    let is_awaited =
+        catalog.entry(node, &volume.name).is_some_and(|entry| entry.presence == Presence::Awaited);
+    let is_own = !is_unique(&volume.name, catalog.specs()) && volume.alive().next().is_some();
+    let is_current = is_own || catalog.current(&volume.name).contains(node);
+    let state = match volume.kind {
+        VolumeKind::Anonymous => RowState::Anonymous,
+        VolumeKind::Elsewhere => RowState::Elsewhere,
+        VolumeKind::SetAside => RowState::SetAside,
+        _ if is_awaited => RowState::Awaited,
+        _ if is_current => RowState::Current,
+        _ => RowState::OldCopy,
+    };
+    row(catalog, node, &volume.name, state)
+}
+
+pub(super) fn row(catalog: &Catalog, node: &NodeName, volume: &str, state: RowState) -> Row {
+    let entry = catalog.entry(node, volume).cloned().unwrap_or_default();
+    let is_copied_since = |ran| entry.backup.as_ref().is_some_and(|last| last.time > ran);
+    let of_run = catalog.states.get(node).filter(|it| state == RowState::Current && !is_copied_since(it.ran));
+    let failure = entry.failure.or_else(|| of_run?.failure.clone());
+    let place = catalog.member(node).and_then(|member| catalog.place(skep_docker::Node(member), volume));
+    Row {
+        node: node.clone(),
+        volume: volume.to_owned(),
+        state,
+        services: catalog.services(volume).into_iter().map(|service| name(service).to_owned()).collect(),
+        bytes: catalog.size(node, volume).or(entry.backup.as_ref().map(|last| last.bytes)),
+        backup: entry.backup,
+        is_skipped: entry.presence == Presence::Skipped
+            || rule_for(&catalog.rules, volume).is_some_and(|rule| !rule.is_copied()),
+        binds: catalog.volume(node, volume).and_then(|own| own.binds.clone()),
+        failure: failure.map(|fault| fault.cause),
+        unfinished: place.and_then(|place: Place| place.unfinished(volume)),
+        current_on: if state == RowState::OldCopy { catalog.current(volume) } else { Vec::new() },
+    }
+}

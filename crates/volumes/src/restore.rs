@@ -1,0 +1,280 @@
+//! Restores volumes: which backup goes to which node, and the steps.
+
+mod routes;
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+use skep_agent::backup::Purpose;
+use skep_agent::backup::folders::is_folder;
+use skep_agent::backup::volume::{SHARE, VolumeKind, tied_groups};
+use skep_base::words::list;
+use skep_docker::Service;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
+use skep_plan::cluster::volume_labels::Place;
+use skep_plan::plan::backup::BackupAction;
+use skep_plan::plan::{PhaseName, Plan, Step};
+use skep_stack::pins;
+use skep_stack::tasks::{name, node_name, takes_tasks};
+
+pub use self::routes::routes;
+pub use self::routes::source_of;
+use super::hold::Hold;
+use super::snapshots::Listed;
+use super::{Catalog, Whereabouts, step};
+
+/// What the user wants back.
+#[derive(Debug, Clone, Default)]
+pub struct Restore {
+    /// The volumes. Empty for all that are lost.
+    pub volumes: Vec<String>,
+    /// The node whose backups are taken.
+    pub of: Option<NodeName>,
+    /// The node that gets them.
+    pub on: Option<NodeName>,
+    /// The name of a second volume, which gets the files instead.
+    pub into: Option<String>,
+    /// Whether the files in anonymous volumes may be lost.
+    pub force: bool,
+}
+
+/// One volume to restore.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Route {
+    /// Its name.
+    pub volume: String,
+    /// The node whose repository has it.
+    pub of: NodeName,
+    /// The node that gets it.
+    pub on: NodeName,
+}
+
+/// Plans the restore of these backups. With `--all`, what cannot be restored does not stop the rest.
+pub fn plan(catalog: &Catalog, wanted: &Restore, chosen: Vec<Result<(Route, Listed), Finding>>) -> Plan {
+    plans(catalog, wanted, chosen).0
+}
+
+/// The same plan, and its parts. If one part fails, the others can still be done.
+pub fn plans(
+    catalog: &Catalog,
+    wanted: &Restore,
+    chosen: Vec<Result<(Route, Listed), Finding>>,
+) -> (Plan, Vec<Plan>) {
+    let (mut steps, mut warnings) = (Vec::new(), Vec::new());
+    let mut failures: Vec<_> = chosen.iter().filter_map(|one| one.clone().err()).collect();
+    for group in groups(catalog, chosen.into_iter().flatten().collect()) {
+        match steps_of(catalog, wanted, &group) {
+            Ok(own) => steps.push(own),
+            Err(failure) => failures.push(failure),
+        }
+        if wanted.into.is_none() {
+            warnings.extend(group.iter().flat_map(|one| doubts(catalog, one, &group)));
+        }
+    }
+    failures.dedup();
+    if !failures.is_empty() && !wanted.volumes.is_empty() {
+        return (Plan::refused(failures), Vec::new());
+    }
+    let mut plan = Plan { problems: failures, ..Plan::of(PhaseName::Backup, steps.concat()) };
+    plan.warn(warnings);
+    (plan, steps.into_iter().map(|steps| Plan::of(PhaseName::Backup, steps)).collect())
+}
+
+/// Plans the restore of one file or folder into a volume. `path` is below the volume, and begins with a slash.
+pub fn part(catalog: &Catalog, (Route { volume, of, on }, snapshot): &Backup, path: &str) -> Plan {
+    let lacks =
+        || Finding::of(on, format!("{on} does not have {volume}"), "restore all of it, without `--path`");
+    if let Err(refusal) = catalog.check_ready(on).and_then(|()| catalog.volume(on, volume).ok_or_else(lacks))
+    {
+        return Plan::refused(vec![refusal]);
+    }
+    let (of, path) = (snapshot.repository.as_ref().unwrap_or(of).clone(), format!("{}{path}", snapshot.top));
+    let action = BackupAction::FetchPart { volume: volume.clone(), of, snapshot: snapshot.chosen(), path };
+    Plan::of(PhaseName::Backup, vec![step(on, action)])
+}
+
+type Backup = (Route, Listed);
+
+/// Volumes of one service are restored together, so that it stops only once, and never runs with a part of them.
+fn groups(catalog: &Catalog, backups: Vec<Backup>) -> Vec<Vec<Backup>> {
+    tied_groups(backups, |(one, _), (other, _)| {
+        one.on == other.on
+            && catalog.services(&one.volume).iter().any(|it| catalog.uses(Service(it), &other.volume))
+    })
+}
+
+fn steps_of(catalog: &Catalog, wanted: &Restore, group: &[Backup]) -> Result<Vec<Step>, Finding> {
+    let on = &group[0].0.on;
+    catalog.check_ready(on)?;
+    let (mut fetches, mut swaps) = (Vec::new(), Vec::new());
+    for (route, snapshot) in group {
+        let volume = destination(catalog, wanted, route)?;
+        let own = catalog.entry(&route.of, &route.volume).filter(|_| wanted.into.is_none());
+        let labels = own.map(|entry| entry.labels.clone()).unwrap_or_default();
+        let replaces = catalog.volume(on, &volume).is_some_and(|it| it.kind.is_movable());
+        swaps.push(step(on, BackupAction::Swap { volume: volume.clone(), replaces, labels }));
+        let (of, snapshot) =
+            (snapshot.repository.as_ref().unwrap_or(&route.of).clone(), Some(snapshot.chosen()));
+        fetches.push(step(on, BackupAction::Fetch { volume, of, snapshot }));
+    }
+    if wanted.into.is_some() || group[0].0.volume.starts_with(SHARE) {
+        return Ok([fetches, swaps].concat());
+    }
+    let volumes: Vec<_> = group.iter().map(|(route, _)| route.volume.clone()).collect();
+    let (stop, start) = around(catalog, &volumes, on, wanted.force)?;
+    // A backup of another node leaves this one without any, until the next night.
+    let is_foreign = group.iter().any(|(route, _)| {
+        let is_outranked = catalog.newest_backup(&route.volume).is_some_and(|(of, _)| of != on);
+        route.of != *on || (is_outranked && catalog.is_single(&route.volume))
+    });
+    let single = Vec::from_iter(volumes.iter().filter(|volume| catalog.is_single(volume)).cloned());
+    let copy = is_foreign.then(|| step(on, BackupAction::Copy { volumes, purpose: Purpose::Arrived }));
+    Ok([fetches, stop, swaps, Vec::from_iter(catalog.begin(on, &single)), start, Vec::from_iter(copy)]
+        .concat())
+}
+
+/// The name of the volume that gets the files.
+fn destination(
+    catalog: &Catalog,
+    wanted: &Restore,
+    Route { volume, on, .. }: &Route,
+) -> Result<String, Finding> {
+    let is_share = volume.starts_with(SHARE);
+    if is_folder(volume) && wanted.into.is_none() && !catalog.is_copied(volume) {
+        let help = format!(
+            "write `{volume}: freeze` under `backup.volumes` and run `skep up`, or restore it with `--as NAME`"
+        );
+        return Err(Finding::of(
+            on,
+            format!("the inventory does not choose the folder {volume} for backups"),
+            help,
+        ));
+    }
+    if is_share && catalog.volume(on, volume).is_none() {
+        return Err(Finding::of(on, format!("{on} does not serve {volume}"), "name its server with `--on`"));
+    }
+    let name = match &wanted.into {
+        Some(folder) if is_share => format!("{volume}/{folder}"),
+        into => into.as_ref().unwrap_or(volume).clone(),
+    };
+    match catalog.volume(on, &name).map(|volume| volume.kind) {
+        Some(_) if wanted.into.is_some() => {
+            let help = format!("choose another name, or remove it: `skep ssh {on} docker volume rm {name}`");
+            Err(Finding::of(on, format!("{on} has a volume {name} already"), help))
+        }
+        Some(VolumeKind::Elsewhere) => Err(Finding::of(
+            on,
+            format!("{name} on {on} is not a local volume"),
+            "restore it with `--as NAME`",
+        )),
+        _ => Ok(name),
+    }
+}
+
+/// The steps that stop the services of the volumes, and those that start them on this node.
+fn around(
+    catalog: &Catalog,
+    volumes: &[String],
+    on: &NodeName,
+    force: bool,
+) -> Result<(Vec<Step>, Vec<Step>), Finding> {
+    refuse_open_move(catalog, volumes)?;
+    let mut hold = Hold::of(catalog, volumes, on);
+    let target = catalog.member(on);
+    let stays_away = |service: &Value| {
+        let is_there = catalog.runs_on(Service(service)).iter().any(|member| Some(*member) == target);
+        let cannot_come = Service(service).spec().is_job() || !target.is_some_and(takes_tasks);
+        Service(service).spec().is_off() || (!hold.can_pin(Service(service)) && !is_there && cannot_come)
+    };
+    let held = hold
+        .services
+        .iter()
+        .copied()
+        .filter(|one| hold.unpinned(Service(one)).is_empty() || !stays_away(one));
+    hold.services = held.collect();
+    let (siblings, is_whole) = hold.take_siblings()?;
+    hold.check_pins(|service| {
+        match Service(service).spec().is_global() || Service(service).spec().is_job() {
+            true => format!("run `skep node drain {on}` first, and `skep node activate {on}` afterwards"),
+            false => format!("stop it first: `docker service scale {}=0`", name(service)),
+        }
+    })?;
+    hold.check_stop(on, force)?;
+    let Some(target) = target else { return Ok(Default::default()) };
+    let running: Vec<_> =
+        hold.services.iter().flat_map(|service| catalog.runs_on(Service(service))).collect();
+    // If the node has the label, other labelled nodes have data of their own, for the tasks of a global service.
+    let is_home =
+        volumes.iter().all(|volume| pins::place(target, volume).is_some() && !catalog.is_single(volume));
+    let is_other = |member: &&Value| {
+        *member != target
+            && if hold.labelled().contains(member) { !is_home } else { running.contains(member) }
+    };
+    let others: Vec<_> = catalog.swarm.nodes.iter().filter(is_other).collect();
+    let is_only = volumes.iter().all(|volume| catalog.holders(volume).iter().all(|node| *node == on));
+    if hold.services.is_empty() && others.is_empty() && !is_only && hold.labelled().is_empty() {
+        return Ok(Default::default());
+    }
+    let now_on: Vec<_> = catalog.swarm.nodes.iter().filter(|member| running.contains(member)).collect();
+    let mut stop = hold.pin(&now_on);
+    stop.extend(others.iter().map(|member| hold.relabel(skep_docker::Node(member), None)));
+    stop.push(hold.relabel(skep_docker::Node(target), Some(Place::Restoring)));
+    let names = others.iter().map(|member| NodeName::from(node_name(member))).chain([on.clone()]);
+    for node in names.filter(|node| catalog.ready.contains(node)).collect::<BTreeSet<_>>() {
+        if node != *on {
+            hold.check_stop(&node, force)?;
+        }
+        stop.push(step(&node, BackupAction::AwaitStop { volumes: volumes.to_vec() }));
+    }
+    let start = siblings.into_iter().chain([hold.relabel(skep_docker::Node(target), Some(Place::Here))]);
+    Ok((stop, start.chain(hold.await_services().filter(|_| is_whole)).collect()))
+}
+
+pub(super) fn refuse_open_move(catalog: &Catalog, volumes: &[String]) -> Result<(), Finding> {
+    for volume in volumes {
+        for (member, place) in catalog.labelled(volume) {
+            // A move whose data are lost cannot be finished.
+            if let (Place::MovingTo(to), Whereabouts::OnItsNode(_)) = (place, catalog.whereabouts(volume))
+                && catalog.volumes.contains_key(&node_name(member).into())
+            {
+                let help = format!("run `skep volume move {volume} {to}` again");
+                return Err(Finding::new(&[], format!("the move of {volume} is not finished"), help));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Why a service may not work with the restored files.
+fn doubts(catalog: &Catalog, (route, snapshot): &Backup, group: &[Backup]) -> Vec<Finding> {
+    let (Route { volume, on, .. }, mut doubts) = (route, Vec::new());
+    for service in catalog.services(volume) {
+        let (image, service_name) = (Service(service).spec().image(), name(service));
+        if let Some(then) =
+            snapshot.image.as_ref().filter(|_| catalog.services(volume).len() == 1 && !snapshot.is_of(image))
+        {
+            let message =
+                format!("{service_name} runs {image}, but {then} has written this backup of {volume}");
+            doubts.push(Finding::new(
+                &[],
+                message,
+                "a database may refuse files of another version; deploy that image then",
+            ));
+        }
+        let local = catalog
+            .volumes
+            .get(on)
+            .into_iter()
+            .flatten()
+            .filter(|own| own.kind.is_movable() && catalog.is_copied(&own.name));
+        let others = local.map(|own| &own.name).filter(|own| catalog.uses(Service(service), own));
+        let others: Vec<_> =
+            others.filter(|own| group.iter().all(|(route, _)| route.volume != **own)).collect();
+        if !others.is_empty() {
+            let message = format!("{service_name} also uses {}, which is not restored", list(&others));
+            doubts.push(Finding::new(&[], message, "if the files belong together, name all these volumes"));
+        }
+    }
+    doubts
+}

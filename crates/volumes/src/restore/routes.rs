@@ -1,0 +1,261 @@
+//! Decides which node's backups a restore takes, and which node gets them.
+
+use std::collections::BTreeSet;
+
+use skep_agent::backup::{Entry, Presence};
+use skep_base::words::typed_word;
+use skep_docker::Service;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
+use skep_plan::cluster::volume_labels::Place;
+use skep_stack::pins;
+use skep_stack::tasks::node_name;
+
+use super::{Restore, Route};
+use crate::catalog::only;
+use crate::copies::{is_unique, warning};
+use crate::{Catalog, Repositories, Whereabouts};
+
+/// Where each volume comes from and goes to, or why that is not clear.
+pub fn routes(catalog: &Catalog, wanted: &Restore) -> Vec<Result<Route, Finding>> {
+    if !wanted.volumes.is_empty() {
+        let mut routes: Vec<_> = wanted.volumes.iter().map(|volume| route(catalog, wanted, volume)).collect();
+        let others = routes
+            .iter()
+            .flatten()
+            .flat_map(|route| lost_with(catalog, route))
+            .filter(|_| wanted.into.is_none());
+        for other in Vec::from_iter(others) {
+            if routes.iter().flatten().all(|route| route.volume != other.volume) {
+                routes.push(Ok(other));
+            }
+        }
+        return routes;
+    }
+    let names: BTreeSet<_> = catalog.states.values().flat_map(|state| state.volumes.keys()).collect();
+    let mut routes = Vec::new();
+    for volume in names.into_iter().filter(|volume| catalog.newest_backup(volume).is_some()) {
+        match catalog.is_single(volume) {
+            true => routes.extend(lost_single(catalog, wanted, volume)),
+            false => routes.extend(lost_copies(catalog, wanted, volume)),
+        }
+    }
+    let unique = routes.iter().enumerate().filter(|(at, route)| !routes[..*at].contains(route));
+    unique.map(|(_, route)| route.clone()).collect()
+}
+
+/// The route of a volume with one history, if its data are missed.
+fn lost_single(catalog: &Catalog, wanted: &Restore, volume: &str) -> Option<Result<Route, Finding>> {
+    let (newest, _) = catalog.newest_backup(volume)?;
+    let restoring = catalog.labelled(volume).into_iter().find(|(_, place)| *place == Place::Restoring);
+    let restoring = restoring.map(|(member, _)| NodeName::from(node_name(member)));
+    let home = restoring.clone().or_else(|| catalog.home(volume)).unwrap_or_else(|| newest.clone());
+    let had_it = catalog
+        .entry(&home, volume)
+        .is_some_and(|it| it.presence.is_copied() || it.presence == Presence::Awaited);
+    let is_missed =
+        catalog.is_followed(volume) || (had_it && (wanted.of.is_some() || !catalog.former.contains(&home)));
+    if !(is_missed && catalog.is_copied(volume)) {
+        return None;
+    }
+    if let Some(of) = wanted.of.as_ref().filter(|of| **of != home && *of != newest) {
+        // The data of that node have gone on elsewhere, but their services may still wait.
+        return catalog.entry(of, volume).and_then(|_| catalog.missed(volume)).map(Err);
+    }
+    let is_elsewhere = wanted.on.as_ref().is_some_and(|on| *on != home);
+    match catalog.whereabouts(volume) {
+        _ if restoring.is_some() => {}
+        Whereabouts::InBackups | Whereabouts::Away(_, None) => {
+            if let Err(refusal) = refuse_older(catalog, wanted, volume) {
+                return Some(Err(refusal));
+            }
+        }
+        Whereabouts::Away(..) if is_elsewhere && wanted.of.is_some() => {}
+        Whereabouts::OnItsNode(_) | Whereabouts::Nowhere => return None,
+        // A restore would replace files that may be newer.
+        found @ Whereabouts::Unsure(_) => {
+            let message = format!("{volume} is not restored, because the files that a node has may be newer");
+            return Some(Err(Finding::of(&home, message, catalog.words_for(volume, &found, &home.0))));
+        }
+        Whereabouts::OnOtherNode(_) | Whereabouts::Away(..) => return catalog.missed(volume).map(Err),
+    }
+    let of = source_of(catalog, &Restore { of: None, ..wanted.clone() }, volume, None);
+    Some(of.and_then(|of| {
+        Ok(Route { volume: volume.to_owned(), of, on: receiver(catalog, wanted, volume, &home)? })
+    }))
+}
+
+/// The routes of the nodes that have lost their own data in a volume.
+fn lost_copies(catalog: &Catalog, wanted: &Restore, volume: &str) -> Vec<Result<Route, Finding>> {
+    let labelled = catalog.valid_on(volume);
+    let is_lost = |(of, entry): &(&NodeName, &Entry)| {
+        let is_missing = entry.presence.is_copied() && catalog.volume(of, volume).is_none();
+        let is_open = catalog.member(of).and_then(|own| pins::place(own, volume)) == Some(Place::Restoring);
+        entry.backup.is_some()
+            && wanted.of.as_ref().map_or(!catalog.former.contains(of), |named| named == *of)
+            && ((entry.presence == Presence::Awaited && !entry.is_found)
+                || is_missing
+                || (is_open && catalog.volumes.contains_key(of)))
+            && (labelled.is_empty() || labelled.contains(of))
+    };
+    let route = |(of, _): (&NodeName, _)| {
+        Ok(Route { volume: volume.to_owned(), of: of.clone(), on: receiver(catalog, wanted, volume, of)? })
+    };
+    catalog.entries(volume).filter(is_lost).map(route).collect()
+}
+
+/// The node that gets a volume which `home` has lost.
+fn receiver(catalog: &Catalog, wanted: &Restore, volume: &str, home: &NodeName) -> Result<NodeName, Finding> {
+    let answers = catalog.volumes.contains_key(home);
+    let on = wanted.on.as_ref().filter(|_| !answers || wanted.of.is_some()).or(answers.then_some(home));
+    on.cloned().ok_or_else(|| match catalog.former.contains(home) {
+        true => Finding::new(
+            &[],
+            format!("{volume} was on {home}, which is not in the inventory"),
+            format!("choose another node: `--on {}`", catalog.other_node(volume, None)),
+        ),
+        false => Finding::of(
+            home,
+            format!("skep cannot read {home}, so its volumes are not restored"),
+            format!(
+                "bring it back (`skep status` shows the cause), run `skep node replace {home} HOST`, or choose another node with `--on`"
+            ),
+        ),
+    })
+}
+
+/// The other volumes that the services of a volume follow, if they are lost too.
+fn lost_with(catalog: &Catalog, Route { volume, on, .. }: &Route) -> Vec<Route> {
+    let followed =
+        catalog.services(volume).into_iter().flat_map(|service| pins::of(Service(service).spec().0));
+    let route = |other: String| {
+        let is_lost = matches!(catalog.whereabouts(&other), Whereabouts::InBackups | Whereabouts::Away(..));
+        let of = source_of(catalog, &Restore::default(), &other, Some(on)).ok().filter(|_| is_lost)?;
+        Some(Route { volume: other, of, on: on.clone() })
+    };
+    followed.filter_map(route).collect()
+}
+
+fn route(catalog: &Catalog, wanted: &Restore, volume: &str) -> Result<Route, Finding> {
+    let what = &format!("a volume {volume}");
+    let on = match &wanted.on {
+        Some(on) => Some(on.clone()),
+        None => {
+            let mut nodes = catalog.current(volume);
+            // The user who names a node that has the volume means its own copy.
+            nodes =
+                wanted.of.iter().find(|of| nodes.contains(of)).map_or(nodes.clone(), |of| vec![of.clone()]);
+            let described = warning(volume, &nodes, &catalog.swarm, &catalog.measures, catalog.now);
+            match described.filter(|_| is_unique(volume, catalog.specs())) {
+                Some(two) => {
+                    return Err(Finding::new(
+                        &[],
+                        &two.message,
+                        format!("{}; or name one with `--of NODE`", two.help()),
+                    ));
+                }
+                None => only(nodes, what, "--on")?,
+            }
+        }
+    };
+    refuse_older(catalog, wanted, volume)?;
+    let of = source_of(catalog, wanted, volume, on.as_ref())?;
+    let on = on.or_else(|| catalog.home(volume)).unwrap_or_else(|| of.clone());
+    if catalog.former.contains(&on) {
+        receiver(catalog, &Restore::default(), volume, &on)?;
+    }
+    if !catalog.volumes.contains_key(&on) {
+        let message = format!("skep cannot read {on}, so that node cannot get {volume}");
+        return Err(Finding::of(
+            &on,
+            message,
+            "bring it back (`skep status` shows the cause), or choose another node with `--on`",
+        ));
+    }
+    Ok(Route { volume: volume.to_owned(), of, on })
+}
+
+/// Fails if the service of a volume waits, although a member has a copy that is at least as new as the backups.
+fn refuse_older(catalog: &Catalog, wanted: &Restore, volume: &str) -> Result<(), Finding> {
+    let found = match catalog.whereabouts(volume) {
+        Whereabouts::Away(node, _) => catalog.without(volume, Some(&node)),
+        found => found,
+    };
+    let is_plain = wanted.of.is_none() && wanted.into.is_none() && catalog.absence(volume).is_some();
+    match (&found, catalog.newest_backup(volume)) {
+        (Whereabouts::OnOtherNode(node), Some((of, _))) if is_plain && catalog.is_followed(volume) => {
+            Err(Finding::of(
+                node,
+                format!("the copy of {volume} on {node} is at least as new as its backups"),
+                format!("{}; `--of {of}` restores the backup", catalog.words_for(volume, &found, &node.0)),
+            ))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// The node whose backups of a volume count.
+pub fn source_of(
+    catalog: &Catalog,
+    wanted: &Restore,
+    volume: &str,
+    on: Option<&NodeName>,
+) -> Result<NodeName, Finding> {
+    if let Some(of) = &wanted.of {
+        return Ok(of.clone());
+    }
+    let has_backup = |node: &&NodeName| catalog.entry(node, volume).is_some_and(|it| it.backup.is_some());
+    let is_single = catalog.is_single(volume);
+    // Each node of a service for several nodes has data of its own.
+    if let Some(own) = on.filter(|_| !is_single && !catalog.services(volume).is_empty()).filter(has_backup) {
+        return Ok(own.clone());
+    }
+    let (home, newest) = (catalog.home(volume).filter(|_| is_single), catalog.newest_backup(volume));
+    let is_at_home =
+        newest.is_some_and(|(of, _)| Some(of) == home.as_ref()) && !catalog.labelled(volume).is_empty();
+    if let (Repositories::Failed(fault), false) = (&catalog.repositories, is_at_home) {
+        let message =
+            format!("the newest backup of {volume} may be in a repository that cannot be read: {fault}");
+        let help = fault.help.iter().cloned().chain(["`--of NODE` takes the backups of one node".to_owned()]);
+        return Err(Finding::new(&[], message, Vec::from_iter(help).join("; ")));
+    }
+    let Some((of, last)) = newest else {
+        let unknown = catalog.unknown(volume, format!("no repository has a backup of {volume}"));
+        let way =
+            on.filter(|_| !catalog.services(volume).is_empty()).map(|on| match catalog.whereabouts(volume) {
+                Whereabouts::OnItsNode(node) => {
+                    format!(
+                        "its files are on {node}; `skep volume backup {}` makes its first backup",
+                        typed_word(volume)
+                    )
+                }
+                Whereabouts::Away(..) => catalog.way_back(volume, home.as_ref(), &on.0),
+                found => catalog.words_for(volume, &found, &on.0),
+            });
+        return Err(way.map_or(unknown.clone(), |way| Finding { remedy: vec![way], ..unknown }));
+    };
+    let is_restoring = catalog.labelled(volume).iter().any(|(_, place)| *place == Place::Restoring);
+    if let Whereabouts::OnItsNode(real) | Whereabouts::OnOtherNode(real) = catalog.whereabouts(volume)
+        && Some(&real) == home.as_ref()
+        && real != *of
+        && catalog.has_files(&real, volume)
+        && !is_restoring
+    {
+        let message = format!("{real} has the real copy of {volume}, but the newest backup is one of {of}");
+        return Err(Finding::new(&[], message, format!("`--of {of}` takes that backup")));
+    }
+    // A label that somebody has moved by hand begins no generation.
+    let noted = catalog.noted(volume).filter(|(_, time)| *time > last.generation).map(|(node, _)| node);
+    let is_rival = |(node, entry): &(&NodeName, &Entry)| match &entry.backup {
+        _ if *node == of => true,
+        None => false,
+        Some(_) if last.generation == 0 => {
+            entry.presence != Presence::Gone && home.is_none() && !catalog.former.contains(node)
+        }
+        Some(own) => {
+            own.time > last.time && entry.generation < last.generation && noted.as_ref() == Some(*node)
+        }
+    };
+    let rivals = catalog.entries(volume).filter(is_rival).map(|(node, _)| node.clone());
+    only(rivals.collect(), &format!("backups of {volume}"), "--of").map(|_| of.clone())
+}

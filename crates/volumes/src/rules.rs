@@ -1,0 +1,41 @@
+//! Finds rules under `backup.volumes` that were meant for a volume of a stack, and miss it.
+
+use serde_json::Value;
+use skep_docker::{Service, Spec};
+use skep_inventory::backup::VolumeRule;
+use skep_inventory::model::Inventory;
+use skep_inventory::suggestion;
+use skep_plan::cluster::Finding;
+use skep_stack::local_files::data_of;
+use skep_stack::plan::Observed;
+
+/// The warnings for the services of one stack. A rule that is not like any of its volumes may be for another stack.
+pub fn warnings(specs: &[Value], swarm: &Observed, inventory: &Inventory) -> Vec<Finding> {
+    let all = || specs.iter().chain(swarm.services.iter().map(|service| Service(service).spec().0));
+    let own: Vec<_> = specs.iter().flat_map(data_of).collect();
+    let rules = || inventory.backup.iter().flat_map(|backup| &backup.volumes);
+    let free: Vec<_> =
+        own.iter().filter(|own| rules().all(|(name, _)| name != *own)).map(String::as_str).collect();
+    let warning = |(name, rule): (&String, &VolumeRule)| match rule {
+        VolumeRule::BeforeIn { service, .. }
+            if own.contains(name) && all().all(|spec| Spec(spec).name() != service) =>
+        {
+            let message =
+                format!("the rule for {name} under `backup.volumes` names {service}, which is not a service");
+            Some(
+                Finding::warning(message).remedy("write its name as `skep stack ps` shows it: STACK_SERVICE"),
+            )
+        }
+        _ if all().flat_map(data_of).any(|used| std::path::Path::new(&used).starts_with(name)) => None,
+        _ => {
+            let meant = free
+                .iter()
+                .copied()
+                .find(|own| own.ends_with(&format!("_{name}")))
+                .or(suggestion(name, &free))?;
+            let message = format!("`{name}` under `backup.volumes` names nothing that a service uses");
+            Some(Finding::warning(message).remedy(format!("did you mean `{meant}`?")))
+        }
+    };
+    rules().filter_map(warning).collect()
+}

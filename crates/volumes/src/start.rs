@@ -1,0 +1,66 @@
+//! Judges whether a service has come back after its volume was moved or restored.
+
+use std::time::Duration;
+
+use skep_docker::{Node, Service, Task};
+use skep_inventory::model::NodeName;
+use skep_stack::converge::{ServiceWatcher, State};
+use skep_stack::plan::Observed;
+
+/// How long the swarm may take to make a new task.
+const REACTION: Duration = Duration::from_secs(5);
+
+/// How far a service is.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Start {
+    /// It runs, and is healthy if it has a health check.
+    Runs,
+    /// It does not run yet, for this reason.
+    Waits(String),
+    /// Its restart policy keeps the swarm from replacing the task that was stopped.
+    NeedsRestart,
+    /// Its tasks keep ending, for this reason.
+    Fails(String),
+}
+
+/// Follows one service on one node.
+#[derive(Debug)]
+pub struct StartWatch<'a> {
+    service: &'a str,
+    node: &'a NodeName,
+    watcher: ServiceWatcher,
+    was_restarted: bool,
+}
+
+impl<'a> StartWatch<'a> {
+    /// A watch that has not looked yet.
+    pub fn new(service: &'a str, node: &'a NodeName) -> Self {
+        Self { service, node, watcher: ServiceWatcher::default(), was_restarted: false }
+    }
+
+    /// Judges the swarm as it is after `elapsed`.
+    pub fn look(&mut self, observed: &Observed, elapsed: Duration) -> Start {
+        let no_task = Start::Waits("no task".to_owned());
+        let Some(service) = observed.service(self.service) else { return no_task };
+        let mut tasks = observed.tasks_of(service).filter(|task| Task(task).should_run()).peekable();
+        if !self.was_restarted && tasks.peek().is_none() {
+            self.was_restarted = elapsed >= REACTION;
+            return if self.was_restarted { Start::NeedsRestart } else { no_task };
+        }
+
+        let spec = Service(service).spec();
+        if !self.watcher.is_for(spec) {
+            self.watcher = ServiceWatcher::for_new_tasks(spec.0.clone());
+        }
+        let is_there = |node| Node(node).inventory_name() == Some(&self.node.0);
+        match self.watcher.look(service, observed, elapsed) {
+            State::Failed { cause, .. } => Start::Fails(cause),
+            State::Underway(health) => Start::Waits(health.reason),
+            // A service that has finished has no task left.
+            _ if tasks.peek().is_none() || tasks.filter_map(|task| observed.node_of(task)).any(is_there) => {
+                Start::Runs
+            }
+            _ => Start::Waits("it runs on another node".to_owned()),
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! First labels, the listing, the volumes that stay behind, and the start of services.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use skep_stack::convert::{Service, Stack};
+
+use super::*;
+use crate::copies::Measure;
+use crate::left_behind::{Departure, warnings};
+use crate::listing::{RowState, rows};
+use crate::{Start, StartWatch, first_label, ties};
+
+/// The node that gets the label of `data`, or the problem.
+fn first(catalog: &Catalog) -> String {
+    let mut stack = Stack { services: vec![Service::default()], ..Stack::default() };
+    stack.services[0].spec = database().pinned().swarm.services[0]["Spec"].clone();
+    let names = |node| Some(catalog.volumes.get(node)?.iter().map(|volume| volume.name.clone()).collect());
+    let holders = catalog.states.keys().map(|node| (node.clone(), names(node))).collect();
+    let volumes = BTreeSet::from(["data".to_owned()]);
+    let (labels, problems) = first_label::choose(&volumes, &stack, &catalog.swarm, &holders);
+    labels.into_iter().map(|label| label.node).chain(problems.into_iter().map(|it| it.message)).collect()
+}
+
+#[test]
+fn a_first_deployment_finds_the_data_and_never_guesses() {
+    assert_eq!(first(&swarm()), "n1");
+    assert_eq!(
+        first(&swarm().node("n1", |it| it["Spec"]["Labels"]["skep.volume.other"] = "here".into())),
+        "n2"
+    );
+    assert_eq!(first(&swarm().has("n3", "data")), "n3");
+    assert_eq!(first(&database().off("n3")), "n2");
+    assert_eq!(first(&database().has("n1", "data")), "n1 and n2 have a volume data");
+    assert_eq!(first(&swarm().has("n1", "data").has("n3", "data")), "n1 and n3 have a volume data");
+    assert!(first(&swarm().off("n3")).ends_with("and n3 may have its data"));
+    assert_eq!(
+        first(&swarm().service("db", &["data"])),
+        "a service uses the volume data, but no node has it"
+    );
+}
+
+#[test]
+fn empty_copies_need_no_choice_unless_the_volume_has_had_data() {
+    let problems = |mut catalog: Catalog, files| {
+        for node in ["n1", "n3"] {
+            catalog = catalog.has(node, "data");
+            catalog.measures.insert((node.into(), "data".into()), Measure { files, ..Measure::default() });
+        }
+        let specs = [database().pinned().swarm.services[0]["Spec"].clone()];
+        let ties = ties::plan(&BTreeSet::from(["data".to_owned()]), &specs, &catalog, &[]);
+        assert_eq!(ties.labels.len() + ties.problems.len(), 1);
+        ties.problems.len()
+    };
+    assert_eq!(problems(swarm(), 0), 0);
+    assert_eq!(problems(swarm(), 1), 1);
+    assert_eq!(problems(swarm().backup("n2", "data", Presence::Gone), 0), 1);
+}
+
+#[test]
+fn the_listing_knows_old_copies_and_lost_nodes() {
+    let catalog = database().label("n2", "here").has("n1", "data").backup("n1", "gone", Presence::Gone);
+    let catalog =
+        catalog.backup("n3", "photos", Presence::Here).backup("n3", "data", Presence::Gone).off("n3");
+    let states: Vec<_> = rows(&catalog).iter().map(|row| row.state).collect();
+    assert_eq!(states, [RowState::OldCopy, RowState::Removed, RowState::Current, RowState::NodeOff]);
+}
+
+#[test]
+fn volumes_that_stay_behind_are_named_with_their_backups_and_a_command() {
+    let warned = |catalog: &Catalog, departure| {
+        let all = warnings(catalog, &["n2".into(), "n3".into()], departure);
+        all.iter().map(|it| format!("{}; {}", it.message, it.help())).collect::<String>()
+    };
+    let catalog = database().has("n2", "new");
+    assert_eq!(
+        warned(&catalog, Departure::Drain),
+        "these volumes stay on n2: data (backup 5 h old), new (no backup); to take each along, stop here and run \
+         `skep volume move data n1`"
+    );
+    assert!(warned(&catalog, Departure::Shutdown).ends_with("`skep volume backup` copies them now"));
+    assert!(
+        warned(&catalog.off("n2"), Departure::Removal)
+            .contains("`skep volume restore --all --of n2 --on n1`")
+    );
+    assert_eq!(warned(&swarm(), Departure::Drain), "");
+}
+
+#[test]
+fn a_service_counts_as_back_once_one_task_has_run_for_a_while() {
+    let (node, after) = ("n2".into(), Duration::from_secs);
+    let mut watch = StartWatch::new("db", &node);
+    let (none, mut runs) = (database().stopped().swarm, database().swarm);
+    runs.tasks[0]["Spec"] = runs.services[0]["Spec"]["TaskTemplate"].clone();
+    runs.at = jiff::Timestamp::MAX;
+    let checking = Start::Waits("checking that it keeps running".to_owned());
+    assert_eq!(watch.look(&none, after(0)), Start::Waits("no task".to_owned()));
+    assert_eq!(watch.look(&none, after(5)), Start::NeedsRestart);
+    assert_eq!(watch.look(&runs, after(6)), checking);
+    runs.tasks[0]["ID"] = "second".into();
+    assert_eq!(watch.look(&runs, after(11)), checking);
+    assert_eq!(watch.look(&runs, after(16)), Start::Runs);
+
+    let mut slow = runs.clone();
+    slow.services[0]["Spec"]["UpdateConfig"]["Monitor"] = 60_000_000_000_u64.into();
+    let mut patient = StartWatch::new("db", &node);
+    let states = [0, 59, 60].map(|at| patient.look(&slow, after(at)));
+    assert_eq!(states, [checking.clone(), checking, Start::Runs], "`update_config.monitor` counts");
+
+    let failed = |id| {
+        let status = json!({"State": "failed", "Err": "no"});
+        json!({"ID": id, "ServiceID": "db", "NodeID": "n2", "Spec": runs.tasks[0]["Spec"], "Status": status})
+    };
+    runs.tasks = ["a", "b", "c"].map(failed).into();
+    assert!(matches!(watch.look(&runs, after(20)), Start::Fails(_)));
+}

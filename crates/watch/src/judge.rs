@@ -1,0 +1,173 @@
+//! Finds the problems in what one look has read.
+
+mod data;
+mod nodes;
+mod services;
+
+use std::collections::BTreeMap;
+
+use jiff::{SignedDuration, Timestamp};
+use skep_agent::host::Fault;
+use skep_docker::Service;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::health::{FindingKind, Health};
+use skep_plan::cluster::{BACKUP_LABEL, Finding, Severity, View, hardware, open_hosts, volume_labels};
+use skep_plan::plan::{self, firewall};
+use skep_stack::health::Condition;
+use skep_stack::ledger::Ledger;
+use skep_stack::plan::{Observed, of_stack};
+use skep_stack::troubles::Troubles;
+
+pub use {data::doubled, nodes::certificate};
+
+use super::{Busy, Look, Meter, Problem, ProblemKind, Subject};
+
+/// A weekly backup may be a day late.
+const OLD_BACKUP: SignedDuration = SignedDuration::from_hours(8 * 24);
+
+/// What one look has read.
+pub struct LookInput<'a> {
+    /// When the hosts answered.
+    pub at: Timestamp,
+    /// The inventory and the facts.
+    pub view: &'a View<'a>,
+    /// The members and the quorum, from the same facts.
+    pub health: &'a Health,
+    /// The nodes that should answer, and do not.
+    pub silent: &'a BTreeMap<NodeName, Fault>,
+    /// Has read the same facts before.
+    pub meter: &'a Meter,
+    /// The services, or why a manager did not list them. None if there is no manager to ask.
+    pub running: Option<&'a Result<Observed, Finding>>,
+    /// Empty if `skep serve` does not run.
+    pub ledger: &'a Ledger,
+}
+
+/// The problems, causes first.
+pub fn judge(input: &LookInput<'_>) -> Look {
+    let LookInput { view, meter, .. } = input;
+    let observed = input.running.and_then(|running| running.as_ref().ok());
+    let troubles = observed.iter().flat_map(|all| all.services.iter().map(|one| Troubles::of(one, all)));
+    let troubles: Vec<_> = troubles.collect();
+    let mut problems: Vec<_> =
+        input.health.differences(view).into_iter().map(|one| of_swarm(input, one)).collect();
+    let unlisted = input.running.and_then(|running| running.clone().err());
+    problems.extend(unlisted.map(|finding| Problem::new(ProblemKind::NoQuorum, Subject::Swarm, finding)));
+    problems.extend(view.inventory.nodes.iter().flat_map(|node| nodes::problems(input, &node.name)));
+    problems.extend(troubles.iter().flat_map(|troubles| services::problems(troubles, input.at)));
+    observed.iter().for_each(|observed| data::add(&mut problems, input, observed));
+    problems.extend(
+        observed.iter().flat_map(|all| &all.services).filter_map(|one| services::writers(Service(one), view)),
+    );
+    problems.extend(services::of_serve(view, input.ledger, input.at));
+    observed.iter().for_each(|observed| services::compare_with_commit(&mut problems, input.ledger, observed));
+    problems.extend(old_backup(view, input.at));
+    problems.extend(floating(view, observed));
+    problems.extend(
+        hardware::of_devices(view).map(|finding| {
+            Problem::new(ProblemKind::Differs, Subject::Node(finding.nodes[0].clone()), finding)
+        }),
+    );
+    problems.extend(
+        firewall::outdated(view)
+            .into_iter()
+            .chain(plan::floating::outdated(view))
+            .map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)),
+    );
+    problems.extend(open_hosts::now(view).iter().map(|open| {
+        let finding = open.finding(view).counted_as(Severity::Warning);
+        Problem::new(ProblemKind::Differs, Subject::Node(open.node.name.clone()), finding)
+    }));
+    let busy = busy(view, &troubles);
+    let missing =
+        observed.filter(|_| busy.nodes.is_empty()).into_iter().flat_map(|all| missing_stacks(view, all));
+    problems.extend(missing.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
+    let unfinished = volume_labels::unfinished(view).into_iter().filter(|_| busy.nodes.is_empty());
+    problems.extend(unfinished.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
+    if let Some((finding, is_whole)) = plan::shutdown::not_started(view).filter(|_| busy.nodes.is_empty()) {
+        use ProblemKind::{Crashes, FewTasks, FloatingAddress, NoTask, NotAsCommitted};
+        problems.retain(|it| {
+            !is_whole || ![NoTask, FewTasks, Crashes, FloatingAddress, NotAsCommitted].contains(&it.kind)
+        });
+        problems.insert(0, Problem::new(ProblemKind::Differs, Subject::Swarm, finding));
+    }
+    // The first one stays, and that is the one with the exact cause.
+    problems.sort_by(|one, other| (one.kind, &one.subject).cmp(&(other.kind, &other.subject)));
+    problems.dedup_by(|one, other| one.is_same(other));
+    let names = view.inventory.nodes.iter().map(|node| node.name.clone());
+    Look {
+        at: input.at,
+        problems,
+        is_complete: observed.is_some(),
+        unread: names.filter(|name| meter.usage(name).is_none()).collect(),
+        busy,
+    }
+}
+
+/// A difference between the swarm and the inventory.
+fn of_swarm(
+    LookInput { view, health, .. }: &LookInput<'_>,
+    (kind, finding): (FindingKind, Finding),
+) -> Problem {
+    let kind = match kind {
+        FindingKind::NoLeader if view.hosts.is_empty() => ProblemKind::NothingAnswers,
+        FindingKind::NoLeader => ProblemKind::NoQuorum,
+        FindingKind::NoSpareManager => ProblemKind::NoSpareManager,
+        FindingKind::MemberDown => ProblemKind::NodeDown,
+        FindingKind::ManagerDiskFull => ProblemKind::DiskFull,
+        FindingKind::Other => ProblemKind::Differs,
+    };
+    let node = finding.nodes.first().filter(|_| health.cluster.is_some());
+    Problem::new(kind, node.map_or(Subject::Swarm, |name| Subject::Node(name.clone())), finding)
+}
+
+/// A run locks all nodes, because it may drain or restart any of them, and so move any service.
+fn busy(view: &View<'_>, troubles: &[Troubles]) -> Busy {
+    let runs =
+        view.hosts.values().any(|host| host.facts.usage.as_ref().is_some_and(|usage| usage.run.is_some()));
+    // An update whose tasks fail, or that waits for a node, may never end.
+    let changing =
+        troubles.iter().filter(|one| runs || (one.is_updating && one.health.condition < Condition::Stopped));
+    Busy {
+        nodes: view.inventory.nodes.iter().filter(|_| runs).map(|node| node.name.clone()).collect(),
+        services: changing.map(|one| one.health.service.clone()).collect(),
+    }
+}
+
+/// When the newest backup of the swarm was made.
+pub fn backup(view: &View<'_>) -> Option<Timestamp> {
+    view.membership().ours.as_ref()?.cluster.labels.get(BACKUP_LABEL)?.parse().ok()
+}
+
+/// The stacks of the inventory that have no service in the swarm.
+fn missing_stacks<'a>(view: &'a View<'_>, observed: &'a Observed) -> impl Iterator<Item = Finding> + 'a {
+    let stacks = view.inventory.stacks.iter();
+    stacks.filter(|stack| of_stack(&observed.services, &stack.name).next().is_none()).map(|stack| {
+        Finding::warning(format!("the stack {} is in the inventory, but does not run", stack.name))
+            .remedy("`skep up` deploys it; if it should not run, take it out of `stacks`")
+    })
+}
+
+/// One problem for all addresses, because a kind and a subject identify it.
+fn floating(view: &View<'_>, observed: Option<&Observed>) -> Option<Problem> {
+    let awaits_deployment = |port: u16| {
+        observed.is_some_and(|observed| {
+            let mut ports = observed.services.iter().flat_map(|service| Service(service).spec().ports());
+            ports.all(|own| own.number != u64::from(port)) && missing_stacks(view, observed).next().is_some()
+        })
+    };
+    let all = skep_plan::cluster::floating::findings_with(view, &awaits_deployment).into_iter();
+    let finding = all
+        .reduce(|first, next| Finding { message: format!("{}; {}", first.message, next.message), ..first })?;
+    Some(Problem::new(ProblemKind::FloatingAddress, Subject::Swarm, finding))
+}
+
+fn old_backup(view: &View<'_>, now: Timestamp) -> Option<Problem> {
+    let age = Some(now.duration_since(backup(view)?)).filter(|age| *age > OLD_BACKUP)?;
+    let message = format!("the newest backup of the swarm is {} days old", age.as_hours() / 24);
+    let finding = Finding::warning(message).remedy("run `skep swarm backup`");
+    Some(Problem::new(ProblemKind::OldBackup, Subject::Swarm, finding))
+}
+
+#[cfg(test)]
+mod tests;

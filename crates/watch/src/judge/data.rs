@@ -1,0 +1,91 @@
+//! The problems of services with their data: they wait for a volume, have two copies of it, or have no backup.
+
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+use skep_base::words::typed_word;
+use skep_docker::Service;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::{Finding, View};
+use skep_stack::local_files::{data_of, local_volumes, written_folders};
+use skep_stack::pins;
+use skep_stack::plan::Observed;
+use skep_stack::tasks::node_name;
+use skep_volumes::{Catalog, copies, folders, help_for_waiting, ties};
+
+use super::LookInput;
+use crate::{Problem, ProblemKind, Subject};
+
+/// The volumes that should exist once and do not, each with the nodes that have it.
+pub fn doubled(view: &View<'_>, observed: &Observed) -> BTreeMap<String, Vec<NodeName>> {
+    let specs = || observed.services.iter().map(|service| Service(service).spec().0);
+    let names = specs().flat_map(|spec| local_volumes(spec).map(str::to_owned).chain(written_folders(spec)));
+    let (caches, names) = (ties::caches(specs(), view.inventory), BTreeSet::from_iter(names));
+    let holders = |volume: &str| {
+        let usage = view.hosts.iter().filter_map(|(node, host)| Some((node, host.facts.usage.as_ref()?)));
+        Vec::from_iter(
+            usage
+                .filter(|(_, usage)| usage.volumes.iter().any(|own| own == volume))
+                .map(|(node, _)| node.clone()),
+        )
+    };
+    let all = names
+        .into_iter()
+        .map(|volume| (volume.clone(), holders(&volume)))
+        .filter(|(_, nodes)| nodes.len() > 1);
+    all.filter(|(volume, _)| copies::is_unique(volume, specs()) && caches.iter().all(|cache| cache != volume))
+        .collect()
+}
+
+/// Adds these problems, and gives those of waiting services their cause.
+pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, observed: &Observed) {
+    let (view, now) = (input.view, input.at.as_second().unsigned_abs());
+    let catalog = LazyCell::new(|| Catalog { swarm: observed.clone(), ..Catalog::of_view(view, 0, now) });
+    for problem in
+        problems.iter_mut().filter(|it| matches!(it.kind, ProblemKind::NoTask | ProblemKind::Crashes))
+    {
+        let Subject::Service(service) = &problem.subject else { continue };
+        let is_idle = |own: &&Value| !observed.tasks_of(own).any(|task| observed.runs(task));
+        let waits = observed
+            .service(service)
+            .filter(is_idle)
+            .and_then(|own| help_for_waiting(Service(own), &catalog));
+        if let Some((cause, help)) = waits {
+            (problem.finding.message, problem.finding.remedy) = (format!("{service}: {cause}"), vec![help]);
+        }
+    }
+    let specs = || observed.services.iter().map(|service| Service(service).spec().0);
+    let doubled = doubled(view, observed).into_iter();
+    let doubled = doubled
+        .filter_map(|(volume, nodes)| copies::warning(&volume, &nodes, observed, &input.meter.measures, now));
+    let caches = ties::caches(specs(), view.inventory);
+    let loose = observed
+        .services
+        .iter()
+        .filter(|_| view.inventory.backup.is_some())
+        .filter_map(|service| loose(Service(service), observed, &caches));
+    let all = doubled.chain(loose).chain(folders::warning(specs(), view.inventory));
+    problems.extend(all.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
+}
+
+/// A rollback and `docker stack deploy` take the constraint from a service.
+fn loose(service: Service<'_>, observed: &Observed, caches: &[String]) -> Option<Finding> {
+    let spec = Some(service.spec().0).filter(|spec| {
+        pins::is_single(skep_docker::Spec(spec)) && !pins::runs_anywhere(skep_docker::Spec(spec))
+    })?;
+    let mut free =
+        data_of(spec).filter(|volume| !pins::of(spec).contains(volume) && !caches.contains(volume));
+    let (node, volume) = free.find_map(|volume| {
+        Some((observed.nodes.iter().find(|node| pins::place(node, &volume).is_some())?, volume))
+    })?;
+    let message = format!(
+        "the service {} is not pinned to the data in {volume}, and may start without them",
+        service.name()
+    );
+    Some(Finding::warning(message).remedy(format!(
+        "run `skep volume use {} {}`",
+        typed_word(&volume),
+        node_name(node)
+    )))
+}

@@ -1,0 +1,123 @@
+//! The problems of a node that the swarm does not know about: its disks, its supply, its memory, its certificate,
+//! its backups.
+
+use skep_base::words::typed_word;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::certificate::Certificate;
+use skep_plan::cluster::{Finding, Host, Severity, View, causes, disk, hardware, volume_backups};
+
+use super::LookInput;
+use crate::usage::NodeUsage;
+use crate::{Problem, ProblemKind, Subject};
+
+const NEARLY_FULL: u8 = 90;
+const FULL: u8 = 95;
+/// A certificate that should have been renewed is a problem from this many milliseconds before its end.
+const LAST_DAYS_MS: i64 = 14 * 86_400_000;
+
+pub(super) fn problems(input: &LookInput<'_>, name: &NodeName) -> Vec<Problem> {
+    let usage = input.meter.usage(name);
+    let backups = input.view.hosts.get(name).and_then(|host| host.facts.backup.as_deref());
+    let now = input.at.as_second().unsigned_abs();
+    let found = [
+        frozen(input, name).map(|finding| (ProblemKind::NodeDown, finding)),
+        input
+            .view
+            .hosts
+            .get(name)
+            .and_then(|host| skep_plan::plan::firewall::stopped(name, host))
+            .map(|finding| (ProblemKind::FirewallOff, finding)),
+        input
+            .view
+            .hosts
+            .get(name)
+            .and_then(|host| causes::kept_ports(name, host))
+            .map(|it| (ProblemKind::NoTask, it)),
+        failed_disk(input, name).map(|finding| (ProblemKind::DiskFailed, finding)),
+        usage.and_then(|usage| full_disk(input.view, usage, name)),
+        input
+            .meter
+            .had_under_voltage(name, input.at)
+            .then(|| (ProblemKind::UnderVoltage, under_voltage(name))),
+        input.meter.has_killed(name, input.at).then(|| (ProblemKind::OutOfMemory, out_of_memory(name))),
+        unrenewed(input, name).map(|finding| (ProblemKind::Certificate, finding)),
+        backups
+            .and_then(|has| volume_backups::failed(name, has))
+            .map(|finding| (ProblemKind::BackupFailed, finding)),
+        backups
+            .and_then(|has| volume_backups::old(name, has, now))
+            .map(|finding| (ProblemKind::OldBackup, finding)),
+    ];
+    let problem = |(kind, finding): (_, Finding)| {
+        Problem::new(kind, Subject::Node(name.clone()), finding.about([name.clone()]))
+    };
+    found.into_iter().flatten().map(problem).collect()
+}
+
+/// The engine of a node that hangs may still send its heartbeats.
+fn frozen(input: &LookInput<'_>, name: &NodeName) -> Option<Finding> {
+    if input.view.obstacles.contains_key(name) {
+        return None;
+    }
+    let fault =
+        input.silent.get(name).filter(|_| input.health.member(name).is_some_and(|node| node.is_up()))?;
+    let message = format!("{name} does not answer, although the swarm has it as ready: {}", fault.cause);
+    Some(
+        Finding::warning(message)
+            .remedy(format!("try `skep ssh {name}`; if {name} hangs, switch it off and on")),
+    )
+}
+
+fn failed_disk(input: &LookInput<'_>, name: &NodeName) -> Option<Finding> {
+    let services = input.running.into_iter().flatten().flat_map(|swarm| &swarm.services);
+    let mounts = services.flat_map(|service| skep_docker::Service(service).spec().mounts());
+    let bound: Vec<_> = mounts.filter_map(|mount| Some(mount.path_of_node()?.into())).collect();
+    let needed = hardware::needed_disks(input.view, name, input.view.hosts.get(name)?, &bound);
+    let both = |one: Finding, other: Finding| Finding {
+        message: format!("{}; {}", one.message, other.message),
+        ..one
+    };
+    needed.into_iter().filter_map(|disk| hardware::of_disk(name, disk)).reduce(both)
+}
+
+fn full_disk(view: &View<'_>, usage: &NodeUsage, name: &NodeName) -> Option<(ProblemKind, Finding)> {
+    let (place, disk) = usage.disks.iter().enumerate().rev().max_by_key(|(_, disk)| disk.percent())?;
+    let kind = match disk.percent() {
+        FULL.. => ProblemKind::DiskFull,
+        NEARLY_FULL.. => ProblemKind::DiskNearlyFull,
+        _ => return None,
+    };
+    let path = disk.path.to_string_lossy();
+    let (state, option) = match disk.bytes.percent() >= disk.inodes.percent() {
+        true => (format!("is {} % full", disk.percent()), "-h"),
+        false => (format!("has used {} % of its inodes", disk.percent()), "--inodes"),
+    };
+    let mut help = format!("on {name}, `du -x -d2 {option} {}` shows what uses it", typed_word(&path));
+    if let Some(way) = disk::prune_images(view, name).filter(|_| place == 0) {
+        help += &format!(", and {way}");
+    }
+    let finding = Finding::rated(Severity::Warning, format!("the disk {path} of {name} {state}"));
+    Some((kind, finding.remedy(help)))
+}
+
+fn under_voltage(name: &NodeName) -> Finding {
+    Finding::warning(format!("the supply of {name} is too weak, which can damage its SD card"))
+        .remedy("use a stronger power supply or a shorter cable, and power USB disks separately")
+}
+
+fn out_of_memory(name: &NodeName) -> Finding {
+    Finding::warning(format!("the kernel of {name} has killed a process for lack of memory")).remedy(format!(
+        "on {name}, `journalctl -k -g 'Killed process'` names it; check the limits of its service"
+    ))
+}
+
+/// The certificate of a node for its swarm.
+pub fn certificate(host: &Host) -> Option<Certificate> {
+    Certificate::parse(&host.facts.swarm_files.certificate).ok()
+}
+
+fn unrenewed(input: &LookInput<'_>, name: &NodeName) -> Option<Finding> {
+    let (certificate, now) = (certificate(input.view.hosts.get(name)?)?, input.at.as_millisecond());
+    let is_urgent = (0..LAST_DAYS_MS).contains(&(certificate.until_ms - now));
+    certificate.unrenewed(name, now).filter(|_| is_urgent)
+}

@@ -1,0 +1,128 @@
+//! The problems of services, and of their deployment by `skep serve`.
+
+use jiff::{SignedDuration, Timestamp};
+use skep_docker::Service;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::{Finding, View};
+use skep_plan::plan::serve::UNIT;
+use skep_stack::health::{Condition, ServiceHealth};
+use skep_stack::ledger::{ImageState, Ledger, Standing};
+use skep_stack::plan::Observed;
+use skep_stack::troubles::Troubles;
+use skep_stack::writers::Writers;
+
+use crate::{Problem, ProblemKind, Subject};
+
+/// How long tasks may start before they are missed.
+const START: SignedDuration = SignedDuration::from_mins(1);
+/// How long a rollback is a problem. The swarm keeps that state until the next update.
+const ROLLBACK: SignedDuration = SignedDuration::from_hours(1);
+/// How long a registry may fail to name the newest image. Its rate limit passes by itself.
+const UNCHECKED: SignedDuration = SignedDuration::from_hours(1);
+/// How often a replica must fail in ten minutes to be a problem.
+const FAILURES: usize = 3;
+
+pub(super) fn problems(troubles: &Troubles, now: Timestamp) -> Vec<Problem> {
+    let health = &troubles.health;
+    let warning =
+        |state: String| Finding::warning(format!("{}: {state}", health.service)).remedy(health.help());
+    let is_late = health.running < health.wanted && now.duration_since(troubles.changed) > START;
+    let state = health.finding().or_else(|| is_late.then(|| warning(health.summary())));
+    let rolled_back = troubles.rolled_back.as_ref().filter(|(at, _)| now.duration_since(*at) < ROLLBACK);
+    let failures = troubles.failures.as_ref().filter(|(number, _)| *number >= FAILURES);
+    let lost = troubles.lost_nodes.iter().map(|name| NodeName::from(name.as_str()));
+    let found = [
+        state.map(|finding| (kind(health), finding.about(lost))),
+        rolled_back
+            .map(|(_, why)| (ProblemKind::RolledBack, warning(format!("its update was rolled back: {why}")))),
+        failures.map(|(number, why)| {
+            (ProblemKind::Crashes, warning(format!("a task has failed {number} times in ten minutes: {why}")))
+        }),
+    ];
+    let problem =
+        |(kind, finding): (_, Finding)| Problem::new(kind, Subject::Service(health.service.clone()), finding);
+    found.into_iter().flatten().map(problem).collect()
+}
+
+pub(super) fn writers(service: Service<'_>, view: &View<'_>) -> Option<Problem> {
+    let finding = Writers::of(service.spec(), &view.inventory.shares)?.running();
+    Some(Problem::new(ProblemKind::Differs, Subject::Service(service.name().to_owned()), finding))
+}
+
+fn kind(health: &ServiceHealth) -> ProblemKind {
+    match health.running {
+        _ if health.condition == Condition::Stopped => ProblemKind::UpdateFailed,
+        0 => ProblemKind::NoTask,
+        _ => ProblemKind::FewTasks,
+    }
+}
+
+pub(super) fn of_serve(view: &View<'_>, ledger: &Ledger, now: Timestamp) -> Vec<Problem> {
+    const AGAIN: &str = "`skep serve log` shows more; `skep serve now` tries again";
+    let first_line = |text: &str| text.lines().next().unwrap_or_default().to_owned();
+    let on = view.inventory.serve.iter().flat_map(|serve| &serve.policy.on);
+    let is_stopped = |node: &&NodeName| {
+        view.hosts.get(*node).and_then(|host| host.unit(UNIT)).is_some_and(|unit| unit.active != "active")
+    };
+    let stopped = on.filter(is_stopped).map(|node| {
+        let finding =
+            Finding::of(node, format!("`skep serve` does not run on {node}"), "`skep up` starts it");
+        (Subject::Node(node.clone()), finding)
+    });
+    let commit = ledger.commit.as_ref().filter(|commit| commit.tries_left == 0).and_then(|commit| {
+        Some(format!("commit {:.7} has failed: {}", commit.id, first_line(commit.problems.first()?)))
+    });
+    let look = ledger.failure.as_ref().map(|why| {
+        let help = why.split_once("\n  help: ").map(|(_, help)| format!("{help}; then `skep serve now`"));
+        let message = format!("`skep serve` cannot look for updates: {}", first_line(why));
+        Finding::new(&[], message, help.unwrap_or(AGAIN.to_owned()))
+    });
+    let unchecked = ledger.unchecked.as_ref().filter(|(since, _)| now.duration_since(*since) > UNCHECKED);
+    let unchecked = unchecked.map(|(_, why)| format!("`skep serve` {}", first_line(why)));
+    let whole = look
+        .or(commit.or(unchecked).map(|message| Finding::new(&[], message, AGAIN)))
+        .map(|it| (Subject::Swarm, it));
+    let images = ledger.images.iter().filter_map(|(service, record)| {
+        let ImageState::Failed(why) = &record.state else { return None };
+        let message = format!("{service}: {} has a newer image, but {}", record.image, first_line(why));
+        Some((Subject::Service(service.clone()), Finding::new(&[], message, AGAIN)))
+    });
+    let all = stopped.chain(whole).chain(images);
+    all.map(|(subject, finding)| Problem::new(ProblemKind::DeployFailed, subject, finding)).collect()
+}
+
+/// Adds what differs from the last commit. Takes out the rollbacks that a later commit has accepted.
+pub(super) fn compare_with_commit(problems: &mut Vec<Problem>, ledger: &Ledger, swarm: &Observed) {
+    let Some(commit) = &ledger.commit else { return };
+    let differences = ledger.differences(swarm);
+    let is_accepted = |service: &str| {
+        ledger.record(service).is_some_and(|record| record.standing == Standing::AsCommitted)
+            && !differences.contains_key(service)
+            && swarm.service(service).is_some_and(|own| Service(own).updated() < commit.at)
+    };
+    problems.retain(|problem| {
+        !matches!(&problem.subject, Subject::Service(own) if problem.kind == ProblemKind::RolledBack && is_accepted(own))
+    });
+    let waiting = commit.waiting_parts().filter(|(part, _)| !differences.contains_key(part));
+    let all: Vec<_> = waiting.chain(differences.clone()).collect();
+    let kinds = [
+        (
+            Standing::Waiting,
+            ProblemKind::NotAsCommitted,
+            "run `git pull` and `skep up`; if you have changed the inventory since that commit, push it",
+        ),
+        (Standing::Ahead, ProblemKind::NotAsCommitted, "commit the inventory, and push it"),
+        (Standing::ChangedByHand, ProblemKind::NotAsCommitted, Standing::APPLY_AGAIN),
+        (Standing::Paused, ProblemKind::Differs, "`skep serve resume` deploys it"),
+        (Standing::Left, ProblemKind::Differs, "`skep stack rm STACK` removes it"),
+    ];
+    for kind in [ProblemKind::NotAsCommitted, ProblemKind::Differs] {
+        let has = |standing: Standing| all.iter().filter(move |(_, own)| *own == standing);
+        let kinds = kinds.iter().filter(|(standing, own, _)| *own == kind && has(*standing).next().is_some());
+        let parts = kinds.clone().flat_map(|(standing, ..)| has(*standing));
+        let parts: Vec<_> = parts.map(|(part, standing)| format!("{part} {standing}")).collect();
+        let finding = Finding::warning(format!("commit {:.7}: {}", commit.id, parts.join("; ")));
+        let finding = kinds.fold(finding, |finding, (.., help)| finding.remedy(*help));
+        problems.extend((!parts.is_empty()).then(|| Problem::new(kind, Subject::Swarm, finding)));
+    }
+}

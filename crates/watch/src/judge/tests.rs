@@ -1,0 +1,226 @@
+use serde_json::{Value, json};
+use skep_agent::facts::Usage;
+use skep_inventory::model::Role;
+use skep_world::{World, down, know};
+
+use super::*;
+use ProblemKind::*;
+
+const NOW: i64 = 1_800_000_000;
+
+fn ago(seconds: i64) -> Timestamp {
+    Timestamp::from_second(NOW - seconds).unwrap()
+}
+
+fn three() -> World {
+    let members = ["n1", "n2", "n3"].map(|name| (name, Role::Manager));
+    let mut world =
+        World::new("home").manager("n1").manager("n2").manager("n3").swarm("c", Some("home"), &members);
+    members.iter().for_each(|(name, _)| world.facts_mut(name).usage = Some(Box::default()));
+    world
+}
+
+fn usage<'w>(world: &'w mut World, name: &str) -> &'w mut Usage {
+    world.facts_mut(name).usage.as_mut().unwrap()
+}
+
+fn look_at(world: &World, running: Option<Observed>, ledger: &Ledger) -> Look {
+    let (view, mut meter) = (world.view(), Meter::default());
+    meter.read(view.hosts, ago(0));
+    let off = view.inventory.nodes.iter().filter(|node| !view.hosts.contains_key(&node.name));
+    let silent = &off.map(|node| (node.name.clone(), Fault::new(&node.name, "no route"))).collect();
+    let (health, running) = (&Health::of(&view), running.map(Ok));
+    judge(&LookInput {
+        at: ago(0),
+        view: &view,
+        health,
+        silent,
+        meter: &meter,
+        running: running.as_ref(),
+        ledger,
+    })
+}
+
+fn look(world: &World) -> Look {
+    look_at(world, Some(Observed::default()), &Ledger::default())
+}
+
+fn kinds(look: &Look) -> Vec<ProblemKind> {
+    look.problems.iter().map(|problem| problem.kind).collect()
+}
+
+/// A service with this many replicas. Its tasks are a slot, a state, and the seconds since they got it.
+fn service(replicas: u64, update: &str, tasks: &[(u64, &str, i64)]) -> Look {
+    let task = |(slot, state, age): &(u64, &str, i64)| {
+        let (state, spec) =
+            state.strip_prefix("other ").map_or((*state, json!({})), |it| (it, json!({"ForceUpdate": 1})));
+        let (desired, error) = if state == "failed" {
+            ("shutdown", json!("non-zero exit (3)"))
+        } else {
+            ("running", Value::Null)
+        };
+        json!({
+            "Slot": slot, "NodeID": "n1", "Spec": spec, "CreatedAt": ago(*age), "DesiredState": desired,
+            "Status": {"State": state, "Err": error, "Timestamp": ago(*age)},
+        })
+    };
+    let spec = json!({"Name": "web", "Mode": {"Replicated": {"Replicas": replicas}}, "TaskTemplate": {}});
+    let changed = ago(tasks.iter().map(|(_, _, age)| *age).max().unwrap_or(9000));
+    let observed = Observed {
+        services: vec![json!({"Spec": spec, "UpdatedAt": changed, "UpdateStatus": {"State": update}})],
+        nodes: vec![json!({"ID": "n1", "Spec": {"Availability": "active"}, "Status": {"State": "ready"}})],
+        tasks: tasks.iter().map(task).collect(),
+        at: ago(0),
+        ..Observed::default()
+    };
+    look_at(&three(), Some(observed), &Ledger::default())
+}
+
+#[test]
+fn a_healthy_swarm_has_no_problem() {
+    let look = look(&three());
+    assert_eq!(
+        (kinds(&look), look.is_complete, look.unread.len(), look.busy),
+        (vec![], true, 0, Busy::default())
+    );
+}
+
+#[test]
+fn a_dead_manager_is_one_problem_and_its_effect() {
+    let world = three();
+    let id = world.member("n3", Role::Manager).id;
+    let look = look(&know(world, &id, |node| *node = down(node.clone())).off("n3"));
+    assert_eq!(kinds(&look), [NodeDown, NoSpareManager]);
+    assert_eq!(look.problems[0].finding.message, "n3 is down, not ready");
+    assert_eq!(Vec::from_iter(look.unread), ["n3".into()]);
+}
+
+#[test]
+fn a_frozen_node_is_down_although_the_swarm_has_it_as_ready() {
+    assert_eq!(kinds(&look(&three().off("n2"))), [NodeDown]);
+}
+
+#[test]
+fn without_a_manager_the_nodes_and_the_services_are_unknown() {
+    let look = look_at(&three().off("n1").off("n2").off("n3"), None, &Ledger::default());
+    assert_eq!((kinds(&look), look.is_complete), (vec![NothingAnswers], false));
+}
+
+#[test]
+fn the_fullest_disk_counts_by_bytes_or_inodes() {
+    let with = |second: [u64; 4]| {
+        let mut world = three();
+        usage(&mut world, "n2").disks = vec![("/".into(), [50, 50, 0, 0]), ("/my data".into(), second)];
+        look(&world).problems.pop().map(|problem| (problem.kind, problem.finding.message))
+    };
+    assert_eq!(with([89, 11, 1, 9]), None);
+    assert_eq!(with([90, 10, 1, 9]), Some((DiskNearlyFull, "the disk /my data of n2 is 90 % full".into())));
+    assert_eq!(
+        with([1, 9, 96, 4]),
+        Some((DiskFull, "the disk /my data of n2 has used 96 % of its inodes".into()))
+    );
+}
+
+#[test]
+fn a_run_of_skep_makes_all_nodes_busy_also_one_that_reboots() {
+    let mut world = three();
+    usage(&mut world, "n1").run = Some("skep reboot".to_owned());
+    usage(&mut world, "n2").under_voltage = true;
+    let look = look(&world.off("n3"));
+    assert_eq!((look.busy.nodes.len(), kinds(&look)), (3, vec![NodeDown, UnderVoltage]));
+}
+
+#[test]
+fn old_failures_finished_jobs_and_no_replicas_are_not_problems() {
+    let history = [(1, "failed", 5000), (1, "failed", 4000), (1, "failed", 3000), (1, "running", 2000)];
+    assert_eq!(kinds(&service(1, "", &history)), []);
+    assert_eq!(kinds(&service(0, "", &history[..3])), []);
+}
+
+#[test]
+fn tasks_may_start_for_a_minute() {
+    assert_eq!(kinds(&service(1, "", &[(1, "preparing", 30)])), []);
+    assert_eq!(kinds(&service(1, "", &[(1, "preparing", 90)])), [NoTask]);
+    assert_eq!(kinds(&service(2, "", &[(1, "preparing", 90), (2, "running", 90)])), [FewTasks]);
+    let updating = service(1, "updating", &[(1, "other running", 900), (1, "preparing", 90)]);
+    assert_eq!((kinds(&updating), updating.busy.services.len()), (vec![], 1));
+}
+
+#[test]
+fn a_service_that_crashes_is_shown_once() {
+    let look = service(1, "", &[(1, "failed", 30), (1, "failed", 20), (1, "failed", 10), (1, "ready", 5)]);
+    assert_eq!((kinds(&look), look.shown().count()), (vec![NoTask, Crashes], 1));
+    let slowly =
+        service(1, "", &[(1, "failed", 590), (1, "failed", 400), (1, "failed", 200), (1, "running", 190)]);
+    assert_eq!(
+        slowly.problems[0].finding.message,
+        "web: a task has failed 3 times in ten minutes: non-zero exit (3)"
+    );
+}
+
+#[test]
+fn only_a_recent_rollback_after_a_failure_is_a_problem() {
+    let after =
+        |state, age| kinds(&service(1, "rollback_completed", &[(1, state, age), (1, "running", age - 9)]));
+    assert_eq!(after("other failed", 60), [RolledBack]);
+    assert_eq!([after("other failed", 4000), after("other shutdown", 60)], [[]; 2]);
+}
+
+#[test]
+fn a_rollback_is_known_whatever_state_it_ends_with() {
+    for update in ["completed", ""] {
+        assert_eq!(kinds(&service(1, update, &[(1, "other failed", 60), (1, "running", 50)])), [RolledBack]);
+    }
+}
+
+#[test]
+fn a_backup_is_old_after_eight_days() {
+    let made = |days: i64| {
+        let label = ago(days * 86_400).to_string();
+        kinds(&look(
+            &three().options(|swarm| drop(swarm.labels.insert(BACKUP_LABEL.to_owned(), label.clone()))),
+        ))
+    };
+    assert_eq!((made(7), made(9)), (vec![], vec![OldBackup]));
+}
+
+#[test]
+fn a_certificate_is_a_problem_in_its_last_14_days() {
+    let mut world = three();
+    world.facts_mut("n1").swarm_files.certificate =
+        include_str!("../../../../tests/fixtures/audit/swarm-node.crt").into();
+    let (view, meter, ledger) = (&world.view(), &Meter::default(), &Ledger::default());
+    let until = certificate(&view.hosts[&"n1".into()]).unwrap().until_ms;
+    let before = |days: i64| {
+        let at = Timestamp::from_millisecond(until - days * 86_400_000).unwrap();
+        let (health, silent) = (&Health::of(view), &BTreeMap::new());
+        kinds(&judge(&LookInput { at, view, health, silent, meter, running: None, ledger }))
+    };
+    assert_eq!((before(15), before(13)), (vec![], vec![Certificate]));
+}
+
+#[test]
+fn what_serve_could_not_do_is_a_problem() {
+    let ledger =
+        Ledger { failure: Some("git: no route\n  help: plug it in".to_owned()), ..Ledger::default() };
+    let look = look_at(&three(), Some(Observed::default()), &ledger);
+    assert_eq!(kinds(&look), [DeployFailed]);
+    assert_eq!(look.problems[0].finding.message, "`skep serve` cannot look for updates: git: no route");
+    assert_eq!(look.problems[0].finding.help(), "plug it in; then `skep serve now`");
+}
+
+#[test]
+fn a_stack_of_the_inventory_without_services_is_named() {
+    let mut world = three();
+    let (files, env_files, needs, was) = Default::default();
+    world.inventory.stacks.push(skep_inventory::model::Stack {
+        name: "web".to_owned(),
+        files,
+        env_files,
+        needs,
+        was,
+    });
+    let finding = look(&world).problems.remove(0).finding;
+    assert_eq!(finding.message, "the stack web is in the inventory, but does not run");
+    assert_eq!(finding.severity, Severity::Warning);
+}
