@@ -395,7 +395,10 @@ fn floating_addresses_and_limits_are_shown_as_they_can_be_written() {
 #[test]
 fn the_stacks_for_floating_addresses_have_no_warning() {
     for file in ["inventory/stacks/dns.yml", "inventory/stacks/proxy.yml"] {
-        let ran = skep(Path::new(env!("CARGO_MANIFEST_DIR")), &["stack", "check", "-c", file]);
+        let ran = skep(
+            Path::new(env!("CARGO_MANIFEST_DIR")),
+            &["-i", "inventory/home.yml", "stack", "check", "-c", file],
+        );
         assert!(ran.code == 0 && !ran.stderr.contains("warning"), "{}", ran.stderr);
     }
 }
