@@ -17,7 +17,7 @@ from pathlib import Path
 
 from downloads import downloads
 from hosts import INSTALL, SCRIPTS, SKEP, WORK, Hosts, Tool, clean, lab, output, planned_packages, run_once
-from page import APT, AUDIT, FLOOR_A, FLOOR_B, LOGIN, Page, at_most, goals, kilobytes
+from page import APT, AUDIT, FLOOR_A, FLOOR_B, LOGIN, Page
 
 PAGE = SCRIPTS.parent / "docs/benchmarks.md"
 
@@ -229,11 +229,6 @@ def write(path, part, results, run, facts):
 
     page = Page(path.read_text())
     page.write_part(part, results, run, facts)
-    rows = [*goals(part, results)]
-    for agent in sorted(WORK.parent.glob("agents/*.gz")):
-        what = f"agent for {agent.stem.removeprefix('skep-agent-')}, compressed"
-        rows.append(at_most(what, 1_000_000, agent.stat().st_size, kilobytes))
-    page.write_goals(rows)
     path.write_text(page.text)
     if part == "converged":
         plots.peers(results, path.with_name("benchmarks-peers.svg"))

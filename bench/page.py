@@ -14,9 +14,6 @@ LOGIN = "login"
 # With which command a part compares all others, and the name of that command in the table's head.
 BASES = {"converged": (FLOOR_B, "floor B"), "bare": (APT, "apt-get"), "stacks": (LOGIN, "a login")}
 
-# The goals for many hosts: how many, and the most memory in bytes.
-FLEET, MOST_MEMORY = 200, 64e6
-
 
 class Sample(NamedTuple):
     """One run of a command."""
@@ -38,7 +35,7 @@ class Download(NamedTuple):
     skep_bytes: int
 
 
-PACKAGES, IMAGE, SLOW, QUICK = "bare nodes to a swarm", "an image of 100 MB", "16 Mbit/s", "quick"
+PACKAGES, IMAGE, SLOW, QUICK = "bare nodes to a swarm", "an image of 100 MB", "16 Mbit/s", "fast"
 CHOSEN = "bare nodes to a swarm, skep chooses; against `--download direct`"
 CHOSEN_IMAGE = "tasks with an image of 100 MB, skep chooses; against the faster way"
 
@@ -117,7 +114,7 @@ def fleet_table(sizes):
 
 
 def downloads_table(results):
-    head = ["", "nodes", "line", "bytes, alone", "bytes, skep", "time, alone", "time, skep", "skep's peak memory"]
+    head = ["", "nodes", "connection", "bytes, alone", "bytes, skep", "time, alone", "time, skep", "skep's peak memory"]
     rows = []
     for one in results:
         sizes, times = map(megabytes, (one.alone_bytes, one.skep_bytes)), map(seconds, (one.alone.time, one.skep.time))
@@ -125,59 +122,11 @@ def downloads_table(results):
     return table(head, rows)
 
 
-def download_goals(results):
-    rows = {(one.what, one.nodes): one for one in results}
-    for what in (PACKAGES, IMAGE):
-        share = rows[what, 10].skep_bytes / rows[what, 1].alone_bytes
-        yield at_most(f"{what}: bytes for 10 nodes, of those for one", 1.05, share)
-    slow, quick = rows[PACKAGES, 10], rows[CHOSEN, 3]
-    yield at_least(f"10 nodes behind {SLOW}, faster than apt-get", 5, slow.alone.time / slow.skep.time)
-    yield at_most("a quick line, of `--download direct`", 1.05, quick.skep.time / quick.alone.time)
-    for one in results:
-        if one.what == IMAGE:
-            yield at_most(f"a shared image, {one.nodes} × 100 MB, of `docker pull`", 1.1, one.skep.time / one.alone.time)
-    image = rows[CHOSEN_IMAGE, 3]
-    yield at_most("an image on a quick line, of the faster way", 1.05, image.skep.time / image.alone.time)
-
-
-def at_most(what, most, value, show=ratio):
-    return [what, f"at most {show(most)}", show(value), "yes" if value <= most else "no"]
-
-
-def at_least(what, least, value):
-    return [what, f"at least {ratio(least)}", ratio(value), "yes" if value >= least else "no"]
-
-
-def goals(part, results):
-    """The rows of the goals that a part of the benchmark measures."""
-    if part == "downloads":
-        yield from download_goals(results)
-        return
-    samples = results.get(FLEET, {}) if part == "fleet" else results
-    time = {name: medians(runs).time for name, runs in samples.items()}
-    if part == "fleet" and time:
-        yield at_most(f"{FLEET} hosts, of floor B", 1.3, time["skep plan"] / time[FLOOR_B])
-        memory = medians(samples["skep plan"]).memory
-        yield at_most(f"memory of skep with {FLEET} hosts", MOST_MEMORY, memory, megabytes)
-    if part == "bare":
-        yield at_most("bare nodes to a swarm, of the bare apt-get", 1.05, time["skep up"] / time[APT])
-    if part == "stacks":
-        faster = time["docker stack deploy"] / time["skep stack deploy"]
-        yield at_least("skep stack deploy, nothing to do, faster than docker stack deploy", 5, faster)
-        yield at_most("skep stack diff, of a login", 2, time["skep stack diff"] / time[LOGIN])
-    if part == "converged":
-        for name in ("skep up", "skep plan", AUDIT):
-            yield at_most(f"{name}, of floor B", 1.3 if name == AUDIT else 1, time[name] / time[FLOOR_B])
-            yield at_most(f"{name}, of floor A", 0.55, time[name] / time[FLOOR_A])
-            yield at_least(f"{name}, faster than pyinfra", 10, time["pyinfra"] / time[name])
-            yield at_least(f"{name}, faster than Ansible", 80, time["Ansible"] / time[name])
-
-
 class Page:
     """A page with blocks between markers.
 
     >>> page = Page(open("../docs/benchmarks.md").read())
-    >>> [name for name in ("goals", "fleet", "downloads", "environment", *BASES) if not page.block(name)]
+    >>> [name for name in ("fleet", "downloads", "environment", *BASES) if not page.block(name)]
     []
     """
 
@@ -215,20 +164,3 @@ class Page:
         # A run is removed when no table is left of it.
         used = [f"Run of {run}:\n\n{lines}" for run, lines in runs.items() if f"in the run of {run}." in self.text]
         self.replace("environment", "\n".join(used).strip())
-
-    def write_goals(self, rows):
-        """Replaces or adds goals. Those that were not measured stay.
-
-        >>> rows = "head\\nrule\\n| a | at most 9 | 8 | yes |\\n| b | at most 9 | 8 | yes |"
-        >>> page = Page(f"<!-- bench:goals -->{rows}<!-- /bench:goals -->")
-        >>> page.write_goals([at_most("b", 1, 2), at_least("c", 1, 2)])
-        >>> print(page.block("goals").strip())
-        |  | goal | measured | met |
-        | --- | ---: | ---: | ---: |
-        | a | at most 9 | 8 | yes |
-        | b | at most 1.00 × | 2.00 × | no |
-        | c | at least 1.00 × | 2.00 × | yes |
-        """
-        old = [line.strip("| ").split(" | ") for line in self.block("goals").strip().splitlines()[2:]]
-        rows = {row[0]: row for row in [*old, *rows]}
-        self.replace("goals", table(["", "goal", "measured", "met"], rows.values()))

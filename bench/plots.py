@@ -5,7 +5,7 @@ from statistics import median
 
 from matplotlib import pyplot
 
-from page import FLOOR_A, MOST_MEMORY, medians, seconds
+from page import FLOOR_A, medians, seconds
 
 # Each colour on a light page, and its counterpart on a dark one.
 COLOURS = {
@@ -15,9 +15,8 @@ COLOURS = {
     "#bf8700": "#e3b341",
     "#5b7fa6": "#79a8d9",
     "#8c959f": "#7d8590",
-    "#cf222e": "#ff7b72",
 }
-PAPER, INK, GRID, SKEP, PEER, FLOOR, GOAL = COLOURS
+PAPER, INK, GRID, SKEP, PEER, FLOOR = COLOURS
 pyplot.rcParams |= {
     "svg.fonttype": "none",
     "svg.hashsalt": "skep",
@@ -71,8 +70,6 @@ def fleet(sizes, path):
         # Floor A is a process for each host, so the memory of its largest one does not grow.
         if name != FLOOR_A:
             memory.plot([*sizes], [run.memory / 1e6 for run in middle], "o-", color=colour)
-    memory.axhline(MOST_MEMORY / 1e6, color=GOAL, linestyle="--")
-    memory.text(0.02, MOST_MEMORY / 1e6 - 1, "goal", va="top", transform=memory.get_yaxis_transform())
     time.set(title="seconds", xlabel="hosts", ylim=(0, None))
     memory.set(title="MB of memory", xlabel="hosts", ylim=(0, None))
     time.legend(frameon=False)
