@@ -21,6 +21,9 @@ const AGENT: &str = "-C target-feature=+crt-static -C relocation-model=static -C
 /// older instruction selector and the missing code for unwinding make the build shorter.
 const FOR_EMULATORS: &str = "-C llvm-args=-global-isel=0 -C panic=abort";
 
+/// The compiler flags of a released controller. A panic ends it too, so it needs no tables for unwinding either.
+const RELEASE: &str = "-C force-unwind-tables=no";
+
 /// A program to build.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Product {
@@ -123,6 +126,8 @@ impl Build {
                 let is_emulated = |toolchain: &&Toolchain| self.is_dev() && !toolchain.is_usual();
                 let emulated = self.toolchains.iter().filter(is_emulated);
                 environment.extend(emulated.map(|toolchain| flags(toolchain, FOR_EMULATORS.to_owned())));
+                let released = self.toolchains.iter().filter(|_| !self.is_dev());
+                environment.extend(released.map(|toolchain| flags(toolchain, RELEASE.to_owned())));
             }
         }
         environment
@@ -300,7 +305,11 @@ mod tests {
         let arguments = "--locked --package=skep --bin skep --profile release \
                          --target aarch64-unknown-linux-gnu.2.28 --target-dir=/src/target/cross";
         assert_eq!(build.arguments().join(" "), arguments);
-        let expected = [("RUSTC", "/usr/bin/rustc"), ("SKEP_AGENTS", "/src/target/agents")];
+        let expected = [
+            ("RUSTC", "/usr/bin/rustc"),
+            ("SKEP_AGENTS", "/src/target/agents"),
+            ("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_RUSTFLAGS", RELEASE),
+        ];
         assert_eq!(build.environment(), expected.map(|(name, value)| (name.to_owned(), value.to_owned())));
         assert_eq!(build.binaries(), [Path::new("/src/target/cross/aarch64-unknown-linux-gnu/release/skep")]);
     }
@@ -313,7 +322,7 @@ mod tests {
             build.environment().into_iter().find(|(name, _)| name.ends_with("_RUSTFLAGS")).map(|(_, all)| all)
         };
         assert_eq!(flags(Profile::Dev, Linker::Zig).as_deref(), Some(FOR_EMULATORS));
-        assert_eq!(flags(Profile::Release, Linker::Zig), None);
+        assert_eq!(flags(Profile::Release, Linker::Zig).as_deref(), Some(RELEASE));
         assert_eq!(flags(Profile::Dev, Linker::Usual), None);
     }
 

@@ -11,17 +11,16 @@ use serde_json::Value;
 use crate::failure::{Failure, Result};
 
 /// The work for skep's large crates, in seconds on the PC of docs/benchmarks.md. Each uses one processor.
-const LARGE: [(&str, f64); 6] = [
-    ("skep_agent", 50.0),
-    ("skep_inventory", 50.0),
-    ("skep_plan", 50.0),
-    ("skep_audit", 30.0),
-    ("skep_exec", 90.0),
-    ("skep", 200.0),
+const LARGE: [(&str, f64); 5] = [
+    ("skep_agent", 45.0),
+    ("skep_inventory", 35.0),
+    ("skep_plan", 30.0),
+    ("skep_exec", 50.0),
+    ("skep", 65.0),
 ];
 /// The same for all other crates together, which use all processors.
-const OTHERS: f64 = 450.0;
-const NUMBER_OF_OTHERS: f64 = 340.0;
+const OTHERS: f64 = 430.0;
+const NUMBER_OF_OTHERS: f64 = 370.0;
 
 const BETWEEN_LINES: Duration = Duration::from_secs(30);
 

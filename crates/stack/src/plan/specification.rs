@@ -44,7 +44,7 @@ fn image(
         Some(Ok(Resolved { digest, platforms, source })) => {
             let real = if image.digest.is_some() { image.familiar() } else { image.pinned(digest) };
             let local = image.local(digest).familiar();
-            // The same image keeps its name if the nodes get a line.
+            // The same image keeps its name if the nodes get an internet connection.
             let is_local = runs == Some(&local) || *source == ImageSource::Local;
             let pinned = if is_local { local } else { real };
             // If only the platforms differ, the service needs no update.
