@@ -33,9 +33,13 @@ pub(crate) fn load(common: &Common) -> Result<Inventory, Failure> {
 }
 
 /// Same as [`load`], but without the files that nodes get. Reading them may take long, and only commands that place or
-/// compare them need them.
+/// compare them need them. Their entries stay, for no node, so that it is known which folders skep fills.
 pub(crate) fn load_without_files(common: &Common) -> Result<Inventory, Failure> {
-    complete(common, Inventory { files: Vec::new(), ..read_and_warn(common)? })
+    let mut inventory = read_and_warn(common)?;
+    let mut files = std::mem::take(&mut inventory.files);
+    files.retain(|placed| !placed.credentials);
+    files.iter_mut().for_each(|placed| placed.on.clear());
+    Ok(Inventory { files, ..complete(common, inventory)? })
 }
 
 /// Reads the inventory of `--inventory` without its other files, and prints what is wrong with it.

@@ -46,7 +46,7 @@ impl<'a> InventoryChange<'a> {
         let usage = Failure::usage;
         let inventory = skep_inventory::read(path, &text, &Surroundings::of(path)).map_err(usage)?.inventory;
         let refusal = |finding: Finding| Failure::new(exit::REFUSED, &finding.message).help(finding.help());
-        quorum::check_inventory(&inventory).map_err(refusal)?;
+        quorum::check_inventory(&at_present_lines(&inventory, path, &before)).map_err(refusal)?;
         Ok(Self { path, text, before, command: Command::Up, note: String::new(), inventory })
     }
 
@@ -118,6 +118,21 @@ impl Workflow<'_> {
     }
 }
 
+/// A refused change is not written, so the refusal must name the lines that the nodes have in the present text.
+fn at_present_lines(changed: &Inventory, path: &Path, text: &str) -> Inventory {
+    let present =
+        skep_inventory::read(path, text, &Surroundings::of(path)).map(|loaded| loaded.inventory.nodes);
+    let mut changed = changed.clone();
+    for old in present.unwrap_or_default() {
+        changed
+            .nodes
+            .iter_mut()
+            .filter(|node| node.name == old.name)
+            .for_each(|node| node.place.clone_from(&old.place));
+    }
+    changed
+}
+
 /// What the user has to do after skep has changed an inventory that `skep serve` takes from a repository.
 pub(super) fn push_advice(inventory: &Inventory) -> Option<&'static str> {
     inventory
@@ -131,4 +146,20 @@ pub(super) fn push_advice(inventory: &Inventory) -> Option<&'static str> {
 
 fn failed(path: &Path, error: &std::io::Error) -> Failure {
     Failure::failed(format!("{}: {error}", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refused_removal_names_the_lines_of_the_file_as_it_is() {
+        let line = |number: u8| format!("  n{number}: {{address: 192.168.2.{number}, role: manager}}\n");
+        let (path, text) = (Path::new("cluster.yml"), format!("nodes:\n{}{}{}", line(1), line(2), line(3)));
+        let changed =
+            skep_inventory::read(path, &text.replace(&line(1), ""), &Surroundings::of(path)).unwrap();
+        let refusal =
+            quorum::check_inventory(&at_present_lines(&changed.inventory, path, &text)).unwrap_err();
+        assert!(refusal.help().contains("cluster.yml:4 (n3)"), "{}", refusal.help());
+    }
 }

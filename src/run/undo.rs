@@ -17,7 +17,7 @@ use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
 
 pub(crate) async fn undo(common: &Common, sought_run: &str, plan_only: bool) -> Result<u8, Failure> {
-    let record = sought(sought_run)?;
+    let record = sought(common, sought_run)?;
     let inventory = load(common)?;
     check(&record, &inventory)?;
     let past_run = record.past_run();
@@ -88,8 +88,8 @@ pub(crate) fn read(id: &str) -> Result<Record, Failure> {
     })
 }
 
-/// Finds the run to undo. `last` skips runs that changed nothing.
-fn sought(name: &str) -> Result<Record, Failure> {
+/// Finds the run to undo. `last` skips runs that changed nothing on the hosts.
+fn sought(common: &Common, name: &str) -> Result<Record, Failure> {
     let state = state_dir();
     if name != "last" {
         return read(&find(&state, name)?);
@@ -98,6 +98,12 @@ fn sought(name: &str) -> Result<Record, Failure> {
         let record = read(&id)?;
         if record.changes() > 0 {
             return Ok(record);
+        }
+        if record.events.iter().any(|event| matches!(event, Event::StackPlanned { plan } if !plan.is_empty()))
+        {
+            common.printer().note(&format!(
+                "`last` skips the run {id}, which is only about stacks; `skep stack rollback` undoes a deployment"
+            ));
         }
     }
     Err(Failure::usage("no past run has changed anything").help("`skep runs` lists the past runs"))

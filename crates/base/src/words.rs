@@ -28,7 +28,7 @@ pub fn needed(number: usize) -> String {
 /// Why an even number of managers is a mistake.
 pub fn even_managers(managers: usize) -> String {
     let failures = if managers > 2 { count(managers / 2 - 1, "failure") } else { "no failure".to_owned() };
-    format!("{managers} managers tolerate {failures}, like {}", managers - 1)
+    format!("{managers} managers tolerate {failures}, like {}", count(managers - 1, "manager"))
 }
 
 /// The text in quotes, so that a shell takes it as one word.

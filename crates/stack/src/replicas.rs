@@ -15,6 +15,9 @@ const SHORT_LIFE: SignedDuration = SignedDuration::from_secs(120);
 /// With such a delay before each restart, a task that ends is meant to run periodically.
 const PERIODIC: Duration = Duration::from_secs(30);
 
+/// Within this time after a task has stopped, the scheduler has tried again to place its successor.
+const NEXT_TRY: Duration = Duration::from_secs(3);
+
 /// What a replica does with the newest specification, and the task that shows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Replica {
@@ -128,9 +131,12 @@ impl<'a> Replicas<'a> {
             return if goes_on { Some((Replica::Crashes, last)) } else { self.ended(last) };
         };
         let (task, before) = (tasks[at], tasks[..at].last().copied());
+        let has_just_stopped =
+            |old: Task<'_>| old.state() == "shutdown" && self.age(old).is_some_and(|age| age < NEXT_TRY);
+        let awaits_room = || before.is_some_and(has_just_stopped) || self.observed.has_stopping_tasks();
         let before = before.filter(|before| self.is_current(*before));
         Some(match () {
-            () if task.is_unplaced() && !self.observed.has_stopping_tasks() => (Replica::Unplaced, task),
+            () if task.is_unplaced() && !awaits_room() => (Replica::Unplaced, task),
             () if self.lacks_network(task).is_some() => (Replica::Unplaced, task),
             () if self.crashes(&tasks[..=at]) => (Replica::Crashes, before?),
             () if self.observed.runs(task.0) => (Replica::Runs, task),

@@ -7,8 +7,10 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use jiff::Timestamp;
+use serde_json::Value;
 use skep_agent::backup::folders::is_folder;
 use skep_agent::host::Fault;
+use skep_base::words::list;
 use skep_docker::{Node, Service};
 use skep_engine::Error;
 use skep_exec::apply::stack::Manager;
@@ -263,6 +265,7 @@ fn status(
     let mut status = Status { warnings, ..Status::new(health, unreachable.clone(), errors) };
     if let Some(observed) = observed {
         status.services = ServiceHealth::of_all(observed);
+        status.warnings.extend(unreachable.keys().filter_map(|node| unconfirmed(node, observed)));
         let all = observed
             .services
             .iter()
@@ -270,6 +273,18 @@ fn status(
         status.addresses = all.filter(|(_, addresses)| !addresses.is_empty()).collect();
     }
     status
+}
+
+/// Warns that the tasks of a node which skep cannot reach count as running only on the swarm's word.
+fn unconfirmed(node: &NodeName, swarm: &Observed) -> Option<Finding> {
+    let is_there =
+        |task: &Value| swarm.runs(task) && swarm.node_of(task).is_some_and(|its| Node(its).name() == node.0);
+    let services: Vec<_> =
+        swarm.services.iter().filter(|service| swarm.tasks_of(service).any(is_there)).map(name).collect();
+    (!services.is_empty()).then(|| {
+        Finding::warning(format!("the swarm still counts tasks on {node} as running: {}", list(&services)))
+            .remedy(format!("if {node} is off, they do not run; the swarm notices that within a minute"))
+    })
 }
 
 /// The finding of a problem in a status. That of a service is about no node, whatever has caused it.

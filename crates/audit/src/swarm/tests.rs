@@ -92,7 +92,7 @@ fn how_many_managers() {
         &MANAGERS,
         vec![
             (bare(), "ok n1 n2 n3: 3 managers survive the loss of 1"),
-            (two, "error n1 n2: 2 managers tolerate no failure, like 1"),
+            (two, "error n1 n2: 2 managers tolerate no failure, like 1 manager"),
             (
                 one_of_three,
                 "warning n1: the swarm has only 1 manager: while it is off, the swarm cannot be changed",
@@ -105,7 +105,7 @@ fn how_many_managers() {
                 with(|nodes| {
                     nodes.push(record("foreign", Manager, "192.168.2.77".parse().expect("an address")))
                 }),
-                "ok n1 n2 n3: 3 managers survive the loss of 1\nwarning: the swarm has 4 managers, not 3: 4 managers tolerate 1 failure, like 3",
+                "ok n1 n2 n3: 3 managers survive the loss of 1\nwarning: the swarm has 4 managers, not 3: 4 managers tolerate 1 failure, like 3 managers",
             ),
         ],
     );

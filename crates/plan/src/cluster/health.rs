@@ -234,7 +234,10 @@ impl Health {
                 remedy_like(name, &name.0, membership),
             ),
             Some(member) if member.state != "ready" => (
-                format!("{name} is {}, not ready", member.state),
+                match member.state.as_str() {
+                    "unknown" => format!("{name} is not ready: the leader has not heard from it yet"),
+                    state => format!("{name} is {state}, not ready"),
+                },
                 match membership.obstacles.contains_key(name) {
                     true => remedy_like(name, &name.0, membership),
                     false if matches!(membership.standing(name), NodeStanding::Member { .. }) => {

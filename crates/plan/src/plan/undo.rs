@@ -124,7 +124,7 @@ fn within_reach(past_run: &PastRun, view: &View<'_>) -> (BTreeSet<NodeName>, Vec
 fn remaining(past_run: &PastRun, view: &View<'_>) -> Vec<Finding> {
     let help = &format!("`skep runs show {}` shows what is known of the run", past_run.run);
     let lasting = past_run.lasting.iter().map(|(node, title)| {
-        Finding::of(node, format!("`{title}` on {node} stays: it cannot be undone"), help)
+        Finding::of(node, format!("this step on {node} cannot be undone: {title}"), help)
     });
     let open = past_run.open.iter().map(|(node, title)| {
         let stay = "the changes of this step are not recorded, and stay";

@@ -66,6 +66,15 @@ fn health(seen: &Observed) -> (Condition, String) {
 }
 
 #[test]
+fn a_task_that_waits_for_the_port_of_its_predecessor_has_not_failed() {
+    for (stopped_at, has_failed) in [(999, false), (900, true)] {
+        let stopped = with(task(stopped_at, 1, "shutdown"), "DesiredState", "shutdown");
+        let (condition, _) = health(&swarm(1, "updating", &[stopped, task(1000, 1, "pending")]));
+        assert_eq!(condition == Condition::Failed, has_failed, "{condition:?}");
+    }
+}
+
+#[test]
 fn tasks_that_stay_up_are_done() {
     let up = [task(1, 1, "running"), task(2, 2, "running")];
     for (seen, at, state) in [

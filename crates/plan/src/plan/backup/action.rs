@@ -191,7 +191,7 @@ impl BackupAction {
             Self::AwaitServices { services } => format!("wait for {} to run", list(services)),
             Self::Record { volumes, .. } => format!("note that it has the real copy of {}", list(volumes)),
             Self::Retire { of } => {
-                format!("close the backups of {of} to its machine; those that were made stay")
+                format!("stop the machine of {of} from adding backups; those that were made stay")
             }
             Self::Claim => "check that its backups are open to it".to_owned(),
             Self::SetAside { volume } => {

@@ -198,7 +198,7 @@ fn what_is_not_on_record_is_said() {
     past_run.lasting = vec![("n1".into(), "make SSH host keys of its own".to_owned())];
     let told = told(&undo(&past_run, &World::new("home").manager("n1")));
     assert_eq!(told.len(), 3);
-    assert!(told[0].contains("`make SSH host keys of its own` on n1 stays"), "{told:?}");
+    assert!(told[0].contains("on n1 cannot be undone: make SSH host keys of its own"), "{told:?}");
     let told = &told[1..];
     assert!(told[0].contains("killed in the middle of `install docker.io` on n1"), "{told:?}");
     assert!(told[1].contains("2 lines of the run's journal cannot be read"), "{told:?}");

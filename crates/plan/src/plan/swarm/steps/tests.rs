@@ -261,7 +261,7 @@ fn the_user_may_vouch_for_hosts_that_cannot_be_asked() {
     assert_findings(
         "one manager for now",
         &off.problems,
-        &["n3 is a worker for now, because 2 managers tolerate no failure, like 1 | switch on n1"],
+        &["n3 is a worker for now, because 2 managers tolerate no failure, like 1 manager | switch on n1"],
     );
 
     let silent = Engine::Silent { cause: "refused".to_owned() };
@@ -360,7 +360,7 @@ fn roles_that_would_end_with_an_even_number_stay() {
     let only = |name| Choices { limit: Some(names(&[name])), ..Choices::default() };
     let limited = plan_with(&full, only("n2"));
     assert_eq!(short(&limited.steps), [""; 0]);
-    assert_findings("limit", &limited.problems, &["like 1 | change the role of n3 in the same run"]);
+    assert_findings("limit", &limited.problems, &["like 1 manager | change the role of n3 in the same run"]);
 
     full.facts_mut("n2").swarm_files.free = Some(0);
     let planned = plan(&full);
