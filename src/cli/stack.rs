@@ -2,6 +2,7 @@
 
 mod args;
 mod config;
+mod import;
 mod ls;
 mod ps;
 
@@ -23,6 +24,7 @@ pub(super) async fn run(common: &Common, command: Stack) -> Result<u8, Failure> 
         Stack::Check(arguments) => config::check(common, &arguments),
         Stack::Exec(arguments) => exec::run(common, &arguments).await,
         Stack::Restart(arguments) => rollback::restart(common, &arguments).await,
+        Stack::Import(arguments) => import::run(common, &arguments).await,
         Stack::Ls(arguments) => ls::run(common, &arguments).await,
         Stack::Ps { stack } => ps::run(common, &stack).await,
         Stack::Logs(arguments) => logs::run(common, &arguments).await,

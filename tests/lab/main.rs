@@ -31,6 +31,7 @@ mod harmless;
 mod harness;
 mod home;
 mod hooks;
+mod import;
 mod interrupted;
 mod journey;
 mod laptop;
@@ -118,6 +119,7 @@ fn main() -> ExitCode {
         audit_host::trials(),
         scan::trials(),
         hooks::trials(),
+        import::trials(),
         obstacles::trials(),
         audit_kernel::trials(),
     ];

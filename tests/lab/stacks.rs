@@ -21,7 +21,7 @@ pub(crate) fn trials() -> Vec<Test> {
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum Engine {
+pub(crate) enum Engine {
     Usual,
     Older,
     Newest,
@@ -31,7 +31,7 @@ enum Engine {
 
 /// A swarm whose engines find images of the usual names in a registry on n1. All images have one layer, which is packed
 /// once.
-fn swarm(test: &str, nodes: usize, engine: Engine, rest: &str) -> Bench {
+pub(crate) fn swarm(test: &str, nodes: usize, engine: Engine, rest: &str) -> Bench {
     let release = match engine {
         Engine::Usual => None,
         Engine::Older => Some(OLDER),
@@ -125,7 +125,7 @@ fn deployed(engine: Engine) {
     );
 }
 
-/// Files that Docker's own command deployed need no change, and the other way round.
+/// Files that Docker's own command deployed need no change, nor do the imported ones, and the other way round.
 fn same_as_docker(engine: Engine) {
     let bench = swarm("parity", 1, engine, "");
     bench.skep(&["up", "--yes"]).exits(0);
@@ -168,6 +168,12 @@ fn compare_both_ways(bench: &Bench, files: &[PathBuf]) {
     for (stack, file) in &theirs {
         bench.skep(&["stack", "diff", stack, "-c", file, "--exit-code"]).exits(0);
     }
+    let inventory = fs::read(bench.file("cluster.yml")).unwrap();
+    for (stack, _) in &theirs {
+        bench.skep(&["stack", "import", stack]).exits(0);
+        bench.skep(&["stack", "diff", stack, "--exit-code"]).exits(0);
+    }
+    fs::write(bench.file("cluster.yml"), inventory).unwrap();
     remove(&theirs);
 
     for (stack, file) in &ours {

@@ -1,5 +1,5 @@
-//! Typed views of Docker's objects. With the conversion of compose files, this is the only place that names the fields
-//! of the engine's API.
+//! Typed views of Docker's objects. With the conversion of compose files and its inverse, this is the only place that
+//! names the fields of the engine's API.
 //!
 //! A view borrows the JSON as the engine sent it: `Service(&json).spec().image()`. So a service that skep changes and
 //! sends back keeps the fields that skep does not know, and two specifications can be compared exactly. A missing field
@@ -29,7 +29,7 @@ mod volume;
 pub use container::{Container, ContainerFile, ContainerMount, Exec};
 pub use info::{ClusterInfo, Info, Membership};
 pub use json::{id, text};
-pub use labels::{IMAGE, Labels, NAMESPACE, NODE_LABEL};
+pub use labels::{IMAGE, Labels, NAMESPACE, NODE_LABEL, VERSION_OF};
 pub use node::{Node, Platform};
 pub use stored_image::StoredImage;
 #[cfg(feature = "controller")]

@@ -3,6 +3,7 @@
 use clap::Subcommand;
 
 use super::config::{Check, Config};
+use super::import::Import;
 use super::ls::Ls;
 use crate::run::stack::exec::Exec;
 use crate::run::stack::logs::Logs;
@@ -32,6 +33,11 @@ pub(in crate::cli) enum Stack {
         after_help = "Examples:\n  skep stack check -c web.yml\n  skep stack check web --json   for editors"
     )]
     Check(Check),
+    /// Write the files of a stack that already runs, and add it to the inventory; changes nothing in the swarm
+    #[command(
+        after_help = "Examples:\n  skep stack import       list what runs and is in no file\n  skep stack import web   write stacks/web/compose.yml beside the inventory"
+    )]
+    Import(Import),
     /// List the stacks: whether they run, and which images are outdated
     #[command(alias = "list")]
     Ls(Ls),

@@ -71,7 +71,7 @@ pub(crate) async fn plan_for_others(flow: &Workflow<'_>) -> Option<skep_gate::Ch
     if let Some(first) = others.first().filter(|_| !inventory.stacks.is_empty()) {
         let names = list(&Vec::from_iter(&others));
         flow.run.note(&format!(
-            "not in the inventory, but still running: {names}; `skep stack rm {first}` removes a stack"
+            "not in the inventory, but still running: {names}; `skep stack import {first}` adds a stack, and `skep stack rm {first}` removes it"
         ));
     }
     let is_other = |spec: &&Value| Spec(spec).labels().stack().is_some_and(|stack| others.contains(stack));

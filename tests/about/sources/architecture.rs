@@ -104,7 +104,7 @@ fn some_libraries_are_named_by_one_crate_only() {
 #[test]
 fn pure_crates_use_only_pure_crates_and_the_inventory() {
     // The inventory runs the commands that give secrets, so it is the one way to tokio.
-    const PURE: &str = "audit base docker event gate plan stack volumes watch";
+    const PURE: &str = "audit base docker event gate import plan stack volumes watch";
     let is_allowed = |name: &str| PURE.split(' ').chain(["agent", "inventory"]).any(|own| own == name);
     for pure in PURE.split(' ') {
         for name in dependencies(&format!("crates/{pure}/src")) {
@@ -173,7 +173,7 @@ fn fields(tokens: TokenStream, found: &mut Vec<String>) {
 
 #[test]
 fn only_the_views_and_the_conversion_name_the_fields_of_dockers_api() {
-    const OWNERS: [&str; 2] = ["crates/docker/src/", "crates/stack/src/convert"];
+    const OWNERS: [&str; 3] = ["crates/docker/src/", "crates/stack/src/convert", "crates/import/src/stack"];
     // Properties of systemd's units, and a section of the inventory's schema.
     const OTHERS: [&str; 3] = [
         r#"agent/src/resource/dropin.rs: "NeedDaemonReload""#,

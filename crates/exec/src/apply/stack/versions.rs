@@ -15,7 +15,7 @@ use base64::engine::general_purpose::STANDARD;
 use secrecy::{ExposeSecret, SecretSlice, SecretString};
 use serde_json::Value;
 use skep_agent::resource::TextChange;
-use skep_docker::{Config, ConfigKind, Service, id};
+use skep_docker::{Config, ConfigKind, Service, VERSION_OF, id};
 use skep_engine::Error;
 use skep_inventory::Diagnostic;
 use skep_stack::convert::{FileObject, Stack};
@@ -24,9 +24,6 @@ use skep_stack::plan::{Observed, Version, Versions, of_stack};
 
 use super::Manager;
 use crate::content;
-
-/// The label of later versions. Its value is the name of the first version.
-pub(super) const VERSION_OF: &str = "skep.version-of";
 
 /// The longest name that engines accept.
 const LONGEST: usize = 64;

@@ -1,0 +1,67 @@
+//! Adds a stack to the text of an inventory. Everything else stays as the user wrote it.
+
+use std::path::Path;
+
+use skep_inventory::yaml::{Dialect, documents};
+use skep_inventory::{Surroundings, read};
+
+use crate::document::scalar;
+
+/// The entry of `stacks` for a compose file, whose path is relative to the inventory's folder.
+pub fn stack_entry(name: &str, file: &str) -> String {
+    format!("{}: {{files: [{}]}}", scalar(name), scalar(file))
+}
+
+/// The text with one more stack. None unless it then means the old inventory and that stack, and nothing else.
+pub fn with_stack(path: &Path, text: &str, name: &str, file: &str) -> Option<String> {
+    let new = inserted(text, &stack_entry(name, file))?;
+    let file_of = |text: &str| Some(read(path, text, &Surroundings::of(path)).ok()?.file);
+    let mut written = file_of(&new)?;
+    let place = written.stacks.0.iter().position(|(other, _)| other.value == name)?;
+    written.stacks.0.remove(place);
+    (written == file_of(text)?).then_some(new)
+}
+
+/// In a block, the entry comes first: the end of the last entry may have comments that belong to the next key.
+fn inserted(text: &str, entry: &str) -> Option<String> {
+    let eol = if text.contains("\r\n") { "\r\n" } else { "\n" };
+    let at =
+        |place: usize, added: String| Some(format!("{}{added}{}", text.get(..place)?, text.get(place..)?));
+    let root = documents(text, Dialect::Edited).ok()?.into_iter().next()?;
+    let Some(stacks) = root.entries().iter().find(|section| section.key == "stacks") else {
+        let end = if text.ends_with('\n') { "" } else { eol };
+        return Some(format!("{text}{end}{eol}stacks:{eol}  {entry}{eol}"));
+    };
+    let (first, start) = (stacks.value.entries().first(), stacks.value.place.span.start);
+    if text.get(start..)?.starts_with('{') {
+        return at(start + 1, format!("{entry}{}", if first.is_some() { ", " } else { "" }));
+    }
+    let indent = text.get(..first?.place.span.start)?.rsplit('\n').next()?;
+    let key = stacks.place.span.start;
+    at(key + text.get(key..)?.find('\n')? + 1, format!("{indent}{entry}{eol}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stack_is_added_in_the_style_of_the_file() {
+        let (nodes, new) = ("nodes: {n1: {address: 192.168.2.1, role: manager}}", "web: {files: [w.yml]}");
+        for (before, after) in [
+            ("\n", format!("\n\nstacks:\n  {new}\n")),
+            ("", format!("\n\nstacks:\n  {new}\n")),
+            ("\r\n", format!("\r\n\r\nstacks:\r\n  {new}\r\n")),
+            ("\nstacks: {}\n", format!("\nstacks: {{{new}}}\n")),
+            ("\nstacks: {a: {files: [a]}}\n", format!("\nstacks: {{{new}, a: {{files: [a]}}}}\n")),
+            (
+                "\nstacks:\n    # mine\n    a:\n        files: [a]\n",
+                format!("\nstacks:\n    {new}\n    # mine\n    a:\n        files: [a]\n"),
+            ),
+        ] {
+            let added = with_stack("cluster.yml".as_ref(), &format!("{nodes}{before}"), "web", "w.yml");
+            assert_eq!(added, Some(format!("{nodes}{after}")), "{before:?}");
+        }
+        assert_eq!(with_stack("cluster.yml".as_ref(), &format!("{{{nodes}}}"), "web", "w.yml"), None);
+    }
+}

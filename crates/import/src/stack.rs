@@ -1,0 +1,136 @@
+//! Turns the services of a running stack into a compose file: the inverse of [`skep_stack::convert`].
+//!
+//! It starts from the form in which plans compare specifications, so no default of the engine is written.
+
+mod deploy;
+mod files;
+mod keys;
+mod mounts;
+mod networks;
+mod service;
+mod values;
+mod variables;
+
+use std::collections::BTreeMap;
+
+use skep_base::words::list;
+use skep_docker::Service;
+use skep_docker::compare::without_defaults;
+use skep_plan::cluster::Finding;
+use skep_stack::compare::{COMMIT, RESUMED};
+use skep_stack::pins;
+use skep_stack::plan::{Observed, advice, network_names, of_stack};
+
+use crate::document::Part;
+use keys::Section;
+use variables::Variables;
+
+/// The name of the compose file in the folder of a stack.
+pub const COMPOSE_FILE: &str = "compose.yml";
+
+/// The folder for a stack.
+#[derive(Default)]
+pub struct Imported {
+    /// Its files, by their paths in it.
+    pub files: BTreeMap<String, File>,
+    /// What the user should know about them.
+    pub warnings: Vec<Finding>,
+}
+
+/// A file to write.
+pub struct File {
+    /// Its content.
+    pub content: Vec<u8>,
+    /// Whether it has secrets, so that only the user may read it, and git must ignore it.
+    pub is_private: bool,
+}
+
+/// Writes the files of a stack.
+///
+/// # Errors
+/// If a compose file cannot name one of its services.
+pub fn import(stack: &str, swarm: &Observed) -> Result<Imported, Box<Finding>> {
+    let mut writer = Writer::new(stack, swarm);
+    let mut running: Vec<_> =
+        of_stack(&swarm.services, stack).map(|service| Service(service).spec()).collect();
+    running.sort_by_key(|spec| spec.name());
+    let (names, mut services) = (network_names(swarm), Vec::new());
+    for spec in running {
+        let key = writer.own_key(spec.name()).ok_or_else(|| misnamed(spec.name(), stack))?;
+        // A deployment pins the service to its volumes again, wherever they are then.
+        let untied = pins::untied(spec);
+        let usual = without_defaults(skep_docker::Spec(&untied), &names, &[COMMIT, RESUMED], str::to_owned);
+        services.push((key, writer.service(key, spec, &usual)));
+    }
+    Ok(writer.finish(Part::map(services)))
+}
+
+fn misnamed(service: &str, stack: &str) -> Finding {
+    let message =
+        format!("{service} has the label of the stack {stack}, but its name does not begin with `{stack}_`");
+    let help = format!(
+        "take it out of the stack, on a manager: `docker service update --label-rm {} {service}`",
+        skep_docker::NAMESPACE
+    );
+    advice(message, help)
+}
+
+/// Collects what the services of a stack refer to.
+struct Writer<'a> {
+    stack: &'a str,
+    swarm: &'a Observed,
+    variables: Variables,
+    networks: Section,
+    volumes: Section,
+    configs: Section,
+    secrets: Section,
+    imported: Imported,
+}
+
+impl<'a> Writer<'a> {
+    fn new(stack: &'a str, swarm: &'a Observed) -> Self {
+        let [networks, volumes, configs, secrets] = [(); 4].map(|()| Section::of(stack));
+        let (variables, imported) = Default::default();
+        Self { stack, swarm, variables, networks, volumes, configs, secrets, imported }
+    }
+
+    /// The rest of a name after the name of the stack.
+    fn own_key<'n>(&self, name: &'n str) -> Option<&'n str> {
+        name.strip_prefix(self.stack)?.strip_prefix('_').filter(|key| !key.is_empty())
+    }
+
+    fn finish(mut self, services: Part) -> Imported {
+        self.warn_of_secrets();
+        let Self { networks, volumes, configs, secrets, variables, mut imported, .. } = self;
+        let document = Part::map([
+            ("services", services),
+            ("networks", networks.without_empty(networks::DEFAULT).written()),
+            ("volumes", volumes.written()),
+            ("configs", configs.written()),
+            ("secrets", secrets.written()),
+        ]);
+        imported.add(COMPOSE_FILE, document.to_yaml().into(), false);
+        if let Some(text) = variables.file() {
+            imported.add(variables::FILE, text.into(), true);
+        }
+        let private: Vec<_> =
+            imported.files.iter().filter(|(_, file)| file.is_private).map(|(path, _)| path).collect();
+        if !private.is_empty() {
+            let verb = if private.len() == 1 { "has" } else { "have" };
+            let message = format!("{} {verb} values that look secret, so git ignores them", list(&private));
+            imported.warnings.push(advice(message, "keep a copy: the stack cannot be deployed without them"));
+            let lines: String = private.iter().map(|path| format!("/{path}\n")).collect();
+            imported.add(".gitignore", lines.into(), false);
+        }
+        imported
+    }
+}
+
+impl Imported {
+    fn add(&mut self, path: &str, content: Vec<u8>, is_private: bool) {
+        self.files.insert(path.to_owned(), File { content, is_private });
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,83 @@
+//! Moves values that look secret out of the compose file, into variables.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+use skep_agent::mask::{is_secret_name, masked, masked_arguments, masked_output};
+use skep_docker::{IMAGE, NAMESPACE};
+
+use super::values::{pairs, words};
+use crate::document::Part;
+
+/// The file with the variables. Compose reads it by itself.
+pub(super) const FILE: &str = ".env";
+
+/// Secret values, by the names of their variables.
+#[derive(Default)]
+pub(super) struct Variables(BTreeMap<String, String>);
+
+impl Variables {
+    /// A named value of a service, volume or network.
+    pub(super) fn value(&mut self, owner: &str, name: &str, value: &str) -> Part {
+        if looks_secret(name, value) { self.hide(owner, name, value) } else { Part::text(value) }
+    }
+
+    /// A mapping of texts, without the labels that a deployment adds.
+    pub(super) fn mapping(&mut self, owner: &str, map: &Value) -> Part {
+        self.mapping_without(owner, map, &[NAMESPACE, IMAGE])
+    }
+
+    pub(super) fn mapping_without(&mut self, owner: &str, map: &Value, left_out: &[&str]) -> Part {
+        let own = pairs(map).filter(|(name, _)| !left_out.contains(name));
+        Part::map(own.map(|(name, value)| (name, self.value(owner, name, value))))
+    }
+
+    /// The arguments of a command.
+    pub(super) fn arguments(&mut self, owner: &str, key: &str, command: &Value) -> Vec<Part> {
+        let arguments: Vec<_> = words(command).map(str::to_owned).collect();
+        let each = arguments.iter().zip(masked_arguments(&arguments));
+        each.map(|(word, shown)| if *word == shown { Part::text(word) } else { self.hide(owner, key, word) })
+            .collect()
+    }
+
+    fn hide(&mut self, owner: &str, name: &str, value: &str) -> Part {
+        let letter = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_uppercase() } else { '_' };
+        let start = if owner.starts_with(|c: char| c.is_ascii_digit()) { "_" } else { "" };
+        let first: String = format!("{start}{owner}_{name}").chars().map(letter).collect();
+        let mut variable = first.clone();
+        for number in 2.. {
+            if self.0.entry(variable.clone()).or_insert_with(|| value.to_owned()) == value {
+                break;
+            }
+            variable = format!("{first}_{number}");
+        }
+        // Without the file, a deployment must fail and not send an empty password.
+        Part::Template(format!("${{{variable}:?see {FILE}}}"))
+    }
+
+    /// The text of the file. None if no value looks secret.
+    pub(super) fn file(&self) -> Option<String> {
+        let lines = self.0.iter().map(|(name, value)| format!("{name}={}\n", quoted(value)));
+        (!self.0.is_empty()).then(|| lines.collect())
+    }
+}
+
+fn looks_secret(name: &str, value: &str) -> bool {
+    // Under a secret name, only a switch or a path stays. `masked` knows them, but reads no further than to a quote.
+    let word = value.replace(|c: char| !c.is_ascii_alphanumeric() && c != '/' && c != '~', "x");
+    (is_secret_name(name) && masked(&format!("secret={word}")) != format!("secret={word}"))
+        || masked_output(value) != value
+}
+
+fn quoted(value: &str) -> String {
+    if !value.contains(['\'', '\\', '\n', '\r']) {
+        return format!("'{value}'");
+    }
+    let escaped = |c: char| match c {
+        '"' | '\\' | '$' => format!("\\{c}"),
+        '\n' => "\\n".to_owned(),
+        '\r' => "\\r".to_owned(),
+        c => c.to_string(),
+    };
+    format!("\"{}\"", value.chars().map(escaped).collect::<String>())
+}

@@ -1,0 +1,64 @@
+//! Writes the folder of an imported stack in one step, and never over other files.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
+use skep_base::atomic;
+use skep_import::stack::File;
+
+use crate::run::exit;
+use crate::run::failure::Failure;
+
+/// A folder that has these files already is from a run that ended before it changed the inventory.
+pub(super) fn write(folder: &Path, files: &BTreeMap<String, File>) -> Result<(), Failure> {
+    if files.iter().all(|(path, file)| fs::read(folder.join(path)).is_ok_and(|there| there == file.content)) {
+        return Ok(());
+    }
+    create(folder, files).map_err(|error| match error.kind() {
+        io::ErrorKind::DirectoryNotEmpty | io::ErrorKind::AlreadyExists | io::ErrorKind::NotADirectory => {
+            Failure::new(exit::REFUSED, format!("{} exists, and skep overwrites no file", folder.display()))
+                .help("choose another folder with `--into FOLDER`")
+        }
+        _ => Failure::failed(format!("cannot write {}: {error}", folder.display())),
+    })
+}
+
+fn create(folder: &Path, files: &BTreeMap<String, File>) -> io::Result<()> {
+    let folder = std::path::absolute(folder)?;
+    let parent = folder.parent().unwrap_or(&folder);
+    fs::create_dir_all(parent)?;
+    let unfinished = tempfile::Builder::new().prefix(atomic::UNFINISHED).tempdir_in(parent)?;
+    // In this order, `.gitignore` is there before the first secret.
+    for is_private in [false, true] {
+        for (path, file) in files.iter().filter(|(_, file)| file.is_private == is_private) {
+            let path = unfinished.path().join(path);
+            path.parent().map_or(Ok(()), fs::create_dir_all)?;
+            atomic::write(&path, &file.content, if is_private { 0o600 } else { 0o644 })?;
+        }
+    }
+    fs::set_permissions(unfinished.path(), fs::Permissions::from_mode(0o755))?;
+    // This replaces only an empty folder.
+    fs::rename(unfinished.path(), &folder)?;
+    fs::File::open(parent)?.sync_all()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_folder_is_written_once_and_never_over_other_files() {
+        let home = tempfile::tempdir().unwrap();
+        let folder = home.path().join("stacks/web");
+        let files =
+            |text: &str| [("a/key".to_owned(), File { content: text.into(), is_private: true })].into();
+        assert!(write(&folder, &files("one")).is_ok() && write(&folder, &files("one")).is_ok());
+        assert!(write(&folder, &files("two")).is_err_and(|failure| failure.code == exit::REFUSED));
+        assert_eq!(fs::read(folder.join("a/key")).unwrap(), b"one");
+        assert_eq!(folder.join("a/key").metadata().unwrap().permissions().mode() & 0o777, 0o600);
+        assert_eq!(fs::read_dir(home.path().join("stacks")).unwrap().count(), 1);
+    }
+}
