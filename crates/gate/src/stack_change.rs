@@ -122,7 +122,7 @@ impl Subject for StackChange {
             image_needs::Need { replacing: need.candidates.clone(), ..need }
                 .add_to(&mut new_images, Spec(&work.spec));
         }
-        Forecast {
+        let mut forecast = Forecast {
             disruptions: removed.chain(planned.work.iter().map(|work| changed(work, &after))).collect(),
             arrivals: planned
                 .shown
@@ -134,9 +134,18 @@ impl Subject for StackChange {
                 .map(|service| Service(service).spec().0.clone())
                 .collect(),
             new_images,
-            members: after.nodes,
+            members: after.nodes.clone(),
             ..Forecast::default()
+        };
+        // As in an update, a renamed service is removed only when the nodes have the image of its replacement.
+        let mut needs = std::mem::take(&mut forecast.new_images);
+        for old in forecast.disruptions.iter().filter(|one| one.next.is_none() && !self.detach) {
+            if let Some(new) = forecast.replacement(old).map(Spec) {
+                let need = image_needs::Need::of(new, &after).instead_of(swarm.service(&old.service), &after);
+                need.add_to(&mut needs, new);
+            }
         }
+        Forecast { new_images: needs, ..forecast }
     }
 
     fn record(&mut self, verdict: &Verdict) {

@@ -234,7 +234,11 @@ impl Machines {
                 Fault::Power(board) => off.push(board),
                 Fault::Cable(board) => self.set_link(board, "up"),
                 Fault::Disk => self.reboot_with_the_disk(),
-                Fault::Registry => registry::configure(&self.bench, SERVER, ""),
+                Fault::Registry => {
+                    registry::configure(&self.bench, SERVER, "");
+                    // Tasks that failed for lack of their image try again by themselves, after 5 seconds.
+                    thread::sleep(std::time::Duration::from_secs(8));
+                }
                 Fault::Target => drop(self.bench.on(SERVER, "systemctl reset-failed; systemctl start ssh")),
             }
         }

@@ -93,3 +93,11 @@ fn each_command_meets_the_safeguards_that_its_steps_concern() {
             | StackLs | StackPs | StackLogs | StackExec | VolumeLs | ImageLs: Plan::default() => "";
     }
 }
+
+#[test]
+fn a_renamed_service_needs_its_image_before_the_old_one_is_removed() {
+    let home = Home::new();
+    let change = renaming(StackChange::restart(&[&home.swarm.services[0]], &home.swarm));
+    let needs = change.forecast(&home.input(), &[]).new_images;
+    assert!(needs.values().any(|need| !need.replacing.is_empty()), "{needs:?}");
+}
