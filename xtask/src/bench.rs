@@ -40,7 +40,7 @@ fn floor() -> Result<PathBuf> {
         Profile::Dev => ("dev", "debug"),
     };
     let mut cargo = cargo_build();
-    // With both packages, cargo takes the libraries that it has compiled for skep.
+    // With both packages, russh has the features that it has in skep.
     cargo.args(["--locked", "--package=floor", "--package=skep", "--bin=floor", "--profile", profile]);
     run(&mut cargo, "cargo build --package=floor")?;
     Ok(target_dir().join(folder).join("floor"))
