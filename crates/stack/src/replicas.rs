@@ -133,7 +133,9 @@ impl<'a> Replicas<'a> {
         let (task, before) = (tasks[at], tasks[..at].last().copied());
         let has_just_stopped =
             |old: Task<'_>| old.state() == "shutdown" && self.age(old).is_some_and(|age| age < NEXT_TRY);
-        let awaits_room = || before.is_some_and(has_just_stopped) || self.observed.has_stopping_tasks();
+        let lacks_port = task.error().is_some_and(|error| error.contains("port already in use"));
+        let awaits_room =
+            || (lacks_port && before.is_some_and(has_just_stopped)) || self.observed.has_stopping_tasks();
         let before = before.filter(|before| self.is_current(*before));
         Some(match () {
             () if task.is_unplaced() && !awaits_room() => (Replica::Unplaced, task),

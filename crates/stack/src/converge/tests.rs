@@ -67,9 +67,12 @@ fn health(seen: &Observed) -> (Condition, String) {
 
 #[test]
 fn a_task_that_waits_for_the_port_of_its_predecessor_has_not_failed() {
-    for (stopped_at, has_failed) in [(999, false), (900, true)] {
+    let (port, drain) = ("host-mode port already in use on 1 node", "1 node not available for new tasks");
+    for (stopped_at, why, has_failed) in [(999, port, false), (900, port, true), (999, drain, true)] {
+        let mut pending = task(1000, 1, "pending");
+        pending["Status"]["Err"] = format!("no suitable node ({why})").into();
         let stopped = with(task(stopped_at, 1, "shutdown"), "DesiredState", "shutdown");
-        let (condition, _) = health(&swarm(1, "updating", &[stopped, task(1000, 1, "pending")]));
+        let (condition, _) = health(&swarm(1, "updating", &[stopped, pending]));
         assert_eq!(condition == Condition::Failed, has_failed, "{condition:?}");
     }
 }
