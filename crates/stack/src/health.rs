@@ -11,11 +11,14 @@ use skep_plan::cluster::{AVAILABILITY_LABEL, Finding};
 
 use super::placement::eligible;
 use super::plan::{Observed, advice};
-use super::replicas::{Replica, Replicas};
+use super::replicas::{NEXT_TRY, Replica, Replicas};
 use super::tasks::cause;
 
 /// How long a task must run before it counts, unless a deploy follows `update_config.monitor`.
 pub(super) const MONITOR: Duration = Duration::from_secs(5);
+
+/// The reason of a service whose task only a restart gets a node.
+const FORGOTTEN: &str = "a node is back, but the swarm does not try to place its task again";
 
 /// What a service waits for during that time.
 pub(super) const CHECKING: &str = "checking that it keeps running";
@@ -89,6 +92,7 @@ impl ServiceHealth {
     /// The next command if it is not well.
     pub fn help(&self) -> String {
         match (self.condition, &self.stack) {
+            _ if self.reason == FORGOTTEN => format!("run `skep stack restart {}`", self.service),
             (_, None) => format!("`skep stack logs {}` may show why", self.service),
             (Condition::Stopped, Some(stack)) => {
                 format!("deploy {stack} again, or go back: `skep stack rollback {}`", self.service)
@@ -151,6 +155,9 @@ impl Replicas<'_> {
             *state == Replica::Runs && self.age(*task).is_some_and(|age| age < MONITOR)
         };
         match states.first() {
+            Some((Replica::Unplaced, task)) if self.is_forgotten(*task) => {
+                (Condition::Failed, FORGOTTEN.to_owned())
+            }
             Some((Replica::Unplaced, task)) => (
                 Condition::Failed,
                 self.lacks_network(*task).unwrap_or_else(|| cause(task.0) + &self.about_idle_nodes()),
@@ -184,6 +191,15 @@ impl Replicas<'_> {
     /// The last task that has failed since the update began.
     pub(super) fn failed_in_update(&self) -> Option<Task<'_>> {
         self.tasks.iter().copied().rfind(|task| self.has_failed(*task) && self.is_of_update(*task))
+    }
+
+    /// Whether the scheduler's last reason counts more nodes as unavailable than there are. It never tries a waiting task
+    /// again once its service has changed in a way that keeps the tasks (moby/moby#53722).
+    fn is_forgotten(&self, task: Task<'_>) -> bool {
+        let before = task.error().and_then(|error| Some(error.split_once(" not available for new tasks")?.0));
+        let counted = before.and_then(|text| text.rsplit([' ', '(']).nth(1)?.parse::<usize>().ok());
+        let idle = self.observed.nodes.iter().filter(|node| !Node(node).takes_tasks()).count();
+        counted.is_some_and(|counted| counted > idle) && self.age(task).is_some_and(|age| age >= NEXT_TRY)
     }
 
     /// Names a node that could run the service if it took tasks. Empty if another one does.

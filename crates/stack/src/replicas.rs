@@ -15,8 +15,8 @@ const SHORT_LIFE: SignedDuration = SignedDuration::from_secs(120);
 /// With such a delay before each restart, a task that ends is meant to run periodically.
 const PERIODIC: Duration = Duration::from_secs(30);
 
-/// Within this time after a task has stopped, the scheduler has tried again to place its successor.
-const NEXT_TRY: Duration = Duration::from_secs(3);
+/// Within this time after a change, the scheduler has tried again to place a task.
+pub(super) const NEXT_TRY: Duration = Duration::from_secs(3);
 
 /// What a replica does with the newest specification, and the task that shows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -78,6 +78,21 @@ fn a_task_that_waits_for_the_port_of_its_predecessor_has_not_failed() {
 }
 
 #[test]
+fn a_task_that_the_scheduler_has_forgotten_needs_a_restart() {
+    // One node is down now.
+    for (unavailable, is_forgotten) in [("1 node", false), ("2 nodes", true)] {
+        let mut pending = task(900, 1, "pending");
+        pending["Status"]["Err"] =
+            format!("no suitable node ({unavailable} not available for new tasks)").into();
+        let seen = swarm(1, "", &[pending]);
+        assert_eq!(
+            ServiceHealth::of(&seen.services[0], &seen).help().contains("stack restart"),
+            is_forgotten
+        );
+    }
+}
+
+#[test]
 fn tasks_that_stay_up_are_done() {
     let up = [task(1, 1, "running"), task(2, 2, "running")];
     for (seen, at, state) in [
