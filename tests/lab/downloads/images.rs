@@ -119,19 +119,16 @@ fn a_node_that_forbids_forwarding_pulls_by_itself(site: &Site) {
     sshd("GatewayPorts yes");
 }
 
-/// Only `df` is small. A disk of that size would need an engine of its own.
+/// A small file system hides the engine's folder for a moment. An engine on such a disk could not hold the other images.
 fn an_image_that_no_task_needs_fills_no_disk(site: &Site) {
     registry::publish(&site.bench, OUTSIDE, "idle/1", "idle");
     let service = format!("{{image: '{}/idle:1', networks: [host], deploy: {{replicas: 0}}}}", site.registry);
     let text = format!("networks: {{host: {{external: true}}}}\nservices: {{app: {service}}}\n");
     fs::write(site.bench.file("idle.yml"), text).unwrap();
-    site.bench.on(
-        "n3",
-        "printf '#!/bin/sh\\necho 104857600' >/srv/df; chmod +x /srv/df; mount --bind /srv/df /usr/bin/df",
-    );
+    site.bench.on("n3", "mount -t tmpfs -o size=100M small /var/lib/docker");
     let deploy = site.skep("stack deploy idle -c idle.yml --yes --download shared").exits(0);
     deploy.says("n3 did not get the image").says("its disk has 100 MiB free");
-    site.bench.on("n3", "umount /usr/bin/df; ! docker images | grep idle");
+    site.bench.on("n3", "umount /var/lib/docker; ! docker images | grep idle");
     site.bench.on("n2", "docker images | grep idle && docker service rm idle_app");
 }
 
