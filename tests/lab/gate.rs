@@ -105,7 +105,7 @@ fn data() {
     let drain = skep(bench, "node drain n2").exits(0).prints("waits until n2 is back");
     drain.prints("skep volume move /srv/db n1").prints("skep.anywhere");
     bench.settles_to("n2", "docker ps -q", "");
-    skep(bench, "stack rollback web --timeout 5s").prints("its tie to its data, and that stays");
+    skep(bench, "stack rollback web --timeout 5s").prints("pinned it to its data, and that stays");
     skep(bench, "status").prints("skep node activate n2");
     skep(bench, "node activate n2").exits(0);
     has_started(bench, "n2", 2);
