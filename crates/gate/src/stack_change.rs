@@ -5,13 +5,14 @@ use std::path::Path;
 use serde_json::Value;
 use skep_docker::{EditSpec, Labels, Service, Spec};
 use skep_stack::compare::compare_services;
+use skep_stack::image_needs::{self, Need, Needs};
 use skep_stack::local_files::data_of;
+use skep_stack::pins;
 use skep_stack::placement::eligible;
 use skep_stack::plan::{
     Images, Observed, Planned, ServiceAction, ServiceChange, ServicePlan, StackPlan, advice, network_names,
     of_stack,
 };
-use skep_stack::{image_needs, pins};
 
 use super::data::needs_its_files;
 use super::forecast::{Disruption, Forecast, Nodes, names, places};
@@ -87,6 +88,26 @@ impl StackChange {
         change
     }
 
+    /// What the nodes need before an update, a spread or a rename stops a task.
+    fn images_needed(
+        &self,
+        planned: &Planned,
+        forecast: &Forecast,
+        now: &Observed,
+        after: &Observed,
+    ) -> Needs {
+        let mut needs = image_needs::needs(planned, after, &self.images, self.detach);
+        for spec in planned.work.iter().filter(|_| self.spreads).map(|work| Spec(&work.spec)) {
+            Need::of(spec, after).anywhere(after).add_to(&mut needs, spec);
+        }
+        for old in forecast.disruptions.iter().filter(|one| one.next.is_none() && !self.detach) {
+            if let Some(new) = forecast.replacement(old).map(Spec) {
+                Need::of(new, after).instead_of(now.service(&old.service), after).add_to(&mut needs, new);
+            }
+        }
+        needs
+    }
+
     pub(crate) fn remove_first(&mut self, stack: &str, swarm: &Observed) {
         let line = |service| {
             let name = Service(service).name().to_owned();
@@ -115,14 +136,7 @@ impl Subject for StackChange {
             let one = Disruption::of(Service(service), swarm);
             Disruption { next: None, stops_on: one.runs_on.clone(), ends_on: Nodes::new(), ..one }
         });
-        let mut new_images = image_needs::needs(&planned, &after, &self.images, self.detach);
-        for work in planned.work.iter().filter(|_| self.spreads) {
-            let need =
-                image_needs::Need::of(Spec(&work.spec), &after).instead_of(work.running.as_ref(), &after);
-            image_needs::Need { replacing: need.candidates.clone(), ..need }
-                .add_to(&mut new_images, Spec(&work.spec));
-        }
-        let mut forecast = Forecast {
+        let forecast = Forecast {
             disruptions: removed.chain(planned.work.iter().map(|work| changed(work, &after))).collect(),
             arrivals: planned
                 .shown
@@ -133,19 +147,10 @@ impl Subject for StackChange {
             orphans: with_fate(ServiceAction::Left)
                 .map(|service| Service(service).spec().0.clone())
                 .collect(),
-            new_images,
             members: after.nodes.clone(),
             ..Forecast::default()
         };
-        // As in an update, a renamed service is removed only when the nodes have the image of its replacement.
-        let mut needs = std::mem::take(&mut forecast.new_images);
-        for old in forecast.disruptions.iter().filter(|one| one.next.is_none() && !self.detach) {
-            if let Some(new) = forecast.replacement(old).map(Spec) {
-                let need = image_needs::Need::of(new, &after).instead_of(swarm.service(&old.service), &after);
-                need.add_to(&mut needs, new);
-            }
-        }
-        Forecast { new_images: needs, ..forecast }
+        Forecast { new_images: self.images_needed(&planned, &forecast, swarm, &after), ..forecast }
     }
 
     fn record(&mut self, verdict: &Verdict) {

@@ -17,7 +17,7 @@ use super::tasks::cause;
 /// How long a task must run before it counts, unless a deploy follows `update_config.monitor`.
 pub(super) const MONITOR: Duration = Duration::from_secs(5);
 
-/// The reason of a service whose task only a restart gets a node.
+/// A part of the reason if only a restart gets the task a node. `ServiceHealth` is public, so it has no field for this.
 const FORGOTTEN: &str = "a node is back, but the swarm does not try to place its task again";
 
 /// What a service waits for during that time.
@@ -92,7 +92,7 @@ impl ServiceHealth {
     /// The next command if it is not well.
     pub fn help(&self) -> String {
         match (self.condition, &self.stack) {
-            _ if self.reason == FORGOTTEN => format!("run `skep stack restart {}`", self.service),
+            _ if self.reason.contains(FORGOTTEN) => format!("run `skep stack restart {}`", self.service),
             (_, None) => format!("`skep stack logs {}` may show why", self.service),
             (Condition::Stopped, Some(stack)) => {
                 format!("deploy {stack} again, or go back: `skep stack rollback {}`", self.service)

@@ -56,15 +56,25 @@ impl Need {
     /// The need if new tasks take the place of those of `running`, or are the first ones.
     #[must_use]
     pub fn instead_of(mut self, running: Option<&Value>, observed: &Observed) -> Self {
-        let drained = names(observed.nodes.iter().filter(|node| Node(node).is_drained()));
         let (active, used) =
-            (&self.allowed - &drained, running.map(|it| nodes_of(Service(it), observed)).unwrap_or_default());
+            (self.active(observed), running.map(|it| nodes_of(Service(it), observed)).unwrap_or_default());
         if !used.is_empty() {
             let staying = &used & &active;
             self.replacing = if staying.is_empty() { active.clone() } else { staying };
             self.candidates.clone_from(&active);
         }
         Self { allowed: if self.only_from_skep { self.allowed } else { active }, starts: true, ..self }
+    }
+
+    /// The need if the tasks may go to any node that takes tasks, whether they have started yet or not.
+    #[must_use]
+    pub fn anywhere(self, observed: &Observed) -> Self {
+        let active = self.active(observed);
+        Self { replacing: active.clone(), candidates: active, ..self.instead_of(None, observed) }
+    }
+
+    fn active(&self, observed: &Observed) -> BTreeSet<NodeName> {
+        &self.allowed - &names(observed.nodes.iter().filter(|node| Node(node).is_drained()))
     }
 
     /// Adds it to those of other services.

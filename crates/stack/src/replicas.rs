@@ -18,6 +18,11 @@ const PERIODIC: Duration = Duration::from_secs(30);
 /// Within this time after a change, the scheduler has tried again to place a task.
 pub(super) const NEXT_TRY: Duration = Duration::from_secs(3);
 
+const NO_PORT: &str = "port already in use";
+
+/// The scheduler's reasons that end when another task stops.
+const NO_ROOM: [&str; 3] = [NO_PORT, "insufficient resources", "max replicas per node"];
+
 /// What a replica does with the newest specification, and the task that shows it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Replica {
@@ -133,9 +138,11 @@ impl<'a> Replicas<'a> {
         let (task, before) = (tasks[at], tasks[..at].last().copied());
         let has_just_stopped =
             |old: Task<'_>| old.state() == "shutdown" && self.age(old).is_some_and(|age| age < NEXT_TRY);
-        let lacks_port = task.error().is_some_and(|error| error.contains("port already in use"));
-        let awaits_room =
-            || (lacks_port && before.is_some_and(has_just_stopped)) || self.observed.has_stopping_tasks();
+        let says = |words| task.error().is_some_and(|error| error.contains(words));
+        let awaits_room = || {
+            (says(NO_PORT) && before.is_some_and(has_just_stopped))
+                || (NO_ROOM.into_iter().any(says) && self.observed.has_stopping_tasks())
+        };
         let before = before.filter(|before| self.is_current(*before));
         Some(match () {
             () if task.is_unplaced() && !awaits_room() => (Replica::Unplaced, task),

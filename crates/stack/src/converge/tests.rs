@@ -78,6 +78,19 @@ fn a_task_that_waits_for_the_port_of_its_predecessor_has_not_failed() {
 }
 
 #[test]
+fn a_stopping_task_excuses_only_a_lack_of_room() {
+    for (why, has_failed) in
+        [("insufficient resources on 1 node", false), ("1 node not available for new tasks", true)]
+    {
+        let mut pending = task(1000, 1, "pending");
+        pending["Status"]["Err"] = format!("no suitable node ({why})").into();
+        let stopping = with(task(900, 1, "running"), "DesiredState", "shutdown");
+        let (condition, _) = health(&swarm(1, "", &[stopping, pending]));
+        assert_eq!(condition == Condition::Failed, has_failed, "{condition:?}");
+    }
+}
+
+#[test]
 fn a_task_that_the_scheduler_has_forgotten_needs_a_restart() {
     // One node is down now.
     for (unavailable, is_forgotten) in [("1 node", false), ("2 nodes", true)] {
@@ -85,10 +98,10 @@ fn a_task_that_the_scheduler_has_forgotten_needs_a_restart() {
         pending["Status"]["Err"] =
             format!("no suitable node ({unavailable} not available for new tasks)").into();
         let seen = swarm(1, "", &[pending]);
-        assert_eq!(
-            ServiceHealth::of(&seen.services[0], &seen).help().contains("stack restart"),
-            is_forgotten
-        );
+        let mut health = ServiceHealth::of(&seen.services[0], &seen);
+        assert_eq!(health.help().contains("stack restart"), is_forgotten);
+        health.reason += "; n3 went down";
+        assert_eq!(health.help().contains("stack restart"), is_forgotten);
     }
 }
 
