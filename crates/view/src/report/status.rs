@@ -90,7 +90,8 @@ impl Status {
         }
     }
 
-    /// One error for each member that is down and does not answer: with the cause, and with what the swarm risks.
+    /// One error for each member that is down and does not answer: with the cause, and with what the swarm risks. A failed
+    /// commit comes last, because trying it again does not help while the swarm has other errors.
     pub fn by_cause(mut self, look: &Look) -> Self {
         let mut take = |kind: ProblemKind, subject: Subject| {
             let problem = look.problems.iter().find(|it| it.kind == kind && it.subject == subject)?;
@@ -107,7 +108,9 @@ impl Status {
             let help = fault.help.clone().unwrap_or_else(|| down.help());
             merged.push(Finding::of(node, Vec::from_iter(lines).join("\n"), help));
         }
+        let commit = take(ProblemKind::DeployFailed, Subject::Swarm);
         self.findings.splice(..0, merged);
+        self.findings.extend(commit);
         self
     }
 }

@@ -221,7 +221,9 @@ fn a_dead_manager_is_one_error_with_its_cause_and_the_risk() {
     let down = finding(&["n3"], "n3 is down, not ready", "check that n3 is on");
     let risk = finding(&[], "the swarm stops if another manager fails", "bring it back");
     let other = finding(&["n3"], "web_db waits for n3", "switch it on");
+    let commit = finding(&[], "the commit has failed", "try again");
     let problems = [
+        (ProblemKind::DeployFailed, Subject::Swarm, commit.clone()),
         (ProblemKind::NodeDown, Subject::Node("n3".into()), down.clone()),
         (ProblemKind::NoSpareManager, Subject::Swarm, risk.clone()),
     ];
@@ -236,7 +238,8 @@ fn a_dead_manager_is_one_error_with_its_cause_and_the_risk() {
     };
     let unreachable = BTreeMap::from([("n3".into(), no_route())]);
     let status =
-        Status { unreachable, findings: vec![risk, down, other.clone()], ..troubled() }.by_cause(&look);
+        Status { unreachable, findings: vec![risk, down, commit.clone(), other.clone()], ..troubled() }
+            .by_cause(&look);
     let message = format!("n3 is down, not ready\n{}\nthe swarm stops if another manager fails", no_route());
-    assert_eq!(status.findings, [finding(&["n3"], &message, &no_route().help.unwrap()), other]);
+    assert_eq!(status.findings, [finding(&["n3"], &message, &no_route().help.unwrap()), other, commit]);
 }
