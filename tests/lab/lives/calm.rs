@@ -32,6 +32,11 @@ impl Home<'_> {
                     tasks.for_each(|task| self.log(&format!("{task:?}")));
                 }
                 self.stuck = pending;
+                let is_down = |host| view.member(host).is_some_and(|member| member.is_down);
+                let given_up = view
+                    .containers()
+                    .filter(|(host, it)| is_down(host) && !it.task.is_empty() && !view.wants(it));
+                self.cut_off = given_up.map(|(_, container)| container.id.clone()).collect();
                 self.check_writers(&view);
                 return view;
             }
