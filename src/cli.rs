@@ -92,7 +92,7 @@ async fn run(arguments: Arguments) -> Result<u8, Failure> {
     let Arguments { common, command } = arguments;
     log::begin(common.logs())?;
     match command {
-        Command::Init(command) => init::run(&common, &command),
+        Command::Init(command) => init::run(&common, &command).await,
         Command::Plan(command) => plan::run(&common, command).await,
         Command::Up(command) => up::run(&common, command).await,
         Command::Audit(command) => audit::run(&common, &command).await,

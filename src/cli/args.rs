@@ -34,7 +34,9 @@ pub(super) struct Arguments {
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Write an inventory for these hosts
-    #[command(after_help = "Example:\n  skep init pi@192.168.2.1 192.168.2.2 192.168.2.3")]
+    #[command(
+        after_help = "Examples:\n  skep init pi@192.168.2.1 192.168.2.2 192.168.2.3\n  skep init --from pi@192.168.2.1   a swarm or a Docker host that runs"
+    )]
     Init(init::Init),
     /// Show what `up` would change; changes nothing
     #[command(

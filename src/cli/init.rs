@@ -5,28 +5,37 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use skep_exec::fleet::first_login::password::ARMBIAN;
+use skep_import::swarm::Written;
 use skep_inventory::{HostArg, scaffold, schema, write_atomically};
+use skep_plan::cluster::Finding;
 use skep_plan::cluster::open_hosts::FIRST_LOGIN;
+use skep_view::report::{Level, finding};
 
-use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
+use crate::run::{exit, running_hosts};
 
 #[derive(Debug, Args)]
 pub(super) struct Init {
     /// The hosts, each as [USER@]HOST[:PORT]; hosts without a user get the user of the first one
-    #[arg(required = true, value_name = "HOST")]
+    #[arg(required_unless_present = "from", value_name = "HOST")]
     pub(super) hosts: Vec<HostArg>,
+    /// Read the inventory from a host that runs Docker, and from the other members of its swarm
+    #[arg(long, value_name = "HOST", conflicts_with = "hosts")]
+    pub(super) from: Option<HostArg>,
     /// Overwrite an existing inventory
     #[arg(long)]
     pub(super) force: bool,
 }
 
-pub(super) fn run(common: &Common, arguments: &Init) -> Result<u8, Failure> {
+pub(super) async fn run(common: &Common, arguments: &Init) -> Result<u8, Failure> {
     let path = &common.inventory;
     if path.exists() && !arguments.force {
         return Err(Failure::new(exit::USAGE, format!("{} already exists", path.display()))
             .help("add a node with `skep node add HOST`, or replace the file with `--force`"));
+    }
+    if let Some(host) = &arguments.from {
+        return Box::pin(from_running(common, host)).await;
     }
     let text = scaffold::scaffold(&swarm_name(), &arguments.hosts)
         .map_err(|error| Failure::new(exit::USAGE, error))?;
@@ -38,6 +47,26 @@ pub(super) fn run(common: &Common, arguments: &Init) -> Result<u8, Failure> {
          without a terminal, add `{FIRST_LOGIN}` to `defaults`"
     ));
     printer.note("check the inventory, then run `skep plan`");
+    Ok(exit::OK)
+}
+
+async fn from_running(common: &Common, host: &HostArg) -> Result<u8, Failure> {
+    let (path, printer) = (&common.inventory, common.printer());
+    let Written { text, left_out, adopt } = running_hosts::write_down(common, host, &swarm_name()).await?;
+    let schema_path = write(path, &text)?;
+    for one in left_out {
+        let one = Finding { message: format!("left out: {}", one.message), ..one };
+        printer.note(&finding(Level::Warning, &one, printer.stderr()));
+    }
+    printer.note(&format!(
+        "wrote {} and {}; nothing has changed on the hosts",
+        path.display(),
+        schema_path.display()
+    ));
+    let adopt = adopt.map(|id| format!(" --adopt {id}")).unwrap_or_default();
+    printer.note(&format!(
+        "check the inventory, then run `skep up{adopt}`, which shows its plan first, and `skep stack import`"
+    ));
     Ok(exit::OK)
 }
 

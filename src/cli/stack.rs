@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::stack::options::Deploy;
-use crate::run::stack::{deploy, exec, logs, remove, rollback, spread, volumes};
+use crate::run::stack::{deploy, exec, logs, remove, rollback, spread, switch, volumes};
 
 pub(super) async fn run(common: &Common, command: Stack) -> Result<u8, Failure> {
     match command {
@@ -25,6 +25,7 @@ pub(super) async fn run(common: &Common, command: Stack) -> Result<u8, Failure> 
         Stack::Exec(arguments) => exec::run(common, &arguments).await,
         Stack::Restart(arguments) => rollback::restart(common, &arguments).await,
         Stack::Import(arguments) => import::run(common, &arguments).await,
+        Stack::SwitchBack { stack } => Box::pin(switch::back(common, &stack)).await,
         Stack::Ls(arguments) => ls::run(common, &arguments).await,
         Stack::Ps { stack } => ps::run(common, &stack).await,
         Stack::Logs(arguments) => logs::run(common, &arguments).await,

@@ -24,7 +24,7 @@ use skep_stack::image_store::Stored;
 use crate::run::workflow::Workflow;
 
 /// Asks the engines of these nodes at once.
-async fn ask_engines<T>(
+pub(crate) async fn ask_engines<T>(
     flow: &Workflow<'_>,
     which: impl Fn(&NodeName) -> bool,
     ask: impl AsyncFn(&HostSession, &Api) -> Result<T, skep_engine::Error>,

@@ -71,7 +71,7 @@ fn complete(common: &Common, mut inventory: Inventory) -> Result<Inventory, Fail
 }
 
 /// Fails with the message of `unknown` if the inventory lacks one of these nodes.
-pub(super) fn known_nodes(
+pub(crate) fn known_nodes(
     inventory: &Inventory,
     names: &[NodeName],
     unknown: fn(&NodeName) -> String,

@@ -1,5 +1,6 @@
 //! Deploys stacks: reads their files, compares, asks, deploys, waits.
 
+pub(crate) mod containers;
 pub(crate) mod deploy;
 pub(crate) mod exec;
 mod folders;
@@ -11,6 +12,7 @@ pub(crate) mod merged_logs;
 mod new_folder;
 pub(crate) mod options;
 pub(crate) mod outdated;
+mod own_files;
 pub(super) mod plugins;
 pub(crate) mod project;
 pub(crate) mod remove;
@@ -18,6 +20,7 @@ pub(crate) mod rollback;
 mod select;
 pub(crate) mod served;
 pub(crate) mod spread;
+pub(crate) mod switch;
 pub(crate) mod volumes;
 mod wanted;
 

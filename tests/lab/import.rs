@@ -1,13 +1,22 @@
-//! `skep stack import`, of what Docker's own command has deployed.
+//! `skep stack import`, of what Docker's own commands have started.
+
+mod containers;
+mod postgres;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
 use super::stacks::{Engine, swarm};
-use super::support::Test;
+use super::support::{NEWEST, OLDER, Test};
 
 pub(crate) fn trials() -> Vec<Test> {
-    vec![("an_imported_stack_keeps_its_tasks", keeps_its_tasks)]
+    vec![
+        ("an_imported_stack_keeps_its_tasks", keeps_its_tasks),
+        ("a_swarm_made_by_hand_and_its_containers_are_taken_in", || containers::run(None)),
+        ("containers_of_engine_20_are_taken_in", || containers::run(Some(OLDER))),
+        ("containers_of_the_newest_engine_are_taken_in", || containers::run(Some(NEWEST))),
+        ("postgres_of_compose_loses_no_row_in_any_switch", postgres::run),
+    ]
 }
 
 const DEPLOY: &str = r#"set -e; cd /root; echo 'cost: $5' >page; echo simsim >key

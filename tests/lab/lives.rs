@@ -9,6 +9,7 @@ mod edits;
 mod faults;
 mod files;
 mod home;
+mod import;
 mod judge;
 mod kinds;
 mod life;

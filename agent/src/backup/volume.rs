@@ -115,9 +115,7 @@ impl Volume {
         let name = volume.name().to_owned();
         let kind = match () {
             () if !volume.is_plain() => VolumeKind::Elsewhere,
-            () if name.len() == 64 && name.bytes().all(|byte| byte.is_ascii_hexdigit()) => {
-                VolumeKind::Anonymous
-            }
+            () if skep_docker::is_anonymous(&name) => VolumeKind::Anonymous,
             () if name.ends_with(STAGED) || name.contains(REPLACED) => VolumeKind::SetAside,
             () => VolumeKind::Local,
         };

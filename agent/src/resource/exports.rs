@@ -152,6 +152,16 @@ impl Kind for Exports {
     }
 }
 
+impl Observed {
+    /// Whether another file has this entry, with the same effect. skep's own file leaves it out then.
+    pub fn has_elsewhere(&self, entry: &ExportEntry) -> bool {
+        let mut others = self.other.iter().map(|other| &other.entry);
+        let first = others
+            .find(|other| other.path == entry.path && served::same_client(&other.client, &entry.client));
+        first.is_some_and(|other| options::effective(&other.options) == options::effective(&entry.options))
+    }
+}
+
 /// The entries of a text. Flaws are ignored.
 fn written(text: &str) -> Vec<ExportEntry> {
     parse(text).entries.into_iter().map(|(_, entry)| entry).collect()

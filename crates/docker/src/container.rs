@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::Labels;
-use crate::json::{items, text};
+use crate::json::{items, text, texts};
 use crate::labels::SERVICE;
 
 view! {
@@ -22,9 +22,20 @@ impl<'a> Container<'a> {
         text(&self.0["Id"])
     }
 
+    /// Its own name. Links of other containers give it more names, with a slash in them.
+    pub fn name(self) -> &'a str {
+        let mut names = texts(&self.0["Names"]).map(|name| name.trim_start_matches('/'));
+        names.find(|name| !name.contains('/')).unwrap_or_default()
+    }
+
     /// Its service. None if it is not a task.
     pub fn service(self) -> Option<&'a str> {
         Labels::of(self.0).get(SERVICE)
+    }
+
+    /// Whether its health check has yet to give its first result.
+    pub fn awaits_health(self) -> bool {
+        text(&self.0["Status"]).ends_with("(health: starting)")
     }
 
     /// The name of its image.

@@ -19,6 +19,9 @@ pub const NODE_LABEL: &str = "skep.node";
 /// The label of a container with the name of its service.
 pub(crate) const SERVICE: &str = "com.docker.swarm.service.name";
 
+/// The label of a container with the name of its Compose project.
+pub const COMPOSE_PROJECT: &str = "com.docker.compose.project";
+
 view! {
     /// Labels.
     Labels

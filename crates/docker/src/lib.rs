@@ -29,9 +29,9 @@ mod volume;
 pub use container::{Container, ContainerFile, ContainerMount, Exec};
 pub use info::{ClusterInfo, Info, Membership};
 pub use json::{id, text};
-pub use labels::{IMAGE, Labels, NAMESPACE, NODE_LABEL, VERSION_OF};
+pub use labels::{COMPOSE_PROJECT, IMAGE, Labels, NAMESPACE, NODE_LABEL, VERSION_OF};
 pub use node::{Node, Platform};
 pub use stored_image::StoredImage;
 #[cfg(feature = "controller")]
 pub use swarm::*;
-pub use volume::{Volume, VolumeFile, VolumeOptions};
+pub use volume::{Volume, VolumeFile, VolumeOptions, is_anonymous};

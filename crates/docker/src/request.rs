@@ -41,3 +41,9 @@ pub fn config_of_labels(name: &str, labels: &Value) -> Value {
 pub fn unlock(key: &str) -> Value {
     json!({ "UnlockKey": key })
 }
+
+/// Changes the restart policy of a container, such as `no` or `on-failure:3`.
+pub fn restart_policy(policy: &str) -> Value {
+    let (name, tries) = policy.split_once(':').unwrap_or((policy, "0"));
+    json!({ "RestartPolicy": { "Name": name, "MaximumRetryCount": tries.parse::<u32>().unwrap_or_default() } })
+}

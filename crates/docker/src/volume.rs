@@ -97,3 +97,8 @@ impl<'a> VolumeFile<'a> {
         text(&self.0["MountDevice"])
     }
 }
+
+/// Whether an engine has chosen this name for a volume.
+pub fn is_anonymous(name: &str) -> bool {
+    name.len() == 64 && name.bytes().all(|byte| byte.is_ascii_hexdigit())
+}

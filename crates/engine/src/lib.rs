@@ -6,6 +6,7 @@
 #![cfg_attr(not(test), warn(unused_crate_dependencies))]
 
 mod api;
+mod containers;
 mod convert;
 mod depart;
 mod drain;

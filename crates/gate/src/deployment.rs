@@ -24,6 +24,7 @@ use skep_volumes::ties::{self, Ties};
 use skep_volumes::{Catalog, folders, help_for_waiting, renames, rules};
 
 use crate::StackChange;
+use crate::switch::{self, Engines};
 
 /// What follows the comparison, in this order. The swarm that a pass gets has the new labels of volumes.
 const PASSES: &[fn(&Deployment<'_>, &Observed, &mut Planned)] = &[
@@ -64,6 +65,8 @@ pub struct DeploymentFacts {
     pub ties: Ties,
     /// The paths, ports and plugins of the nodes.
     pub hosts: BTreeMap<NodeName, HostAnswer>,
+    /// The containers of the nodes, if services replace some.
+    pub engines: Engines,
     /// Their data disks.
     pub disks: Vec<(NodeName, DataDisk)>,
     /// The rights that the missing plugins want, or why they are not known.
@@ -94,6 +97,8 @@ impl Deployment<'_> {
         };
         predecessors.iter().for_each(|earlier| change.remove_first(earlier, self.swarm));
         PASSES.iter().for_each(|pass| pass(self, &swarm, &mut change.planned));
+        change.switch = switch::Input { stack, swarm: &swarm, engines: &facts.engines }
+            .forth(&options, &mut change.planned);
         change
     }
 

@@ -15,6 +15,7 @@ mod host_plan;
 mod image;
 mod place;
 mod stack_change;
+pub mod switch;
 #[cfg(test)]
 mod tests;
 mod writer;

@@ -7,15 +7,16 @@ use skep_docker::{EditSpec, Labels, Service, Spec};
 use skep_stack::compare::compare_services;
 use skep_stack::image_needs::{self, Need, Needs};
 use skep_stack::local_files::data_of;
-use skep_stack::pins;
 use skep_stack::placement::eligible;
 use skep_stack::plan::{
     Images, Observed, Planned, ServiceAction, ServiceChange, ServicePlan, StackPlan, advice, network_names,
     of_stack,
 };
+use skep_stack::{pins, replaces};
 
 use super::data::needs_its_files;
 use super::forecast::{Disruption, Forecast, Nodes, names, places};
+use super::switch::Switch;
 use super::{GateInput, Subject, Tie, Verdict};
 
 /// A plan of services.
@@ -31,6 +32,8 @@ pub struct StackChange {
     pub detach: bool,
     /// Whether the tasks are meant to go to other nodes.
     pub spreads: bool,
+    /// The containers that new services replace.
+    pub switch: Switch,
 }
 
 impl StackChange {
@@ -88,7 +91,7 @@ impl StackChange {
         change
     }
 
-    /// What the nodes need before an update, a spread or a rename stops a task.
+    /// What the nodes need before an update, a spread, a rename or a switch stops anything.
     fn images_needed(
         &self,
         planned: &Planned,
@@ -97,7 +100,12 @@ impl StackChange {
         after: &Observed,
     ) -> Needs {
         let mut needs = image_needs::needs(planned, after, &self.images, self.detach);
-        for spec in planned.work.iter().filter(|_| self.spreads).map(|work| Spec(&work.spec)) {
+        let switches = |spec: &Spec<'_>| {
+            !self.switch.containers.is_empty() && !spec.is_off() && replaces::of(*spec).next().is_some()
+        };
+        for spec in
+            planned.work.iter().map(|work| Spec(&work.spec)).filter(|spec| self.spreads || switches(spec))
+        {
             Need::of(spec, after).anywhere(after).add_to(&mut needs, spec);
         }
         for old in forecast.disruptions.iter().filter(|one| one.next.is_none() && !self.detach) {

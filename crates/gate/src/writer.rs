@@ -57,7 +57,7 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
 }
 
 /// Volumes on a server count too: two writers destroy a database there as well.
-fn written(spec: Spec<'_>) -> BTreeSet<String> {
+pub(super) fn written(spec: Spec<'_>) -> BTreeSet<String> {
     let mounts = spec.mounts().filter(|mount| mount.is_writable());
     mounts
         .filter_map(|mount| mount.path_of_node().map_or(mount.source().map(str::to_owned), folder_name))

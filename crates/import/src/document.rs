@@ -54,6 +54,28 @@ impl Part {
         if self.is_present() { self } else { Self::Null }
     }
 
+    /// The value of a key of a mapping.
+    pub(crate) fn get(&self, key: &str) -> Self {
+        let Self::Map(entries) = self else { return Self::Absent };
+        entries.iter().find(|(own, _)| own == key).map(|(_, part)| part.clone()).unwrap_or_default()
+    }
+
+    /// The mapping with more keys before its last one.
+    pub(crate) fn with<const N: usize>(self, more: [(&str, Self); N]) -> Self {
+        let Self::Map(mut entries) = self else { return Self::map(more) };
+        let last = entries.pop();
+        Self::map(entries.into_iter().chain(more.map(|(key, part)| (key.to_owned(), part))).chain(last))
+    }
+
+    /// In a later file, this takes the place of the earlier value instead of being merged with it.
+    pub(crate) fn overriding(&self) -> Self {
+        Self::Plain(if self.is_present() {
+            format!("!override {}", self.line())
+        } else {
+            "!reset null".to_owned()
+        })
+    }
+
     /// The text of a file. An empty line parts the sections, and the services.
     pub(crate) fn to_yaml(&self) -> String {
         let mut text = String::new();
@@ -83,7 +105,7 @@ impl Part {
     }
 
     /// The value on one line.
-    fn line(&self) -> String {
+    pub(crate) fn line(&self) -> String {
         // Older readers refuse a colon between brackets.
         let inner = |part: &Self| match part {
             Self::Template(text) if text.contains(':') => quoted(text),

@@ -5,16 +5,22 @@ use std::path::Path;
 use skep_inventory::yaml::{Dialect, documents};
 use skep_inventory::{Surroundings, read};
 
-use crate::document::scalar;
+use crate::document::{Part, scalar};
+use crate::stack::Imported;
 
-/// The entry of `stacks` for a compose file, whose path is relative to the inventory's folder.
-pub fn stack_entry(name: &str, file: &str) -> String {
-    format!("{}: {{files: [{}]}}", scalar(name), scalar(file))
+/// The entry of `stacks` for the files in a folder, whose path is relative to the inventory's folder.
+pub fn stack_entry(name: &str, folder: &Path, imported: &Imported) -> String {
+    let paths = |files: &[String]| {
+        Part::list(files.iter().map(|file| Part::Template(folder.join(file).to_string_lossy().into_owned())))
+    };
+    let entry =
+        Part::map([("files", paths(&imported.compose_files)), ("env_files", paths(&imported.env_files))]);
+    format!("{}: {}", scalar(name), entry.line())
 }
 
 /// The text with one more stack. None unless it then means the old inventory and that stack, and nothing else.
-pub fn with_stack(path: &Path, text: &str, name: &str, file: &str) -> Option<String> {
-    let new = inserted(text, &stack_entry(name, file))?;
+pub fn with_stack(path: &Path, text: &str, name: &str, entry: &str) -> Option<String> {
+    let new = inserted(text, entry)?;
     let file_of = |text: &str| Some(read(path, text, &Surroundings::of(path)).ok()?.file);
     let mut written = file_of(&new)?;
     let place = written.stacks.0.iter().position(|(other, _)| other.value == name)?;
@@ -59,9 +65,9 @@ mod tests {
                 format!("\nstacks:\n    {new}\n    # mine\n    a:\n        files: [a]\n"),
             ),
         ] {
-            let added = with_stack("cluster.yml".as_ref(), &format!("{nodes}{before}"), "web", "w.yml");
+            let added = with_stack("cluster.yml".as_ref(), &format!("{nodes}{before}"), "web", new);
             assert_eq!(added, Some(format!("{nodes}{after}")), "{before:?}");
         }
-        assert_eq!(with_stack("cluster.yml".as_ref(), &format!("{{{nodes}}}"), "web", "w.yml"), None);
+        assert_eq!(with_stack("cluster.yml".as_ref(), &format!("{{{nodes}}}"), "web", new), None);
     }
 }

@@ -5,3 +5,4 @@
 mod document;
 pub mod inventory;
 pub mod stack;
+pub mod swarm;

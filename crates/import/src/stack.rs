@@ -2,11 +2,16 @@
 //!
 //! It starts from the form in which plans compare specifications, so no default of the engine is written.
 
+mod container;
 mod deploy;
 mod files;
 mod keys;
 mod mounts;
 mod networks;
+mod obstacles;
+pub mod own_files;
+pub mod project;
+mod project_networks;
 mod service;
 mod values;
 mod variables;
@@ -33,6 +38,10 @@ pub const COMPOSE_FILE: &str = "compose.yml";
 pub struct Imported {
     /// Its files, by their paths in it.
     pub files: BTreeMap<String, File>,
+    /// The compose files among them, in their order.
+    pub compose_files: Vec<String>,
+    /// The files with variables, unless that is `.env`.
+    pub env_files: Vec<String>,
     /// What the user should know about them.
     pub warnings: Vec<Finding>,
 }
@@ -62,7 +71,7 @@ pub fn import(stack: &str, swarm: &Observed) -> Result<Imported, Box<Finding>> {
         let usual = without_defaults(skep_docker::Spec(&untied), &names, &[COMMIT, RESUMED], str::to_owned);
         services.push((key, writer.service(key, spec, &usual)));
     }
-    Ok(writer.finish(Part::map(services)))
+    Ok(writer.finish(Part::map(services), Part::Absent))
 }
 
 fn misnamed(service: &str, stack: &str) -> Finding {
@@ -99,36 +108,47 @@ impl<'a> Writer<'a> {
         name.strip_prefix(self.stack)?.strip_prefix('_').filter(|key| !key.is_empty())
     }
 
-    fn finish(mut self, services: Part) -> Imported {
+    /// `networks` are those of containers. Services have declared theirs already.
+    fn finish(mut self, services: Part, networks: Part) -> Imported {
         self.warn_of_secrets();
-        let Self { networks, volumes, configs, secrets, variables, mut imported, .. } = self;
+        let Self { volumes, configs, secrets, variables, mut imported, .. } = self;
+        let networks = if networks.is_present() {
+            networks
+        } else {
+            self.networks.without_empty(networks::DEFAULT).written()
+        };
         let document = Part::map([
             ("services", services),
-            ("networks", networks.without_empty(networks::DEFAULT).written()),
+            ("networks", networks),
             ("volumes", volumes.written()),
             ("configs", configs.written()),
             ("secrets", secrets.written()),
         ]);
         imported.add(COMPOSE_FILE, document.to_yaml().into(), false);
+        imported.compose_files.push(COMPOSE_FILE.to_owned());
         if let Some(text) = variables.file() {
             imported.add(variables::FILE, text.into(), true);
         }
-        let private: Vec<_> =
-            imported.files.iter().filter(|(_, file)| file.is_private).map(|(path, _)| path).collect();
-        if !private.is_empty() {
-            let verb = if private.len() == 1 { "has" } else { "have" };
-            let message = format!("{} {verb} values that look secret, so git ignores them", list(&private));
-            imported.warnings.push(advice(message, "keep a copy: the stack cannot be deployed without them"));
-            let lines: String = private.iter().map(|path| format!("/{path}\n")).collect();
-            imported.add(".gitignore", lines.into(), false);
-        }
-        imported
+        imported.with_ignore_file()
     }
 }
 
 impl Imported {
     fn add(&mut self, path: &str, content: Vec<u8>, is_private: bool) {
         self.files.insert(path.to_owned(), File { content, is_private });
+    }
+
+    fn with_ignore_file(mut self) -> Self {
+        let private: Vec<_> =
+            self.files.iter().filter(|(_, file)| file.is_private).map(|(path, _)| path).collect();
+        if !private.is_empty() {
+            let verb = if private.len() == 1 { "has" } else { "have" };
+            let message = format!("{} {verb} values that look secret, so git ignores them", list(&private));
+            self.warnings.push(advice(message, "keep a copy: the stack cannot be deployed without them"));
+            let lines: String = private.iter().map(|path| format!("/{path}\n")).collect();
+            self.add(".gitignore", lines.into(), false);
+        }
+        self
     }
 }
 

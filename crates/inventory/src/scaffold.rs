@@ -30,7 +30,7 @@ pub fn scaffold(name: &str, hosts: &[HostArg]) -> Result<String, ScaffoldError> 
     }
     let user = first.user.as_deref();
     let parts = [
-        HEADER.replace("NAME", &scalar(name)),
+        header(name) + "\n",
         defaults(user),
         nodes(hosts, user),
         swarm(hosts),
@@ -46,8 +46,12 @@ const HEADER: &str = "\
 # `skep plan` shows what would change, `skep up` does it. Every key is explained in docs/inventory.md.
 
 name: NAME
-
 ";
+
+/// How an inventory begins.
+pub fn header(name: &str) -> String {
+    HEADER.replace("NAME", &scalar(name))
+}
 
 const EXAMPLES: &str = "
 # A directory of one node, mounted on the others:
@@ -101,18 +105,22 @@ fn addresses(hosts: &[HostArg]) -> impl Iterator<Item = Ipv4Addr> {
 }
 
 /// Docker takes overlay networks from 10.0.0.0/8. If hosts have addresses there, the swarm needs a free part of it.
-fn swarm(hosts: &[HostArg]) -> String {
+pub fn free_pool(hosts: &[HostArg]) -> Option<String> {
     let taken: Vec<u8> =
         addresses(hosts).filter(|ip| ip.octets()[0] == 10).map(|ip| ip.octets()[1]).collect();
     let free = (200..=254).chain(1..200).find(|second| !taken.contains(second));
-    match free.filter(|_| !taken.is_empty()) {
-        Some(second) => format!(
+    free.filter(|_| !taken.is_empty()).map(|second| format!("10.{second}.0.0/16"))
+}
+
+fn swarm(hosts: &[HostArg]) -> String {
+    let text = |pool| {
+        format!(
             "\n# Docker takes overlay networks from 10.0.0.0/8, where your hosts are. Use a free network:\n\
              # it cannot be changed after the swarm is created.\n\
-             swarm: {{address_pool: [10.{second}.0.0/16]}}\n"
-        ),
-        None => String::new(),
-    }
+             swarm: {{address_pool: [{pool}]}}\n"
+        )
+    };
+    free_pool(hosts).map(text).unwrap_or_default()
 }
 
 /// The /24 of the first host, the likely home network.

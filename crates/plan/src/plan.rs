@@ -55,7 +55,7 @@ use crate::plan::volumes::VolumeAction;
 
 pub use clones::{CopiedMembership, Repair, repairs};
 pub use clones::{KEYS, NEW_MACHINE_ID};
-pub use engine::{obstacles, package_problem};
+pub use engine::{is_engine_held, obstacles, package_problem, present_engine_source};
 pub use first_login::{FirstLogin, first_logins, passwords_owed};
 pub use first_login::{password_note, password_that_stays};
 pub use hooks::CONTROLLER;

@@ -24,6 +24,7 @@ use skep_inventory::{Diagnostic, Location};
 pub use files::{Content, FileObject};
 pub use networks::Network;
 pub use service::Service;
+pub use templates::literal;
 
 use super::load::Project;
 use read::{Problems, Section};

@@ -32,6 +32,7 @@ pub mod plugins;
 pub mod program;
 pub mod pushed;
 pub mod replaced_images;
+pub mod replaces;
 pub mod share_users;
 pub mod source;
 pub mod spread;

@@ -33,11 +33,17 @@ pub(in crate::cli) enum Stack {
         after_help = "Examples:\n  skep stack check -c web.yml\n  skep stack check web --json   for editors"
     )]
     Check(Check),
-    /// Write the files of a stack that already runs, and add it to the inventory; changes nothing in the swarm
+    /// Write the files of a stack, Compose project or container that already runs, and add it to the inventory
     #[command(
-        after_help = "Examples:\n  skep stack import       list what runs and is in no file\n  skep stack import web   write stacks/web/compose.yml beside the inventory"
+        after_help = "Changes nothing on the nodes.\n\nExamples:\n  skep stack import       list what runs and is in no file\n  skep stack import web   write stacks/web beside the inventory\n  skep stack import agent --from n2 --as agent2   if two nodes have a container of that name"
     )]
     Import(Import),
+    /// Remove an imported stack, and let the containers that it has replaced run again
+    #[command(after_help = "Volumes and folders stay as they are.\n\nExample:\n  skep stack switch-back web")]
+    SwitchBack {
+        /// The stack
+        stack: String,
+    },
     /// List the stacks: whether they run, and which images are outdated
     #[command(alias = "list")]
     Ls(Ls),

@@ -3,68 +3,168 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use serde_json::json;
+use serde::Serialize;
 use skep_base::words::typed_word;
-use skep_docker::Service;
+use skep_docker::{Node, Service, Spec};
 use skep_event::Command;
-use skep_stack::plan::of_stack;
-use skep_view::report::Table;
+use skep_import::stack::project::{Project, plain_name};
+use skep_inventory::Inventory;
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
+use skep_stack::placement::eligible;
+use skep_stack::plan::{Observed, of_stack};
+use skep_stack::replaces;
+use skep_view::report::{Level, Table, finding};
 use skep_volumes::renames::outside;
 
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::options::Common;
-use crate::run::stack::import::{lone_services, write};
-use crate::run::{Run, exit, manager};
+use crate::run::stack::import::{Wanted, lone_services, write};
+use crate::run::stack::options::Sources;
+use crate::run::stack::{containers, project};
+use crate::run::workflow::Workflow;
+use crate::run::{Run, exit};
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct Import {
-    /// The stack; without it, lists what runs and is in no file
+    /// The stack, Compose project or container; without it, lists what runs and is in no file
     stack: Option<String>,
     /// A new folder for its files, relative to the inventory's folder [default: stacks/STACK]
     #[arg(long, value_name = "FOLDER", requires = "stack")]
     into: Option<PathBuf>,
+    /// The node with the project or the container
+    #[arg(long, value_name = "NODE", requires = "stack")]
+    from: Option<String>,
+    /// Another name for the stack that replaces it
+    #[arg(long = "as", value_name = "STACK", requires = "stack")]
+    new_name: Option<String>,
 }
 
-pub(super) async fn run(common: &Common, Import { stack, into }: &Import) -> Result<u8, Failure> {
-    match stack {
-        Some(stack) => Box::pin(write(common, stack, into.as_deref())).await,
-        None => show_unknown(common).await,
-    }
+pub(super) async fn run(
+    common: &Common,
+    Import { stack, into, from, new_name }: &Import,
+) -> Result<u8, Failure> {
+    let Some(name) = stack else { return Box::pin(show_unknown(common)).await };
+    let from = from.as_deref().map(NodeName::from);
+    Box::pin(write(
+        common,
+        &Wanted { name, from: from.as_ref(), new_name: new_name.as_deref(), into: into.as_deref() },
+    ))
+    .await
+}
+
+/// Something that runs and is in no file.
+#[derive(Default, Serialize)]
+struct Row<'a> {
+    /// The node of containers. None for services.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node: Option<&'a NodeName>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    obstacles: Vec<String>,
+    services: Vec<&'a str>,
+    /// None for the services that are in no stack.
+    stack: Option<&'a str>,
 }
 
 async fn show_unknown(common: &Common) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::StackLs)?;
-    let (session, _, swarm) = manager::connect(&run).await?;
-    session.finish().await;
+    let (flow, _, swarm) = Workflow::on_swarm(run).await?;
+    let (engines, faults) = containers::read(&flow, |node| flow.run.choices.includes(node), None).await;
+    flow.leave().await;
+    let mut projects = Vec::from_iter(engines.iter().flat_map(|engine| engine.projects(&inventory)));
+    let replaced = replaced(&inventory, &swarm);
+    projects.retain(|it| {
+        !it.container_names().any(|name| replaced.contains(&(it.engine.node.clone(), name.to_owned())))
+    });
     let (stacks, printer) = (outside(&swarm, &inventory), common.printer());
-    let mut table = Table::new(&["stack", "services"]);
-    let mut add = |stack: Option<&str>, mut services: Vec<&str>| {
-        services.sort_unstable();
-        match printer.json() {
-            true => printer.result(&json!({ "stack": stack, "services": services }).to_string()),
-            false => table.row(vec![stack.unwrap_or("(none)").into(), services.join(", ").into()]),
-        }
-    };
-    for stack in &stacks {
-        add(Some(stack), of_stack(&swarm.services, stack).map(|one| Service(one).spec().name()).collect());
+    let rows = rows(&Vec::from_iter(stacks.iter().copied()), &swarm, &projects);
+    for (node, fault) in &faults {
+        let unknown =
+            Finding::warning_of(node, format!("its containers are not known: {fault}"), "see `skep status`");
+        printer.note(&finding(Level::Warning, &unknown, printer.stderr()));
     }
-    let lone = lone_services(&swarm);
-    if !lone.is_empty() {
-        add(None, lone.clone());
-    }
-    match stacks.first().or(lone.first()) {
-        _ if printer.json() => {}
-        None => printer.note("all services of the swarm are in stacks of the inventory"),
-        Some(first) => {
-            printer.result(&table.render(printer.stdout()));
-            printer.note(&format!("\nnext:\n  {}", run.on_this_inventory(&import_command(first))));
-        }
+    if printer.json() {
+        rows.iter().for_each(|row| printer.result(&serde_json::json!(row).to_string()));
+    } else if rows.is_empty() {
+        printer.note(if faults.is_empty() {
+            "all that runs is in stacks of the inventory"
+        } else {
+            "all else is in stacks of the inventory"
+        });
+    } else {
+        printer.result(&table(&rows).render(printer.stdout()));
+        let next = rows
+            .iter()
+            .filter(|row| row.obstacles.is_empty())
+            .find_map(|row| command(row, &rows, &inventory));
+        printer.note(
+            &next.map(|it| format!("\nnext:\n  {}", flow.run.on_this_inventory(&it))).unwrap_or_default(),
+        );
     }
     Ok(exit::OK)
 }
 
-fn import_command(name: &str) -> String {
-    format!("stack import {}", typed_word(name))
+fn rows<'a>(stacks: &[&'a str], swarm: &'a Observed, projects: &'a [Project<'_>]) -> Vec<Row<'a>> {
+    let of_services = |stack, mut services: Vec<&'a str>| {
+        services.sort_unstable();
+        Row { stack, services, ..Row::default() }
+    };
+    let names = |stack| of_stack(&swarm.services, stack).map(|one| Service(one).spec().name()).collect();
+    let mut rows = Vec::from_iter(stacks.iter().map(|stack| of_services(Some(*stack), names(stack))));
+    rows.extend(Some(of_services(None, lone_services(swarm))).filter(|row| !row.services.is_empty()));
+    rows.extend(projects.iter().map(|project| Row {
+        node: Some(&project.engine.node),
+        obstacles: project.obstacles().into_iter().map(|one| one.message).collect(),
+        services: project.service_names(),
+        stack: Some(project.name),
+    }));
+    rows
+}
+
+fn table(rows: &[Row<'_>]) -> Table<'static> {
+    let mut table = Table::new(&["name", "runs as", "services", "cannot be imported"]);
+    for Row { node, obstacles, services, stack } in rows {
+        let (kind, why) = match (node, stack) {
+            (Some(node), _) => (format!("containers on {node}"), obstacles.join("; ")),
+            (None, Some(_)) => ("stack".to_owned(), String::new()),
+            (None, None) => ("services".to_owned(), "they are in no stack".to_owned()),
+        };
+        table.row(vec![
+            stack.unwrap_or("(none)").into(),
+            kind.into(),
+            services.join(", ").into(),
+            why.into(),
+        ]);
+    }
+    table
+}
+
+fn command(row: &Row<'_>, all: &[Row<'_>], inventory: &Inventory) -> Option<String> {
+    let name = row.stack?;
+    let is_taken = all.iter().filter(|other| other.stack == row.stack).count() > 1
+        || inventory.stacks.iter().any(|it| it.name == name);
+    let choice = row
+        .node
+        .filter(|_| is_taken)
+        .map(|node| format!(" --from {node} --as {}", plain_name(&format!("{name}-{node}"))));
+    Some(format!("stack import {}{}", typed_word(name), choice.unwrap_or_default()))
+}
+
+/// The containers that stacks of the inventory replace, with their nodes.
+fn replaced(inventory: &Inventory, swarm: &Observed) -> Vec<(NodeName, String)> {
+    let requests = inventory
+        .stacks
+        .iter()
+        .filter_map(|it| project::request(Some(inventory), Some(&it.name), &Sources::default()).ok());
+    let mut found = Vec::new();
+    for service in requests.flat_map(|request| project::converted(&request, Some(inventory)).1.services) {
+        for node in eligible(&service.spec, &swarm.nodes) {
+            found.extend(
+                replaces::of(Spec(&service.spec)).map(|it| (Node(node).name().into(), it.name.to_owned())),
+            );
+        }
+    }
+    found
 }

@@ -22,7 +22,7 @@ use crate::run::image::transfer::Transfer;
 use crate::run::inputs::load;
 use crate::run::options::Common;
 use crate::run::stack::options::{Deploy, Diff, Files};
-use crate::run::stack::{folders, hosts, labels, plugins, project, served};
+use crate::run::stack::{folders, hosts, labels, plugins, project, served, switch};
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{Run, exit, image};
 
@@ -79,6 +79,7 @@ impl<'a> Prepared<'a> {
             facts,
         };
         deployment.facts.ties = labels::plan(flow, wanted, &deployment.specs(), observed).await;
+        deployment.facts.engines = switch::read(flow, deployment.specs().iter(), observed).await;
         let (first, before) = (deployment.plan(), deployment.labelled());
         if !first.is_refused() {
             let also =
@@ -196,7 +197,8 @@ pub(crate) async fn carry_out(
     folders::make(flow, &shown.folders).await?;
     plugins::install(flow, manager, planned, logins).await?;
     let executor = flow.executor(manager, change, how.limit);
-    let went_well = executor.deploy(wanted, versions, contents, how.sends_logins.then_some(logins)).await?;
+    let deploy = Box::pin(executor.deploy(wanted, versions, contents, how.sends_logins.then_some(logins)));
+    let went_well = switch::around(flow, manager, change, deploy).await?;
     labels::note_folders(flow, &shown.labels).await;
     if went_well {
         let observed = manager.observe().await?;
@@ -231,6 +233,8 @@ async fn warn_of_anonymous(flow: &Workflow<'_>, planned: &Planned, swarm: &Obser
         .filter_map(|name| nodes_of(skep_docker::Service(swarm.service(name)?), swarm).pop_first())
         .collect();
     let found = task_files(flow, (new, nodes)).await.into_values().flat_map(|files| files.anonymous);
+    let found = found
+        .filter(|it| !planned.work.iter().any(|work| anonymous::is_kept(it, skep_docker::Spec(&work.spec))));
     let lines =
         found.map(|it| finding(Level::Warning, &anonymous::of_new(&it), flow.run.common.printer().stderr()));
     std::collections::BTreeSet::from_iter(lines).iter().for_each(|line| flow.run.note(line));

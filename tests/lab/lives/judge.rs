@@ -94,7 +94,7 @@ impl Home<'_> {
     /// Exit code 0 must agree with what runs, and leave nothing to do.
     fn untrue_success(&mut self, command: &str, run: &Run, view: &View) -> Option<Broken> {
         let (is_up, stack) = (is_up(command), self.stack());
-        let deploys = is_up || command.starts_with("stack deploy");
+        let deploys = is_up || command.starts_with(&format!("stack deploy {stack}"));
         let is_down = |it: &&Service| !view.runs(it) && !names_as_down(run, &it.name);
         let down = view.services().iter().find(is_down).filter(|_| deploys || command == "start");
         let wrong = down.map(|service| format!("{} does not run", service.name));

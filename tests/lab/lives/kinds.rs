@@ -2,7 +2,7 @@
 
 use super::home::Home;
 use super::life::Feature::{self, Backup, Disk, Serve};
-use super::{advice, commands, edits, faults};
+use super::{advice, commands, edits, faults, import};
 use crate::random::Random;
 
 /// Makes its choices and does them. Returns None, and has done nothing, if the home has nothing for it to work on.
@@ -54,6 +54,7 @@ pub(super) const KINDS: &[Kind] = &[
     kind("version", Role::Plain, None, edits::version),
     kind("rename", Role::Plain, None, edits::rename),
     kind("push", Role::Plain, Some(Serve), edits::push),
+    kind("import", Role::Plain, None, import::step),
     kind("by-hand", Role::Debt, None, faults::by_hand),
     kind("night", Role::Plain, Some(Backup), faults::night),
     kind("power", Role::Lasting, None, faults::power),

@@ -16,7 +16,7 @@ pub(crate) const EXPORTS: Check = Check {
         failed. So only the exports in force count. The plan compares `exportfs -s` and /var/lib/nfs/etab \
         with the `shares` of the inventory: path by path, client by client, and by the effect of the \
         options, however they are written. A missing or different export is a warning, because `skep up` \
-        corrects it. If another file exports the same directory to the same client, or has an `fsid=0` of \
+        corrects it. If another file exports the same directory to the same client with other options, or has an `fsid=0` of \
         its own, exportfs uses the line that it reads first. skep then does not change its own exports, so \
         this is an error until you remove that line. armbian-config writes such lines to \
         /etc/exports.d/armbian.exports. An export of the same directory that is in no file is a warning: \
@@ -32,7 +32,8 @@ fn judge(case: &CheckInput<'_>, subject: &InspectedHost<'_>) -> Vec<Finding> {
     let Some(observed) = subject.host.exports() else {
         return Vec::from_iter(subject.unread(&Key::Exports(FILE.into())));
     };
-    if let Err(problem) = exports::check_others(&entries, &observed.other) {
+    let own = Vec::from_iter(entries.iter().filter(|entry| !observed.has_elsewhere(entry)).cloned());
+    if let Err(problem) = exports::check_others(&own, &observed.other) {
         let lines = observed
             .other
             .iter()
@@ -42,7 +43,7 @@ fn judge(case: &CheckInput<'_>, subject: &InspectedHost<'_>) -> Vec<Finding> {
     if subject.kernel_lacks_nfs() {
         return Vec::new();
     }
-    if observed.text.is_none() {
+    if observed.text.is_none() && !own.is_empty() {
         return vec![Finding::note("the shares are not exported yet").remedy(SKEP_UP)];
     }
     let in_force =

@@ -19,7 +19,12 @@ impl Section {
 
     /// Declares an object that the stack does not create. Returns its key.
     pub(super) fn external(&mut self, name: &str) -> String {
-        self.declare(name, |key| {
+        self.external_as(name, name)
+    }
+
+    /// The same under a key that is made of `hint`.
+    pub(super) fn external_as(&mut self, hint: &str, name: &str) -> String {
+        self.declare(hint, |key| {
             let name = if key == name { Part::Absent } else { Part::text(name) };
             Part::map([("external", Part::plain(true)), ("name", name)])
         })

@@ -1,19 +1,24 @@
 //! Writes the mounts of a service, and declares its volumes.
 
 use serde_json::Value;
-use skep_docker::{NAMESPACE, text};
+use skep_docker::{NAMESPACE, is_anonymous, text};
 
 use super::Writer;
 use super::values::{file_mode, same, size};
 use crate::document::Part;
 
 impl Writer<'_> {
-    pub(super) fn mount(&mut self, mount: &Value) -> Part {
+    pub(super) fn mount(&mut self, service: &str, mount: &Value) -> Part {
         let (kind, target, volume) = (text(&mount["Type"]), text(&mount["Target"]), &mount["VolumeOptions"]);
-        let source = match mount["Source"].as_str() {
-            Some(name) if kind == "volume" => Some(self.volume(name, volume)),
-            other => other.map(str::to_owned),
-        };
+        let source =
+            match mount["Source"].as_str() {
+                Some(name) if kind == "volume" && is_anonymous(name) => Some(self.volumes.external_as(
+                    &format!("{service}-{}", target.rsplit('/').next().unwrap_or_default()),
+                    name,
+                )),
+                Some(name) if kind == "volume" => Some(self.volume(name, volume)),
+                other => other.map(str::to_owned),
+            };
         let memory = &mount["TmpfsOptions"];
         let options = [
             ("consistency", same(&mount["Consistency"])),

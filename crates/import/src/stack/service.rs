@@ -32,7 +32,7 @@ impl Writer<'_> {
             ("read_only", same(&container["ReadOnly"])),
             ("environment", self.environment(key, &container["Env"])),
             ("ports", Part::list(items(&usual["EndpointSpec"]["Ports"]).map(port))),
-            ("volumes", Part::list(items(&container["Mounts"]).map(|mount| self.mount(mount)))),
+            ("volumes", Part::list(items(&container["Mounts"]).map(|mount| self.mount(key, mount)))),
             ("configs", self.references(ConfigKind::Config, &container["Configs"])),
             ("secrets", self.references(ConfigKind::Secret, &container["Secrets"])),
             ("networks", self.attachments(key, &task["Networks"])),

@@ -55,6 +55,15 @@ impl Variables {
         Part::Template(format!("${{{variable}:?see {FILE}}}"))
     }
 
+    /// Whether a text has one of the secret values.
+    pub(super) fn are_in(&self, text: &str) -> bool {
+        self.0.values().any(|value| text.contains(value) || text.contains(&value.replace('$', "$$")))
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// The text of the file. None if no value looks secret.
     pub(super) fn file(&self) -> Option<String> {
         let lines = self.0.iter().map(|(name, value)| format!("{name}={}\n", quoted(value)));

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use serde_json::json;
-use skep_agent::facts::{Facts, Support};
+use skep_agent::facts::Support;
 use skep_agent::resource::{
     Key, Problem, Resource, daemon, directory, dropin, exports, file, iptables, module, mount, packages,
     sysctl, unit,
@@ -43,6 +43,8 @@ pub(super) struct Traits {
     apparmor: bool,
     /// Whether the kernel has all options that the inventory's shares need on this node.
     nfs: bool,
+    /// Its exports now.
+    exports: Option<exports::Observed>,
     /// The mount points at which a server can also bind its own shares. None stands for all of them.
     bound: Option<Vec<PathBuf>>,
     /// The modules of [`MODULES`] that are to be loaded.
@@ -61,7 +63,8 @@ impl Traits {
     }
 
     /// The traits of a host.
-    fn of(inventory: &Inventory, node: &Node, facts: &Facts) -> Self {
+    fn of(inventory: &Inventory, node: &Node, host: &Host) -> Self {
+        let facts = &host.facts;
         let loadable = |option: &str| facts.kernel.options.get(option) == Some(&Support::Module);
         Self {
             engine_present: facts.engine.is_installed(),
@@ -69,6 +72,7 @@ impl Traits {
             in_swarm: !facts.swarm_files.certificate.is_empty(),
             apparmor: facts.kernel.apparmor,
             nfs: missing_nfs(inventory, node, facts).is_empty(),
+            exports: host.exports().cloned(),
             bound: Some(
                 bound::candidates(inventory, &node.name)
                     .filter(|(share, mount)| bound::there(facts, &share.path, &mount.at) == PathState::Free)
@@ -114,7 +118,7 @@ pub(super) fn resources(
 ) -> (Vec<(PhaseName, Resource)>, Option<Problem>) {
     let mut part = engine::part(inventory, host, choices, texts);
     let problem = part.problem.take();
-    (want(inventory, node, &Traits::of(inventory, node, &host.facts), part, texts), problem)
+    (want(inventory, node, &Traits::of(inventory, node, host), part, texts), problem)
 }
 
 /// The resources that a system like that of `host` needs in the place of any node, for a bundle of its packages.
@@ -196,7 +200,7 @@ fn want(
     wanted.extend(part.users.map(phase(PhaseName::Engine)));
     wanted.extend(placed::wanted(inventory, node, true).into_iter().map(phase(PhaseName::Mounts)));
     if traits.nfs {
-        wanted.extend(exporting(inventory, node, texts).into_iter().map(phase(PhaseName::Exports)));
+        wanted.extend(exporting(inventory, node, traits, texts).into_iter().map(phase(PhaseName::Exports)));
         wanted
             .extend(mounted_shares(inventory, node, traits, texts).into_iter().map(phase(PhaseName::Mounts)));
     }
@@ -238,7 +242,7 @@ fn running(name: &str) -> Resource {
     Resource::Unit(unit::Desired { name: name.to_owned(), enabled: Some(true), active: Some(true) })
 }
 
-fn exporting(inventory: &Inventory, node: &Node, texts: &Texts<'_>) -> Vec<Resource> {
+fn exporting(inventory: &Inventory, node: &Node, traits: &Traits, texts: &Texts<'_>) -> Vec<Resource> {
     let shares: Vec<_> = served(inventory, &node.name).collect();
     let directories = shares.iter().map(|share| {
         Resource::Directory(directory::Desired {
@@ -250,20 +254,27 @@ fn exporting(inventory: &Inventory, node: &Node, texts: &Texts<'_>) -> Vec<Resou
             keep_owner: share.keeps_owner,
         })
     });
-    let exports = Resource::Exports(exports(&shares, texts));
+    let exports = Resource::Exports(exports(&shares, traits.exports.as_ref(), texts));
     let server = (!shares.is_empty()).then(|| running(NFS_UNIT));
     directories.chain(server).chain([exports]).collect()
 }
 
-/// The file with all exports of a server. It is removed if the server has no shares.
-fn exports(shares: &[&Share], texts: &Texts<'_>) -> exports::Desired {
-    let described = |share: &&Share| {
-        let lines: Vec<_> = entries(share).map(|entry| entry.to_string()).collect();
-        json!({ "name": share.name, "path": share.path, "entries": lines })
+/// The file with the exports that no other file of the server has. It is removed if there are none.
+fn exports(shares: &[&Share], now: Option<&exports::Observed>, texts: &Texts<'_>) -> exports::Desired {
+    let own = |share: &Share| {
+        Vec::from_iter(entries(share).filter(|entry| !now.is_some_and(|now| now.has_elsewhere(entry))))
     };
-    let context = json!({ "shares": shares.iter().map(described).collect::<Vec<_>>() });
-    let text = if shares.is_empty() { String::new() } else { texts.render("exports.j2", context) };
-    let entries = shares.iter().flat_map(|share| entries(share)).collect();
+    let described = |share: &&Share| {
+        let lines: Vec<_> = own(share).iter().map(ToString::to_string).collect();
+        (!lines.is_empty()).then(|| json!({ "name": share.name, "path": share.path, "entries": lines }))
+    };
+    let described = Vec::from_iter(shares.iter().filter_map(described));
+    let text = if described.is_empty() {
+        String::new()
+    } else {
+        texts.render("exports.j2", json!({ "shares": described }))
+    };
+    let entries = shares.iter().flat_map(|share| own(share)).collect();
     exports::Desired { path: exports::FILE.into(), text, entries }
 }
 

@@ -41,7 +41,7 @@ pub(super) fn is_refused(text: &str) -> bool {
 }
 
 /// A template whose result is this text.
-pub(super) fn literal(text: &str) -> String {
+pub fn literal(text: &str) -> String {
     text.replace("{{", "{{\"{{\"}}")
 }
 

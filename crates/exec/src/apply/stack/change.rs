@@ -85,6 +85,15 @@ impl StackExecutor<'_> {
         self.remove_stacks().await
     }
 
+    /// Removes only the services of these stacks, and waits until their tasks have stopped.
+    pub async fn remove_services(&self) -> Result<(), Error> {
+        let swarm = self.manager.running().await?;
+        for stack in &self.change.removed_stacks {
+            super::remove::services(self.manager, stack, &swarm, self.waiting.sink).await?;
+        }
+        Ok(())
+    }
+
     async fn remove_stacks(&self) -> Result<(), Error> {
         let Self { manager, change, waiting, .. } = *self;
         let remove = async |stack: &String| {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use serde_json::Value;
-use skep_docker::{ConfigKind, EditSpec, Service};
+use skep_docker::{ConfigKind, EditSpec, Service, Spec};
 use skep_engine::Error;
 use skep_stack::converge::Sent;
 use skep_stack::convert::Stack;
@@ -12,6 +12,7 @@ use skep_stack::health::Condition;
 use skep_stack::image::Image;
 use skep_stack::login::Logins;
 use skep_stack::plan::{Planned, ServiceChange, Versions};
+use skep_stack::replaces;
 use skep_stack::tasks::name;
 
 use super::wait::{Waiting, Watch};
@@ -119,8 +120,12 @@ impl Rollout<'_> {
 
     fn has_to_wait(&self, work: &ServiceChange) -> bool {
         let is_unsent = |name: &String| self.unsent.iter().any(|other| other.name() == name);
+        // Its container has stopped already, so each second counts.
+        let is_urgent = work.running.is_none() && replaces::of(Spec(&work.spec)).next().is_some();
+        let is_unready =
+            |name: &String| self.watch.follows(name) && !(is_urgent && self.watch.has_started(name));
         work.takes_ports_of.iter().any(is_unsent)
-            || self.needed_by(work).iter().any(|name| is_unsent(name) || self.watch.follows(name))
+            || self.needed_by(work).iter().any(|name| is_unsent(name) || is_unready(name))
     }
 
     /// Lets the first of the services that wait for each other begin. Those that have its ports lose theirs until their turn.

@@ -22,6 +22,25 @@ pub(super) async fn remove(
     observed: &Observed,
     sink: &Sink,
 ) -> Result<(), Error> {
+    services(manager, stack, observed, sink).await?;
+    for (path, list) in [("secrets", &observed.secrets), ("configs", &observed.configs)] {
+        for one in of_stack(list, stack) {
+            manager.api.delete("remove a config or secret", &format!("/{path}/{}", id(one))).await?;
+        }
+    }
+    for network in of_stack(&observed.networks, stack) {
+        manager.remove_network(id(network)).await?;
+    }
+    Ok(())
+}
+
+/// Removes the services of a stack, and waits until their tasks are gone.
+pub(super) async fn services(
+    manager: &Manager,
+    stack: &str,
+    observed: &Observed,
+    sink: &Sink,
+) -> Result<(), Error> {
     let begun = Instant::now();
     let services: Vec<_> = of_stack(&observed.services, stack).collect();
     for service in &services {
@@ -32,14 +51,6 @@ pub(super) async fn remove(
     for service in services {
         let ms = crate::apply::millis(begun.elapsed());
         sink(Event::ServiceDone { service: name(service).to_owned(), how: "removed".to_owned(), ms });
-    }
-    for (path, list) in [("secrets", &observed.secrets), ("configs", &observed.configs)] {
-        for one in of_stack(list, stack) {
-            manager.api.delete("remove a config or secret", &format!("/{path}/{}", id(one))).await?;
-        }
-    }
-    for network in of_stack(&observed.networks, stack) {
-        manager.remove_network(id(network)).await?;
     }
     Ok(())
 }

@@ -72,6 +72,13 @@ impl<'a> Watch<'a> {
         self.followed.iter().any(|one| name(&one.service) == service)
     }
 
+    /// Whether all its new tasks have started, although it is not known yet whether they keep running.
+    pub(super) fn has_started(&self, service: &str) -> bool {
+        let own =
+            self.followed.iter().filter(|one| name(&one.service) == service && !one.watcher.must_finish);
+        own.flat_map(|one| &one.reported).any(|progress| progress.done == progress.total)
+    }
+
     pub(super) fn is_idle(&self) -> bool {
         self.followed.is_empty()
     }

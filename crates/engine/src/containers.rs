@@ -1,0 +1,72 @@
+//! Stops and starts containers that are not tasks.
+
+use std::time::Duration;
+
+use serde_json::Value;
+use skep_docker::{Container, Labels, request};
+use tokio::time::sleep;
+
+use super::{Api, Error};
+
+/// The answer if a container is in the wanted state already.
+const NOT_MODIFIED: u16 = 304;
+
+impl Api {
+    /// All containers, also those that have ended.
+    pub async fn containers(&self) -> Result<Vec<Value>, Error> {
+        self.list("list the containers", "/containers/json?all=1").await
+    }
+
+    /// Stops a container for good: it loses its restart policy first, so no reboot starts it again.
+    pub async fn retire(&self, id: &str) -> Result<(), Error> {
+        self.set_restart_policy(id, "no").await?;
+        // Its grace period may be longer than the limit of a request.
+        self.limits
+            .drained("stop a container", async || match self.turn("stop a container", id, "stop").await {
+                Err(Error::Timeout { .. }) => Ok(None),
+                other => other.map(Some),
+            })
+            .await
+    }
+
+    /// Gives a container this restart policy, and starts it.
+    pub async fn revive(&self, id: &str, policy: &str) -> Result<(), Error> {
+        self.set_restart_policy(id, policy).await?;
+        self.turn("start a container", id, "start").await
+    }
+
+    /// Waits until these containers are healthy or unhealthy, but no longer than a minute.
+    pub async fn await_health(&self, ids: &[&str]) -> Result<(), Error> {
+        let is_starting = |one: Container<'_>| ids.contains(&one.id()) && one.awaits_health();
+        for _ in 0..240 {
+            if !self.containers().await?.iter().map(Container).any(is_starting) {
+                break;
+            }
+            sleep(Duration::from_millis(250)).await;
+        }
+        Ok(())
+    }
+
+    /// Waits until this engine has no task of a stack that runs or may still start. The managers forget a task earlier.
+    pub async fn await_no_task_of(&self, stack: &str) -> Result<(), Error> {
+        let is_left = |one: Container<'_>| {
+            Labels::of(one.0).stack() == Some(stack) && (one.is_alive() || one.waits_since().is_some())
+        };
+        let look = async || Ok((!self.containers().await?.iter().map(Container).any(is_left)).then_some(()));
+        self.limits.drained("stop all tasks", look).await
+    }
+
+    async fn set_restart_policy(&self, id: &str, policy: &str) -> Result<(), Error> {
+        let (path, body) = (format!("/containers/{id}/update"), request::restart_policy(policy));
+        self.post("change a restart policy", &path, &body, None).await.map(drop)
+    }
+
+    async fn turn(&self, doing: &'static str, id: &str, verb: &str) -> Result<(), Error> {
+        let request =
+            super::api::request(hyper::Method::POST, &format!("/containers/{id}/{verb}"), None, None);
+        match self.text(doing, request).await {
+            Ok(_) | Err(Error::Refused { status: NOT_MODIFIED, .. }) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! Reads the containers of the nodes that are not tasks.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+use skep_agent::host::Fault;
+use skep_docker::{COMPOSE_PROJECT, Container, Labels};
+use skep_engine::{Api, Error};
+use skep_exec::fleet::HostSession;
+use skep_import::stack::project::Engine;
+use skep_inventory::model::NodeName;
+
+use crate::run::image::ask_engines;
+use crate::run::workflow::Workflow;
+
+/// The engines of these nodes, and why others did not answer. Only the containers of the project `measured` get their
+/// sizes, because that takes time.
+pub(crate) async fn read(
+    flow: &Workflow<'_>,
+    which: impl Fn(&NodeName) -> bool,
+    measured: Option<&str>,
+) -> (Vec<Engine>, Vec<(NodeName, Fault)>) {
+    let ask = async |session: &HostSession, api: &Api| engine(session.node(), api, measured).await;
+    let (mut engines, mut faults) = (Vec::new(), Vec::new());
+    for (node, answer) in Box::pin(ask_engines(flow, which, ask)).await {
+        match answer {
+            Ok(engine) => engines.push(engine),
+            Err(fault) => faults.push((node, fault)),
+        }
+    }
+    (engines, faults)
+}
+
+async fn engine(node: &NodeName, api: &Api, measured: Option<&str>) -> Result<Engine, Error> {
+    let (mut containers, mut images) = (Vec::new(), BTreeMap::new());
+    for listed in api.containers().await?.iter().map(Container).filter(|one| one.service().is_none()) {
+        let size = measured == Some(Labels::of(listed.0).get(COMPOSE_PROJECT).unwrap_or(listed.name()));
+        containers.extend(details(api, &format!("/containers/{}/json?size={size}", listed.id())).await?);
+        if !images.contains_key(listed.image_id()) {
+            let image = details(api, &format!("/images/{}/json", listed.image_id())).await?;
+            images.insert(listed.image_id().to_owned(), image.unwrap_or_default());
+        }
+    }
+    Ok(Engine {
+        node: node.clone(),
+        info: api.get("describe itself", "/info").await?,
+        networks: api.list("list the networks", "/networks").await?,
+        volumes: api.get("list the volumes", "/volumes").await?,
+        containers,
+        images,
+    })
+}
+
+/// None if it is gone by now.
+async fn details(api: &Api, path: &str) -> Result<Option<Value>, Error> {
+    match api.get("describe a container", path).await {
+        Err(Error::Refused { status: 404, .. }) => Ok(None),
+        other => other.map(Some),
+    }
+}

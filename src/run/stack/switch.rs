@@ -1,0 +1,234 @@
+//! Stops the containers that a stack replaces, and lets them run again: after a failure, or for `skep stack switch-back`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use futures_util::{StreamExt, stream};
+use serde_json::Value;
+use skep_base::words::{list, typed_word};
+use skep_docker::Container;
+use skep_engine::{Api, Error};
+use skep_event::{Command, Event};
+use skep_exec::apply::millis;
+use skep_exec::apply::stack::Manager;
+use skep_gate::switch::{Contents, Engines, Input, OldContainer, nodes_to_ask};
+use skep_gate::{Checked, StackChange, Subject};
+use skep_inventory::model::NodeName;
+use skep_stack::convert::Stack;
+use skep_stack::plan::{Observed, of_stack};
+
+use super::options::Sources;
+use super::{START_LIMIT, project};
+use crate::run::exit;
+use crate::run::failure::Failure;
+use crate::run::image::ask_engines;
+use crate::run::inputs::load;
+use crate::run::options::Common;
+use crate::run::workflow::Workflow;
+
+/// How many containers stop at once. Each needs a channel, and sshd allows ten on one connection.
+const AT_ONCE: usize = 5;
+
+/// Lists the containers that these services may replace. Most services replace none, and no node is asked then.
+pub(super) async fn read<'s>(
+    flow: &Workflow<'_>,
+    specs: impl Iterator<Item = &'s Value>,
+    swarm: &Observed,
+) -> Engines {
+    let nodes = nodes_to_ask(specs, swarm);
+    let ask = async |_: &_, api: &Api| {
+        Ok(Contents {
+            containers: api.containers().await?,
+            images: api.list("list the images", "/images/json").await?,
+        })
+    };
+    let answers = Box::pin(ask_engines(flow, |node| nodes.contains(node), ask)).await;
+    answers.into_iter().filter_map(|(node, answer)| Some((node, answer.ok()?))).collect()
+}
+
+/// Does a deployment once its old containers have stopped. Returns whether all services run.
+pub(super) async fn around(
+    flow: &Workflow<'_>,
+    manager: &Manager,
+    change: &Checked<StackChange>,
+    deploy: impl Future<Output = Result<bool, Error>>,
+) -> Result<bool, Failure> {
+    let (containers, stack) = (&change.switch.containers, &change.planned.shown.stack);
+    if containers.is_empty() {
+        return Ok(deploy.await?);
+    }
+    if flow.run.stop.is_asked() {
+        return Ok(false);
+    }
+    let both = async {
+        Box::pin(stop(flow, containers)).await?;
+        Ok::<_, Failure>(deploy.await?)
+    };
+    let went_well = both.await.inspect_err(|failure| flow.print_failure(failure)).unwrap_or_default();
+    let back = flow.run.on_this_inventory(&format!("stack switch-back {}", typed_word(stack)));
+    if went_well || !change.switch.goes_back {
+        flow.run.note(&format!("the old containers are kept, and `{back}` lets them run again"));
+        return Ok(went_well);
+    }
+    let going_back = async {
+        let swarm = manager.observe().await?;
+        let removal = flow.check_on(manager, &swarm, &StackChange::remove(stack, &swarm)).await;
+        go_back(flow, manager, &removal, containers).await
+    };
+    match Box::pin(going_back).await {
+        Ok(()) => Err(Failure::failed(format!("{stack} did not start, so its old containers run again"))
+            .help("correct its files, and deploy it again")),
+        Err(failure) => Err(failure.help(format!("the old containers do not run yet; `{back}` starts them"))),
+    }
+}
+
+pub(crate) async fn back(common: &Common, name: &str) -> Result<u8, Failure> {
+    let inventory = load(common)?;
+    let is_known = inventory.stacks.iter().any(|stack| stack.name == name);
+    let request =
+        project::request(Some(&inventory), Some(name), &Sources::default()).ok().filter(|_| is_known);
+    // A mistake in the files must not block the way back. The services have the same labels.
+    let files = request.map(|request| project::converted(&request, Some(&inventory)).1).unwrap_or_default();
+    let stack = &Stack { name: name.to_owned(), ..files };
+    let (flow, manager, swarm) = Workflow::begin_on_swarm(common, &inventory, Command::StackRm).await?;
+    let unread = Input { stack, swarm: &swarm, engines: &Engines::new() };
+    let engines = &read(&flow, unread.specs().map(|spec| spec.0), &swarm).await;
+    let mut removal = StackChange::remove(name, &swarm);
+    let containers = Input { engines, ..unread }.back(&mut removal.planned.shown).containers;
+    let removal = flow.check_on(&manager, &swarm, &removal).await;
+    let runs = |old: &OldContainer| is_alive(&engines[&old.node].containers, old);
+    let stopped = Vec::from_iter(
+        containers.iter().filter(|old| old.restart.is_some() && !runs(old)).map(|old| &old.name),
+    );
+    let has_services = of_stack(&swarm.services, name).next().is_some();
+    let done = async {
+        if removal.is_refused() || (has_services && !containers.is_empty()) {
+            flow.show_stack(&removal.planned.shown);
+        }
+        let question = match () {
+            () if removal.is_refused() => return Ok(exit::REFUSED),
+            () if containers.is_empty() => {
+                let message = format!("`{name}` is not a stack that has replaced containers");
+                return Err(
+                    Failure::usage(message).help("`skep stack rollback` undoes the last change of services")
+                );
+            }
+            // A run that was killed may have taken their restart policies.
+            () if stopped.is_empty() => has_services.then(|| "Remove the services?".to_owned()),
+            () => Some(format!("Let {} run again, on the same data?", list(&stopped))),
+        };
+        if question.is_some_and(|question| !flow.confirm(&question)) {
+            return Ok(exit::FAILED);
+        }
+        go_back(&flow, &manager, &removal, &containers).await?;
+        if is_known {
+            flow.run.note(&format!(
+                "the next `skep up` switches again, unless you take {name} out of `stacks` in the inventory"
+            ));
+        }
+        Ok(exit::OK)
+    };
+    let code = Box::pin(done).await.unwrap_or_else(|failure| {
+        flow.print_failure(&failure);
+        failure.code
+    });
+    Ok(flow.end_on_swarm(code, None).await)
+}
+
+async fn stop(flow: &Workflow<'_>, containers: &[OldContainer]) -> Result<(), Failure> {
+    for turn in turns(containers).into_values().rev() {
+        on_each(flow, &turn, "stopped", async |api, old| api.retire(&old.id).await).await?;
+    }
+    Ok(())
+}
+
+async fn go_back(
+    flow: &Workflow<'_>,
+    manager: &Manager,
+    removal: &Checked<StackChange>,
+    containers: &[OldContainer],
+) -> Result<(), Failure> {
+    let (stack, executor) = (&removal.planned.shown.stack, flow.executor(manager, removal, START_LIMIT));
+    let starting = Vec::from_iter(containers.iter().filter(|old| old.restart.is_some()).cloned());
+    executor.remove_services().await?;
+    on_nodes(flow, containers, async |_, api| api.await_no_task_of(stack).await).await?;
+    let mut earlier = Vec::new();
+    for turn in turns(&starting).into_values() {
+        let ids = Vec::from_iter(earlier.iter().map(|old: &OldContainer| old.id.as_str()));
+        on_nodes(flow, &earlier, async |_, api| api.await_health(&ids).await).await?;
+        let start = async |api: &Api, old: &OldContainer| {
+            api.revive(&old.id, old.restart.as_deref().unwrap_or("no")).await
+        };
+        on_each(flow, &turn, "runs", start).await?;
+        earlier = turn;
+    }
+    // The networks, configs and secrets harm nobody if they stay.
+    let _ = executor.remove().await;
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    let lists = on_nodes(flow, &starting, async |_, api| api.containers().await).await?;
+    match starting.iter().find(|old| !is_alive(&lists[&old.node], old)) {
+        Some(OldContainer { name, node, .. }) => Err(Failure::failed(format!("{name} has ended at once"))
+            .help(format!("on {node}, `docker logs {name}` may show why"))),
+        None => Ok(()),
+    }
+}
+
+fn is_alive(list: &[Value], old: &OldContainer) -> bool {
+    list.iter().map(Container).any(|one| one.id() == old.id && one.is_running())
+}
+
+fn turns(containers: &[OldContainer]) -> BTreeMap<usize, Vec<OldContainer>> {
+    let mut turns: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    containers.iter().for_each(|old| turns.entry(old.turn).or_default().push(old.clone()));
+    turns
+}
+
+/// Does `work` for these containers at once, and shows a line for each.
+async fn on_each(
+    flow: &Workflow<'_>,
+    containers: &[OldContainer],
+    how: &str,
+    work: impl AsyncFn(&Api, &OldContainer) -> Result<(), Error>,
+) -> Result<(), Failure> {
+    let one = async |api: Api, old: &OldContainer| {
+        let (service, begun) = (old.name.clone(), Instant::now());
+        (flow.run.sink)(Event::ServiceStarted { service: service.clone() });
+        let done = work(&api, old).await;
+        (flow.run.sink)(match &done {
+            Ok(()) => {
+                Event::ServiceDone { service, how: format!("container {how}"), ms: millis(begun.elapsed()) }
+            }
+            Err(error) => Event::ServiceFailed { service, cause: error.to_string(), log: Vec::new() },
+        });
+        done
+    };
+    let all = async |node: &NodeName, api: &Api| {
+        let own = containers.iter().filter(|old| old.node == *node).map(|old| one(api.apart(), old));
+        stream::iter(own)
+            .buffer_unordered(AT_ONCE)
+            .collect::<Vec<_>>()
+            .await
+            .into_iter()
+            .collect::<Result<(), _>>()
+    };
+    on_nodes(flow, containers, all).await.map(drop)
+}
+
+/// Asks the engines that have these containers.
+async fn on_nodes<T>(
+    flow: &Workflow<'_>,
+    containers: &[OldContainer],
+    ask: impl AsyncFn(&NodeName, &Api) -> Result<T, Error>,
+) -> Result<BTreeMap<NodeName, T>, Failure> {
+    let nodes = BTreeSet::from_iter(containers.iter().map(|old| &old.node));
+    let answers = Box::pin(ask_engines(
+        flow,
+        |node| nodes.contains(node),
+        async |session, api| ask(session.node(), api).await,
+    ))
+    .await;
+    if let Some(node) = nodes.iter().find(|node| !answers.contains_key(**node)) {
+        return Err(Failure::failed(format!("the inventory has no node {node}")));
+    }
+    answers.into_iter().map(|(node, answer)| Ok((node, answer?))).collect()
+}
