@@ -24,10 +24,14 @@ pub(crate) fn bench(name: &str) -> Bench {
 }
 
 pub(crate) fn laptop(bench: &Bench) -> Laptop<'_> {
+    with_skep(|files| Laptop::new(bench, files, &BOARDS))
+}
+
+/// A laptop that has the controller of these tests, and the page's image.
+pub(crate) fn with_skep<'b>(make: impl FnOnce(&[(&std::path::Path, &str)]) -> Laptop<'b>) -> Laptop<'b> {
     let (skep, agent) = (controller(), controller().with_file_name("skep-agent"));
     let files = [(skep.as_path(), "bin/skep"), (&agent, "bin/skep-agent")];
-    let files: Vec<_> = files.into_iter().filter(|(file, _)| file.exists()).collect();
-    let laptop = Laptop::new(bench, &files, &BOARDS);
+    let laptop = make(&Vec::from_iter(files.into_iter().filter(|(file, _)| file.exists())));
     publish(&laptop, "1");
     laptop
 }

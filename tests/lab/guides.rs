@@ -2,13 +2,18 @@
 
 use std::fs;
 
+use skep::lab::Spec;
+
 use super::addresses::power_cut;
-use super::first_hour::{BOARDS, bench, differences, laptop, publish};
-use super::laptop::NODE;
-use super::support::Test;
+use super::first_hour::{BOARDS, bench, differences, laptop, publish, with_skep};
+use super::laptop::{self, Laptop, NODE};
+use super::support::{Bench, Test};
 
 pub(crate) fn trials() -> Vec<Test> {
-    vec![("the_guides_show_what_skep_prints", guides)]
+    vec![
+        ("the_guides_show_what_skep_prints", guides),
+        ("the_guide_for_a_docker_host_shows_what_skep_prints", docker_host),
+    ]
 }
 
 /// The laptop is also the NAS, the git server and the server for messages.
@@ -70,4 +75,26 @@ fn guides() {
     laptop.run(&format!("sed -i 's|^  n2: {{|&{keys}, |' inventory/cluster.yml"));
     follow("hardware", "");
     assert!(found.is_empty(), "{}", found.join("\n"));
+}
+
+/// This guide begins with a host that runs Docker Compose.
+fn docker_host() {
+    let mut bench = Bench::up("docker-host", laptop::spec());
+    bench.grow_to(Spec { nodes: 2, engine: true, packages: &["docker-compose"], ..Spec::default() });
+    let laptop = with_skep(|files| Laptop::beside(&bench, files, &BOARDS[..1]));
+    let (key, registry) = (
+        laptop.run("ssh-keygen -qt ed25519 -N '' -f .ssh/id_ed25519 && cat .ssh/id_ed25519.pub"),
+        bench.address(NODE) + ":5000",
+    );
+    let host = format!(
+        r#"set -e; echo '{}' >>/root/.ssh/authorized_keys; hostname pi
+        echo '{{"insecure-registries": ["{registry}"]}}' >/etc/docker/daemon.json; sleep 1; systemctl restart docker
+        mkdir -p /srv/blog/www; cd /srv/blog; echo hello >www/index.html
+        echo 'services: {{web: {{image: "{registry}/busybox:stable", command: httpd -f -h /www, init: true, restart: always,
+            ports: ["8080:80"], volumes: ["./www:/www:ro"]}}}}' >compose.yaml
+        docker compose up -d; docker run -d --init --name monitor --pid host {registry}/busybox:stable httpd -f"#,
+        key.trim()
+    );
+    bench.on(BOARDS[0], &host);
+    assert_eq!(differences(laptop.follow_page(include_str!("../../docs/import.md"), "")), [""; 0]);
 }

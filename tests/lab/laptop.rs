@@ -33,6 +33,13 @@ pub(crate) struct Laptop<'a> {
 impl<'a> Laptop<'a> {
     /// Installs these files as paths below `/usr/local`, and makes the boards what freshly flashed ones are.
     pub(crate) fn new(bench: &'a Bench, files: &[(&Path, &str)], boards: &'a [&'a str]) -> Self {
+        let laptop = Self::beside(bench, files, boards);
+        boards.iter().for_each(|board| laptop.flash(board));
+        laptop
+    }
+
+    /// The same, but the boards stay as they are.
+    pub(crate) fn beside(bench: &'a Bench, files: &[(&Path, &str)], boards: &'a [&'a str]) -> Self {
         for (from, to) in files {
             bench.on(NODE, &format!("mkdir -p $(dirname /usr/local/{to})"));
             bench.copy(from, NODE, &format!("/usr/local/{to}"));
@@ -41,9 +48,7 @@ impl<'a> Laptop<'a> {
         registry::start(bench, NODE);
         bench.on(NODE, "sed -i /^auth/d /etc/docker/registry/config.yml; systemctl restart docker-registry");
         bench.settles_to(NODE, "curl -s localhost:5000/v2/ || true", "{}");
-        let laptop = Self { bench, boards };
-        boards.iter().for_each(|board| laptop.flash(board));
-        laptop
+        Self { bench, boards }
     }
 
     /// The lab's key stays, so that the test can look. The laptop does not have it.

@@ -117,7 +117,9 @@ impl Part {
             Self::Template(text) => scalar(text),
             Self::List(items) => format!("[{}]", items.iter().map(inner).collect::<Vec<_>>().join(", ")),
             Self::Map(entries) => {
-                let entries = entries.iter().map(|(key, part)| format!("{}: {}", scalar(key), inner(part)));
+                // Only inventories have the key `on` between braces, and skep reads it as text.
+                let name = |key: &str| if key == "on" { key.to_owned() } else { scalar(key) };
+                let entries = entries.iter().map(|(key, part)| format!("{}: {}", name(key), inner(part)));
                 format!("{{{}}}", entries.collect::<Vec<_>>().join(", "))
             }
         }

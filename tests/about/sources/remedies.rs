@@ -24,8 +24,7 @@ const OBJECTS: &str =
     "config container context image manifest network node plugin secret service stack swarm system volume";
 
 /// The verbs of Docker that take nothing away and start no task. All others need a review.
-const HARMLESS: &str =
-    "build compose config create df info inspect install login logs ls ps save stats unpause use version";
+const HARMLESS: &str = "build compose config create df diff info inspect install login logs ls ps save stats unpause use version";
 
 /// Docker's commands in a text that are not harmless, such as `docker service scale`.
 fn docker_commands(text: &str) -> Vec<String> {

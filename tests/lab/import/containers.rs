@@ -4,7 +4,7 @@ use std::fs;
 
 use skep::lab::Spec;
 
-use crate::support::{Bench, Run, confirmed};
+use crate::support::{Bench, confirmed};
 
 const IMAGE: &str = "cd $(mktemp -d); mkdir bin; cp /bin/busybox bin; for name in sh sleep httpd wget cat; do ln -s busybox bin/$name; done
     tar -c bin | docker import -c 'ENV PATH=/bin USUAL=1' -c 'CMD [\"sleep\", \"9999\"]' -c 'VOLUME /kept' - localhost/box:1";
@@ -14,7 +14,7 @@ docker run -d --init --name my.web --restart unless-stopped -p 8080:80 -v /srv/w
     -e 'ODD=$HOME "a" {{.Node.ID}}
 b' -e API_TOKEN="it's \$sesame" localhost/box:1 httpd -f -h /www
 docker exec my.web sh -c 'echo first >/kept/file'
-docker run -d --init --name vpn --privileged localhost/box:1
+docker run -d --init --name vpn --pid host localhost/box:1
 docker network create front; for name in one two; do docker run -d --init --name $name --network front localhost/box:1; done"#;
 
 pub(super) fn run(release: Option<&str>) {
@@ -41,7 +41,7 @@ pub(super) fn run(release: Option<&str>) {
     };
     let before = running();
 
-    let written = init_from(bench, "n2");
+    let written = bench.init_from("n2");
     let inventory = fs::read_to_string(bench.inventory_path()).unwrap();
     for part in [
         "role: manager}",
@@ -67,7 +67,7 @@ pub(super) fn run(release: Option<&str>) {
         .skep(&["stack", "import"])
         .exits(0)
         .prints("my.web")
-        .prints("`privileged`")
+        .prints("`pid`")
         .prints("shares the network front with two");
     bench.skep(&["stack", "import", "vpn"]).exits(6).says("keeps running as it is");
     bench
@@ -103,22 +103,4 @@ pub(super) fn run(release: Option<&str>) {
     confirmed(bench, "stack switch-back my-web").exits(0);
     assert_eq!((inside(), old()), (seen, "running unless-stopped\n".to_owned()));
     assert_eq!(bench.on("n1", "docker service ls --format '{{.Name}}'"), "lone\n");
-}
-
-/// The user's own key opens the hosts, as it would at home.
-pub(super) fn init_from(bench: &Bench, node: &str) -> Run {
-    let (lab, home) = (bench.lab(), bench.file("home"));
-    fs::create_dir_all(home.join(".ssh")).unwrap();
-    fs::copy(lab.key(), home.join(".ssh/id_ed25519")).unwrap();
-    fs::copy(lab.known_hosts(), home.join(".ssh/known_hosts")).unwrap();
-    let mut command = bench.command(&["init", "--from", &format!("root@{}", bench.address(node))]);
-    let run = Run::of(&command.env("HOME", &home).output().unwrap()).exits(0);
-    let login = format!(
-        "defaults:\n  key: {}\n  known_hosts: {}\n",
-        lab.key().display(),
-        lab.known_hosts().display()
-    );
-    let text = fs::read_to_string(bench.inventory_path()).unwrap();
-    fs::write(bench.inventory_path(), text.replace("defaults:\n", &login)).unwrap();
-    run
 }

@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 
 use skep::lab::Spec;
 
-use super::containers::init_from;
 use crate::support::{Bench, confirmed};
 
 const OLD: &str = "shop-db-1 writer";
@@ -23,7 +22,7 @@ pub(super) fn run() {
     bench.on("n1", include_str!("shop.sh"));
     writes(bench, OLD);
     let before = bench.on("n1", "docker inspect -f '{{.State.Pid}}' shop-db-1 writer");
-    init_from(bench, "n1");
+    bench.init_from("n1");
     confirmed(bench, "up").exits(0);
     bench.skep(&["stack", "import", "shop"]).exits(0).says("swarm.yml").never("se$ame").never("no effect");
     assert_eq!(bench.on("n1", "docker inspect -f '{{.State.Pid}}' shop-db-1 writer"), before);
