@@ -73,5 +73,5 @@ async fn obstacle(flow: &Workflow<'_>, manager: &Manager, question: &ImageQuesti
     .await;
     let cause = answers.into_values().next()?.ok()?.err()?.to_string();
     // The swarm may have a login that this computer lacks.
-    (!need.is_exact() || Cause::of_engine(&cause) == Cause::NoSuchImage).then_some(cause)
+    (!need.is_exact() || Cause::of_engine(&cause) != Cause::Login).then_some(cause)
 }
