@@ -57,7 +57,19 @@ pub(crate) fn help(membership: &Membership, managers: &BTreeSet<&String>) -> Str
              others have its role"
         );
     }
-
+    let is_blank = |(name, addresses): &(&NodeName, &Vec<String>)| {
+        matches!(membership.standing(name), NodeStanding::Outside)
+            && managers.iter().any(|manager| addresses.iter().any(|own| own == ip(manager)))
+    };
+    let blank = Vec::from_iter(membership.addresses.iter().filter(is_blank).map(|(name, _)| name));
+    // Otherwise a manager may have moved, and another host may have its old address.
+    let are_all_read = membership.standings.values().all(|it| !matches!(it, NodeStanding::Unknown(_)));
+    if are_all_read && total < blank.len() + quorum(total) {
+        return format!(
+            "the swarm's state is gone from {}, so too few managers are left: {RECOVER} starts it again from the rest",
+            list(&blank)
+        );
+    }
     let known = if known.is_empty() { String::new() } else { format!(" ({known})") };
     format!(
         "bring back enough of its managers{known}: {} of {total} have to run. If they have new addresses, `skep scan` finds them; only if they are lost for good: {RECOVER}",
@@ -172,6 +184,18 @@ mod tests {
             told.contains("3 of 5 have to run. If they have new addresses, `skep scan` finds them; only if they are lost for good: `skep swarm recover`"),
             "{told}"
         );
+    }
+
+    #[test]
+    fn managers_without_their_state_are_not_searched_for() {
+        let mut seen = membership(&[("n1", files(true, 1), unplaced())]);
+        let managers = Vec::from_iter((1..=3).map(|n| format!("192.168.2.{n}:2377")));
+        for (number, advice) in [(2, "bring back"), (3, "the swarm's state is gone from n2 and n3")] {
+            let name = NodeName(format!("n{number}"));
+            seen.standings.insert(name.clone(), NodeStanding::Outside);
+            seen.addresses.insert(name, vec![format!("192.168.2.{number}")]);
+            assert!(help(&seen, &managers.iter().collect()).starts_with(advice));
+        }
     }
 
     #[test]
