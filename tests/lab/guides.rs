@@ -87,7 +87,7 @@ fn docker_host() {
         bench.address(NODE) + ":5000",
     );
     let host = format!(
-        r#"set -e; echo '{}' >>/root/.ssh/authorized_keys; hostname pi
+        r#"set -e; echo '{}' >>/root/.ssh/authorized_keys; hostname pi; echo pi >/etc/hostname
         echo '{{"insecure-registries": ["{registry}"]}}' >/etc/docker/daemon.json; sleep 1; systemctl restart docker
         mkdir -p /srv/blog/www; cd /srv/blog; echo hello >www/index.html
         echo 'services: {{web: {{image: "{registry}/busybox:stable", command: httpd -f -h /www, init: true, restart: always,

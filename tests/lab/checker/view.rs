@@ -41,7 +41,7 @@ pub(crate) struct Identity {
     pub(crate) address: String,
 }
 
-/// A task that runs.
+/// A container that runs. `task` and `service` are empty unless it is a task.
 #[derive(Clone, PartialEq)]
 pub(crate) struct Container {
     pub(crate) id: String,

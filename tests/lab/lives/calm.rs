@@ -92,7 +92,9 @@ fn is_final(error: &str) -> bool {
 fn busy_services(view: &View, swarm: &Swarm) -> Vec<String> {
     let is_ready = |id: &str| swarm.members.iter().any(|member| member.id == id && member.is_ready);
     let unwanted = view.containers().filter(|(host, container)| {
-        view.member(host).is_some_and(|member| member.is_ready) && !view.wants(container)
+        view.member(host).is_some_and(|member| member.is_ready)
+            && !container.task.is_empty()
+            && !view.wants(container)
     });
     let mut busy = Vec::from_iter(unwanted.map(|(_, container)| container.service.clone()));
     for service in &swarm.services {
