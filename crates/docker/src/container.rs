@@ -68,6 +68,17 @@ impl<'a> Container<'a> {
         items(&self.0["Ports"]).map(|port| format!("{}/{}", port["PublicPort"], text(&port["Type"])))
     }
 
+    /// The names and IDs of its networks.
+    pub fn networks(self) -> impl Iterator<Item = (&'a str, &'a str)> {
+        let all = self.0["NetworkSettings"]["Networks"].as_object().into_iter().flatten();
+        all.map(|(name, endpoint)| (name.as_str(), text(&endpoint["NetworkID"])))
+    }
+
+    /// Whether it has ended with 0.
+    pub fn has_succeeded(self) -> bool {
+        text(&self.0["Status"]).starts_with("Exited (0)")
+    }
+
     /// Whether it is frozen.
     pub fn is_paused(self) -> bool {
         self.0["State"] == "paused"

@@ -97,7 +97,7 @@ impl Deployment<'_> {
         };
         predecessors.iter().for_each(|earlier| change.remove_first(earlier, self.swarm));
         PASSES.iter().for_each(|pass| pass(self, &swarm, &mut change.planned));
-        change.switch = switch::Input { stack, swarm: &swarm, engines: &facts.engines }
+        change.switch = switch::Input { stack, swarm: &self.labelled(), engines: &facts.engines }
             .forth(&options, &mut change.planned);
         change
     }

@@ -1,7 +1,7 @@
 //! Safeguard: each task that stops has a place for its successor, or the plan says that it has none. It writes the table.
 
 use skep_base::words::list;
-use skep_docker::{Network, Spec};
+use skep_docker::{NODE_LABEL, Network, Spec};
 use skep_plan::plan::task_effect::{Absence, Interruption};
 use skep_stack::placement::{Unfit, required_label, unfit};
 use skep_stack::plan::advice;
@@ -98,7 +98,14 @@ fn stays_down(
             required_label(&text).map_or(format!("no node meets `{text}`"), |(key, value)| {
                 format!("no node has the label {key}={value}")
             }),
-            format!("let another node meet `{text}`, or take that constraint from the service"),
+            match required_label(&text) {
+                Some((key, _)) if key == NODE_LABEL => {
+                    format!(
+                        "first write the new name of the node, or another node, in the place of `{text}` in its compose file"
+                    )
+                }
+                _ => format!("let another node meet `{text}`, or take that constraint from the service"),
+            },
         ),
         (Some(Unfit::Combination), _) => {
             ("no node meets all its constraints".to_owned(), "change its constraints first".to_owned())

@@ -2,11 +2,12 @@
 //! run at the same time.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use serde_json::Value;
 use skep_agent::backup::folders::folder_name;
-use skep_base::words::{list, typed_word};
-use skep_docker::{Container, Service, Spec, StoredImage};
+use skep_base::words::typed_word;
+use skep_docker::{Container, ContainerMount, Network, Service, Spec, StoredImage};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_stack::compare::Change;
@@ -26,6 +27,8 @@ pub struct Contents {
     pub containers: Vec<Value>,
     /// All its images.
     pub images: Vec<Value>,
+    /// All its networks.
+    pub networks: Vec<Value>,
 }
 
 /// The engines that have answered.
@@ -78,7 +81,7 @@ impl Input<'_> {
         for service in &self.stack.services {
             let planned = work.iter().find(|work| work.key == service.key);
             let spec = Spec(planned.map_or(&service.spec, |work| &work.spec));
-            match self.swarm.service(&service.name) {
+            match self.swarm.service(&service.name).or_else(|| self.under_another_name(spec)) {
                 _ if replaces::of(spec).next().is_none() => {}
                 Some(running) => shown.problems.extend(self.rivals(spec, Service(running))),
                 None if planned.is_none() => {}
@@ -94,6 +97,16 @@ impl Input<'_> {
             ));
         }
         Switch { containers, goes_back: of_stack(&self.swarm.services, &self.stack.name).next().is_none() }
+    }
+
+    /// The service that has replaced the same containers. If it or its stack is renamed, that is not a switch.
+    fn under_another_name(&self, spec: Spec<'_>) -> Option<&Value> {
+        let nodes = |spec: Spec<'_>| names(eligible(spec.0, &self.swarm.nodes));
+        self.swarm.services.iter().find(|service| {
+            let other = Service(service).spec();
+            replaces::of(other).any(|one| replaces::of(spec).any(|own| own.name == one.name))
+                && !nodes(other).is_disjoint(&nodes(spec))
+        })
     }
 
     /// The containers that stop for a new service.
@@ -114,7 +127,7 @@ impl Input<'_> {
                 allowed.iter().eq([node]) && (spec.is_off() || places(spec, &self.swarm.nodes) == allowed);
             for (container, restart) in self.named(spec, node) {
                 if is_its_place {
-                    shown.warnings.extend(self.differences(spec, node, container));
+                    self.compare(spec, node, container, shown);
                     note(
                         shown,
                         service,
@@ -169,7 +182,8 @@ impl Input<'_> {
         let mut others = self.containers(node).filter(|it| it.is_alive() && !is_named(*it));
         others.find_map(|other| {
             let is_alike = Image::read(other.image()).repository() == program(spec);
-            let files = files_of(other).intersection(&written(spec)).next().cloned().filter(|_| is_alike)?;
+            let files =
+                other.mounts().filter_map(data_of).find(|files| is_alike && written(spec).contains(files))?;
             let name = other.name();
             Some(advice(
                 format!("{} would write to {files} beside the container {name} on {node}", spec.name()),
@@ -178,23 +192,36 @@ impl Input<'_> {
         })
     }
 
-    /// What the service does not have of a container that runs.
-    fn differences(&self, spec: Spec<'_>, node: &NodeName, container: Container<'_>) -> Vec<Finding> {
+    /// Adds what the service does not have of its container.
+    fn compare(&self, spec: Spec<'_>, node: &NodeName, container: Container<'_>, shown: &mut StackPlan) {
         let (service, name) = (spec.name(), container.name());
-        let (mut found, lost) = (Vec::new(), Vec::from_iter(&files_of(container) - &written(spec)));
-        if !lost.is_empty() {
-            let message = format!("{service} does not get {} of {name}", list(&lost));
-            found.push(advice(message, "if it needs these files, add them to its `volumes`"));
+        let is_same = |one: Option<&str>, other: Option<&str>| one.map(Path::new) == other.map(Path::new);
+        for mount in container.mounts().filter(|mount| data_of(*mount).is_some()) {
+            let source = mount.volume().or(mount.source());
+            let files = source.unwrap_or_default();
+            match spec.mounts().find(|own| is_same(Some(own.target()), mount.destination())).and_then(|own| own.source()) {
+                _ if spec.mounts().any(|own| is_same(own.source(), source)) => {}
+                Some(other) => shown.problems.push(advice(
+                    format!("{service} would start on {other}, but the files of {name} are in {files}"),
+                    format!(
+                        "mount {files} again; for a renamed stack, write its first name in `was`. If it does not replace that container, \
+                         remove the label `{}`",
+                        replaces::LABEL
+                    ),
+                )),
+                None => {
+                    let help = "if it needs these files, add them to its `volumes`";
+                    shown.warnings.push(advice(format!("{service} does not get {files} of {name}"), help));
+                }
+            }
         }
         if self.has_other_image(spec, node, container) {
             let message =
                 format!("{service} gets another image than {name} has, and may convert its files for good");
-            found.push(advice(
-                message,
-                "to be able to go back, write the digest of the old image into the file, and update later",
-            ));
+            let help =
+                "to be able to go back, write the digest of the old image into the file, and update later";
+            shown.warnings.push(advice(message, help));
         }
-        found
     }
 
     fn has_other_image(&self, spec: Spec<'_>, node: &NodeName, container: Container<'_>) -> bool {
@@ -213,7 +240,13 @@ impl Input<'_> {
         let mut containers = Vec::new();
         for spec in self.specs() {
             let running = self.swarm.service(spec.name()).map(Service);
-            let allowed = names(eligible(running.map_or(spec, Service::spec).0, &self.swarm.nodes));
+            // After a rename of the node, only the files may have its new name.
+            let mut places = running
+                .map(Service::spec)
+                .into_iter()
+                .chain([spec])
+                .map(|it| names(eligible(it.0, &self.swarm.nodes)));
+            let allowed = places.find(|nodes| !nodes.is_empty()).unwrap_or_default();
             let on = &allowed | &running.map(|it| runs_on(it, self.swarm)).unwrap_or_default();
             for replaces::Replaced { name, restart } in replaces::of(spec) {
                 match self.only(spec, &on, name) {
@@ -226,6 +259,9 @@ impl Input<'_> {
                                 "go on only if the old program can read what the new one has written",
                             ));
                         }
+                        shown
+                            .problems
+                            .extend(self.lost_network(node, container).filter(|_| old.restart.is_some()));
                         containers.push(old);
                     }
                     Err(problem) => shown.problems.push(problem),
@@ -235,6 +271,25 @@ impl Input<'_> {
         Switch { containers, goes_back: true }
     }
 
+    /// `docker network prune` removes the networks of stopped containers, which then cannot start.
+    fn lost_network(&self, node: &NodeName, container: Container<'_>) -> Option<Finding> {
+        let all = || self.engines[node].networks.iter().chain(&self.swarm.networks).map(Network);
+        // The default bridge gets another ID at each start of the engine.
+        let is_there = |name: &str, id: &str| {
+            all().any(|it| it.name() == name && (["", it.id()].contains(&id) || name == "bridge"))
+        };
+        let (network, _) = container.networks().find(|(name, id)| !is_there(name, id))?;
+        let help = format!(
+            "to go back anyway, run `skep stack rm {}`, and then create the containers again, as with `docker compose up -d \
+             --force-recreate`",
+            typed_word(&self.stack.name)
+        );
+        Some(advice(
+            format!("{} cannot start, because its network {network} is gone from {node}", container.name()),
+            help,
+        ))
+    }
+
     /// The container with this name, if its node is the only one that may have the newest files.
     fn only<'s>(
         &'s self,
@@ -242,6 +297,14 @@ impl Input<'_> {
         on: &'s Nodes,
         name: &str,
     ) -> Result<(&'s NodeName, Container<'s>), Finding> {
+        if on.is_empty() {
+            let help =
+                "if its node has a new name, write that into `node.labels.skep.node` in its compose file";
+            return Err(advice(
+                format!("no node meets the constraints of {}, so skep cannot find {name}", spec.name()),
+                help,
+            ));
+        }
         let [node] = Vec::from_iter(on)[..] else {
             let message = format!("{} is not bound to one node, so {name} may have old files", spec.name());
             return Err(advice(message, "give it the constraint of the import again, and deploy it"));
@@ -311,11 +374,10 @@ fn note(shown: &mut StackPlan, service: &str, text: String) {
         .for_each(|line| line.changes.push(change.clone()));
 }
 
-fn files_of(container: Container<'_>) -> BTreeSet<String> {
-    let mounts = container.mounts().filter(|mount| mount.is_writable());
-    let bound =
-        |mount: skep_docker::ContainerMount<'_>| folder_name(mount.source().filter(|_| mount.is_bind())?);
-    mounts.filter_map(|mount| mount.volume().map(str::to_owned).or_else(|| bound(mount))).collect()
+/// The volume or folder of a mount, if the container may write data to it.
+fn data_of(mount: ContainerMount<'_>) -> Option<String> {
+    let folder = || folder_name(mount.source().filter(|_| mount.is_bind())?);
+    mount.volume().map(str::to_owned).or_else(folder).filter(|_| mount.is_writable())
 }
 
 #[cfg(test)]

@@ -160,6 +160,18 @@ fn a_plan_that_leaves_tasks_alone_asks_nobody() {
 }
 
 #[test]
+fn a_renamed_service_in_the_network_of_the_host_stops_first() {
+    for (network, stops_first) in [("host", true), ("web_default", false)] {
+        let mut home = Home::new();
+        let mut spec = home.add("old", "/etc/localtime", &["n2"]).clone();
+        (spec["Name"], spec["TaskTemplate"]["Networks"]) = ("new".into(), json!([{"Target": network}]));
+        let mut change = StackChange::remove("web", &home.swarm);
+        change.planned.work.push(skep_stack::plan::ServiceChange { spec, ..Default::default() });
+        assert_eq!(check(&change, &home.input()).verdict.stop_first.contains("old"), stops_first);
+    }
+}
+
+#[test]
 fn a_renamed_node_keeps_its_tasks() {
     let rename = SwarmAction::Label {
         node_id: Some("n2".into()),

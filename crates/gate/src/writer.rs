@@ -1,4 +1,4 @@
-//! Safeguard: a service and the one that takes its place never write to the same files.
+//! Safeguard: a service and the one that takes its place never have the same files or ports.
 
 use std::collections::BTreeSet;
 
@@ -11,6 +11,13 @@ use super::forecast::{program, runs_on};
 use super::{Forecast, GateInput, Verdict};
 
 pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Verdict) {
+    // In the host's network, the swarm does not know that both need the same ports.
+    let is_on_host = |spec: &Value| Spec(spec).template().networks().any(|name| name == "host");
+    let renamed = forecast
+        .disruptions
+        .iter()
+        .filter(|it| it.next.is_none() && forecast.replacement(it).is_some_and(is_on_host));
+    verdict.stop_first.extend(renamed.map(|it| it.service.clone()));
     for one in &forecast.disruptions {
         let Some(next) = one.next.as_ref().filter(|next| !Spec(next).is_off()) else { continue };
         let new = &written(Spec(next)) - &one.before.as_ref().map(Spec).map(written).unwrap_or_default();

@@ -180,7 +180,9 @@ fn note(row: &Row, obstacle: Option<&Obstacle>, catalog: &Catalog) -> Cell {
         (.., RowState::SetAside) => {
             "replaced files; if you do not need them, `docker volume rm` frees them".into()
         }
-        (.., RowState::Anonymous) => "anonymous: not copied, and lost with its task".into(),
+        (.., RowState::Anonymous) => {
+            "anonymous: not copied, and lost with its task unless its service names it".into()
+        }
         (.., RowState::Elsewhere) if row.binds.is_some() => {
             format!("binds {}", row.binds.as_deref().unwrap_or_default()).into()
         }

@@ -13,8 +13,8 @@ use skep_inventory::model::NodeName;
 use crate::run::image::ask_engines;
 use crate::run::workflow::Workflow;
 
-/// The engines of these nodes, and why others did not answer. Only the containers of the project `measured` get their
-/// sizes, because that takes time.
+/// The engines of these nodes, and why others did not answer. The changed files are read only for the project
+/// `measured`, because that takes time.
 pub(crate) async fn read(
     flow: &Workflow<'_>,
     which: impl Fn(&NodeName) -> bool,
@@ -32,10 +32,16 @@ pub(crate) async fn read(
 }
 
 async fn engine(node: &NodeName, api: &Api, measured: Option<&str>) -> Result<Engine, Error> {
-    let (mut containers, mut images) = (Vec::new(), BTreeMap::new());
+    let (mut containers, mut images, mut changes) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
     for listed in api.containers().await?.iter().map(Container).filter(|one| one.service().is_none()) {
-        let size = measured == Some(Labels::of(listed.0).get(COMPOSE_PROJECT).unwrap_or(listed.name()));
-        containers.extend(details(api, &format!("/containers/{}/json?size={size}", listed.id())).await?);
+        let path = format!("/containers/{}", listed.id());
+        containers.extend(details(api, &format!("{path}/json")).await?);
+        if measured == Some(Labels::of(listed.0).get(COMPOSE_PROJECT).unwrap_or(listed.name())) {
+            changes.insert(
+                listed.name().to_owned(),
+                details(api, &format!("{path}/changes")).await?.unwrap_or_default(),
+            );
+        }
         if !images.contains_key(listed.image_id()) {
             let image = details(api, &format!("/images/{}/json", listed.image_id())).await?;
             images.insert(listed.image_id().to_owned(), image.unwrap_or_default());
@@ -48,6 +54,7 @@ async fn engine(node: &NodeName, api: &Api, measured: Option<&str>) -> Result<En
         volumes: api.get("list the volumes", "/volumes").await?,
         containers,
         images,
+        changes,
     })
 }
 

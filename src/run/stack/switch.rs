@@ -15,7 +15,8 @@ use skep_gate::switch::{Contents, Engines, Input, OldContainer, nodes_to_ask};
 use skep_gate::{Checked, StackChange, Subject};
 use skep_inventory::model::NodeName;
 use skep_stack::convert::Stack;
-use skep_stack::plan::{Observed, of_stack};
+use skep_stack::plan::{Observed, StackPlan, of_stack};
+use skep_view::report::{Level, finding};
 
 use super::options::Sources;
 use super::{START_LIMIT, project};
@@ -40,6 +41,7 @@ pub(super) async fn read<'s>(
         Ok(Contents {
             containers: api.containers().await?,
             images: api.list("list the images", "/images/json").await?,
+            networks: api.list("list the networks", "/networks").await?,
         })
     };
     let answers = Box::pin(ask_engines(flow, |node| nodes.contains(node), ask)).await;
@@ -75,11 +77,18 @@ pub(super) async fn around(
         let removal = flow.check_on(manager, &swarm, &StackChange::remove(stack, &swarm)).await;
         go_back(flow, manager, &removal, containers).await
     };
-    match Box::pin(going_back).await {
-        Ok(()) => Err(Failure::failed(format!("{stack} did not start, so its old containers run again"))
-            .help("correct its files, and deploy it again")),
-        Err(failure) => Err(failure.help(format!("the old containers do not run yet; `{back}` starts them"))),
+    if let Err(failure) = Box::pin(going_back).await {
+        flow.print_failure(&failure);
+        return Err(Failure::failed(format!("neither {stack} nor all its old containers run"))
+            .help(format!("`{back}` tries again")));
     }
+    Err(match flow.run.stop.is_asked() {
+        true => {
+            Failure::failed(format!("the switch was stopped, so the old containers of {stack} run again"))
+        }
+        false => Failure::failed(format!("{stack} did not start, so its old containers run again"))
+            .help("correct the error above, and deploy it again"),
+    })
 }
 
 pub(crate) async fn back(common: &Common, name: &str) -> Result<u8, Failure> {
@@ -96,17 +105,24 @@ pub(crate) async fn back(common: &Common, name: &str) -> Result<u8, Failure> {
     let mut removal = StackChange::remove(name, &swarm);
     let containers = Input { engines, ..unread }.back(&mut removal.planned.shown).containers;
     let removal = flow.check_on(&manager, &swarm, &removal).await;
-    let runs = |old: &OldContainer| is_alive(&engines[&old.node].containers, old);
+    let runs = |old: &OldContainer| is(&engines[&old.node].containers, old, |it| it.is_running());
     let stopped = Vec::from_iter(
         containers.iter().filter(|old| old.restart.is_some() && !runs(old)).map(|old| &old.name),
     );
     let has_services = of_stack(&swarm.services, name).next().is_some();
     let done = async {
-        if removal.is_refused() || (has_services && !containers.is_empty()) {
-            flow.show_stack(&removal.planned.shown);
+        let StackPlan { problems, .. } = &removal.planned.shown;
+        if has_services && problems.is_empty() && !containers.is_empty() {
+            flow.show_stack(&StackPlan { interruptions: Vec::new(), ..removal.planned.shown.clone() });
         }
+        problems.iter().for_each(|one| flow.run.note(&finding(Level::Error, one, common.printer().stderr())));
         let question = match () {
-            () if removal.is_refused() => return Ok(exit::REFUSED),
+            () if removal.is_refused() => {
+                return Err(Failure::new(
+                    exit::REFUSED,
+                    format!("{name} cannot go back to its containers; nothing was changed"),
+                ));
+            }
             () if containers.is_empty() => {
                 let message = format!("`{name}` is not a stack that has replaced containers");
                 return Err(
@@ -166,15 +182,16 @@ async fn go_back(
     let _ = executor.remove().await;
     tokio::time::sleep(Duration::from_secs(1)).await;
     let lists = on_nodes(flow, &starting, async |_, api| api.containers().await).await?;
-    match starting.iter().find(|old| !is_alive(&lists[&old.node], old)) {
+    match starting.iter().find(|old| !is(&lists[&old.node], old, |it| it.is_running() || it.has_succeeded()))
+    {
         Some(OldContainer { name, node, .. }) => Err(Failure::failed(format!("{name} has ended at once"))
             .help(format!("on {node}, `docker logs {name}` may show why"))),
         None => Ok(()),
     }
 }
 
-fn is_alive(list: &[Value], old: &OldContainer) -> bool {
-    list.iter().map(Container).any(|one| one.id() == old.id && one.is_running())
+fn is(list: &[Value], old: &OldContainer, fits: impl Fn(Container<'_>) -> bool) -> bool {
+    list.iter().map(Container).any(|one| one.id() == old.id && fits(one))
 }
 
 fn turns(containers: &[OldContainer]) -> BTreeMap<usize, Vec<OldContainer>> {

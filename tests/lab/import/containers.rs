@@ -13,7 +13,8 @@ const CONTAINERS: &str = r#"set -e; mkdir /srv/www; echo hello >/srv/www/index.h
 docker run -d --init --name my.web --restart unless-stopped -p 8080:80 -v /srv/www:/www:ro --tmpfs /scratch:size=1m \
     -e 'ODD=$HOME "a" {{.Node.ID}}
 b' -e API_TOKEN="it's \$sesame" localhost/box:1 httpd -f -h /www
-docker exec my.web sh -c 'echo first >/kept/file'
+docker exec my.web sh -c 'echo first >/kept/file; echo lost >/note'
+docker network connect proxy my.web
 docker run -d --init --name vpn --pid host localhost/box:1
 docker network create front; for name in one two; do docker run -d --init --name $name --network front localhost/box:1; done"#;
 
@@ -32,6 +33,7 @@ pub(super) fn run(release: Option<&str>) {
         "docker swarm init --task-history-limit 2 >/dev/null; docker swarm join-token worker | grep docker",
     );
     bench.on("n2", &join);
+    bench.on("n1", "docker network create -d overlay --attachable proxy");
     bench.on("n2", CONTAINERS);
     bench.on("n1", "docker node update --label-add room=hall n2; docker service create -qd --init --name lone --mode global localhost/box:1");
     bench.settles_to("n1", "docker service ls --format '{{.Replicas}}'", "2/2");
@@ -74,7 +76,8 @@ pub(super) fn run(release: Option<&str>) {
         .skep(&["stack", "import", "my.web"])
         .exits(0)
         .never("sesame")
-        .prints("my.web on n2, which stops first");
+        .prints("my.web on n2, which stops first")
+        .says("1 file outside its volumes, such as /note,");
     bench.skep(&["stack", "import", "my.web"]).exits(0).says("Nothing to do");
     assert_eq!(running(), before);
     let file = fs::read_to_string(bench.file("stacks/my-web/compose.yml")).unwrap();

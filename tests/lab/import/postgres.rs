@@ -69,6 +69,19 @@ pub(super) fn run() {
     writes(bench, "store_db store_load");
     bench.on("n1", "systemctl restart docker");
     writes(bench, "store_db store_load");
+
+    // A rename is not a switch, and the network with its own name stays.
+    let inventory = fs::read_to_string(bench.inventory_path()).unwrap();
+    let lines = inventory
+        .lines()
+        .filter(|line| !line.contains("shop: {"))
+        .map(|line| line.replace("store: {", "mall: {was: store, ") + "\n");
+    fs::write(bench.inventory_path(), String::from_iter(lines)).unwrap();
+    confirmed(bench, "up").exits(0).never("container stopped");
+    writes(bench, "mall_db mall_load");
+    bench.on("n1", "docker network rm shop_default");
+    confirmed(bench, "stack switch-back mall").exits(6).says("its network shop_default is gone");
+    writes(bench, "mall_db mall_load");
 }
 
 /// Waits until only these containers run, and new rows come. All rows that were confirmed must be there.

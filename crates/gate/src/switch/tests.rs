@@ -27,15 +27,18 @@ impl Shop {
         let container = |name: &str, mounts: Value| json!({"Id": name, "Names": [format!("/{name}")], "Image": format!("localhost/{name}:1"), "ImageID": name, "State": "running", "Mounts": mounts});
         let containers = vec![
             container("app", json!([])),
-            container("db", json!([{"Type": "volume", "Name": "shop_data"}])),
+            container("db", json!([{"Type": "volume", "Name": "shop_data", "Destination": "/data"}])),
         ];
         let images =
             ["app", "db"].map(|name| json!({"Id": name, "RepoTags": [format!("localhost/{name}:1")]})).into();
         Self {
             file: FILE.to_owned(),
             swarm: Observed { nodes: vec![node("n1"), node("n2")], ..Observed::default() },
-            engines: [("n1".into(), Contents::default()), ("n2".into(), Contents { containers, images })]
-                .into(),
+            engines: [
+                ("n1".into(), Contents::default()),
+                ("n2".into(), Contents { containers, images, networks: Vec::new() }),
+            ]
+            .into(),
             options: Options::default(),
         }
     }
@@ -97,13 +100,15 @@ fn containers_stop_and_start_in_the_order_of_their_services() {
         (again.containers, back.containers, said + &said_back),
         (Vec::new(), forth.containers, String::new())
     );
+    shop.swarm.services.iter_mut().for_each(|it| it["Spec"]["Name"] = "earlier".into());
+    assert_eq!(shop.plans()[0].0.containers, [], "a rename is not a switch");
     shop.swarm.services.pop();
     assert!(!shop.plans()[0].0.goes_back, "a stack that runs is never removed for a failure");
 }
 
 #[test]
 fn no_service_starts_beside_a_container_or_away_from_its_files() {
-    let cases: [Case; 8] = [
+    let cases: [Case; 9] = [
         (Shop::deploy, "error: db runs on n2 beside shop_db"),
         (
             |shop| shop.file = FILE.replace("== n2", "!= n3"),
@@ -128,6 +133,10 @@ fn no_service_starts_beside_a_container_or_away_from_its_files() {
         (|shop| shop.file = FILE.replace("db:1", "db:2"), "warning: shop_db gets another image than db has"),
         (
             |shop| shop.file = FILE.replace("{data: }", "{data: {name: other}}"),
+            "error: shop_db would start on other, but the files of db are in shop_data",
+        ),
+        (
+            |shop| shop.file = FILE.replace(r#"["data:/data"]"#, "[]"),
             "warning: shop_db does not get shop_data of db",
         ),
     ];
@@ -140,7 +149,14 @@ fn no_service_starts_beside_a_container_or_away_from_its_files() {
 
 #[test]
 fn the_way_back_needs_all_containers_and_the_newest_files() {
-    let cases: [Case; 4] = [
+    let cases: [Case; 5] = [
+        (
+            |shop| {
+                shop.n2().containers[1]["NetworkSettings"] =
+                    json!({"Networks": {"shop_default": {"NetworkID": "1"}}})
+            },
+            "error: db cannot start, because its network shop_default is gone",
+        ),
         (|shop| drop(shop.n2().containers.pop()), "error: n2 has no container db"),
         (|shop| shop.engines.clear(), "error: the engine of n2, which has db, does not answer"),
         (

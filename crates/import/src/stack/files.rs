@@ -57,8 +57,7 @@ impl<'a> Writer<'a> {
                 ("labels", labels.clone()),
             ]
         });
-        let text = String::from_utf8_lossy(&content);
-        let is_private = masked_output(&text) != text || text.contains("PRIVATE KEY-----");
+        let is_private = looks_private(&String::from_utf8_lossy(&content));
         self.imported.add(&format!("configs/{key}"), content, is_private);
         key
     }
@@ -89,4 +88,8 @@ impl<'a> Writer<'a> {
 
 fn first_name(config: Config<'_>) -> &str {
     config.labels().get(VERSION_OF).unwrap_or(config.name())
+}
+
+pub(super) fn looks_private(config: &str) -> bool {
+    masked_output(config) != config || config.contains("PRIVATE KEY-----")
 }

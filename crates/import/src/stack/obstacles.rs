@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde_json::Value;
-use skep_base::words::{list, size, typed_word};
+use skep_base::words::{count, list, typed_word};
 use skep_docker::{is_anonymous, text};
 use skep_plan::cluster::Finding;
 use skep_stack::plan::advice;
@@ -14,8 +14,12 @@ use super::project::{Project, plain_name};
 use super::project_networks::BRIDGE;
 use super::values::{items, pairs, words};
 
-/// Files outside the volumes of a container count as data from this size on, in bytes.
-const SCRATCH: u64 = 100_000;
+/// Where programs keep files that they do not miss.
+const SCRATCH: [&str; 8] =
+    ["/dev", "/run", "/tmp", "/var/cache", "/var/lock", "/var/log", "/var/run", "/var/tmp"];
+
+/// The kind of change for a file that is deleted.
+const DELETED: u8 = 2;
 
 /// A key of a compose file, and whether the settings of a container have it.
 type Setting = (&'static str, fn(&Value) -> bool);
@@ -95,6 +99,9 @@ impl Project<'_> {
                 "correct its health check first",
             );
         }
+        if container.container["State"]["Restarting"] == true {
+            add("ends again and again".to_owned(), "let it run, or stop it, and import it again");
+        }
         let bindings =
             host["PortBindings"].as_object().into_iter().flat_map(|all| all.values()).flat_map(items);
         if let Some(one) =
@@ -108,8 +115,10 @@ impl Project<'_> {
                 "start it without that port, or with the port on all addresses, and import it again",
             );
         }
+        // In an overlay network, the engine notes each address as if it was asked for.
         let fixed = container
             .networks()
+            .filter(|(name, _)| !self.is_usable(name))
             .flat_map(|(_, it)| ["IPv4Address", "IPv6Address"].map(|key| text(&it["IPAMConfig"][key])));
         if let Some(address) = fixed.into_iter().find(|address| !address.is_empty()) {
             add(
@@ -170,6 +179,25 @@ impl Project<'_> {
         })
     }
 
+    /// What a container has written outside its volumes. The list of changes also has the folders above them, and mount points.
+    fn own_files(&self, container: Inspected<'_>) -> Vec<&str> {
+        let changes = self.engine.changes.get(container.name()).into_iter().flat_map(items);
+        let paths = BTreeSet::from_iter(changes.clone().map(|it| Path::new(text(&it["Path"]))));
+        let parents = BTreeSet::from_iter(paths.iter().filter_map(|path| path.parent()));
+        let mounts = container.mounts(|_| Value::Null);
+        let is_own = |path: &Path| {
+            let mut others = SCRATCH.into_iter().chain(mounts.iter().map(|mount| text(&mount["Target"])));
+            !parents.contains(path)
+                && !path.ends_with("docker-init")
+                && !others.any(|other| path.starts_with(other))
+        };
+        changes
+            .filter(|it| it["Kind"] != DELETED)
+            .map(|it| text(&it["Path"]))
+            .filter(|path| is_own(Path::new(path)))
+            .collect()
+    }
+
     pub(super) fn warnings(&self) -> Vec<Finding> {
         let mut found = Vec::new();
         for (key, first) in self.each() {
@@ -183,15 +211,18 @@ impl Project<'_> {
             if !lost.is_empty() {
                 found.push(advice(format!("{key} loses {}", list(&lost)), "a swarm has no such setting"));
             }
-            if let Some(bytes) = first.container["SizeRw"].as_u64().filter(|bytes| *bytes > SCRATCH) {
+            let files = self.own_files(first);
+            if !files.is_empty() {
                 let message = format!(
-                    "{name} has {} of files outside its volumes, and the service starts without them",
-                    size(bytes)
+                    "{name} has {} outside its volumes, such as {}, and the service starts without them",
+                    count(files.len(), "file"),
+                    list(&files[..files.len().min(3)])
                 );
-                found.push(advice(
-                    message,
-                    format!("on {}, `docker diff {name}` lists them", self.engine.node),
-                ));
+                let help = format!(
+                    "if they matter, copy them to a volume first; on {}, `docker diff {name}` lists them",
+                    self.engine.node
+                );
+                found.push(advice(message, help));
             }
             for mount in items(&first.container["Mounts"]).filter(|mount| is_anonymous(text(&mount["Name"])))
             {

@@ -11,6 +11,7 @@ use skep_stack::image::Image;
 use skep_stack::plan::{Images, Observed};
 
 use super::container::Inspected;
+use super::files::looks_private;
 use super::project::Project;
 use super::values::{items, words};
 use super::{Imported, Writer};
@@ -137,7 +138,14 @@ impl Project<'_> {
             let text = String::from_utf8_lossy(&content);
             let is_compose =
                 [".yml", ".yaml"].iter().any(|end| path.ends_with(end)) && text.contains("services:");
-            let is_private = !is_compose || whole.variables.are_in(&text);
+            let mut configs = own
+                .get("configs")
+                .into_iter()
+                .flat_map(Yaml::entries)
+                .filter_map(|it| word(it.value.get("file")?));
+            let is_plain_config =
+                configs.any(|file| file.trim_start_matches("./") == path) && !looks_private(&text);
+            let is_private = !(is_compose || is_plain_config) || whole.variables.are_in(&text);
             imported.add(&path, content, is_private);
         }
         imported.add(SWARM_FILE, format!("{HEADING}{}", document.to_yaml()).into(), false);

@@ -26,6 +26,8 @@ pub struct Engine {
     pub containers: Vec<Value>,
     /// All details of their images, by ID.
     pub images: BTreeMap<String, Value>,
+    /// The files that containers have changed outside their volumes, by the containers' names.
+    pub changes: BTreeMap<String, Value>,
     /// The answer to `/networks`.
     pub networks: Vec<Value>,
     /// The answer to `/volumes`.

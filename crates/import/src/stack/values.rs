@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::document::Part;
 
-pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
+pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> + Clone {
     list.as_array().into_iter().flatten()
 }
 

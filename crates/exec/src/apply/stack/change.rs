@@ -6,7 +6,7 @@ use futures_util::future::try_join_all;
 use secrecy::SecretString;
 use serde_json::Value;
 use skep_agent::server::task_files::{COMMAND, TaskFiles};
-use skep_docker::{Service, name};
+use skep_docker::{Network, Service, name};
 use skep_engine::Error;
 use skep_gate::{Checked, StackChange};
 use skep_inventory::model::NodeName;
@@ -53,7 +53,11 @@ impl StackExecutor<'_> {
     ) -> Result<bool, Error> {
         let Self { manager, change, waiting, .. } = *self;
         let planned = &self.tie().await?;
-        if let Err(error) = self.remove_stacks().await {
+        // What has a name of its own keeps it when its stack is renamed.
+        let files = stack.configs.iter().chain(&stack.secrets).map(|file| &file.name);
+        let kept =
+            stack.networks.iter().map(|it| &it.name).chain(files).chain(versions.values().map(|it| &it.name));
+        if let Err(error) = self.remove_stacks(&Vec::from_iter(kept.map(String::as_str))).await {
             // Another stack may still use a network of the old one.
             let left = manager.running().await?.services;
             let runs = |stack: &String| of_stack(&left, stack).next().is_some();
@@ -82,7 +86,7 @@ impl StackExecutor<'_> {
     /// Removes whole stacks.
     pub async fn remove(&self) -> Result<(), Error> {
         self.tie().await?;
-        self.remove_stacks().await
+        self.remove_stacks(&[]).await
     }
 
     /// Removes only the services of these stacks, and waits until their tasks have stopped.
@@ -94,10 +98,15 @@ impl StackExecutor<'_> {
         Ok(())
     }
 
-    async fn remove_stacks(&self) -> Result<(), Error> {
+    async fn remove_stacks(&self, kept: &[&str]) -> Result<(), Error> {
         let Self { manager, change, waiting, .. } = *self;
         let remove = async |stack: &String| {
-            super::remove::remove(manager, stack, &manager.observe().await?, waiting.sink).await
+            let mut swarm = manager.observe().await?;
+            swarm.networks.retain(|network| !kept.contains(&Network(network).name()));
+            for files in [&mut swarm.configs, &mut swarm.secrets] {
+                files.retain(|file| !kept.contains(&name(file)));
+            }
+            super::remove::remove(manager, stack, &swarm, waiting.sink).await
         };
         try_join_all(change.removed_stacks.iter().map(remove)).await.map(drop)
     }

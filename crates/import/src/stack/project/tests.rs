@@ -55,6 +55,7 @@ fn engine() -> Engine {
         info: json!({"LoggingDriver": "json-file", "DefaultRuntime": "runc"}),
         containers: vec![app, db],
         images: [("id".to_owned(), image)].into(),
+        changes: BTreeMap::new(),
         networks: vec![
             json!({"Name": "home_default", "Driver": "bridge", "Scope": "local", "Labels": labels}),
         ],
@@ -153,6 +154,19 @@ fn what_a_swarm_cannot_do_is_named() {
         });
         assert!(said.contains(expected), "{said}");
     }
+}
+
+#[test]
+fn the_smallest_file_outside_a_volume_is_named() {
+    let mut engine = engine();
+    let paths =
+        ["/var", "/var/lib", "/var/lib/db", "/var/log", "/var/log/a", "/www", "/usr", "/usr/docker-init"];
+    engine.changes.insert("home-app-1".to_owned(), paths.map(|path| json!({"Path": path, "Kind": 1})).into());
+    let warnings = with_project(&engine, |project| project.warnings());
+    assert!(
+        warnings[0].message.starts_with("home-app-1 has 1 file outside its volumes, such as /var/lib/db,"),
+        "{warnings:?}"
+    );
 }
 
 #[test]
