@@ -57,14 +57,8 @@ pub(crate) fn help(membership: &Membership, managers: &BTreeSet<&String>) -> Str
              others have its role"
         );
     }
-    let is_blank = |(name, addresses): &(&NodeName, &Vec<String>)| {
-        matches!(membership.standing(name), NodeStanding::Outside)
-            && managers.iter().any(|manager| addresses.iter().any(|own| own == ip(manager)))
-    };
-    let blank = Vec::from_iter(membership.addresses.iter().filter(is_blank).map(|(name, _)| name));
-    // Otherwise a manager may have moved, and another host may have its old address.
-    let are_all_read = membership.standings.values().all(|it| !matches!(it, NodeStanding::Unknown(_)));
-    if are_all_read && total < blank.len() + quorum(total) {
+    let blank = blank_hosts(membership, &Vec::from_iter(managers.iter().map(|manager| ip(manager))));
+    if total < blank.len() + quorum(total) {
         return format!(
             "the swarm's state is gone from {}, so too few managers are left: {RECOVER} starts it again from the rest",
             list(&blank)
@@ -75,6 +69,17 @@ pub(crate) fn help(membership: &Membership, managers: &BTreeSet<&String>) -> Str
         "bring back enough of its managers{known}: {} of {total} have to run. If they have new addresses, `skep scan` finds them; only if they are lost for good: {RECOVER}",
         quorum(total)
     )
+}
+
+/// The hosts that have the addresses of these managers, and are in no swarm. None is named while a host is not read: a
+/// manager may have moved, and another host may have its old address.
+pub(crate) fn blank_hosts<'m>(membership: &'m Membership, managers: &[&str]) -> Vec<&'m NodeName> {
+    let are_all_read = membership.standings.values().all(|it| !matches!(it, NodeStanding::Unknown(_)));
+    let is_blank = |(name, addresses): &(&NodeName, &Vec<String>)| {
+        matches!(membership.standing(name), NodeStanding::Outside)
+            && addresses.iter().any(|own| managers.contains(&own.as_str()))
+    };
+    membership.addresses.iter().filter(|_| are_all_read).filter(is_blank).map(|(name, _)| name).collect()
 }
 
 /// The command that starts the swarm again with one manager.

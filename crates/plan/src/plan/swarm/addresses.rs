@@ -11,6 +11,7 @@ use skep_agent::facts::engine::failure::Damaged;
 use skep_base::words::list;
 use skep_inventory::model::Node;
 
+use crate::cluster::leaderless::blank_hosts;
 use crate::cluster::membership::{NodeStanding, is_manager};
 use crate::cluster::new_address::{self, NewAddress};
 use crate::cluster::on_disk::{OnDisk, ip};
@@ -84,8 +85,13 @@ fn all_managers_change(view: &View<'_>, members: &[Member<'_>]) -> Result<bool, 
         "all managers must get the new addresses together, and skep misses the manager that had {}{who}",
         list(&missing)
     );
-    let help = "switch it on, check its address in the inventory, and run `skep up` for all nodes; only if it is lost for \
-                good: `skep swarm recover`";
+    let blank = blank_hosts(membership, &missing);
+    let help = match blank.len() == missing.len() {
+        true => format!("the swarm's state is gone from {}: `skep swarm recover` starts it again from the rest", list(&blank)),
+        false => "switch it on, check its address in the inventory, and run `skep up` for all nodes; only if it is lost for \
+                  good: `skep swarm recover`"
+            .to_owned(),
+    };
     Err(Finding::new(&Vec::from_iter(view.hosts.keys().cloned()), message, help))
 }
 
