@@ -97,11 +97,18 @@ pub fn warning(
             format!("`skep volume use {word} {real}` takes the other one out of use, and keeps its files")
         }
         None => format!(
-            "choose the one with your data: `skep volume use {word} NODE`; the files of the other one are kept"
+            "{}; the files of the other one are kept",
+            how_to_choose(volume, nodes.iter().filter(counts))
         ),
     };
     // Several labels are a move, or nodes with data of their own.
     (copies.len() > 1 && labelled.len() < 2).then(|| {
         Finding::warning(format!("{volume} has {} copies: {}", copies.len(), copies.join("; "))).remedy(help)
     })
+}
+
+/// The commands that choose one of several copies.
+pub(super) fn how_to_choose<'n>(volume: &str, nodes: impl IntoIterator<Item = &'n NodeName>) -> String {
+    let commands = nodes.into_iter().map(|node| format!("`skep volume use {} {node}`", typed_word(volume)));
+    format!("choose the one with your data: {}", Vec::from_iter(commands).join(" or "))
 }

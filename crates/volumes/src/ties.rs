@@ -18,7 +18,7 @@ use skep_stack::pins::{self, NewLabel};
 use skep_stack::plan::Observed;
 use skep_stack::tasks::{node_name, state};
 
-use super::copies::{is_unique, used_on, warning};
+use super::copies::{how_to_choose, is_unique, used_on, warning};
 use super::hold::Hold;
 use super::new_place::{self, allows, followers};
 use super::{Catalog, Whereabouts};
@@ -209,8 +209,7 @@ impl<'a> Question<'a> {
         let Self { volume, catalog, .. } = *self;
         let nodes = Vec::from_iter(nodes.collect::<BTreeSet<_>>());
         let plain = || {
-            let help =
-                format!("choose the one with your data: `skep volume use {} NODE`", typed_word(volume));
+            let help = how_to_choose(volume, &nodes);
             Finding::new(&[], format!("{} have a volume {volume}", list(&nodes)), help)
         };
         let described = warning(volume, &nodes, &catalog.swarm, &catalog.measures, catalog.now)

@@ -8,6 +8,7 @@ use skep_plan::cluster::volume_backups::age;
 use skep_plan::cluster::volume_labels::Place;
 use skep_stack::tasks::{is_down, node_name, takes_tasks};
 
+use super::copies::how_to_choose;
 use super::{Catalog, Whereabouts, new_place};
 
 /// Why a service waits, and what helps.
@@ -143,10 +144,7 @@ impl Catalog {
                     format!("`skep volume use {word} {node}` keeps the files on {node}; {backup}")
                 }
                 ([node], None) => format!("`skep volume use {word} {node}` keeps the files on {node}"),
-                _ => format!(
-                    "{} have files in it; choose the one with your data: `skep volume use {word} NODE`",
-                    list(nodes)
-                ),
+                _ => format!("{} have files in it; {}", list(nodes), how_to_choose(volume, nodes)),
             },
             Whereabouts::InBackups => backup
                 .unwrap_or_else(|| format!("{restore}` starts it from its newest backup, if it has one")),
