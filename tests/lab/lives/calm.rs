@@ -24,6 +24,11 @@ impl Home<'_> {
                     Vec::from_iter(swarm.tokens.iter().filter(|it| !self.secrets.contains(it)).cloned());
                 self.secrets.extend(new);
             }
+            let down =
+                view.hosts.iter().filter(|(name, _)| view.member(name).is_some_and(|member| member.is_down));
+            let tasks =
+                down.flat_map(|(_, host)| host.containers.iter().flatten()).filter(|it| !it.task.is_empty());
+            self.cut_off.extend(tasks.filter(|it| !view.wants(it)).map(|it| it.id.clone()));
             let pending = self.pending(&view);
             if pending.is_subset(&self.stuck) || Instant::now() > deadline {
                 if !pending.is_subset(&self.stuck) {
@@ -32,11 +37,6 @@ impl Home<'_> {
                     tasks.for_each(|task| self.log(&format!("{task:?}")));
                 }
                 self.stuck = pending;
-                let is_down = |host| view.member(host).is_some_and(|member| member.is_down);
-                let given_up = view
-                    .containers()
-                    .filter(|(host, it)| is_down(host) && !it.task.is_empty() && !view.wants(it));
-                self.cut_off = given_up.map(|(_, container)| container.id.clone()).collect();
                 self.check_writers(&view);
                 return view;
             }

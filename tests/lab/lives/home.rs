@@ -43,7 +43,7 @@ pub(super) struct Home<'m> {
     pub(super) last_members: Vec<Member>,
     pub(super) last_services: Vec<Service>,
     pub(super) stuck: BTreeSet<String>,
-    /// The containers that the swarm had given up before this command, because their node was down. Whenever that node comes
+    /// The containers that the swarm has given up, because their node was down. Whenever that node comes
     /// back, Docker starts their successors beside them. The manual names that limit.
     pub(super) cut_off: BTreeSet<String>,
     /// What happens during the next command.
