@@ -1,5 +1,6 @@
 //! Volumes of which several nodes have a copy, although their service has one task.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use serde_json::Value;
@@ -91,15 +92,14 @@ pub fn warning(
         if facts.is_empty() { format!("on {node}") } else { format!("on {node} ({})", facts.join(", ")) }
     };
     let copies: Vec<_> = nodes.iter().filter(counts).map(described).collect();
+    let mut likely = Vec::from_iter(nodes.iter().filter(counts));
+    likely.sort_by_key(|node| (!used.contains(node), Reverse(measure(node).map(|own| own.changed))));
     let word = typed_word(volume);
     let help = match real.as_ref().filter(|real| used.iter().all(|node| node == *real)) {
         Some(real) => {
             format!("`skep volume use {word} {real}` takes the other one out of use, and keeps its files")
         }
-        None => format!(
-            "{}; the files of the other one are kept",
-            how_to_choose(volume, nodes.iter().filter(counts))
-        ),
+        None => format!("{}; the files of the other one are kept", how_to_choose(volume, likely)),
     };
     // Several labels are a move, or nodes with data of their own.
     (copies.len() > 1 && labelled.len() < 2).then(|| {

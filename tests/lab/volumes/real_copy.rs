@@ -38,7 +38,10 @@ fn an_untied_service_is_tied_where_it_runs(bench: &Bench) {
     skep(bench, "status").exits(0).prints("web_db has 2 copies: on n1 (1 KiB in 1 file, changed ");
     let task = bench.on("n2", "docker ps -q");
     store::inventory(bench, &NODES, WEB, "");
-    skep(bench, "up").exits(1).prints("web_db has 2 copies").prints("`skep volume use web_db n1` or `skep volume use web_db n2`");
+    skep(bench, "up")
+        .exits(1)
+        .prints("web_db has 2 copies")
+        .prints("`skep volume use web_db n2` or `skep volume use web_db n1`");
     bench.on("n1", "docker volume rm web_db");
     skep(bench, "up")
         .exits(0)
