@@ -189,7 +189,7 @@ impl Machines {
                 "mknod /dev/loop{number} b 7 {number}; echo add >/sys/block/loop{number}/uevent; sleep 1
                  systemctl is-active dev-loop{number}.device && {{ ! systemctl is-enabled mnt-disk.mount || mountpoint /mnt/disk; }}"
             );
-            lasting(30, || (!self.try_on(board, &plug)).then_some(()));
+            lasting(120, || (!self.try_on(board, &plug)).then_some(()));
         }
         for board in boards {
             let boot = "timeout 90 systemctl is-system-running --wait; systemctl is-active ssh";
