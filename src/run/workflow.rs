@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
 use skep_agent::host::Fault;
 use skep_engine::{Engine, Error};
@@ -72,7 +72,12 @@ impl<'a> Workflow<'a> {
         inventory: &'a Inventory,
         command: Command,
     ) -> Result<(Self, Manager, Observed), Failure> {
-        Self::on_swarm(Run::about_services(common, inventory, command, true)?).await
+        let opened = Self::on_swarm(Run::about_services(common, inventory, command, true)?).await?;
+        // It may wait for minutes, and must still learn how the services end.
+        for session in opened.0.observation.sessions.values().filter(|_| !common.reconnect.is_zero()) {
+            session.keep_unlocked(common.reconnect, Arc::clone(&opened.0.run.sink));
+        }
+        Ok(opened)
     }
 
     /// Opens a change that does not follow from the inventory. `nodes` are those that the user named.

@@ -47,6 +47,13 @@ pub struct Keep {
     pub sink: Sink,
 }
 
+/// [`Keep`] for any session.
+struct Keeper {
+    owner: Option<LockOwner>,
+    patience: Duration,
+    sink: Sink,
+}
+
 /// The state of a session's connection.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum LinkState {
@@ -85,7 +92,16 @@ impl HostSession {
     }
 
     /// From now on, restores a lost connection together with its run lock. Only for a session that holds the run lock.
-    pub fn keep(&self, keep: Keep) {
+    pub fn keep(&self, Keep { owner, patience, sink }: Keep) {
+        self.keep_with(Keeper { owner: Some(owner), patience, sink });
+    }
+
+    /// The same for a session without a run lock.
+    pub fn keep_unlocked(&self, patience: Duration, sink: Sink) {
+        self.keep_with(Keeper { owner: None, patience, sink });
+    }
+
+    fn keep_with(&self, keep: Keeper) {
         // The task's own handle has no keeper, so the task does not keep itself alive.
         let session = Self { shared: Arc::clone(&self.shared), keeper: Mutex::default() };
         let kept = tokio::spawn(keep_up(session, keep));
@@ -195,7 +211,7 @@ impl Drop for HostSession {
     }
 }
 
-async fn keep_up(session: HostSession, keep: Keep) {
+async fn keep_up(session: HostSession, keep: Keeper) {
     let shared = &session.shared;
     let tell = |cause: String| (keep.sink)(Event::Retrying { node: shared.node.clone(), cause });
     loop {
@@ -218,16 +234,21 @@ async fn keep_up(session: HostSession, keep: Keep) {
 }
 
 /// Tries until there is a connection under the run lock again.
-async fn reconnect(session: &HostSession, keep: &Keep, tell: &(dyn Fn(String) + Sync)) -> Result<(), Fault> {
+async fn reconnect(
+    session: &HostSession,
+    keep: &Keeper,
+    tell: &(dyn Fn(String) + Sync),
+) -> Result<(), Fault> {
     let mut deadline = Instant::now() + keep.patience;
     let mut pause = FIRST_PAUSE;
     loop {
         let refusal = match session.connect().await {
             Ok(()) => {
+                let Some(owner) = &keep.owner else { return Ok(()) };
                 // If the agent is still finishing its step, this waits as long as the step takes.
-                match session.take_lock(&keep.owner, Claim::Again, tell).await {
+                match session.take_lock(owner, Claim::Again, tell).await {
                     Ok(_) => return Ok(()),
-                    Err(SessionError::Held(other)) if other.same_run(&keep.owner) => {
+                    Err(SessionError::Held(other)) if other.same_run(owner) => {
                         return Err(busy(session.node(), &other));
                     }
                     Err(SessionError::Held(other) | SessionError::Passed(other)) => {
