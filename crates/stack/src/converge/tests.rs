@@ -173,7 +173,9 @@ fn failures_end_the_wait_with_their_first_cause() {
 
 #[test]
 fn a_task_may_wait_for_the_port_of_one_that_stops() {
-    let seen = swarm(1, "updating", &[with(old(1), "DesiredState", "shutdown"), task(1, 1, "pending")]);
+    let mut pending = task(1, 1, "pending");
+    pending["Status"]["Err"] = "no suitable node (host-mode port already in use on 1 node)".into();
+    let seen = swarm(1, "updating", &[with(old(1), "DesiredState", "shutdown"), pending]);
     assert_eq!(watched(Sent::NewTasks, &[(0, &seen), (90, &seen)]), "underway");
 }
 

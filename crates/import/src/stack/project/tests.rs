@@ -116,7 +116,7 @@ fn own_files_get_one_more_and_must_describe_what_runs() {
     for (before, after, what) in [
         ("sesame", "other", "`environment`"),
         ("{data: }", "{data: {name: new}}", "`volumes`"),
-        ("8080:", "8081:", "`ports`"),
+        ("app: {", "app: {user: me, ", "`user`"),
     ] {
         assert!(import(&OWN.replace(before, after)).0.is_some_and(|why| why.contains(what)), "{what}");
     }
