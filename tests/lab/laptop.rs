@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 use skep::lab::Spec;
 
 use crate::registry;
-use crate::support::Bench;
+use crate::support::{Bench, Run};
 
 const PAGE: &str = include_str!("../../docs/first-hour.md");
 
@@ -205,4 +205,25 @@ fn as_on_screen(bytes: &[u8]) -> String {
     let mut terminal = vt100::Parser::new(rows, columns, 0);
     terminal.process(bytes);
     terminal.screen().contents()
+}
+
+impl Bench {
+    /// Writes the inventory with `skep init --from`. The user's own key opens the hosts, as it would at home.
+    pub(crate) fn init_from(&self, node: &str) -> Run {
+        let (lab, home) = (self.lab(), self.file("home"));
+        fs::create_dir_all(home.join(".ssh")).unwrap();
+        fs::copy(lab.key(), home.join(".ssh/id_ed25519")).unwrap();
+        fs::copy(lab.known_hosts(), home.join(".ssh/known_hosts")).unwrap();
+        let mut command =
+            self.command(&["init", "--force", "--from", &format!("root@{}", self.address(node))]);
+        let run = Run::of(&command.env("HOME", &home).output().unwrap()).exits(0);
+        let login = format!(
+            "defaults:\n  key: {}\n  known_hosts: {}\n",
+            lab.key().display(),
+            lab.known_hosts().display()
+        );
+        let text = fs::read_to_string(self.inventory_path()).unwrap();
+        fs::write(self.inventory_path(), text.replace("defaults:\n", &login)).unwrap();
+        run
+    }
 }

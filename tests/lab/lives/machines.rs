@@ -183,13 +183,15 @@ impl Machines {
         if let Some(board) =
             self.disk.1.filter(|it| boards.contains(it) && !self.faults.contains(&Fault::Disk))
         {
-            // The kernel does not announce the disk to a node that boots.
+            // The kernel does not announce the disk to a node that boots, and its systemd hears of devices only in a reload. On a
+            // real board, the device starts the mount; the group `udev` tests that.
             let number = self.disk.0.trim_start_matches("/dev/loop");
             let plug = format!(
-                "mknod /dev/loop{number} b 7 {number}; echo add >/sys/block/loop{number}/uevent; sleep 1
-                 systemctl is-active dev-loop{number}.device && {{ ! systemctl is-enabled mnt-disk.mount || mountpoint /mnt/disk; }}"
+                "mknod /dev/loop{number} b 7 {number}; echo add >/sys/block/loop{number}/uevent; sleep 1; systemctl daemon-reload
+                 systemctl is-active dev-loop{number}.device && {{ ! systemctl is-enabled mnt-disk.mount || systemctl start mnt-disk.mount; }}"
             );
-            lasting(120, || (!self.try_on(board, &plug)).then_some(()));
+            let has_failed = lasting(120, || (!self.try_on(board, &plug)).then_some(()));
+            assert!(has_failed.is_none(), "{board} does not get its disk");
         }
         for board in boards {
             let boot = "timeout 90 systemctl is-system-running --wait; systemctl is-active ssh";
