@@ -55,7 +55,8 @@ use crate::plan::volumes::VolumeAction;
 
 pub use clones::{CopiedMembership, Repair, repairs};
 pub use clones::{KEYS, NEW_MACHINE_ID};
-pub use engine::{is_engine_held, obstacles, package_problem, present_engine_source};
+pub use engine::present::{is_engine_held, present_engine_source};
+pub use engine::{obstacles, package_problem};
 pub use first_login::{FirstLogin, first_logins, passwords_owed};
 pub use first_login::{password_note, password_that_stays};
 pub use hooks::CONTROLLER;

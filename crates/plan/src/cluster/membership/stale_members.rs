@@ -44,7 +44,7 @@ impl Membership {
     fn is_past(&self, name: &NodeName, record: &SwarmNode) -> bool {
         let is_past = || match is_labelled(record, name) {
             true => record.state == "down" || self.has_address(name, record),
-            false => self.is_left_by_join(name, record),
+            false => self.is_left_by_join(name, record) || self.is_from_before_a_rename(name, record),
         };
         self.is_not_its_own(name, record) && is_past()
     }
@@ -63,6 +63,14 @@ impl Membership {
 
     fn has_address(&self, name: &NodeName, record: &SwarmNode) -> bool {
         self.addresses.get(name).is_some_and(|own| own.contains(&record.addr))
+    }
+
+    /// Whether a host has got a new card and a new name at once. Two managers never share an address, and a dead one would
+    /// count in every quorum.
+    fn is_from_before_a_rename(&self, name: &NodeName, record: &SwarmNode) -> bool {
+        let is_unknown =
+            labelled_name(record).is_some() && self.standings.keys().all(|other| !is_labelled(record, other));
+        is_unknown && record.state == "down" && is_manager(record) && self.has_address(name, record)
     }
 
     /// Whether a record comes from a join that was interrupted, after which the host joined again. skep sets the label

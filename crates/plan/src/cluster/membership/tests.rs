@@ -228,6 +228,20 @@ fn an_interrupted_join_leaves_a_ghost() {
 }
 
 #[test]
+fn a_manager_with_a_new_card_and_a_new_name_leaves_a_ghost() {
+    let ghosts = |role, name: &str, address: &str| {
+        let mut records: Vec<_> = MEMBERS.iter().map(|(name, role)| three().member(name, *role)).collect();
+        let labels = [(NODE_LABEL.to_owned(), name.to_owned())].into();
+        records.push(SwarmNode { labels, ..down(record("old", role, address.parse().unwrap())) });
+        read(&three().roster("c1", Some("home"), records)).ghosts(&"n3".into()).len()
+    };
+    assert_eq!(ghosts(Role::Manager, "earlier", "192.168.2.3"), 1);
+    assert_eq!(ghosts(Role::Manager, "earlier", "192.168.2.99"), 0, "another machine");
+    assert_eq!(ghosts(Role::Manager, "n2", "192.168.2.3"), 0, "another node of the inventory");
+    assert_eq!(ghosts(Role::Worker, "earlier", "192.168.2.3"), 0, "a virtual machine behind n3");
+}
+
+#[test]
 fn members_are_named_by_what_hosts_tell_and_by_label_where_they_are_off() {
     let world = three().swarm("c1", Some("home"), MEMBERS).options(|cluster| {
         // Somebody swapped the labels: the hosts know better.
