@@ -73,7 +73,12 @@ pub(super) fn run() {
     super::advice::step(home, &mut Random(0));
     has_found(home, Rule::Advice, "web_side");
 
-    on(home, "n3", "docker swarm leave; docker swarm init");
+    // It may have the floating address too.
+    on(
+        home,
+        "n3",
+        &format!("docker swarm leave; docker swarm init --advertise-addr {}", home.machines.address("n3")),
+    );
     home.report(checker::second_swarm(&home.machines.hosts(), &["n2".to_owned(), "n3".to_owned()]));
     has_found(home, Rule::Swarm, "different swarms");
 
