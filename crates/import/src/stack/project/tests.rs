@@ -73,15 +73,21 @@ fn file(imported: &Imported, path: &str) -> String {
 
 /// Reads the files as a deployment does. They must have neither errors nor warnings.
 fn read(imported: &Imported) -> (load::Project, Stack) {
+    let (project, stack) = with_problems(imported);
+    assert!(project.problems.is_empty(), "{:?}", project.problems);
+    (project, stack)
+}
+
+fn with_problems(imported: &Imported) -> (load::Project, Stack) {
     let folder = tempfile::tempdir().unwrap();
     imported
         .files
         .iter()
         .for_each(|(path, file)| fs::write(folder.path().join(path), &file.content).unwrap());
     let files = imported.compose_files.iter().map(|path| folder.path().join(path)).collect();
-    let project = load::load(&Request { name: Some("home".to_owned()), files, ..Request::default() });
+    let mut project = load::load(&Request { name: Some("home".to_owned()), files, ..Request::default() });
     let (stack, problems) = convert(&project, "home");
-    assert!(project.problems.is_empty() && problems.is_empty(), "{:?}{problems:?}", project.problems);
+    project.problems.extend(problems);
     (project, stack)
 }
 
@@ -106,19 +112,24 @@ fn own_files_get_one_more_and_must_describe_what_runs() {
             let files = [("compose.yaml".to_owned(), text.into())].into();
             let imported =
                 project.with_own_files(("home", &Images::new()), &origin, files, &own.root).unwrap();
-            let (merged, stack) = read(&imported);
+            let (merged, stack) = with_problems(&imported);
             (project.difference(&Images::new(), &stack, &merged.root), imported)
         })
     };
     let (difference, imported) = import(OWN);
+    read(&imported);
     assert_eq!((difference, &*file(&imported, SWARM_FILE)), (None, include_str!("added.yml")));
     assert!(imported.files["compose.yaml"].is_private, "it has a password");
     for (before, after, what) in [
         ("sesame", "other", "`environment`"),
         ("{data: }", "{data: {name: new}}", "`volumes`"),
         ("app: {", "app: {user: me, ", "`user`"),
+        ("8080:", "8081:", "`ports`"),
     ] {
-        assert!(import(&OWN.replace(before, after)).0.is_some_and(|why| why.contains(what)), "{what}");
+        let (difference, imported) = import(&OWN.replace(before, after));
+        assert!(difference.is_some_and(|why| why.contains(what)), "{what}");
+        // The added file does not turn the edited port into one of the host, which `dnsrr` needs.
+        assert_eq!(with_problems(&imported).0.problems.len(), usize::from(what == "`ports`"), "{what}");
     }
 }
 
