@@ -316,7 +316,7 @@ impl Input<'_> {
             ));
         }
         let found = self.containers(node).find(|one| one.name() == name);
-        let help = "there is no way back with skep; the stack keeps running";
+        let help = "keep the stack; or run `skep stack rm STACK`, and then create the containers again";
         found.map(|one| (node, one)).ok_or_else(|| advice(format!("{node} has no container {name}"), help))
     }
 

@@ -178,7 +178,7 @@ async fn go_back(
         on_each(flow, &turn, "runs", start).await?;
         earlier = turn;
     }
-    // The networks, configs and secrets harm nobody if they stay.
+    // The containers run already, so it is not an error if a network, config or secret stays.
     let _ = executor.remove().await;
     tokio::time::sleep(Duration::from_secs(1)).await;
     let lists = on_nodes(flow, &starting, async |_, api| api.containers().await).await?;
