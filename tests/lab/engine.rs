@@ -88,6 +88,17 @@ fn dockers_packages() {
 
     inventory("engine: {source: keep}\n");
     bench.skep(&["plan", "--exit-code"]).exits(0).prints("Nothing to do");
+
+    // An import names Docker as the source only if the host has Docker's own repository.
+    let imported = || {
+        bench.init_from("n1");
+        bench.skep(&["plan"]).exits(0).never("restarts docker");
+        std::fs::read_to_string(bench.inventory_path()).unwrap()
+    };
+    assert!(imported().contains("source: keep"));
+    bench.on("n1", &format!("echo '{list}' >/etc/apt/sources.list.d/docker.list"));
+    let text = imported();
+    assert!(text.contains("source: docker") && text.contains("hold: true"), "{text}");
 }
 
 /// The distribution's engine gives way to Docker's, which comes from a folder of the node itself, and comes back.

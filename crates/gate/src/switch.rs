@@ -155,24 +155,9 @@ impl Input<'_> {
     fn rivals(&self, spec: Spec<'_>, running: Service<'_>) -> Vec<Finding> {
         let on = runs_on(running, self.swarm);
         let allowed = names(eligible(spec.0, &self.swarm.nodes));
-        let nodes = self.engines.keys().filter(|node| on.contains(*node) || allowed.iter().eq([*node]));
-        let alive = nodes
-            .flat_map(|node| self.named(spec, node).map(move |(it, _)| (node, it)))
-            .filter(|(_, it)| it.is_alive());
-        let finding = |(node, container): (&NodeName, Container<'_>)| {
-            let (name, stack) = (container.name(), typed_word(&self.stack.name));
-            advice(
-                format!(
-                    "{name} runs on {node} beside {}, which has replaced it and has the same files",
-                    spec.name()
-                ),
-                format!(
-                    "on {node}, run `docker update --restart no {name} && docker stop {name}`; or keep the containers: `skep stack \
-                     switch-back {stack}`"
-                ),
-            )
-        };
-        alive.map(finding).collect()
+        let engines =
+            self.engines.iter().filter(|(node, _)| on.contains(*node) || allowed.iter().eq([*node]));
+        engines.flat_map(|(node, engine)| replaces::rivals(spec, node, &engine.containers)).collect()
     }
 
     /// A container has got another name since the import.
@@ -236,7 +221,7 @@ impl Input<'_> {
     }
 
     /// The containers that run again once the stack is removed. Adds to that plan what speaks against it.
-    pub fn back(&self, shown: &mut StackPlan) -> Switch {
+    pub fn back(&self, shown: &mut StackPlan) -> Vec<OldContainer> {
         let mut containers = Vec::new();
         for spec in self.specs() {
             let running = self.swarm.service(spec.name()).map(Service);
@@ -268,7 +253,7 @@ impl Input<'_> {
                 }
             }
         }
-        Switch { containers, goes_back: true }
+        containers
     }
 
     /// `docker network prune` removes the networks of stopped containers, which then cannot start.

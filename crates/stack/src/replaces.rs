@@ -1,7 +1,15 @@
 //! The label that names the containers whose place a service takes. It is in the compose file, so a run that was killed
 //! needs no notes to go on or to go back.
 
-use skep_docker::Spec;
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+use skep_base::words::typed_word;
+use skep_docker::{Container, Node, Service, Spec, Task};
+use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
+
+use crate::plan::{Observed, advice};
 
 /// Its value is such as `blog-db-1=unless-stopped,blog-db-2=on-failure:3`.
 pub const LABEL: &str = "skep.replaces";
@@ -27,4 +35,35 @@ pub fn of(spec: Spec<'_>) -> impl Iterator<Item = Replaced<'_>> {
 /// The value of the label.
 pub fn label<'a>(containers: impl Iterator<Item = Replaced<'a>>) -> String {
     Vec::from_iter(containers.map(|Replaced { name, restart }| format!("{name}={restart}"))).join(",")
+}
+
+/// Each service that has replaced containers, with the nodes that have a task of it.
+pub fn in_place(swarm: &Observed) -> impl Iterator<Item = (Spec<'_>, BTreeSet<NodeName>)> {
+    let replacing = swarm.services.iter().filter(|service| of(Service(service).spec()).next().is_some());
+    replacing.map(|service| {
+        let tasks = swarm.tasks_of(service).filter(|task| Task(task).should_run());
+        let nodes = tasks.filter_map(|task| swarm.node_of(task)).map(|node| Node(node).name().into());
+        (Service(service).spec(), nodes.collect())
+    })
+}
+
+/// The old containers of a service that somebody has started again. `containers` is the list of the service's node.
+pub fn rivals(spec: Spec<'_>, node: &NodeName, containers: &[Value]) -> Vec<Finding> {
+    let is_rival = |one: &Container<'_>| {
+        one.is_alive() && one.service().is_none() && of(spec).any(|old| old.name == one.name())
+    };
+    let finding = |container: Container<'_>| {
+        let (name, stack) = (container.name(), typed_word(spec.labels().stack().unwrap_or("STACK")));
+        advice(
+            format!(
+                "{name} runs on {node} beside {}, which has replaced it and has the same files",
+                spec.name()
+            ),
+            format!(
+                "on {node}, run `docker update --restart no {name} && docker stop {name}`; or keep the containers: `skep stack \
+                 switch-back {stack}`"
+            ),
+        )
+    };
+    containers.iter().map(Container).filter(is_rival).map(finding).collect()
 }

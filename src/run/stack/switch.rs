@@ -103,7 +103,7 @@ pub(crate) async fn back(common: &Common, name: &str) -> Result<u8, Failure> {
     let unread = Input { stack, swarm: &swarm, engines: &Engines::new() };
     let engines = &read(&flow, unread.specs().map(|spec| spec.0), &swarm).await;
     let mut removal = StackChange::remove(name, &swarm);
-    let containers = Input { engines, ..unread }.back(&mut removal.planned.shown).containers;
+    let containers = Input { engines, ..unread }.back(&mut removal.planned.shown);
     let removal = flow.check_on(&manager, &swarm, &removal).await;
     let runs = |old: &OldContainer| is(&engines[&old.node].containers, old, |it| it.is_running());
     let stopped = Vec::from_iter(

@@ -35,6 +35,7 @@ pub(super) fn run() {
     let switch = gap(bench, NEW, || drop(confirmed(bench, "up").exits(0)));
     bench.skep(&["plan", "--exit-code"]).exits(0);
     bench.on("n1", "docker start writer");
+    bench.skep(&["status"]).exits(1).prints("writer runs on n1 beside shop_load");
     confirmed(bench, "stack deploy shop").exits(1).prints("writer runs on n1 beside shop_load");
     let back = gap(bench, OLD, || drop(confirmed(bench, "stack switch-back shop").exits(0)));
     println!(

@@ -76,7 +76,7 @@ impl Shop {
         };
         [
             (input.forth(&self.options, &mut planned), said(&planned.shown)),
-            (input.back(&mut back), said(&back)),
+            (Switch { containers: input.back(&mut back), ..Switch::default() }, said(&back)),
         ]
     }
 }

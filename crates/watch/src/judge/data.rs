@@ -1,4 +1,4 @@
-//! The problems of services with their data: they wait for a volume, have two copies of it, or have no backup.
+//! The problems of services with their data: they wait for a volume, have two copies or two writers of it, or have no backup.
 
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,9 +9,9 @@ use skep_docker::Service;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::{Finding, View};
 use skep_stack::local_files::{data_of, local_volumes, written_folders};
-use skep_stack::pins;
 use skep_stack::plan::Observed;
 use skep_stack::tasks::node_name;
+use skep_stack::{pins, replaces};
 use skep_volumes::{Catalog, copies, folders, help_for_waiting, ties};
 
 use super::LookInput;
@@ -65,7 +65,11 @@ pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, observed: 
         .iter()
         .filter(|_| view.inventory.backup.is_some())
         .filter_map(|service| loose(Service(service), observed, &caches));
-    let all = doubled.chain(loose).chain(folders::warning(specs(), view.inventory));
+    let rivals = replaces::in_place(observed).flat_map(|(spec, nodes)| {
+        let listed = input.meter.containers.iter().filter(move |(node, _)| nodes.contains(*node));
+        listed.flat_map(move |(node, containers)| replaces::rivals(spec, node, containers))
+    });
+    let all = rivals.chain(doubled).chain(loose).chain(folders::warning(specs(), view.inventory));
     problems.extend(all.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
 }
 
