@@ -14,7 +14,9 @@ use skep_plan::cluster::hardware::of_disk;
 use skep_stack::compare::COMMIT;
 use skep_stack::convert::{Service, Stack};
 use skep_stack::hosts::{self, HostAnswer};
-use skep_stack::plan::{Images, Observed, Options, Planned, ServiceChange, Versions, advice, of_stack, plan};
+use skep_stack::plan::{
+    Images, Observed, Options, Planned, ServiceAction, ServiceChange, Versions, advice, of_stack, plan,
+};
 use skep_stack::plugins::{self, Plugin};
 use skep_stack::trial::VolumeTrouble;
 use skep_stack::volumes::folder;
@@ -233,7 +235,8 @@ fn add_plugins(input: &Deployment<'_>, swarm: &Observed, Planned { shown, work, 
 
 fn mark_commit(input: &Deployment<'_>, _: &Observed, Planned { shown, work, .. }: &mut Planned) {
     if let Some(commit) = input.commit {
-        shown.services.retain(|service| !input.options.kept.contains(&service.name));
+        // The safeguards must see the services that keep running beside those of the files.
+        shown.services.retain(|it| it.fate == ServiceAction::Left || !input.options.kept.contains(&it.name));
         work.iter_mut().for_each(|work| EditSpec(&mut work.spec).set_label(COMMIT, commit));
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use skep_agent::backup::folders::folder_name;
 use skep_docker::{Labels, Service, Spec};
+use skep_stack::compare::COMMIT;
 use skep_stack::plan::advice;
 
 use super::forecast::{program, runs_on};
@@ -53,10 +54,18 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
             .filter(|old| !Spec(old).is_off() && program(Spec(old)) == program(Spec(next)))
         {
             let (service, name) = (&one.service, Spec(old).name());
+            let help = match Spec(next).labels().get(COMMIT) {
+                Some(_) => format!(
+                    "if {name} is its new name, commit that and push it; otherwise deploy the stack from your computer with `--prune`"
+                ),
+                None => format!(
+                    "deploy the whole stack with `--prune`, which stops {name} first; if both should run, name both in the files"
+                ),
+            };
             verdict.refusals.extend(shared(old).map(|files| {
                 advice(
                     format!("{service} would write to {files} beside {name}, which the files no longer have"),
-                    format!("deploy the whole stack with `--prune`, which stops {name} first; if both should run, name both in the files"),
+                    help,
                 )
             }));
         }

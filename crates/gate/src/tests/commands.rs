@@ -4,9 +4,12 @@
 use skep_event::Command;
 use skep_inventory::model::Role;
 use skep_plan::plan::backup::BackupAction;
-use skep_stack::plan::ServiceAction;
+use skep_stack::convert::convert;
+use skep_stack::load::Project;
+use skep_stack::plan::{Options, ServiceAction};
 
 use super::*;
+use crate::deployment::Deployment;
 
 const NAMES: [&str; SAFEGUARDS.len()] =
     ["data", "place", "image", "anonymous", "writer", "hardware", "address"];
@@ -100,4 +103,27 @@ fn a_renamed_service_needs_its_image_before_the_old_one_is_removed() {
     let change = renaming(StackChange::restart(&[&home.swarm.services[0]], &home.swarm));
     let needs = change.forecast(&home.input(), &[]).new_images;
     assert!(needs.values().any(|need| !need.replacing.is_empty()), "{needs:?}");
+}
+
+#[test]
+fn a_commit_starts_no_service_beside_one_that_was_renamed_by_hand() {
+    let stack = |key: &str| {
+        let text = format!(
+            "services: {{{key}: {{image: 'localhost/db:1', volumes: ['rows:/rows']}}}}\nvolumes: {{rows: }}"
+        );
+        convert(&Project::of_text(&text, Default::default()), "shop").0
+    };
+    let (mut home, world) = (Home::new(), World::new("home").manager("n1"));
+    home.swarm.services = vec![json!({"ID": "store", "Spec": stack("store").services[0].spec})];
+    let deployment = Deployment {
+        stack: &stack("db"),
+        swarm: &home.swarm,
+        inventory: world.view().inventory,
+        options: &Options { prune: true, kept: vec!["shop_store".to_owned()], ..Options::default() },
+        commit: Some("f037864"),
+        facts: Default::default(),
+    };
+    let problems = &check(&deployment.plan(), &home.input()).plan.planned.shown.problems;
+    let is_it = |it: &Finding| it.message.contains("beside shop_store") && it.help().contains("push it");
+    assert!(problems.iter().any(is_it), "{problems:?}");
 }
