@@ -72,6 +72,7 @@ fn role_still_wanted(view: &View<'_>, step: &Step) -> Option<Finding> {
     let role = match step.action {
         Action::Swarm(SwarmAction::Demote { .. }) => Role::Worker,
         Action::Swarm(SwarmAction::Promote { .. }) => Role::Manager,
+        Action::Swarm(SwarmAction::Rejoin { role, .. }) => role,
         _ => return None,
     };
     let Node { name, role: wanted, place, .. } =

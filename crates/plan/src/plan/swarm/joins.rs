@@ -3,7 +3,7 @@
 use skep_inventory::model::{Node, Role};
 
 use crate::cluster::membership::{CutOff, NodeStanding, is_manager, role_differs};
-use crate::cluster::on_disk::{OnDisk, ip};
+use crate::cluster::on_disk::OnDisk;
 use crate::cluster::quorum::Shift;
 use crate::cluster::{Finding, advertise, disk};
 use crate::plan::Step;
@@ -115,14 +115,6 @@ impl Planner<'_> {
                     .push(Step::swarm(name, SwarmAction::RestartEngine { node_id: record.id.clone() }));
             }
         }
-    }
-
-    /// Whether the manager through which a worker joined is gone. A promotion would then fail, because the worker's
-    /// engine asks only this manager for it.
-    pub(super) fn lost_its_manager(&self, node: &Node) -> bool {
-        let Some(host) = self.view.hosts.get(&node.name) else { return false };
-        let Some(through) = &host.facts.swarm_files.joined_through else { return false };
-        !self.membership.records().any(|record| record.addr == ip(through) && self.membership.answers(record))
     }
 
     /// Whether a step gives the node its new address. The next plan does what is left then.

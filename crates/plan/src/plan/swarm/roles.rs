@@ -3,11 +3,25 @@
 use skep_agent::facts::SwarmNode;
 use skep_inventory::model::{Node, NodeName, Role};
 
-use crate::cluster::Finding;
 use crate::cluster::membership::{is_manager, is_reachable, is_ready, role};
+use crate::cluster::on_disk::ip;
 use crate::cluster::quorum::Shift;
+use crate::cluster::{Finding, View};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::steps::Planner;
+
+/// Why a worker joins again to become a manager.
+pub(super) const LOST_ITS_MANAGER: &str = "the manager that it joined through is gone";
+
+/// Whether the node through which a worker joined is no manager that answers. A promotion would then fail, because the
+/// worker's engine asks only that node for it.
+pub(super) fn lost_its_manager(view: &View<'_>, name: &NodeName) -> bool {
+    let membership = view.membership();
+    let through = view.hosts.get(name).and_then(|host| host.facts.swarm_files.joined_through.as_ref());
+    through.is_some_and(|at| {
+        !membership.records().any(|record| record.addr == ip(at) && membership.answers(record))
+    })
+}
 
 impl<'a> Planner<'a> {
     /// Removes dead records of hosts that were reinstalled. This happens before the hosts join again, because the record
@@ -53,8 +67,8 @@ impl<'a> Planner<'a> {
             return Err(Finding::of(name, message, help));
         }
         self.check_disk(node)?;
-        if self.lost_its_manager(node) {
-            return self.rejoin(node, &record.id, "the manager that it joined through is gone");
+        if lost_its_manager(self.view, name) {
+            return self.rejoin(node, &record.id, LOST_ITS_MANAGER);
         }
         self.managers.shift(Shift::Gain, "promote", name)?;
         Ok(SwarmAction::Promote { node_id: record.id.clone() })

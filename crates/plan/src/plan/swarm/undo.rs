@@ -27,6 +27,7 @@ pub(crate) type Undone = Result<Vec<SwarmAction>, Finding>;
 /// Plans the undo in the swarm. First call `membership` for all steps, the last step first. Then call `actions` for
 /// each step.
 pub(crate) struct SwarmUndo<'a> {
+    view: &'a View<'a>,
     membership: &'a Membership,
     holdings: Holdings,
     managers: Managers,
@@ -44,7 +45,7 @@ impl<'a> SwarmUndo<'a> {
     pub(crate) fn new(view: &'a View<'_>, holdings: Holdings) -> Self {
         let (membership, (leaving, settled, refusals, findings)) = (view.membership(), Default::default());
         let (managers, is_there) = (membership.managers(), membership.ours.is_some());
-        Self { membership, holdings, managers, leaving, settled, is_there, refusals, findings }
+        Self { view, membership, holdings, managers, leaving, settled, is_there, refusals, findings }
     }
 
     /// Decides which nodes join, leave or change their role to undo one step.

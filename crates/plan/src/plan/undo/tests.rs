@@ -396,6 +396,10 @@ fn roles_go_back_promotions_first() {
             "warning: the inventory still wants n1 as a manager, so the next `skep up` changes it again"
         ]
     );
+    let mut stranded = three();
+    stranded.facts_mut("n4").swarm_files.joined_through = Some("192.168.2.9:2377".to_owned());
+    let lines = told(&undo(&past_run, &stranded));
+    assert!(lines[0].starts_with("swarm: n4: leave the swarm and join again as manager"), "{lines:?}");
     let members = [("n1", Role::Worker), ("n2", Role::Manager), ("n3", Role::Manager), ("n4", Role::Manager)];
     let back = World::new("home").manager("n1").manager("n2").manager("n3").worker("n4");
     assert_eq!(told(&undo(&past_run, &back.swarm("c1", Some("home"), &members))), [""; 0]);

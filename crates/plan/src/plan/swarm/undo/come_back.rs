@@ -7,7 +7,8 @@ use skep_inventory::model::{NodeName, Role};
 use super::{LOOK_AND_REPEAT, SwarmUndo, Undone};
 use crate::cluster::membership::{NodeStanding, is_ready, role};
 use crate::cluster::quorum::{Managers, Shift};
-use crate::cluster::{Finding, kept_labels};
+use crate::cluster::{Finding, kept_labels, new_address};
+use crate::plan::swarm::roles::{LOST_ITS_MANAGER, lost_its_manager};
 use crate::plan::swarm::{SwarmAction, SwarmReceipt};
 
 impl SwarmUndo<'_> {
@@ -36,7 +37,15 @@ impl SwarmUndo<'_> {
             }
             Role::Manager => {
                 self.managers.shift(Shift::Gain, "promote", node)?;
-                Ok(vec![SwarmAction::Promote { node_id }])
+                let advertised = self.view.hosts.get(node).and_then(new_address::advertised);
+                let Some(advertise) =
+                    advertised.or(record.addr.parse().ok()).filter(|_| lost_its_manager(self.view, node))
+                else {
+                    return Ok(vec![SwarmAction::Promote { node_id }]);
+                };
+                let message = format!("{node} leaves the swarm and joins again: {LOST_ITS_MANAGER}");
+                self.findings.push(Finding::warning_of(node, message, "its labels and volumes stay"));
+                Ok(vec![SwarmAction::Rejoin { node_id, role: old, advertise }])
             }
             Role::Worker => {
                 self.managers.shift(Shift::loss(self.membership.answers(record)), "demote", node)?;
