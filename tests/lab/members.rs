@@ -14,6 +14,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_swarm_without_its_managers_is_rescued_by_the_advice", rescued),
         ("an_engine_that_the_managers_do_not_hear_from_is_restarted", unheard),
         ("an_engine_that_keeps_the_managers_port_is_restarted_for_its_new_join", port_kept),
+        ("the_tasks_of_a_broken_member_stop_before_it_joins_again", broken),
         ("nodes_are_promoted_drained_replaced_and_removed", by_name),
     ]
 }
@@ -59,6 +60,30 @@ fn roles() {
     bench.on("n5", "systemctl start docker");
     bench.skep(&["up", "--yes"]).exits(0).prints("leave the swarm and join again as manager");
     bench.skep(&["plan", "--exit-code"]).exits(0);
+}
+
+/// n3 has joined through n1, which is a worker when n3 is promoted by hand. That ends swarm mode on engine 20.10.
+fn broken() {
+    let bench = Bench::with_registry("broken", 3, Some("bookworm"));
+    bench.inventory(&[("n1", "manager"), ("n2", "worker"), ("n3", "worker")], "");
+    bench.skep(&["up", "--yes"]).exits(0);
+    bench.inventory(&[("n1", "worker"), ("n2", "manager"), ("n3", "worker")], "");
+    bench.skep(&["up", "--yes"]).exits(0);
+    bench.on("n3", "cd / && tar -c bin lib $(ls -d lib64) | docker import - localhost/app");
+    bench.on(
+        "n2",
+        "docker service create -q --name db --constraint node.labels.skep.node==n3 --stop-grace-period 1s \
+         --mount type=bind,src=/usr,dst=/usr,ro --no-resolve-image localhost/app sleep infinity",
+    );
+    let old = bench.on("n3", "docker ps -q");
+    bench.on("n2", "docker node promote n3");
+    bench.settles("n2", |members| members.iter().any(|member| member.starts_with("n3 Down")));
+    assert_eq!(bench.on("n3", "docker ps -q"), old);
+
+    bench.skep(&["up", "--yes"]).exits(0).prints("leave the swarm and join again as worker");
+    bench.settles_to("n2", "docker service ls --format '{{.Replicas}}'", "1/1");
+    let running = bench.on("n3", "docker ps -q");
+    assert!(running.lines().count() == 1 && running != old, "{old} {running}");
 }
 
 fn replaced() {

@@ -1,4 +1,4 @@
-//! Stops and starts containers that are not tasks.
+//! Stops and starts containers that no swarm looks after.
 
 use std::time::Duration;
 
@@ -27,6 +27,16 @@ impl Api {
                 other => other.map(Some),
             })
             .await
+    }
+
+    /// Stops the tasks of an earlier membership. An engine whose swarm mode has failed leaves without stopping them, and
+    /// they would run beside their successors. Only for an engine that is in no swarm.
+    pub async fn stop_left_tasks(&self) -> Result<(), Error> {
+        let all = self.containers().await?;
+        for task in all.iter().map(Container).filter(|one| one.service().is_some() && one.is_alive()) {
+            self.retire(task.id()).await?;
+        }
+        Ok(())
     }
 
     /// Gives a container this restart policy, and starts it.

@@ -123,6 +123,9 @@ impl Attempt<'_> {
             if begun {
                 own.await_active().await?;
             } else {
+                if own.local().await?.state == SwarmState::Inactive {
+                    own.api().stop_left_tasks().await?;
+                }
                 let tokens = manager.tokens().await?;
                 let token = if role == Role::Manager { tokens.manager } else { tokens.worker };
                 own.join(manager.manager_addresses().await?, &token, advertise).await?;
