@@ -271,6 +271,11 @@ pub(crate) async fn recover(common: &Common, lost: Vec<NodeName>) -> Result<u8, 
     if let Some(plan) = flow.propose(DO_THIS, |view| rescue::recover(view, &lost)).await {
         execute_unlocked(&mut flow, &plan).await?;
     }
+    // The records of managers that have new addresses are recognised only when they are down.
+    if flow.is_well() {
+        flow.look_again().await;
+        flow.await_lost_members().await;
+    }
     continue_with_all(flow).await
 }
 

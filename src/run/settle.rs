@@ -50,7 +50,7 @@ impl Workflow<'_> {
         self.look_until(waits::NOTICE, 2 * SECOND, |flow| is_certain(&flow.view())).await;
     }
 
-    /// Waits until a restored swarm has given up the members that other machines replace. Until then they may be on.
+    /// Waits until a rescued swarm has given up the members that other machines replace. Until then they may be on.
     pub(super) async fn await_lost_members(&mut self) {
         let is_clear = |flow: &Self| rivals(flow.view().membership()).is_empty();
         self.look_until(waits::START, 2 * SECOND, is_clear).await;

@@ -10,6 +10,7 @@ pub(crate) fn trials() -> Vec<Test> {
     vec![
         ("one_of_three_managers_and_a_worker_get_new_addresses", some),
         ("all_nodes_get_new_addresses_and_the_run_is_killed", all),
+        ("all_nodes_get_new_addresses_and_a_manager_a_new_card", one_is_blank),
         ("the_only_manager_of_a_locked_swarm_gets_a_new_address", only),
         ("serve_has_a_floating_address_in_a_second_network", second_network),
     ]
@@ -185,6 +186,16 @@ fn all() {
             members.iter().all(|it| it.contains("Ready") && !it.contains("Unreachable"))
         });
     }
+}
+
+/// Nothing tells that n3 was the missing manager.
+fn one_is_blank() {
+    let bench = &home("blank-moves", &FOUR, "n4", |_| String::new());
+    bench.on("n3", "systemctl stop docker docker.socket; rm -r /var/lib/docker/swarm");
+    readdress(bench, &[("n1", 111), ("n2", 112), ("n3", 113), ("n4", 114)]);
+    skep(bench, "up").exits(1).prints("`skep swarm recover` continues without it").never("switch it on");
+    skep(bench, "swarm recover").exits(0);
+    all_works(bench, &FOUR, "n4", &["n1", "n2", "n3", "n4"]);
 }
 
 /// With `serve`, and backups on the worker.

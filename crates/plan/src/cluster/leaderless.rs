@@ -74,12 +74,22 @@ pub(crate) fn help(membership: &Membership, managers: &BTreeSet<&String>) -> Str
 /// The hosts that have the addresses of these managers, and are in no swarm. None is named while a host is not read: a
 /// manager may have moved, and another host may have its old address.
 pub(crate) fn blank_hosts<'m>(membership: &'m Membership, managers: &[&str]) -> Vec<&'m NodeName> {
-    let are_all_read = membership.standings.values().all(|it| !matches!(it, NodeStanding::Unknown(_)));
     let is_blank = |(name, addresses): &(&NodeName, &Vec<String>)| {
         matches!(membership.standing(name), NodeStanding::Outside)
             && addresses.iter().any(|own| managers.contains(&own.as_str()))
     };
-    membership.addresses.iter().filter(|_| are_all_read).filter(is_blank).map(|(name, _)| name).collect()
+    membership
+        .addresses
+        .iter()
+        .filter(|_| are_all_read(membership))
+        .filter(is_blank)
+        .map(|(name, _)| name)
+        .collect()
+}
+
+/// Whether skep knows of each node in which swarm it is.
+pub(crate) fn are_all_read(membership: &Membership) -> bool {
+    membership.standings.values().all(|it| !matches!(it, NodeStanding::Unknown(_)))
 }
 
 /// The command that starts the swarm again with one manager.

@@ -11,7 +11,7 @@ use skep_agent::facts::engine::failure::Damaged;
 use skep_base::words::list;
 use skep_inventory::model::Node;
 
-use crate::cluster::leaderless::blank_hosts;
+use crate::cluster::leaderless::{are_all_read, blank_hosts};
 use crate::cluster::membership::{NodeStanding, is_manager};
 use crate::cluster::new_address::{self, NewAddress};
 use crate::cluster::on_disk::{OnDisk, ip};
@@ -67,10 +67,9 @@ fn all_managers_change(view: &View<'_>, members: &[Member<'_>]) -> Result<bool, 
     };
     let missing =
         Vec::from_iter(known.into_iter().flatten().filter(|(id, _)| !is_here(id)).map(|(_, at)| ip(at)));
+    let needed = quorum(managers.len().max(known.map_or(0, BTreeMap::len)));
     // Enough of them have kept their addresses, and only have to choose a leader.
-    if managers.iter().filter(|it| !it.has_moved).count()
-        >= quorum(managers.len().max(known.map_or(0, BTreeMap::len)))
-    {
+    if managers.iter().filter(|it| !it.has_moved).count() >= needed {
         return Ok(false);
     }
     if missing.is_empty() {
@@ -86,10 +85,17 @@ fn all_managers_change(view: &View<'_>, members: &[Member<'_>]) -> Result<bool, 
         list(&missing)
     );
     let blank = blank_hosts(membership, &missing);
-    let help = match blank.len() == missing.len() {
-        true => format!("the swarm's state is gone from {}: `skep swarm recover` starts it again from the rest", list(&blank)),
-        false => "switch it on, check its address in the inventory, and run `skep up` for all nodes; only if it is lost for \
-                  good: `skep swarm recover`"
+    // A blank host with a new address is not recognised. But the missing managers can never decide without these.
+    let is_dispensable = managers.len() >= needed
+        && managers.len() + missing.len() == known.map_or(0, BTreeMap::len)
+        && are_all_read(membership);
+    let help = match () {
+        () if blank.len() == missing.len() => {
+            format!("the swarm's state is gone from {}: `skep swarm recover` starts it again from the rest", list(&blank))
+        }
+        () if is_dispensable => "all hosts answer, and none has its state: `skep swarm recover` continues without it".to_owned(),
+        () => "switch it on, check its address in the inventory, and run `skep up` for all nodes; only if it is lost for \
+               good: `skep swarm recover`"
             .to_owned(),
     };
     Err(Finding::new(&Vec::from_iter(view.hosts.keys().cloned()), message, help))
