@@ -54,9 +54,21 @@ pub(super) async fn behind(run: &Run<'_>, manager: &Manager) -> Option<Finding> 
     let id = ledger::read(manager.api()).await.ok()?.commit?.id;
     let message =
         format!("your checkout lacks the commit {id:.7}, which `skep serve` has taken from the repository");
-    git(run.inventory, &["merge-base", "--is-ancestor", "--end-of-options", &id, "HEAD"]).is_none().then(
-        || Finding::new(&[], message, "run `git pull`; to go on with your files, use `--trust-inventory`"),
-    )
+    let help = "run `git pull`; to go on with your files, use `--trust-inventory`";
+    (!has_had(run.inventory, &id)).then(|| Finding::new(&[], message, help))
+}
+
+/// Whether the checkout has a commit, or its branch has had it. `git pull` does not undo an amend or a rebase.
+fn has_had(inventory: &Inventory, id: &str) -> bool {
+    let text = |arguments: &[&str]| String::from_utf8(git(inventory, arguments)?).ok();
+    let is_in = |tips: &str| {
+        let tips = Vec::from_iter(tips.lines().map(|tip| format!("^{tip}")));
+        let mut arguments = vec!["rev-list", "-1", "--end-of-options", id];
+        arguments.extend(tips.iter().map(String::as_str));
+        text(&arguments).is_some_and(|left| left.is_empty())
+    };
+    let earlier = || text(&["rev-list", "--walk-reflogs", "-200", text(&["symbolic-ref", "HEAD"])?.trim()]);
+    is_in("HEAD") || earlier().is_some_and(|tips| is_in(&tips))
 }
 
 /// Shows that refusal in a run that has read its hosts.

@@ -185,6 +185,8 @@ fn an_old_checkout_is_refused(house: &House) {
     git(house, "checkout -q main");
     house.skep("up --yes").exits(0);
     house.skep("serve now").exits(0).never("by hand");
+    git(house, "commit -q --amend --allow-empty -m reworded");
+    house.skep("plan").exits(0).never("lacks the commit");
 }
 
 fn what_git_lacks_is_not_deployed(house: &House) {
