@@ -19,6 +19,8 @@ pub(super) const MONITOR: Duration = Duration::from_secs(5);
 
 /// A part of the reason if only a restart gets the task a node. `ServiceHealth` is public, so it has no field for this.
 const FORGOTTEN: &str = "a node is back, but the swarm does not try to place its task again";
+/// The part of a reason before the command that gives the task a node.
+const UNTIL: &str = " tasks until ";
 
 /// What a service waits for during that time.
 pub(super) const CHECKING: &str = "checking that it keeps running";
@@ -91,6 +93,9 @@ impl ServiceHealth {
 
     /// The next command if it is not well.
     pub fn help(&self) -> String {
+        if let Some((_, command)) = self.reason.split_once(UNTIL) {
+            return format!("run {command}");
+        }
         match (self.condition, &self.stack) {
             _ if self.reason.contains(FORGOTTEN) => format!("run `skep stack restart {}`", self.service),
             (_, None) => format!("`skep stack logs {}` may show why", self.service),
@@ -155,7 +160,7 @@ impl Replicas<'_> {
             *state == Replica::Runs && self.age(*task).is_some_and(|age| age < MONITOR)
         };
         match states.first() {
-            Some((Replica::Unplaced, task)) if self.is_forgotten(*task) => {
+            Some((Replica::Unplaced, task)) if self.is_forgotten(*task) && self.has_place() => {
                 (Condition::Failed, FORGOTTEN.to_owned())
             }
             Some((Replica::Unplaced, task)) => (
@@ -202,16 +207,18 @@ impl Replicas<'_> {
         counted.is_some_and(|counted| counted > idle) && self.age(task).is_some_and(|age| age >= NEXT_TRY)
     }
 
+    fn has_place(&self) -> bool {
+        eligible(self.service.spec().0, &self.observed.nodes).into_iter().any(|node| Node(node).takes_tasks())
+    }
+
     /// Names a node that could run the service if it took tasks. Empty if another one does.
     fn about_idle_nodes(&self) -> String {
         let nodes: Vec<_> =
             eligible(self.service.spec().0, &self.observed.nodes).into_iter().map(Node).collect();
-        if nodes.iter().any(|node| node.takes_tasks()) {
-            return String::new();
-        }
         match (nodes.iter().find(|node| !node.is_down()), nodes.first()) {
-            _ if self.observed.is_shut_down() => "; no node takes tasks until `skep start`".to_owned(),
-            (Some(idle), _) => format!("; {0} takes no tasks until `skep node activate {0}`", idle.name()),
+            _ if self.has_place() => String::new(),
+            _ if self.observed.is_shut_down() => format!("; no node takes{UNTIL}`skep start`"),
+            (Some(idle), _) => format!("; {0} takes no{UNTIL}`skep node activate {0}`", idle.name()),
             // A node that went down with a task is named anyway.
             (None, Some(down)) if self.about_lost_nodes().is_empty() => format!("; {} is down", down.name()),
             _ => String::new(),

@@ -250,6 +250,7 @@ fn the_only_node_of_a_task_is_named_if_it_is_drained_or_down() {
         health(&seen).1,
         "0/1 running: no suitable node; n1 takes no tasks until `skep node activate n1`"
     );
+    assert_eq!(ServiceHealth::of_all(&seen)[0].help(), "run `skep node activate n1`");
     seen.nodes[0]["Status"]["State"] = "down".into();
     seen.tasks[0]["NodeID"] = Value::Null;
     assert_eq!(health(&seen).1, "0/1 running: no suitable node; n1 is down");
