@@ -91,7 +91,15 @@ impl Cause {
             (Cause::NoSuchImage, &["manifest unknown", "name unknown", "not found"]),
             (
                 Cause::NoAnswer,
-                &["dial tcp", "no such host", "i/o timeout", "deadline exceeded", "client.timeout"],
+                &[
+                    "dial tcp",
+                    "no such host",
+                    "i/o timeout",
+                    "deadline exceeded",
+                    "client.timeout",
+                    "\": eof",
+                    "reset by peer",
+                ],
             ),
         ];
         let message = message.to_ascii_lowercase();
@@ -204,6 +212,7 @@ mod tests {
             ("errors: denied: requested access to the resource is denied", Cause::Login),
             ("manifest for a:2 not found: manifest unknown", Cause::NoSuchImage),
             ("dial tcp 192.168.2.9:443: connect: connection refused", Cause::NoAnswer),
+            (r#"Get "http://192.168.2.9:5000/v2/": EOF"#, Cause::NoAnswer),
             ("open /etc/docker/certs.d/r.lan: permission denied", Cause::Unknown),
         ] {
             assert_eq!(Cause::of_engine(message), cause, "{message}");

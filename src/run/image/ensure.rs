@@ -1,12 +1,13 @@
 //! The step before tasks stop outside a deploy: every node that may run a service has its image, or can get it.
 
 use skep_agent::host::{Fault, locked};
-use skep_docker::Service;
+use skep_base::words::list;
+use skep_docker::{Service, Spec};
 use skep_exec::apply::stack::Manager;
 use skep_inventory::model::NodeName;
 use skep_stack::image_needs::{Need, Needs, nodes_of};
 use skep_stack::login::Logins;
-use skep_stack::plan::{Observed, StackPlan};
+use skep_stack::plan::{Observed, StackPlan, advice};
 use skep_view::report::{Level, finding};
 
 use super::{pull, transfer};
@@ -42,30 +43,48 @@ pub(crate) async fn refill(
     node: &NodeName,
 ) -> Result<(), Fault> {
     locked(&flow.reach).retain(|(own, _), _| own != node);
-    ensure(flow, manager, needs_of(swarm, |own| own == node))
+    ensure(flow, manager, needs_of(swarm, |_, own| own == node))
         .await
         .map_err(|failure| Fault::new(node, failure.text()))
 }
 
-/// Gives the nodes that have joined the images that they cannot pull.
+/// Gives the nodes that have joined the images that they cannot pull. A global service starts there at once, so it is
+/// named if its image stays away.
 pub(crate) async fn supply_newcomers(flow: &Workflow<'_>) {
     let joined = &flow.observation.joined;
-    if let Some(manager) = manager::of(&flow.run, &flow.observation).filter(|_| !joined.is_empty())
-        && let Ok(swarm) = manager.observe().await
-        && let Err(failure) = ensure(flow, &manager, needs_of(&swarm, |node| joined.contains(node))).await
+    let Some(manager) = manager::of(&flow.run, &flow.observation).filter(|_| !joined.is_empty()) else {
+        return;
+    };
+    let Ok(swarm) = manager.observe().await else { return };
+    if let Err(failure) =
+        ensure(flow, &manager, needs_of(&swarm, |spec, node| !spec.is_global() && joined.contains(node)))
+            .await
     {
         flow.print_failure(&failure);
     }
+    for spec in swarm.services.iter().map(|service| Service(service).spec()).filter(|spec| spec.is_global()) {
+        let (mut need, mut needs) = (Need::of(spec, &swarm), Needs::new());
+        need.allowed.retain(|node| joined.contains(node));
+        let nodes = list(&Vec::from_iter(&need.allowed));
+        Need { candidates: need.allowed.clone(), ..need }.add_to(&mut needs, spec);
+        if let Err(failure) = ensure(flow, &manager, needs).await {
+            let warning = advice(
+                format!("{} cannot start on {nodes}: {}", spec.name(), failure.text()),
+                "let the nodes reach its registry; the swarm tries again by itself",
+            );
+            flow.run.note(&finding(Level::Warning, &warning, flow.run.common.printer().stderr()));
+        }
+    }
 }
 
-fn needs_of(swarm: &Observed, which: impl Fn(&NodeName) -> bool) -> Needs {
+fn needs_of(swarm: &Observed, which: impl Fn(Spec<'_>, &NodeName) -> bool) -> Needs {
     let mut needs = Needs::new();
     for service in &swarm.services {
-        let spec = Service(service).spec().0;
-        let mut need = Need::of(skep_docker::Spec(spec), swarm);
-        need.allowed.retain(&which);
+        let spec = Service(service).spec();
+        let mut need = Need::of(spec, swarm);
+        need.allowed.retain(|node| which(spec, node));
         Need { candidates: &need.allowed & &nodes_of(Service(service), swarm), ..need }
-            .add_to(&mut needs, skep_docker::Spec(spec));
+            .add_to(&mut needs, spec);
     }
     needs
 }
