@@ -10,6 +10,7 @@ mod first_hour;
 mod hardware;
 #[path = "../lab/harness.rs"]
 mod harness;
+mod import;
 #[path = "../lab/laptop.rs"]
 mod laptop;
 mod nfs;
@@ -38,6 +39,7 @@ fn main() -> ExitCode {
         program: Program::Machines,
         tests: [
             nfs::trials(),
+            import::trials(),
             addresses::trials(),
             first_hour::trials(),
             board::trials(),

@@ -35,7 +35,6 @@ fn share() {
     // No service here publishes a port, and each start of an engine would set this network up for half a minute.
     bench.on("n2", "echo y | docker network rm ingress");
     outlives_reboots(&bench);
-    taken_in(&bench);
     moves(&bench);
     ways::service_moves(&bench);
 }
@@ -120,36 +119,6 @@ fn outlives_reboots(bench: &Bench) {
     traps::spring(bench, &server);
     traps::translate(bench, |options| bench.inventory(&NODES, &shares(bench, options)));
     squashed(bench);
-}
-
-/// An export and a mount that were made by hand become a share, and nothing is unmounted for that.
-fn taken_in(bench: &Bench) {
-    let (export, source) = (
-        format!("/srv/old {}(rw,no_subtree_check)", bench.lab().subnet()),
-        format!("{}:/srv/old", bench.address("n1")),
-    );
-    bench.on("n1", &format!("mkdir /srv/old; echo '{export}' >/etc/exports; exportfs -ra"));
-    bench.on("n2", &format!("mkdir /mnt/old; echo '{source} /mnt/old nfs defaults' >>/etc/fstab; systemctl daemon-reload; mount /mnt/old"));
-    let state = || {
-        NODES.map(|(node, _)| {
-            bench.on(
-                node,
-                "pidof dockerd; findmnt -rn -t nfs4 -o ID,TARGET; cat /etc/exports 2>/dev/null; true",
-            )
-        })
-    };
-    let before = state();
-    bench.init_from("n2");
-    let inventory = std::fs::read_to_string(bench.inventory_path()).unwrap();
-    assert!(
-        inventory.contains("path: /srv/old") && inventory.contains("{at: /mnt/old, on: [n2]}"),
-        "{inventory}"
-    );
-    bench.skep(&["up", "--yes", "--trust-inventory"]).exits(0);
-    bench.skep(&["plan", "--exit-code"]).exits(0);
-    assert_eq!(state(), before);
-    bench.on("n2", "sed -i /mnt.old/d /etc/fstab");
-    bench.on("n1", ": >/etc/exports");
 }
 
 /// While the server refuses a share, there is no mount point that a container could write to.
