@@ -50,7 +50,8 @@ pub(crate) async fn bring_up(
         let agreed = may_format(&flow);
         flow.run.choices.format.extend(agreed);
         if let Some(last_hooks) = converge(&mut flow, &stacks).await {
-            if flow.is_well() {
+            // The swarm gives tasks to a new member, also if another node has failed.
+            if !flow.run.stop.is_asked() {
                 Box::pin(image::ensure::supply_newcomers(&flow)).await;
             }
             if !flow.run.choices.hosts_only {
