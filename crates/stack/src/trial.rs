@@ -53,7 +53,8 @@ pub fn volumes(spec: &Value) -> BTreeSet<Volume> {
 }
 
 /// A script that tries volumes at the same time, and prints a line for each: its number, the exit code of mount(8), the
-/// options that an existing volume has, and what mount(8) said.
+/// options that an existing volume has, and what mount(8) said. It uses mount(2), as the engine does: with the newer system
+/// calls, mount(8) of Debian 13 does not say that a folder is missing.
 pub fn script(volumes: &BTreeSet<Volume>) -> String {
     let mut script = format!(
         "mkdir -p {POINT}\n\
@@ -64,7 +65,7 @@ pub fn script(volumes: &BTreeSet<Volume>) -> String {
          ip=$(getent ahostsv4 -- \"$6\" || getent ahosts -- \"$6\") || {{ printf '%s\\t1\\t%s\\t%s\\n' \"$1\" \"$was\" \"no address is known for $6\"; return; }}\n\
          options=\"addr=${{ip%%[!0-9a-fA-F.:]*}},$4\"\n\
          fi\n\
-         said=$(timeout -k 2 15 unshare -m mount -i -t \"$3\" -o \"$options\" -- \"$5\" {POINT} 2>&1)\n\
+         said=$(LIBMOUNT_FORCE_MOUNT2=always timeout -k 2 15 unshare -m mount -i -t \"$3\" -o \"$options\" -- \"$5\" {POINT} 2>&1)\n\
          printf '%s\\t%s\\t%s\\t%s\\n' \"$1\" $? \"$was\" \"$(printf %s \"$said\" | tr '\\n\\t' '  ')\"\n\
          }}\n"
     );
