@@ -1,11 +1,13 @@
 //! The forecast of a plan of hosts: plays its steps on a copy of the swarm, as the scheduler would see them.
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 use skep_agent::backup::folders::{label_key, labelled_volume};
 use skep_docker::{Node, Service, Spec};
 use skep_inventory::model::NodeName;
-use skep_plan::cluster::NODE_LABEL;
 use skep_plan::cluster::volume_labels::Place;
+use skep_plan::cluster::{Host, NODE_LABEL};
 use skep_plan::plan::swarm::SwarmAction;
 use skep_plan::plan::task_effect::{Absence, TaskEffect};
 use skep_plan::plan::{Action, Plan, Step, next_engine};
@@ -26,8 +28,13 @@ impl Subject for Plan {
             let is_pending = one.runs_on.is_empty() && !spec.is_job() && places(spec, &members).is_empty();
             (is_pending || !one.runs_on.is_empty()).then_some((one, is_pending))
         });
-        let mut scheduler =
-            Scheduler { services: services.collect(), forecast: Forecast { members, ..Forecast::default() } };
+        let id = |host: &Host| Some(host.engine()?.swarm.node_id.clone());
+        let ids = input.hosts.iter().filter_map(|(name, host)| Some((name.clone(), id(host)?))).collect();
+        let mut scheduler = Scheduler {
+            services: services.collect(),
+            ids,
+            forecast: Forecast { members, ..Forecast::default() },
+        };
         self.steps().for_each(|(_, step)| scheduler.play(step));
         let all = scheduler.services.into_iter().map(|(one, _)| one);
         let new_store = |(node, host): (&NodeName, _)| {
@@ -75,12 +82,17 @@ impl Subject for Plan {
 struct Scheduler {
     /// Each with whether one of its tasks has no node.
     services: Vec<(Disruption, bool)>,
+    /// The members that the hosts are. The swarm knows a renamed node by its old name until it is labelled.
+    ids: BTreeMap<NodeName, String>,
     forecast: Forecast,
 }
 
 impl Scheduler {
     fn play(&mut self, step: &Step) {
-        let is_own = |member: Node<'_>| member.name() == step.node.0;
+        let is_known = |id: &String| self.forecast.members.iter().any(|member| Node(member).id() == id);
+        let own = self.ids.get(&step.node).cloned().filter(is_known);
+        let is_own =
+            |member: Node<'_>| own.as_ref().map_or(member.name() == step.node.0, |id| member.id() == id);
         match step.action.on_tasks() {
             TaskEffect::None => {}
             TaskEffect::Drains(id, absence) => self.vacate(step, &|member| member.id() == id, absence),

@@ -182,6 +182,16 @@ fn a_renamed_node_keeps_its_tasks() {
 }
 
 #[test]
+fn the_engine_of_a_renamed_node_stops_the_tasks_of_its_old_name() {
+    let mut home = Home::new();
+    home.world = home.world.swarm("c", None, &[("n2", skep_inventory::model::Role::Worker)]);
+    home.world.engine_view("n2").node_id = "n2".to_owned();
+    home.swarm.nodes[1]["Spec"]["Labels"]["skep.node"] = "old".into();
+    let lines = table(&home.input(), &[SwarmAction::RestartEngine { node_id: "n2".into() }]);
+    assert!(lines.contains(&"dns restarts on old".to_owned()), "{lines:?}");
+}
+
+#[test]
 fn a_service_with_one_possible_node_is_tied_only_if_it_is_left_without_a_task() {
     let mut home = Home::new();
     home.swarm.nodes[2]["Spec"]["Labels"]["room"] = "cellar".into();
