@@ -20,7 +20,7 @@ pub(super) const MONITOR: Duration = Duration::from_secs(5);
 /// A part of the reason if only a restart gets the task a node. `ServiceHealth` is public, so it has no field for this.
 const FORGOTTEN: &str = "a node is back, but the swarm does not try to place its task again";
 /// The part of a reason before the command that gives the task a node.
-const UNTIL: &str = " tasks until ";
+const UNTIL: &str = "takes no tasks until ";
 
 /// What a service waits for during that time.
 pub(super) const CHECKING: &str = "checking that it keeps running";
@@ -217,8 +217,8 @@ impl Replicas<'_> {
             eligible(self.service.spec().0, &self.observed.nodes).into_iter().map(Node).collect();
         match (nodes.iter().find(|node| !node.is_down()), nodes.first()) {
             _ if self.has_place() => String::new(),
-            _ if self.observed.is_shut_down() => format!("; no node takes{UNTIL}`skep start`"),
-            (Some(idle), _) => format!("; {0} takes no{UNTIL}`skep node activate {0}`", idle.name()),
+            _ if self.observed.is_shut_down() => "; no node takes tasks until `skep start`".to_owned(),
+            (Some(idle), _) => format!("; {0} {UNTIL}`skep node activate {0}`", idle.name()),
             // A node that went down with a task is named anyway.
             (None, Some(down)) if self.about_lost_nodes().is_empty() => format!("; {} is down", down.name()),
             _ => String::new(),
