@@ -93,7 +93,7 @@ impl ServiceHealth {
 
     /// The next command if it is not well.
     pub fn help(&self) -> String {
-        if let Some((_, command)) = self.reason.split_once(UNTIL) {
+        if let Some((_, command)) = self.reason.split(';').find_map(|part| part.split_once(UNTIL)) {
             return format!("run {command}");
         }
         match (self.condition, &self.stack) {
