@@ -42,6 +42,17 @@ impl Api {
     /// Gives a container this restart policy, and starts it.
     pub async fn revive(&self, id: &str, policy: &str) -> Result<(), Error> {
         self.set_restart_policy(id, policy).await?;
+        // An engine removes an overlay network some moments after its last task, also if a container is joining it.
+        for _ in 0..10 {
+            match self.turn("start a container", id, "start").await {
+                Err(Error::Refused { message, .. })
+                    if message.contains("network") && message.contains("not found") =>
+                {
+                    sleep(Duration::from_secs(1)).await;
+                }
+                other => return other,
+            }
+        }
         self.turn("start a container", id, "start").await
     }
 
