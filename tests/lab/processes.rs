@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{PoisonError, RwLock};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -12,9 +13,16 @@ use std::time::{Duration, Instant};
 const NEW: Duration = Duration::from_millis(500);
 const PAUSE: Duration = Duration::from_millis(10);
 
+static WATCHED: RwLock<()> = RwLock::new(());
+
+/// While this is held, no test watches. For a test that passes a join token to `docker` itself.
+pub(crate) fn unwatched() -> impl Drop {
+    WATCHED.write().unwrap_or_else(PoisonError::into_inner)
+}
+
 /// Runs `work`, and asserts that no process shows `secret` meanwhile.
 pub(crate) fn unseen_while<T>(secret: &str, work: impl FnOnce() -> T) -> T {
-    let stop = AtomicBool::new(false);
+    let (stop, _watched) = (AtomicBool::new(false), WATCHED.read());
     let (done, seen) = thread::scope(|scope| {
         let watcher = scope.spawn(|| watch(secret, &stop));
         // Without this the watcher could be blind and nobody would know.

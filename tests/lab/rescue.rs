@@ -79,10 +79,12 @@ fn recovered() {
     let keys = bench.on("n1", KEYS);
     // A second manager comes and goes, and takes the quorum with it.
     let token = bench.on("n1", "docker swarm join-token -q manager");
+    let unwatched = crate::processes::unwatched();
     bench.on(
         "n2",
         &format!("docker swarm join --token {} {} && docker node ls", token.trim(), bench.address("n1")),
     );
+    drop(unwatched);
     bench.lab().stop_node("n2").unwrap();
     bench.skep(&["swarm", "recover", "--yes"]).exits(0);
     assert_eq!((bench.on("n1", KEYS), bench.on("n1", "cat /srv/note")), (keys, "kept".to_owned()));

@@ -32,7 +32,9 @@ pub(super) fn run(release: Option<&str>) {
         "n1",
         "docker swarm init --task-history-limit 2 >/dev/null; docker swarm join-token worker | grep docker",
     );
+    let unwatched = crate::processes::unwatched();
     bench.on("n2", &join);
+    drop(unwatched);
     bench.on("n1", "docker network create -d overlay --attachable proxy");
     bench.on("n2", CONTAINERS);
     bench.on("n1", "docker node update --label-add room=hall n2; docker service create -qd --init --name lone --mode global localhost/box:1");
