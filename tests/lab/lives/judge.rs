@@ -26,10 +26,7 @@ fn names(text: &str, service: &str) -> bool {
 }
 
 fn names_as_down(run: &Run, service: &str) -> bool {
-    let mut lines = run
-        .stdout
-        .lines()
-        .chain(run.stderr.lines().filter(|line| run.code != 0 || line.starts_with("warning:")));
+    let mut lines = run.stdout.lines().chain(run.stderr.lines().filter(|_| run.code != 0));
     lines.any(|line| {
         names(line, service)
             && !line.ends_with("a part of this run")

@@ -13,8 +13,8 @@ use crate::plan::swarm::steps::Planner;
 /// Why a worker joins again to become a manager.
 pub(super) const LOST_ITS_MANAGER: &str = "the manager that it joined through is gone";
 
-/// Whether the node through which a worker joined is no manager that answers. A promotion would then fail, because the
-/// worker's engine asks only that node for it.
+/// Whether the manager through which a worker joined is gone, or is a worker now. A promotion would then fail, because
+/// the worker's engine asks only that node for it.
 pub(super) fn lost_its_manager(view: &View<'_>, name: &NodeName) -> bool {
     let membership = view.membership();
     let through = view.hosts.get(name).and_then(|host| host.facts.swarm_files.joined_through.as_ref());
