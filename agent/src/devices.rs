@@ -1,9 +1,11 @@
-//! Lets tasks open the devices that the inventory lists. A service has no field for devices, but it can bind one.
+//! The wrapper around runc. It lets tasks open the devices that the inventory lists: a service has no field for devices, but
+//! it can bind one. It also lets a task wait for its predecessor.
 //!
 //! The agent is also installed as `runc`, in a folder that comes first in the `PATH` of systemd. So the engine needs no
 //! setting and no restart, and containers start as before once that file is gone.
 
 mod grant;
+mod predecessor;
 mod replug;
 
 use std::ffi::OsString;
@@ -23,10 +25,13 @@ pub const WRAPPER: &str = "/usr/local/sbin/runc";
 /// The devices and folders of devices that containers may get, one a line.
 pub const LIST: &str = "/etc/skep-devices";
 
+/// With this line in the list, a task waits for its predecessor.
+pub const ONE_WRITER: &str = "one-writer";
+
 /// The argument with which udev runs the wrapper.
 pub(crate) const REPLUG: &str = "skep-replug";
 
-/// Runs runc with these arguments. Whatever fails before that costs a container its devices, and nothing else.
+/// Runs runc with these arguments. Whatever fails before that, the container still starts.
 pub fn main(arguments: &[OsString]) -> ExitCode {
     let words: Vec<_> = arguments.iter().map(|word| word.to_str().unwrap_or_default()).collect();
     let path = |flag| words.windows(2).find(|pair| pair[0] == flag).map(|pair| Path::new(pair[1]));
@@ -47,6 +52,9 @@ fn prepare(bundle: &Path, id: &str) -> Option<()> {
     let listed: Vec<_> = listed.lines().map(PathBuf::from).collect();
     let file = bundle.join("config.json");
     let mut config = serde_json::from_slice(&fs::read(&file).ok()?).ok()?;
+    if listed.contains(&ONE_WRITER.into()) {
+        predecessor::wait(&config, id);
+    }
     let granted = grant::add(&mut config, &listed);
     if granted.is_empty() {
         return None;

@@ -2,7 +2,9 @@
 
 use std::fs;
 
-use crate::support::{Bench, Run, Test, confirmed as skep};
+use skep::lab::Spec;
+
+use crate::support::{Bench, NEWEST, OLDER, Run, Test, confirmed as skep};
 
 pub(crate) fn trials() -> Vec<Test> {
     vec![
@@ -11,6 +13,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("files_in_anonymous_volumes_are_named_before_they_go", anonymous),
         ("a_changed_label_names_the_services_that_stay_down", labels),
         ("a_renamed_service_or_volume_keeps_its_files_and_one_writer", renames),
+        ("a_node_that_was_cut_off_has_one_writer_on_each_engine", cut_off),
         ("a_service_keeps_its_disk_and_follows_its_stick", hardware),
     ]
 }
@@ -215,4 +218,28 @@ fn hardware() {
     skep(bench, "status").prints("skep volume move web_data n1");
     skep(bench, "volume move web_data n1").exits(0);
     has_started(bench, "n1", 2);
+}
+
+/// The old task needs longer to stop than the wrapper waits for one that is not stopping.
+fn cut_off() {
+    let (mut bench, workers) = (Bench::with_engine("gate-cut", 2), ["n2", "n3", "n4"]);
+    for (nodes, release) in [(3, OLDER), (4, NEWEST)] {
+        bench.grow_to(Spec { nodes, engine: true, release: Some(release.to_owned()), ..Spec::default() });
+    }
+    let bench = &bench;
+    workers.iter().for_each(|node| import(bench, node, "- localhost/app"));
+    let text = stack("'data:/db'", "mode: global, placement: {constraints: [node.role == worker]}");
+    for (is_on, starts) in [(true, "start start"), (false, "start start second")] {
+        let nodes = [("n1", "manager"), ("n2", "worker"), ("n3", "worker"), ("n4", "worker")];
+        bench.inventory(&nodes, &format!("swarm: {{one_writer: {is_on}}}\n"));
+        skep(bench, "up").exits(0).prints("for their predecessors");
+        skep(bench, "plan --exit-code").exits(0);
+        deploy(bench, &text.replace("period: 3s", "period: 12s"), "").exits(0);
+        bench.on("n1", "iptables -I INPUT ! -i lo -p tcp --dport 2377 -j DROP");
+        bench.settles("n1", |members| members.iter().filter(|it| it.ends_with("Down")).count() == 3);
+        bench.on("n1", "iptables -D INPUT 1");
+        for node in workers {
+            bench.settles_to(node, "xargs </var/lib/docker/volumes/web_data/_data/log", starts);
+        }
+    }
 }

@@ -79,7 +79,7 @@ impl Hardware {
             disks: declared.iter().map(disk).collect(),
             missing: text(host, LIST)
                 .lines()
-                .filter(|path| !host.path(path).exists())
+                .filter(|path| *path != devices::ONE_WRITER && !host.path(path).exists())
                 .map(PathBuf::from)
                 .collect(),
             replugged: devices::stale(host).into_iter().map(|(_, path)| path).collect(),

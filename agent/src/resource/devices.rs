@@ -1,16 +1,16 @@
 //! The devices that tasks may get, and the wrapper around runc that grants them.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
 use super::text::in_the_way;
-use crate::devices::{LIST, REPLUG, WRAPPER};
+use crate::devices::{LIST, ONE_WRITER, REPLUG, WRAPPER};
 use crate::host::{Fault, Host};
 use crate::resource::{Description, Kind, Problem, Progress, Remainder, TextChange};
 
-/// The devices of a host. Without any, it has no wrapper.
+/// The devices of a host, and [`ONE_WRITER`]. With an empty list, it has no wrapper.
 #[derive(Debug)]
 pub enum Devices {}
 
@@ -58,7 +58,11 @@ impl Kind for Devices {
             None if observed.has_program => Err(Problem {
                 help: "if it is your runc, move it to /usr/local/bin: the wrapper runs it from there"
                     .to_owned(),
-                ..in_the_way(WRAPPER.as_ref(), "skep's wrapper for `devices`", "another file")
+                ..in_the_way(
+                    WRAPPER.as_ref(),
+                    "skep's wrapper for `devices` and `one_writer`",
+                    "another file",
+                )
             }),
             Some(listed) if listed == desired && !desired.is_empty() && observed.is_current => Ok(None),
             listed => Ok(Some(Change { before: listed.clone().unwrap_or_default(), after: desired.clone() })),
@@ -99,15 +103,28 @@ impl Kind for Devices {
     }
 
     fn describe(Change { before, after }: &Change) -> Description {
-        let title = match () {
-            () if after.is_empty() => {
-                format!("give no devices to new tasks, and remove the wrapper {WRAPPER}")
-            }
-            () if before == after => format!("renew the wrapper {WRAPPER}"),
-            () => format!("let tasks open the listed devices, through the wrapper {WRAPPER}"),
+        let parts = |list: &[PathBuf]| -> (Vec<_>, Vec<_>) {
+            list.iter().cloned().partition(|it| it == Path::new(ONE_WRITER))
+        };
+        let ((waited, had), (waits, has)) = (parts(before), parts(after));
+        let devices = match has.is_empty() {
+            true => "give no devices to new tasks",
+            false => "let tasks open the listed devices",
+        };
+        let writers = match waits.is_empty() {
+            true => "start tasks without waiting for their predecessors",
+            false => "let tasks with files wait for their predecessors",
+        };
+        let jobs = [(had != has).then_some(devices), (waited != waits).then_some(writers)];
+        let jobs = Vec::from_iter(jobs.into_iter().flatten()).join(" and ");
+        let title = match (jobs.is_empty(), after.is_empty()) {
+            (true, true) => format!("remove the wrapper {WRAPPER}"),
+            (true, false) => format!("renew the wrapper {WRAPPER}"),
+            (false, true) => format!("{jobs}, and remove the wrapper {WRAPPER}"),
+            (false, false) => format!("{jobs}, through the wrapper {WRAPPER}"),
         };
         let text = TextChange::between(LIST, text(before).as_deref(), text(after).as_deref());
-        Description { text, ..Description::line(title) }
+        Description { text: text.filter(|_| had != has), ..Description::line(title) }
     }
 }
 

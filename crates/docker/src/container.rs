@@ -111,6 +111,23 @@ impl<'a> ContainerFile<'a> {
         Labels(&self.0["Config"]["Labels"]).get(SERVICE)
     }
 
+    /// The name that a task shares with its predecessors, such as `web_db.1`. None if it is not a task.
+    pub fn slot(self) -> Option<&'a str> {
+        Some(Labels(&self.0["Config"]["Labels"]).get("com.docker.swarm.task.name")?.rsplit_once('.')?.0)
+    }
+
+    /// Its image without tag and digest, and then its command.
+    pub fn program(self) -> Vec<&'a str> {
+        let image = text(&self.0["Config"]["Image"]).split('@').next().unwrap_or_default();
+        let image = image.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(image, |it| it.0);
+        [image, text(&self.0["Path"])].into_iter().chain(texts(&self.0["Args"])).collect()
+    }
+
+    /// Whether the engine has sent it the signal to stop.
+    pub fn was_told_to_stop(self) -> bool {
+        self.0["HasBeenManuallyStopped"] == true
+    }
+
     /// Whether it runs. None if the file does not say.
     pub fn is_running(self) -> Option<bool> {
         self.0["State"]["Running"].as_bool()

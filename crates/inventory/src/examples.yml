@@ -118,4 +118,4 @@ Share:
   path: /srv/data
   server: n1
 Stack: {env_files: [web.env], files: [web.yml], needs: [proxy], was: site}
-Swarm: {address_pool: [10.20.0.0/16], keep_images: true, subnet_size: 24, task_history: 2}
+Swarm: {address_pool: [10.20.0.0/16], keep_images: true, one_writer: true, subnet_size: 24, task_history: 2}

@@ -278,6 +278,9 @@ pub struct Swarm {
     /// Leave images on the nodes after updates have replaced them. By default, skep removes those that no rollback needs.
     #[serde(default)]
     pub keep_images: bool,
+    /// Let a task with files wait until its predecessor on the same node has ended, through a wrapper around runc.
+    /// Default: true with `backup` and several nodes.
+    pub one_writer: Option<bool>,
 }
 
 /// Your own command, which runs before or after a phase. It may run more than once. It gets the variables `SKEP_NODE`,

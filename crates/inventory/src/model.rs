@@ -340,6 +340,9 @@ pub struct Swarm {
     /// Whether images that updates replace stay on the nodes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub keep_images: bool,
+    /// Whether a task with files waits for its predecessor. None if the inventory does not say.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub one_writer: Option<bool>,
     /// The key `ca`.
     #[serde(skip)]
     pub authorities: Authorities,

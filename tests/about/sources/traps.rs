@@ -10,7 +10,7 @@ const PAGE: &str = include_str!("../../../docs/traps.md");
 const PROOFS: &str = include_str!("../../traps.txt");
 
 /// How many traps there are.
-const TRAPS: usize = 177;
+const TRAPS: usize = 178;
 
 /// A line of `traps.txt`.
 struct Proof {

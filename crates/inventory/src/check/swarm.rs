@@ -43,6 +43,7 @@ impl<'f> Checker<'f> {
             subnet_size: swarm.subnet_size.as_ref().map(|size| size.value),
             task_history: swarm.task_history,
             keep_images: swarm.keep_images,
+            one_writer: swarm.one_writer,
             floating: self.floating(),
             firewall: self.firewall(),
             hardware: self.hardware(),

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use skep_agent::devices::ONE_WRITER;
 use skep_agent::facts::hardware::DiskState;
 use skep_agent::resource::disk::probe::Block;
 use skep_agent::resource::mount::unit_name;
@@ -135,8 +136,12 @@ pub(super) fn warnings(view: &View<'_>) -> Vec<Finding> {
 
 fn taken_away(node: &NodeName, change: &Change) -> Option<Finding> {
     let Change::Devices(change) = change else { return None };
-    let gone: Vec<_> =
-        change.before.iter().filter(|path| !change.after.contains(path)).map(|path| path.display()).collect();
+    let gone: Vec<_> = change
+        .before
+        .iter()
+        .filter(|path| path.is_absolute() && !change.after.contains(path))
+        .map(|path| path.display())
+        .collect();
     let message = format!(
         "{node} does not list {} any more: tasks that have it stop there",
         skep_base::words::list(&gone)
@@ -205,8 +210,16 @@ fn resources(view: &View<'_>, node: &Node, host: &Host) -> Vec<Resource> {
     };
     let folder = containerd_folder(inventory, &node.name).filter(can_be_mounted);
     all.extend(folder.map(Resource::ContainerdRoot));
-    all.push(Resource::Devices(listed.devices.values().cloned().collect()));
+    let one_writer = has_one_writer(inventory, host).then(|| ONE_WRITER.into());
+    all.push(Resource::Devices(listed.devices.values().cloned().chain(one_writer).collect()));
     all
+}
+
+/// Backups pin services, so their tasks start again on the same node. A single node is never cut off. The default
+/// leaves a host alone that has its own runc in the place of the wrapper.
+fn has_one_writer(inventory: &Inventory, host: &Host) -> bool {
+    let is_taken = matches!(host.observed.get(&Key::Devices(())), Some(Ok(Observed::Devices(it))) if it.has_program && it.listed.is_none());
+    inventory.swarm.one_writer.unwrap_or(inventory.backup.is_some() && inventory.nodes.len() > 1 && !is_taken)
 }
 
 /// Engine 26 removes the containers of tasks when it stops, so their paths are noted first.

@@ -37,6 +37,7 @@ pub fn host_sums(inventory: &Inventory) -> BTreeMap<String, String> {
         subnet_size: _,
         task_history: _,
         keep_images: _,
+        one_writer: _,
     } = swarm;
     let nodes = nodes.iter().map(|node| {
         let Node {

@@ -1,0 +1,121 @@
+//! Lets a task wait until its predecessor has let go of its files.
+//!
+//! The swarm gives up the tasks of a node that is cut off. When the node is back, it stops them and starts their
+//! successors at the same moment. This reads the engine's files, because the engine is waiting for runc.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+use skep_docker::ContainerFile;
+
+/// An engine takes a task out of its load balancers for two seconds before it stops it. One that still runs undisturbed
+/// after this time is meant to, as with `start-first`.
+const UNTIL_STOP: Duration = Duration::from_secs(6);
+
+/// The engine kills a task after its grace period. But old engines also note any other signal as a stop.
+const UNTIL_END: Duration = Duration::from_secs(300);
+
+/// Returns when the container with this configuration may start.
+pub(super) fn wait(config: &Value, id: &str) -> Option<()> {
+    let folder = own_folder(config, id)?;
+    let (own, began) = (read(folder)?, Instant::now());
+    let own =
+        Some(ContainerFile(&own)).filter(|own| own.slot().is_some() && written(*own).next().is_some())?;
+    let mut others: Vec<PathBuf> =
+        fs::read_dir(folder.parent()?).ok()?.flatten().map(|it| it.path()).collect();
+    loop {
+        others.retain(|other| {
+            let holds_back = |file: Value| {
+                let other = ContainerFile(&file);
+                other.pid().is_some_and(|pid| Path::new(&format!("/proc/{pid}")).exists())
+                    && began.elapsed() < patience(own, other)
+            };
+            other != folder && read(other).is_some_and(holds_back)
+        });
+        others.first()?;
+        sleep(Duration::from_millis(100));
+    }
+}
+
+/// The engine binds `/etc/hostname` and other files from there.
+fn own_folder<'c>(config: &'c Value, id: &str) -> Option<&'c Path> {
+    let sources = config["mounts"].as_array()?.iter().filter_map(|mount| mount["source"].as_str());
+    sources.filter_map(|source| Path::new(source).parent()).find(|folder| folder.ends_with(id))
+}
+
+fn read(folder: &Path) -> Option<Value> {
+    serde_json::from_slice(&fs::read(folder.join("config.v2.json")).ok()?).ok()
+}
+
+/// Volumes, and paths other than those of the host's sockets and devices.
+fn written(container: ContainerFile<'_>) -> impl Iterator<Item = &str> {
+    let mounts = container.mounts().filter(|mount| mount.is_writable());
+    let names = mounts.filter_map(|mount| if mount.is_bind() { mount.source() } else { mount.volume() });
+    let of_the_host = ["/run", "/var/run", "/dev", "/proc", "/sys", "/etc/localtime"];
+    names
+        .filter(move |name| !name.is_empty() && !of_the_host.iter().any(|it| Path::new(name).starts_with(it)))
+}
+
+/// How long a new task waits for a container that runs.
+fn patience(new: ContainerFile<'_>, other: ContainerFile<'_>) -> Duration {
+    let is_predecessor = match other.service() {
+        None => false,
+        service if service == new.service() => other.slot() == new.slot(),
+        // The service or its stack may have a new name.
+        Some(_) => other.program() == new.program(),
+    };
+    match is_predecessor && written(new).any(|own| written(other).any(|it| it == own)) {
+        true if other.was_told_to_stop() => UNTIL_END,
+        true => UNTIL_STOP,
+        false => Duration::ZERO,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn task(name: &str, image: &str, command: &str, mount: &Value) -> Value {
+        let labels = json!({
+            "com.docker.swarm.service.name": name.split_once('.').map(|it| it.0),
+            "com.docker.swarm.task.name": name,
+        });
+        json!({"Config": {"Labels": labels, "Image": image}, "Path": command, "MountPoints": {"/db": mount}})
+    }
+
+    #[test]
+    fn a_task_waits_only_for_its_predecessor_with_the_same_files() {
+        let volume = &json!({"Type": "volume", "Name": "data", "RW": true});
+        let wait = |new: &Value, other: &Value| patience(ContainerFile(new), ContainerFile(other));
+        let new = task("db.1.b", "localhost:5000/db:2@sha256:2", "db", volume);
+        for (name, image, command, waits) in [
+            ("db.1.a", "localhost/other", "other", true),
+            ("renamed.1.a", "localhost:5000/db:1@sha256:1", "db", true),
+            ("renamed.1.a", "localhost:5000/db", "db", true),
+            ("db.2.a", "localhost:5000/db:2", "db", false),
+            ("dumps.1.a", "localhost:5000/db:2", "dump", false),
+            ("media.1.a", "localhost:5000/media", "db", false),
+            ("by-hand", "localhost:5000/db:2", "db", false),
+        ] {
+            let mut other = task(name, image, command, volume);
+            assert_eq!(wait(&new, &other), UNTIL_STOP * waits.into(), "{name} {image}");
+            other["HasBeenManuallyStopped"] = true.into();
+            assert_eq!(wait(&new, &other), UNTIL_END * waits.into(), "{name} {image}");
+        }
+        for (mount, waits) in [
+            (json!({"Type": "bind", "Name": "", "Source": "/srv/db"}), true),
+            (json!({"Type": "bind", "Name": "", "Source": "/srv/db", "RW": false}), false),
+            (json!({"Type": "bind", "Name": "", "Source": "/var/run/docker.sock"}), false),
+            (json!({"Type": "tmpfs", "Name": "", "Source": ""}), false),
+        ] {
+            let [old, next] = ["db.1.a", "db.1.b"].map(|name| task(name, "db", "db", &mount));
+            assert_eq!(wait(&next, &old), UNTIL_STOP * waits.into(), "{mount}");
+            assert_eq!(wait(&new, &old), Duration::ZERO, "{mount}");
+        }
+    }
+}
