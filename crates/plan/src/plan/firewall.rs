@@ -5,7 +5,9 @@
 
 mod members;
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::path::PathBuf;
 
 use ipnet::IpNet;
 use skep_agent::facts::Support;
@@ -202,9 +204,15 @@ pub fn stopped(node: &NodeName, host: &Host) -> Option<Finding> {
 pub fn outdated(view: &View<'_>) -> Option<Finding> {
     view.inventory.firewall()?;
     let members = Members::of(view, &[]);
+    // Some boards have a new hardware address after each boot. The others still hear them by their IP address.
+    let lasting = |files: &BTreeMap<PathBuf, String>| {
+        let lines = files.values().flat_map(|text| text.lines());
+        String::from_iter(lines.filter(|line| !line.contains(members::VRRP_FROM)))
+    };
     let differs = |(node, host): &(&Node, &Host)| {
-        wanted(view.inventory, node, host, &members)
-            .map_or(true, |it| own_units::step(view, &node.name, it).is_some())
+        wanted(view.inventory, node, host, &members).map_or(true, |it| {
+            host.own_unit(NAME).is_some_and(|now| !now.runs || lasting(&now.files) != lasting(&it.files))
+        })
     };
     // One that is off has a finding of its own.
     let nodes: Vec<_> = view

@@ -15,11 +15,16 @@ use crate::plan::floating;
 /// The name of all members that the inventory lacks. No node can have it.
 pub(super) const OTHERS: &str = "(not in the inventory)";
 
+/// The start of a rule that admits VRRP from a hardware address.
+pub(super) const VRRP_FROM: &str = "ip protocol 112 ether saddr";
+
 /// What all nodes must know of the swarm.
 #[derive(Debug, Default)]
 pub(in crate::plan) struct Members {
     /// Addresses by the name of their node.
     pub(super) addresses: BTreeMap<String, BTreeSet<IpAddr>>,
+    /// The hardware addresses from which they send VRRP. These stay when a node gets another IP address.
+    macs: BTreeMap<String, BTreeSet<String>>,
     pub(super) data_path: u16,
 }
 
@@ -27,7 +32,7 @@ impl Members {
     /// What cannot be read now stays as the other nodes have it. So a node that is off changes no rule.
     pub(in crate::plan) fn of(view: &View<'_>, leaving: &[NodeName]) -> Self {
         let (membership, mut noted) = (view.membership(), Self::noted(view));
-        let mut addresses = BTreeMap::new();
+        let (mut addresses, mut macs) = (BTreeMap::new(), BTreeMap::new());
         for node in view.inventory.nodes.iter().filter(|node| !leaving.contains(&node.name)) {
             let known = seen(view, node).or_else(|| noted.addresses.remove(&node.name.0));
             let guessed = || {
@@ -35,6 +40,8 @@ impl Members {
                 on_record.or(node.advertise).or(node.address.parse().ok()).into_iter().collect()
             };
             addresses.insert(node.name.0.clone(), known.unwrap_or_else(guessed));
+            let known = seen_macs(view, node).or_else(|| noted.macs.remove(&node.name.0));
+            macs.extend(known.map(|known| (node.name.0.clone(), known)));
         }
         let is_other = |record: &&SwarmNode| membership.name_of(record).is_none();
         let (others, data_path): (BTreeSet<_>, _) = match membership.ours.is_none() && noted.data_path > 0 {
@@ -50,7 +57,7 @@ impl Members {
             .filter(|ip| addresses.values().all(|own: &BTreeSet<_>| !own.contains(ip)))
             .collect();
         addresses.insert(OTHERS.to_owned(), others);
-        Self { addresses, data_path }
+        Self { addresses, macs, data_path }
     }
 
     /// What the nodes' files have.
@@ -58,10 +65,14 @@ impl Members {
         let (mut noted, path) = (Self::default(), own_unit::folder(NAME).join(RULES));
         let texts = view.hosts.values().filter_map(|host| host.own_unit(NAME)?.files.get(&path));
         for line in texts.flat_map(|text| text.lines()) {
-            if let Some((address, name)) = line.split_once(" accept # node ")
-                && let Some(Ok(address)) = address.rsplit(' ').next().map(str::parse::<IpAddr>)
+            if let Some((rule, name)) = line.split_once(" accept # node ")
+                && let Some((start, address)) = rule.trim().rsplit_once(' ')
             {
-                noted.addresses.entry(name.to_owned()).or_default().insert(address);
+                if let Ok(address) = address.parse() {
+                    noted.addresses.entry(name.to_owned()).or_default().insert(address);
+                } else if start == VRRP_FROM && is_mac(address) {
+                    noted.macs.entry(name.to_owned()).or_default().insert(address.to_owned());
+                }
             }
             let port = line.strip_prefix("define data_path = ").and_then(|port| port.parse().ok());
             noted.data_path = port.unwrap_or(noted.data_path);
@@ -76,9 +87,22 @@ impl Members {
 
     pub(super) fn rules_of(&self, name: &str) -> impl Iterator<Item = String> {
         let addresses = self.addresses.get(name).into_iter().flatten();
-        addresses
-            .map(move |address| format!("{} saddr {address} accept # node {name}", super::family(*address)))
+        let addresses = addresses.map(|address| format!("{} saddr {address}", super::family(*address)));
+        let macs = self.macs.get(name).into_iter().flatten().map(|mac| format!("{VRRP_FROM} {mac}"));
+        addresses.chain(macs).map(move |source| format!("{source} accept # node {name}"))
     }
+}
+
+fn is_mac(text: &str) -> bool {
+    text.len() == 17 && text.split(':').all(|byte| u8::from_str_radix(byte, 16).is_ok())
+}
+
+fn seen_macs(view: &View<'_>, node: &Node) -> Option<BTreeSet<String>> {
+    let host = view.hosts.get(&node.name)?;
+    let links =
+        floating::of_node(view.inventory, &node.name).filter_map(|it| floating::link(node, host, it.address));
+    let interfaces = links.filter_map(|(name, _)| host.facts.network.iter().find(|it| it.name == name));
+    Some(interfaces.map(|it| it.mac.clone()).filter(|mac| is_mac(mac)).collect())
 }
 
 /// A node with a cable and Wi-Fi in one network may send from either, but only from the first address of each. Further ones may

@@ -9,9 +9,13 @@
 folder=/etc/skep-floating address=$2
 while read -r listed probe && [ "$listed" != "$address" ]; do :; done <$folder/probes
 [ "$probe" ] || exit 1
-# The node has a new address, and `skep up` has not run since. Behind skep's firewall, the others would not hear it then.
-if [[ $(</proc/net/fib_trie) != *"-- ${probe%% *}"$'\n'* && ! -e /etc/skep-firewall/nftables.conf ]]; then
-    [[ $(ip -o route get "$address") =~ src\ ([0-9.]+) ]] && probe="${BASH_REMATCH[1]} ${probe#* }"
+# The node has a new address, and `skep up` has not run since. Behind skep's firewall, the others only hear it then if they
+# know its hardware address.
+rules=/etc/skep-firewall/nftables.conf
+if [[ $(</proc/net/fib_trie) != *"-- ${probe%% *}"$'\n'* &&
+    $(ip -o route show match "$address" scope link) =~ dev\ ([^ ]+)\ [^$'\n']*src\ ([0-9.]+) ]]; then
+    mac=$(<"/sys/class/net/${BASH_REMATCH[1]}/address")
+    [[ -e $rules && $(<$rules) != *"ether saddr $mac "* ]] || probe="${BASH_REMATCH[2]} ${probe#* }"
 fi
 # keepalived watches this file. It has 0, or the uptime until which this node keeps away.
 away=/run/skep-floating.away-$address

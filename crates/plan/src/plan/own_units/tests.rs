@@ -218,3 +218,18 @@ fn an_address_needs_one_holder() {
     assert_eq!(said(&world), [""; 0], "it may be on the member that skep cannot read");
     assert_eq!(said(&know(world, "id-n2", |record| *record = down(record.clone()))).len(), 1);
 }
+
+#[test]
+fn vrrp_is_admitted_by_hardware_address_and_a_new_one_is_no_fault() {
+    let mut world = world();
+    for (node, mac) in [("n2", "02:00:00:00:00:02"), ("n3", "02:00:00:00:00:03")] {
+        world.facts_mut(node).network[0].mac = mac.to_owned();
+    }
+    assert!(rules(&world).contains("ip protocol 112 ether saddr 02:00:00:00:00:02 accept # node n2"));
+    assert!(!rules(&world).contains(":03"), "n3 may hold no address");
+    let mut world = applied(world);
+    assert_eq!(nodes(&world.clone().off("n2"), PhaseName::Firewall), [""; 0]);
+    world.facts_mut("n2").network[0].mac = "02:00:00:00:00:09".to_owned();
+    assert_eq!(firewall::outdated(&world.view()), None);
+    assert_eq!(nodes(&world, PhaseName::Firewall), ["n1", "n2", "n3"]);
+}
