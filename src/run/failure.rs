@@ -50,6 +50,13 @@ impl Failure {
         self
     }
 
+    /// The same failure with another message.
+    pub(crate) fn reworded(mut self, new: impl FnOnce(&str) -> String) -> Self {
+        let (Report::Error { message, .. } | Report::Formatted(message)) = &mut self.report;
+        *message = new(message);
+        self
+    }
+
     /// The failure with its help, without colours.
     pub(crate) fn text(&self) -> String {
         match &self.report {

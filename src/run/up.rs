@@ -51,11 +51,16 @@ pub(crate) async fn bring_up(
         flow.run.choices.format.extend(agreed);
         if let Some(last_hooks) = converge(&mut flow, &stacks).await {
             // The swarm gives tasks to a new member, also if another node has failed.
-            if !flow.run.stop.is_asked() {
-                Box::pin(image::ensure::supply_newcomers(&flow)).await;
-            }
+            let lacks_images = !Box::pin(image::ensure::supply_newcomers(&flow)).await.is_empty();
             if !flow.run.choices.hosts_only {
                 complete(&mut flow, &stacks).await;
+            }
+            // The stacks may have brought other images.
+            if lacks_images {
+                for failure in Box::pin(image::ensure::supply_newcomers(&flow)).await {
+                    flow.print_failure(&failure);
+                    flow.code.get_or_insert(exit::FAILED);
+                }
             }
             run_last_hooks(&mut flow, last_hooks).await;
         }

@@ -7,10 +7,11 @@ use skep_exec::apply::stack::Manager;
 use skep_inventory::model::NodeName;
 use skep_stack::image_needs::{Need, Needs, nodes_of};
 use skep_stack::login::Logins;
-use skep_stack::plan::{Observed, StackPlan, advice};
+use skep_stack::plan::{Observed, StackPlan};
 use skep_view::report::{Level, finding};
 
-use super::{pull, transfer};
+use super::pull::{self, UNCHANGED};
+use super::transfer;
 use crate::run::failure::Failure;
 use crate::run::manager;
 use crate::run::workflow::Workflow;
@@ -24,9 +25,7 @@ pub(crate) async fn ensure(flow: &Workflow<'_>, manager: &Manager, needs: Needs)
         (Logins::of_environment(), StackPlan::of("*"), flow.run.common.printer());
     let transfers = Box::pin(transfer::plan(flow, manager, needs, &logins, &mut shown)).await;
     if let Some(problem) = shown.problems.first() {
-        return Err(
-            Failure::failed(format!("{}; no service was changed", problem.message)).help(problem.help())
-        );
+        return Err(Failure::failed(format!("{}{UNCHANGED}", problem.message)).help(problem.help()));
     }
     shown
         .warnings
@@ -48,33 +47,29 @@ pub(crate) async fn refill(
         .map_err(|failure| Fault::new(node, failure.text()))
 }
 
-/// Gives the nodes that have joined the images that they cannot pull. A global service starts there at once, so it is
-/// named if its image stays away.
-pub(crate) async fn supply_newcomers(flow: &Workflow<'_>) {
-    let joined = &flow.observation.joined;
-    let Some(manager) = manager::of(&flow.run, &flow.observation).filter(|_| !joined.is_empty()) else {
-        return;
+/// Gives the nodes that have joined the images that they cannot pull. A global service starts there at once, so this
+/// returns a failure for each one whose image stays away.
+pub(crate) async fn supply_newcomers(flow: &Workflow<'_>) -> Vec<Failure> {
+    let (joined, mut failures) = (&flow.observation.joined, Vec::new());
+    let is_needed = !joined.is_empty() && !flow.run.stop.is_asked();
+    let Some(manager) = manager::of(&flow.run, &flow.observation).filter(|_| is_needed) else {
+        return failures;
     };
-    let Ok(swarm) = manager.observe().await else { return };
-    if let Err(failure) =
-        ensure(flow, &manager, needs_of(&swarm, |spec, node| !spec.is_global() && joined.contains(node)))
-            .await
-    {
+    let Ok(swarm) = manager.observe().await else { return failures };
+    let needs = needs_of(&swarm, |spec, node| !spec.is_global() && joined.contains(node));
+    if let Err(failure) = ensure(flow, &manager, needs).await {
         flow.print_failure(&failure);
     }
     for spec in swarm.services.iter().map(|service| Service(service).spec()).filter(|spec| spec.is_global()) {
         let (mut need, mut needs) = (Need::of(spec, &swarm), Needs::new());
         need.allowed.retain(|node| joined.contains(node));
-        let nodes = list(&Vec::from_iter(&need.allowed));
+        let effect = format!("{} cannot start on {}", spec.name(), list(&Vec::from_iter(&need.allowed)));
         Need { candidates: need.allowed.clone(), ..need }.add_to(&mut needs, spec);
-        if let Err(failure) = ensure(flow, &manager, needs).await {
-            let warning = advice(
-                format!("{} cannot start on {nodes}: {}", spec.name(), failure.text()),
-                "let the nodes reach its registry; the swarm tries again by itself",
-            );
-            flow.run.note(&finding(Level::Warning, &warning, flow.run.common.printer().stderr()));
-        }
+        let with_effect = |cause: &str| format!("{effect}: {}", cause.trim_end_matches(UNCHANGED));
+        failures
+            .extend(ensure(flow, &manager, needs).await.err().map(|failure| failure.reworded(with_effect)));
     }
+    failures
 }
 
 fn needs_of(swarm: &Observed, which: impl Fn(Spec<'_>, &NodeName) -> bool) -> Needs {

@@ -22,6 +22,9 @@ use super::transfer::Transfer;
 use crate::run::failure::Failure;
 use crate::run::workflow::Workflow;
 
+/// Ends the message of a failure, because images come before any change of a service.
+pub(super) const UNCHANGED: &str = "; no service was changed";
+
 /// About how much larger layers are on a disk than compressed.
 const UNPACKED: u64 = 3;
 
@@ -42,9 +45,9 @@ pub(crate) async fn carry_out(
         for Transfer { shown, required, candidates, .. } in transfers {
             let need =
                 Need { replacing: required.clone(), candidates: candidates.clone(), ..Need::default() };
-            limited::ensure(&**login, &shown.image, &need, &logins).await.map_err(|why| {
-                Failure::failed(format!("{why}; no service was changed")).help(limited::help(&why))
-            })?;
+            limited::ensure(&**login, &shown.image, &need, &logins)
+                .await
+                .map_err(|why| Failure::failed(format!("{why}{UNCHANGED}")).help(limited::help(&why)))?;
         }
         return Ok(());
     }
@@ -93,7 +96,7 @@ fn judge(flow: &Workflow<'_>, transfer: &Transfer, faults: &[(&NodeName, Fault)]
     let help = fault.help.as_deref().unwrap_or_default();
     let is_nowhere = faults.len() == transfer.shown.nodes.len() && !transfer.is_somewhere;
     if required.is_some() || (is_nowhere && !transfer.may_pull) {
-        return Err(Failure::failed(format!("{message}; no service was changed")).help(help));
+        return Err(Failure::failed(format!("{message}{UNCHANGED}")).help(help));
     }
     flow.run.note(&finding(Level::Warning, &advice(message, help), flow.run.common.printer().stderr()));
     Ok(())
