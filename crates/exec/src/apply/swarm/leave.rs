@@ -23,6 +23,7 @@ impl Attempt<'_> {
         }
         if local.node_id == node_id {
             self.own.leave(false).await?;
+            self.own.api().stop_left_tasks().await?;
         }
         manager.remove_node(node_id, local.node_id == node_id).await?;
         Ok(record.map(|record| receipt(&record, &local)))

@@ -7,7 +7,7 @@ use skep_inventory::model::{NodeName, Role};
 use super::{LOOK_AND_REPEAT, SwarmUndo, Undone};
 use crate::cluster::membership::{NodeStanding, is_ready, role};
 use crate::cluster::quorum::{Managers, Shift};
-use crate::cluster::{Finding, kept_labels, new_address};
+use crate::cluster::{Finding, disk, kept_labels, new_address};
 use crate::plan::swarm::roles::{LOST_ITS_MANAGER, lost_its_manager};
 use crate::plan::swarm::{SwarmAction, SwarmReceipt};
 
@@ -36,6 +36,7 @@ impl SwarmUndo<'_> {
                 Err(Finding::of(node, message, format!("look for the cause with `docker info` on {node}")))
             }
             Role::Manager => {
+                disk::too_full_for_new_manager(self.view, node).map_or(Ok(()), Err)?;
                 self.managers.shift(Shift::Gain, "promote", node)?;
                 let advertised = self.view.hosts.get(node).and_then(new_address::advertised);
                 let Some(advertise) =
