@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use skep_docker::ContainerFile;
 
 use super::read::{mount_table, names_in, value};
 use crate::host::space::Space;
@@ -34,6 +35,9 @@ pub struct Usage {
     /// The names of the engine's volumes, without the anonymous ones; then the folders with backups that have files.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub volumes: Vec<String>,
+    /// The names of the containers that run and are not tasks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub standalone: Vec<String>,
 }
 
 impl Usage {
@@ -51,6 +55,7 @@ impl Usage {
             containers: containers(host),
             run: None,
             volumes: volumes(host, engine),
+            standalone: standalone(host, engine),
         }
     }
 }
@@ -98,6 +103,20 @@ fn volumes(host: &Host, engine: &Path) -> Vec<String> {
     names.retain(|name| name.len() != 64 && host.path(folder.join(name)).is_dir());
     names.extend(crate::backup::folders_with_files(host));
     names
+}
+
+fn standalone(host: &Host, engine: &Path) -> Vec<String> {
+    let folder = engine.join("containers").display().to_string();
+    let name = |id: &String| {
+        // Most containers are tasks, and are not worth parsing.
+        let text = Some(text(host, &format!("{folder}/{id}/config.v2.json")));
+        let file =
+            serde_json::from_str(&text.filter(|it| !it.contains(r#""com.docker.swarm.task.id":"#))?).ok()?;
+        let container = ContainerFile(&file);
+        let is_alive = container.is_restarting() || host.path(format!("/proc/{}", container.pid()?)).exists();
+        is_alive.then(|| container.name().to_owned())
+    };
+    names_in(host, &folder).iter().filter_map(name).collect()
 }
 
 fn is_local(row: &mounts::Row) -> bool {

@@ -157,7 +157,12 @@ impl Input<'_> {
         let allowed = names(eligible(spec.0, &self.swarm.nodes));
         let engines =
             self.engines.iter().filter(|(node, _)| on.contains(*node) || allowed.iter().eq([*node]));
-        engines.flat_map(|(node, engine)| replaces::rivals(spec, node, &engine.containers)).collect()
+        let rivals = engines.flat_map(|(node, engine)| {
+            let running =
+                engine.containers.iter().map(Container).filter(|it| it.is_alive() && it.service().is_none());
+            replaces::rivals(spec, node, running.map(Container::name))
+        });
+        rivals.collect()
     }
 
     /// A container has got another name since the import.

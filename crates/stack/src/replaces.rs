@@ -3,9 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
 use skep_base::words::typed_word;
-use skep_docker::{Container, Node, Service, Spec, Task};
+use skep_docker::{Node, Service, Spec, Task};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 
@@ -47,13 +46,10 @@ pub fn in_place(swarm: &Observed) -> impl Iterator<Item = (Spec<'_>, BTreeSet<No
     })
 }
 
-/// The old containers of a service that somebody has started again. `containers` is the list of the service's node.
-pub fn rivals(spec: Spec<'_>, node: &NodeName, containers: &[Value]) -> Vec<Finding> {
-    let is_rival = |one: &Container<'_>| {
-        one.is_alive() && one.service().is_none() && of(spec).any(|old| old.name == one.name())
-    };
-    let finding = |container: Container<'_>| {
-        let (name, stack) = (container.name(), typed_word(spec.labels().stack().unwrap_or("STACK")));
+/// The old containers of a service that somebody has started again. `running` has the names of those on its node.
+pub fn rivals<'n>(spec: Spec<'_>, node: &NodeName, running: impl Iterator<Item = &'n str>) -> Vec<Finding> {
+    let stack = typed_word(spec.labels().stack().unwrap_or("STACK"));
+    let finding = |name| {
         advice(
             format!(
                 "{name} runs on {node} beside {}, which has replaced it and has the same files",
@@ -65,5 +61,5 @@ pub fn rivals(spec: Spec<'_>, node: &NodeName, containers: &[Value]) -> Vec<Find
             ),
         )
     };
-    containers.iter().map(Container).filter(is_rival).map(finding).collect()
+    running.filter(|name| of(spec).any(|old| old.name == *name)).map(finding).collect()
 }

@@ -22,8 +22,6 @@ pub struct Meter {
     nodes: BTreeMap<NodeName, NodeMeter>,
     /// The sizes of volumes that have several copies.
     pub measures: skep_volumes::copies::Measures,
-    /// The containers of the nodes on which services have replaced some.
-    pub containers: BTreeMap<NodeName, Vec<serde_json::Value>>,
 }
 
 #[derive(Default)]

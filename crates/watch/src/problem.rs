@@ -39,6 +39,8 @@ pub enum ProblemKind {
     FloatingAddress,
     /// The firewall of a node does not run.
     FirewallOff,
+    /// A container runs beside the service that has replaced it.
+    TwoWriters,
     /// A service has no running task.
     NoTask,
     /// One task of a service has failed three times in ten minutes.

@@ -12,18 +12,18 @@ use skep_agent::backup::folders::is_folder;
 use skep_agent::host::Fault;
 use skep_base::words::list;
 use skep_docker::{Node, Service};
-use skep_engine::{Api, Error, SOCKET};
+use skep_engine::Error;
 use skep_exec::apply::stack::Manager;
 use skep_exec::apply::{Sessions, ledger};
 use skep_exec::fleet::HostSession;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::health::Health;
 use skep_plan::cluster::{Finding, Severity, View, floating};
+use skep_stack::addresses;
 use skep_stack::health::{Condition, ServiceHealth};
 use skep_stack::ledger::{ImageState, Ledger};
 use skep_stack::plan::Observed;
 use skep_stack::tasks::name;
-use skep_stack::{addresses, replaces};
 use skep_view::report::{Overview, Status};
 use skep_watch::details::{NodeDetails, Watcher};
 use skep_watch::{Look, LookInput, Meter, Problem, ProblemKind, Subject, Timeline};
@@ -42,7 +42,7 @@ pub(crate) struct HostAnswers<'a> {
     pub(crate) manager: Option<Manager>,
     /// Whether the swarm has `skep serve`.
     pub(crate) is_served: bool,
-    /// The sessions through which the copies of a volume can be measured, and containers listed.
+    /// The sessions through which the copies of a volume can be measured.
     pub(crate) sessions: Option<&'a Sessions>,
 }
 
@@ -84,10 +84,8 @@ impl Monitor {
         };
         let (at, health, none) = (Timestamp::now(), Health::of(&view), Ledger::default());
         self.meter.read(view.hosts, at);
-        self.meter.containers.clear();
         if let (Some(Ok(observed)), Some(sessions)) = (&running, sessions) {
             self.measure_copies(&view, observed, sessions).await;
-            self.meter.containers = old_containers(observed, sessions, limit).await;
         }
         let look = skep_watch::judge(&LookInput {
             at,
@@ -213,20 +211,6 @@ impl Monitor {
         };
         members.chain(health.missing.iter().map(|node| node.name.clone())).map(details).collect()
     }
-}
-
-/// Lists the containers of the nodes on which services have replaced some. In most swarms, no node is asked.
-async fn old_containers(
-    swarm: &Observed,
-    sessions: &Sessions,
-    limit: Duration,
-) -> BTreeMap<NodeName, Vec<Value>> {
-    let nodes = BTreeSet::from_iter(replaces::in_place(swarm).flat_map(|(_, nodes)| nodes));
-    let one = async |node: NodeName| {
-        let api = Api::new(sessions.get(&node)?.dialer(SOCKET));
-        Some((node, timeout(limit, api.containers()).await.ok()?.ok()?))
-    };
-    join_all(nodes.into_iter().map(one)).await.into_iter().flatten().collect()
 }
 
 /// When a problem began, if the swarm knows that.

@@ -23,7 +23,7 @@ pub(super) enum Level {
 /// How long a problem must last before it is reported, and its level. None if it is never reported.
 pub(super) fn rule(kind: ProblemKind) -> Option<(i64, Level)> {
     Some(match kind {
-        NoQuorum => (MINUTE, Level::High),
+        NoQuorum | TwoWriters => (MINUTE, Level::High),
         NothingAnswers | NodeDown | NoSpareManager => (5 * MINUTE, Level::High),
         NoTask | FloatingAddress => (3 * MINUTE, Level::High),
         DeployFailed | UpdateFailed | RolledBack => (COLLECT, Level::High),
@@ -71,7 +71,7 @@ pub(super) fn is_unknown(kind: ProblemKind, subject: &Subject, is_listed: bool, 
         OldBackup if *subject == Subject::Swarm => !is_listed && !look.is_complete,
         NoQuorum | NodeDown | DeployFailed => !is_listed && !look.is_complete,
         FloatingAddress | NoSpareManager | UpdateFailed | RolledBack | NoTask | Crashes | FewTasks
-        | NotAsCommitted => !look.is_complete,
+        | NotAsCommitted | TwoWriters => !look.is_complete,
         DiskFailed | DiskFull | DiskNearlyFull | UnderVoltage | OutOfMemory | Certificate | BackupFailed
         | OldBackup | FirewallOff => {
             matches!(subject, Subject::Node(node) if look.unread.contains(node))

@@ -139,6 +139,9 @@ fn phrases(kind: ProblemKind, first: &Subject) -> (&'static str, &'static str) {
         ProblemKind::FloatingAddress => {
             ("a floating address does not have one holder", "each floating address has its holder again")
         }
+        ProblemKind::TwoWriters => {
+            ("an old container writes to the files of {}", "the old container beside {} has stopped")
+        }
         ProblemKind::NoTask => ("{} does|do not run", "{} runs|run again"),
         ProblemKind::Crashes => ("{} keeps|keep crashing", "{} has|have stopped crashing"),
         ProblemKind::FewTasks => ("{} has|have too few tasks", "{} has|have all tasks again"),

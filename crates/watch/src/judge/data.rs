@@ -65,11 +65,15 @@ pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, observed: 
         .iter()
         .filter(|_| view.inventory.backup.is_some())
         .filter_map(|service| loose(Service(service), observed, &caches));
-    let rivals = replaces::in_place(observed).flat_map(|(spec, nodes)| {
-        let listed = input.meter.containers.iter().filter(move |(node, _)| nodes.contains(*node));
-        listed.flat_map(move |(node, containers)| replaces::rivals(spec, node, containers))
-    });
-    let all = rivals.chain(doubled).chain(loose).chain(folders::warning(specs(), view.inventory));
+    for (spec, nodes) in replaces::in_place(observed) {
+        let read = nodes.iter().filter_map(|node| Some((node, view.hosts.get(node)?.facts.usage.as_ref()?)));
+        let rivals = read.flat_map(|(node, usage)| {
+            replaces::rivals(spec, node, usage.standalone.iter().map(String::as_str))
+        });
+        let subject = || Subject::Service(spec.name().to_owned());
+        problems.extend(rivals.map(|finding| Problem::new(ProblemKind::TwoWriters, subject(), finding)));
+    }
+    let all = doubled.chain(loose).chain(folders::warning(specs(), view.inventory));
     problems.extend(all.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
 }
 

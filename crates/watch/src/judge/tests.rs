@@ -224,3 +224,19 @@ fn a_stack_of_the_inventory_without_services_is_named() {
     assert_eq!(finding.message, "the stack web is in the inventory, but does not run");
     assert_eq!(finding.severity, Severity::Warning);
 }
+
+#[test]
+fn an_old_container_beside_its_service_is_found_in_the_facts_of_that_node() {
+    let observed = Observed {
+        services: vec![json!({"Spec": {"Name": "blog_db", "Labels": {"skep.replaces": "db=always"}}})],
+        nodes: vec![json!({"ID": "n1", "Spec": {"Labels": {"skep.node": "n1"}}})],
+        tasks: vec![json!({"NodeID": "n1", "DesiredState": "running"})],
+        ..Observed::default()
+    };
+    for (node, container, is_found) in [("n1", "db", true), ("n1", "other", false), ("n2", "db", false)] {
+        let mut world = three();
+        usage(&mut world, node).standalone.push(container.to_owned());
+        let look = look_at(&world, Some(observed.clone()), &Ledger::default());
+        assert_eq!(kinds(&look).contains(&TwoWriters), is_found, "{container} on {node}");
+    }
+}
