@@ -49,10 +49,6 @@ import socket
 for ip in socket.gethostbyname_ex("tasks.app")[2]:
     task = socket.create_connection((ip, 80), 2); task.send(b"\n"); print(task.recv(9).decode())' 2>/dev/null | sort | xargs"#;
 
-fn ip(bench: &Bench, number: u8) -> String {
-    format!("{}.{number}", bench.address("n1").rsplit_once('.').unwrap().0)
-}
-
 /// A swarm with the stack, a firewall and a floating address. `db` is the node with the volume.
 fn home(test: &str, nodes: &[(&str, &str)], db: &str, more: impl Fn(&Bench) -> String) -> Bench {
     let bench = Bench::with_registry(test, nodes.len(), None);
@@ -65,7 +61,7 @@ fn home(test: &str, nodes: &[(&str, &str)], db: &str, more: impl Fn(&Bench) -> S
     bench.inventory(nodes, "firewall: true\n");
     skep(&bench, "up").exits(0);
     bench.on("n1", &format!("docker node update --label-add room=cellar {db}"));
-    let floating = format!("floating: {{web: {{address: {}, port: 8080}}}}", ip(&bench, 50));
+    let floating = format!("floating: {{web: {{address: {}, port: 8080}}}}", bench.ip(50));
     bench.inventory(
         nodes,
         &format!("firewall: true\nstacks: {{web: {{files: [web.yml]}}}}\n{floating}\n{}", more(&bench)),
@@ -80,7 +76,7 @@ fn readdress(bench: &Bench, new: &[(&str, u8)]) {
     let files = [bench.inventory_path(), bench.lab().known_hosts()];
     let mut texts = files.each_ref().map(|file| fs::read_to_string(file).unwrap());
     for (node, number) in new {
-        let (old, new) = (bench.address(node), ip(bench, *number));
+        let (old, new) = (bench.address(node), bench.ip(*number));
         bench.on(node, &format!("sed -i 's|{old}/|{new}/|' /etc/network/interfaces; sync"));
         texts = texts.map(|text| {
             text.replace(&format!("{old},"), &format!("@{node},"))
@@ -88,7 +84,7 @@ fn readdress(bench: &Bench, new: &[(&str, u8)]) {
         });
     }
     for (node, number) in new {
-        texts = texts.map(|text| text.replace(&format!("@{node}"), &ip(bench, *number)));
+        texts = texts.map(|text| text.replace(&format!("@{node}"), &bench.ip(*number)));
     }
     files.iter().zip(texts).for_each(|(file, text)| fs::write(file, text).unwrap());
     power_cut(bench, &Vec::from_iter(new.iter().map(|(node, _)| *node)));
@@ -99,14 +95,10 @@ pub(crate) fn power_cut(bench: &Bench, nodes: &[&str]) {
         bench.on(node, "touch /run/before; (sleep 2; systemctl reboot -ff) >/dev/null 2>&1 &");
     }
     for node in nodes {
-        let has_booted = || {
-            bench.lab().enter(node, &["sh", "-c", "test ! -e /run/before && systemctl is-active docker ssh"])
-        };
-        let is_up = (0..240).any(|_| {
-            std::thread::sleep(std::time::Duration::from_millis(500));
-            has_booted().is_ok_and(|output| output.stdout == b"active\nactive\n")
-        });
-        assert!(is_up, "{node} does not boot");
+        bench.succeeds_on(
+            node,
+            "test ! -e /run/before && systemctl is-active docker && systemctl is-active ssh",
+        );
     }
 }
 
@@ -136,7 +128,7 @@ fn all_works(bench: &Bench, nodes: &[(&str, &str)], db: &str, old: &[&str]) {
         }
     }
     bench.settles_to(db, "docker ps -qf name=web_db | xargs -rI. docker exec . cat /rows/rows", "row");
-    bench.on("n1", &format!("bash -c 'echo >/dev/tcp/{}/8080'", ip(bench, 50)));
+    bench.on("n1", &format!("bash -c 'echo >/dev/tcp/{}/8080'", bench.ip(50)));
     skep(bench, "up").exits(0).prints("Nothing to do");
     skep(bench, "status").exits(0).prints("room=cellar");
 }
@@ -164,7 +156,7 @@ fn all() {
     skep(bench, "swarm recover").exits(6).prints("run `skep up`");
 
     let inventory = fs::read_to_string(bench.inventory_path()).unwrap();
-    let without_n3 = inventory.replace(&ip(bench, 113), &bench.address("n3"));
+    let without_n3 = inventory.replace(&bench.ip(113), &bench.address("n3"));
     let plan = bench.skep_elsewhere(&without_n3, &["plan", "--wait=0", "--connect-timeout=2"]);
     plan.prints(&format!("the manager that had {}", bench.address("n3"))).never("those of the managers");
 
@@ -226,7 +218,7 @@ fn only() {
     );
     all_works(bench, &TWO, "n1", &["n1"]);
     skep(bench, "volume backup").exits(0);
-    assert!(bench.on("n1", "cat /etc/skep/serve/nodes.json").contains(&ip(bench, 111)));
+    assert!(bench.on("n1", "cat /etc/skep/serve/nodes.json").contains(&bench.ip(111)));
 
     // The backup is from before the move.
     bench.on("n1", "docker swarm leave --force");

@@ -67,15 +67,19 @@ pub(crate) fn follow_with(
     }
 }
 
-/// A line with the fault, and the indented lines below it. Lines of progress name it too, but have no help.
-fn report(printed: &str, fault: &str) -> Option<String> {
+/// Each line that fits, with the indented lines below it.
+pub(crate) fn reports(printed: &str, fits: impl Fn(&str) -> bool) -> Vec<String> {
     let lines: Vec<_> = printed.lines().collect();
     let report = |at: usize| {
         let below = lines[at + 1..].iter().take_while(|line| line.starts_with("  "));
         below.fold(lines[at].to_owned(), |all, line| all + "\n" + line)
     };
-    let reports = (0..lines.len()).filter(|at| lines[*at].contains(fault)).map(report);
-    reports.min_by_key(|report| !report.contains("help:"))
+    (0..lines.len()).filter(|at| fits(lines[*at])).map(report).collect()
+}
+
+/// Lines of progress name the fault too, but have no help.
+fn report(printed: &str, fault: &str) -> Option<String> {
+    reports(printed, |line| line.contains(fault)).into_iter().min_by_key(|report| !report.contains("help:"))
 }
 
 /// The first command or option of a help, and those that it names after "then".
@@ -107,11 +111,7 @@ fn place(bench: &Bench, report: &str) -> String {
 /// What a script prints on each node that is on, if it succeeds. Asking a stopped engine would start it.
 fn on_all(bench: &Bench, script: &str) -> Vec<(String, String)> {
     let script = format!("systemctl is-active --quiet docker && timeout 5 {script}");
-    let ask = |node: &skep::lab::NodeStatus| {
-        let output =
-            bench.lab().enter(&node.name, &["sh", "-c", &script]).ok().filter(|it| it.status.success())?;
-        Some((node.name.clone(), String::from_utf8_lossy(&output.stdout).into_owned()))
-    };
+    let ask = |node: &skep::lab::NodeStatus| Some((node.name.clone(), bench.try_on(&node.name, &script)?));
     bench.lab().nodes().iter().filter_map(ask).collect()
 }
 

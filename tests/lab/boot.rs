@@ -1,8 +1,6 @@
 //! Boot settings: the files changed, members really rebooted in turn, the running kernel asked afterwards.
 
 use std::io::{BufRead, BufReader};
-use std::thread;
-use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -108,17 +106,10 @@ fn boot_id(bench: &Bench, node: &str) -> String {
 
 /// Waits until a node runs another boot, its engine included.
 fn comes_back(bench: &Bench, node: &str, before: &str) {
-    let look = "cat /proc/sys/kernel/random/boot_id && docker node ls >/dev/null";
-    let deadline = Instant::now() + Duration::from_secs(120);
-    loop {
-        let seen = bench.lab().enter(node, &["sh", "-c", look]);
-        let other = |text: &[u8]| text != before.as_bytes();
-        if seen.is_ok_and(|seen| seen.status.success() && other(&seen.stdout)) {
-            return;
-        }
-        assert!(Instant::now() < deadline, "{node} does not come back");
-        thread::sleep(Duration::from_secs(1));
-    }
+    bench.succeeds_on(
+        node,
+        &format!("grep -v {} /proc/sys/kernel/random/boot_id && docker node ls", before.trim()),
+    );
 }
 
 fn availability(bench: &Bench) -> String {

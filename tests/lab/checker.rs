@@ -5,10 +5,9 @@ pub(crate) mod view;
 use std::fmt;
 use std::fs;
 use std::path::Path;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use crate::support::Bench;
+use crate::support::{Bench, lasting};
 use view::View;
 
 /// `docs/contributing.md` says when each holds.
@@ -45,19 +44,6 @@ impl fmt::Display for Broken {
 /// Each item with the next one.
 pub(crate) fn neighbours<T>(items: &[T]) -> impl Iterator<Item = [&T; 2]> {
     items.windows(2).map(|pair| [&pair[0], &pair[1]])
-}
-
-/// Asks until it returns None. Returns the last complaint if the time is up.
-pub(crate) fn lasting<T>(seconds: u64, mut complaint: impl FnMut() -> Option<T>) -> Option<T> {
-    let deadline = Instant::now() + Duration::from_secs(seconds);
-    loop {
-        let is_last = Instant::now() > deadline;
-        let found = complaint()?;
-        if is_last {
-            return Some(found);
-        }
-        thread::sleep(Duration::from_secs(1));
-    }
 }
 
 /// What a green status of these hosts must not hide.

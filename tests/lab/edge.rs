@@ -47,10 +47,5 @@ fn lab(test: &str) -> Bench {
     bench
 }
 
-/// An address of the lab's network that no node has.
-fn free(bench: &Bench, number: u8) -> String {
-    format!("{}.{number}", bench.address("n1").rsplit_once('.').unwrap().0)
-}
-
 /// The interface of a node, as a word of the shell.
 const LINK: &str = "$(ip -o route show default | cut -d' ' -f5)";

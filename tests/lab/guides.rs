@@ -62,7 +62,7 @@ fn guides() {
     follow("messages", "");
 
     let old = bench.address(BOARDS[2]);
-    let new = format!("{}.113", old.rsplit_once('.').unwrap().0);
+    let new = bench.ip(113);
     bench.on(BOARDS[2], &format!("sed -i 's|{old}/|{new}/|' /etc/network/interfaces; sync"));
     power_cut(bench, &BOARDS[2..]);
     follow("new-address", "");

@@ -97,8 +97,7 @@ impl Home {
         );
         bench.on("n3", "mknod /dev/stick c 10 229 && mknod /dev/sensor c 10 237");
         let disk = hardware::attach(&bench, "n3", "64M", "e2fsprogs");
-        let home =
-            Self { address: format!("{}.50", bench.address("n2").rsplit_once('.').unwrap().0), disk, bench };
+        let home = Self { address: bench.ip(50), disk, bench };
         home.write_files();
         home.publish("1");
         let routes = MEMBERS.map(|node| home.bench.on(node, "ip route show default; ip route del default"));

@@ -31,6 +31,7 @@ use pairs::Pairs;
 pub(crate) fn trials() -> Vec<Test> {
     vec![
         ("a_short_life_keeps_all_rules", || live(vec![Life::of(&SHORT, 1)])),
+        ("a_life_with_rare_steps_keeps_all_rules", || live(vec![Life::read(RARE)])),
         ("lives_of_a_home_keep_all_rules", || run(&HOME)),
         ("lives_of_a_disturbed_swarm_keep_all_rules", || run(&SWARM)),
         ("lives_of_volumes_keep_all_rules", || run(&VOLUMES)),
@@ -58,9 +59,25 @@ const PUSHES: Setting = Setting {
     nodes: &[1],
     always: &[Feature::Serve],
     sometimes: &[],
-    kinds: &["push", "by-hand", "version", "kill-serve", "advice"],
+    kinds: &["push", "by-hand", "version", "rename", "kill-serve", "advice"],
     steps: 12,
 };
+
+/// What the lives of seed 1 lack.
+const RARE: &str = "2 trixie 3 3 Backup Floating Firewall Disk
+    cable 7     # of a node with data, whose next task waits for it
+    heal 0
+    address 7   # of all boards, behind the firewall
+    up 0
+    away 7      # the registry, so a global service cannot start on the new node
+    add 0
+    heal 0
+    import 0
+    leave 7
+    up 0
+    disk 0
+    heal 0
+    blank 7";
 
 /// Where runs keep the pairs that they have seen, and the scripts and logs of their lives.
 fn folder() -> PathBuf {
@@ -100,7 +117,7 @@ fn live(lives: Vec<Life>) {
             }
             if let Some(first) = failures.first() {
                 let life = done.until(first.step);
-                let file = keep(&life, &life.seed.to_string());
+                let file = keep(&life, &life.name());
                 println!("{}to shrink it: SKEP_SHRINK=1 sh {file}", life.script());
                 failed.push(life.seed);
             }
@@ -128,7 +145,7 @@ fn shrink(life: Life) {
         let verdict = first.map_or("it does not fail so".to_owned(), |first| first.broken.to_string());
         println!("with {} steps, {verdict}", life.steps.len());
         let step = first?.step;
-        fs::copy(folder().join(format!("{}.log", life.seed)), folder().join(format!("{name}.log")))
+        fs::copy(folder().join(format!("{}.log", life.name())), folder().join(format!("{name}.log")))
             .expect("a log");
         Some(done.until(step))
     };

@@ -15,6 +15,8 @@ use skep::lab::Spec;
 
 use super::support::Bench;
 
+use crate::support::sh;
+
 /// The versions that the repository offers, the newest last.
 pub(crate) const VERSIONS: [&str; 2] = ["5:28.4.0-1~debian.13~trixie", "5:28.5.2-1~debian.13~trixie"];
 
@@ -76,14 +78,6 @@ fn install_tools() {
         "apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends gnupg",
         Path::new("/"),
     );
-}
-
-/// Runs a script in a folder; it has to succeed.
-fn sh(script: &str, folder: &Path) -> String {
-    let output = Command::new("sh").args(["-ec", script]).current_dir(folder).output().unwrap();
-    let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert!(output.status.success(), "{script}: {}\n{out}{err}", output.status);
-    out.into_owned()
 }
 
 fn build(root: &Path, release: &str) {

@@ -147,6 +147,11 @@ impl Bench {
         nodes.iter().find(|own| own.name == node).expect("the lab has the node").address.to_string()
     }
 
+    /// The address with this number in the lab's network.
+    pub(crate) fn ip(&self, number: u8) -> String {
+        std::net::Ipv4Addr::from(self.lab().subnet().network().to_bits() + u32::from(number)).to_string()
+    }
+
     /// Runs skep to its end.
     pub(crate) fn skep(&self, arguments: &[&str]) -> Run {
         Run::of(&self.command(arguments).stdin(Stdio::null()).output().expect("skep runs"))
@@ -192,6 +197,19 @@ impl Bench {
         let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
         assert!(output.status.success(), "{script:?} on {node}: {}\n{out}{err}", output.status);
         out.into_owned()
+    }
+
+    /// The same for a node that may be off. Returns None unless the script succeeds.
+    pub(crate) fn try_on(&self, node: &str, script: &str) -> Option<String> {
+        let output = self.lab().enter(node, &["sh", "-c", script]).ok().filter(|it| it.status.success())?;
+        Some(String::from_utf8_lossy(&output.stdout).into_owned())
+    }
+
+    /// Waits two minutes until a script succeeds on a node that may be booting.
+    #[track_caller]
+    pub(crate) fn succeeds_on(&self, node: &str, script: &str) {
+        let has_failed = lasting(120, || self.try_on(node, script).is_none().then_some(()));
+        assert!(has_failed.is_none(), "{script:?} keeps failing on {node}");
     }
 
     /// The path under which this computer finds a file of a node that is not a machine.
@@ -257,28 +275,33 @@ impl Bench {
 
     /// Waits until nodes that were rebooted are up, their engines included.
     pub(crate) fn awake(&self, nodes: &[&str]) {
-        let deadline = Instant::now() + Duration::from_secs(120);
-        for node in nodes {
-            let answers = || {
-                let answer =
-                    self.lab().enter(node, &["sh", "-c", "timeout 20 docker version >/dev/null 2>&1"]);
-                answer.is_ok_and(|answer| answer.status.success())
-            };
-            while !answers() {
-                assert!(Instant::now() < deadline, "the engine of {node} does not run");
-                thread::sleep(Duration::from_millis(500));
-            }
-        }
+        nodes.iter().for_each(|node| self.succeeds_on(node, "timeout 20 docker version"));
     }
 
     /// Waits until the members are as wanted: after an election the new leader takes a while to hear of everybody.
     pub(crate) fn settles(&self, manager: &str, wanted: impl Fn(&[String]) -> bool) {
-        let deadline = Instant::now() + Duration::from_secs(60);
-        while !wanted(&self.members(manager)) {
-            assert!(Instant::now() < deadline, "the members are {:?}", self.members(manager));
-            thread::sleep(Duration::from_secs(1));
-        }
+        assert_eq!(lasting(60, || Some(self.members(manager)).filter(|members| !wanted(members))), None);
     }
+}
+
+/// Asks until it returns None. Returns the last complaint if the time is up.
+pub(crate) fn lasting<T>(seconds: u64, mut complaint: impl FnMut() -> Option<T>) -> Option<T> {
+    let deadline = Instant::now() + Duration::from_secs(seconds);
+    loop {
+        let is_last = Instant::now() > deadline;
+        let found = complaint()?;
+        if is_last {
+            return Some(found);
+        }
+        thread::sleep(Duration::from_secs(1));
+    }
+}
+
+/// Runs a script on this computer. It has to succeed.
+#[track_caller]
+pub(crate) fn sh(script: &str, folder: &Path) -> String {
+    let output = Command::new("sh").args(["-ec", script]).current_dir(folder).output();
+    Run::of(&output.expect("a shell runs")).exits(0).stdout
 }
 
 /// Runs skep with these words, and without questions.

@@ -30,7 +30,7 @@ fn run() {
     };
     let bench = Bench::up("kernel-edge", spec);
     let (n2, n3) = (bench.address("n2"), bench.address("n3"));
-    let address = format!("{}.50", n2.rsplit_once('.').unwrap().0);
+    let address = bench.ip(50);
     bench.on("n2", "cd / && tar -c bin lib lib64 | docker import - localhost/app");
     std::fs::write(bench.file("web.yml"), STACK).unwrap();
     let sections = format!(

@@ -17,6 +17,9 @@ fn run() {
     let (subnet, server) = (bench.lab().subnet(), bench.address("n1"));
     bench.on("n1", &format!("mkdir /srv/old; echo '/srv/old {subnet}(rw,no_subtree_check)' >/etc/exports; exportfs -ra; systemctl enable --now nfs-server"));
     bench.on("n2", &format!("mkdir /mnt/old; echo '{server}:/srv/old /mnt/old nfs defaults' >>/etc/fstab; systemctl daemon-reload; mount /mnt/old"));
+    bench.on("n2", &format!("mkdir /mnt/older; echo '{server}:/srv/old /mnt/older nfs vers=3,nolock' >>/etc/fstab; systemctl daemon-reload; mount /mnt/older"));
+    // As after a mount that has fallen back to that version, only the kernel knows it.
+    bench.on("n2", "sed -i s/vers=3,nolock/defaults/ /etc/fstab; systemctl daemon-reload");
     let state = || {
         NODES.map(|(node, _)| {
             bench.on(node, "pidof dockerd; findmnt -rn -t nfs,nfs4 -o ID,TARGET,FSTYPE; cat /etc/exports")
@@ -31,6 +34,8 @@ fn run() {
         "{inventory}{}{before:?}",
         written.stderr
     );
+    assert!(!inventory.contains("/mnt/older"), "{inventory}");
+    written.says("/mnt/older").says("which has a version of NFS before 4");
     bench.skep(&["up", "--yes", "--trust-inventory"]).exits(0);
     bench.skep(&["plan", "--exit-code"]).exits(0);
     assert_eq!(state(), before);

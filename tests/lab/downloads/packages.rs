@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::{BufRead, BufReader};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use super::{OUTSIDE, Site};
 use crate::registry;
@@ -127,8 +127,7 @@ fn start_repository(Site { bench, .. }: &Site) {
          -addext basicConstraints=CA:FALSE -addext subjectAltName=IP:{} -keyout tls.key -out tls.crt && cat tls.key tls.crt",
         bench.address(OUTSIDE)
     );
-    let made = Command::new("sh").args(["-c", &certificates]).current_dir(bench.file("")).output().unwrap();
-    fs::write(bench.file("tls.pem"), Run::of(&made).exits(0).stdout).unwrap();
+    fs::write(bench.file("tls.pem"), crate::support::sh(&certificates, &bench.file(""))).unwrap();
     bench.copy(&bench.file("tls.pem"), OUTSIDE, "/srv/tls.pem");
     let unit = "-p WorkingDirectory=/srv/apt -p StandardError=file:/srv/apt.log";
     bench.on(OUTSIDE, &format!("mkdir /srv/apt; systemd-run -q {unit} python3 -c \"{SERVER}\""));

@@ -1,6 +1,6 @@
 //! A stranger on the nodes' bridge tries each port, over IPv4 and IPv6.
 
-use super::{LINK, NODES, STRANGER, free, lab, skep};
+use super::{LINK, NODES, STRANGER, lab, skep};
 use crate::support::Bench;
 
 /// Prints the TCP ports that answer, and sends a datagram to each UDP port and an advert of VRRP.
@@ -62,7 +62,7 @@ pub(super) fn run() {
     inventory(bench, 2, &format!("{{limit: {{8080: [{}, 'fd00:5e::4']}}}}", bench.address(STRANGER)));
     skep(bench, "up").exits(0);
     reaches(bench, "22 8080", 0);
-    let limit = format!("{{limit: {{8000-8100/tcp: [{}]}}}}", free(bench, 99));
+    let limit = format!("{{limit: {{8000-8100/tcp: [{}]}}}}", bench.ip(99));
     inventory(bench, 2, &limit);
     skep(bench, "up").exits(0);
     reaches(bench, "22", 0);
@@ -116,7 +116,7 @@ fn no_way_around(bench: &Bench) {
     bench.on("n1", COUNT);
     let broadcast =
         "import socket as s; u = s.socket(2, 2); u.setsockopt(1, s.SO_BROADCAST, 1); u.sendto(b'stranger', ";
-    bench.on(STRANGER, &format!("python3 -c \"{broadcast}('{}', 4789))\"", free(bench, 255)));
+    bench.on(STRANGER, &format!("python3 -c \"{broadcast}('{}', 4789))\"", bench.ip(255)));
     assert!(!bench.on("n1", "nft list table inet seen").contains("packets 1"));
 }
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use super::{LINK, NODES, STRANGER, free, lab, skep};
+use super::{LINK, NODES, STRANGER, lab, skep};
 use crate::support::Bench;
 
 fn inventory(bench: &Bench, floating: &str) {
@@ -92,7 +92,7 @@ fn has_yielded(bench: &Bench, node: &str) -> bool {
 
 pub(super) fn hand_overs() {
     let bench = &lab("hand-over");
-    let address = &free(bench, 53);
+    let address = &bench.ip(53);
     let floating = format!("dns: {{address: {address}, dns: ten-letter.router.lan, on: [n2, n3]}}");
     // The example's DNS server has this delay.
     let stack = super::STACK.replace("{monitor: 1s}", "{monitor: 1s, delay: 10s}");
@@ -145,7 +145,7 @@ pub(super) fn hand_overs() {
 
 pub(super) fn usual() {
     let bench = &lab("floating");
-    let (web, dns) = (&free(bench, 50), &free(bench, 53));
+    let (web, dns) = (&bench.ip(50), &bench.ip(53));
     for (floating, cause) in [
         (format!("address: {}, port: 8080", bench.address(STRANGER)), "has the address"),
         (format!("address: {web}, port: 8081"), "nothing publishes the port 8081/tcp"),
@@ -197,7 +197,7 @@ pub(super) fn usual() {
 
 pub(super) fn failures() {
     let bench = &lab("failover");
-    let address = &free(bench, 50);
+    let address = &bench.ip(50);
     inventory(bench, &format!("web: {{address: {address}, port: 8080, on: [n2, n3]}}"));
     skep(bench, "up").exits(0);
     start_client(bench, address);

@@ -4,7 +4,7 @@ use super::faults;
 use super::home::Home;
 use super::life::Feature;
 use super::machines::Fault;
-use crate::advice::next;
+use crate::advice::{next, reports};
 use crate::checker::Rule;
 use crate::random::Random;
 use crate::support::Run;
@@ -15,11 +15,9 @@ const READERS: [&str; 8] =
 
 /// Each error, with the indented lines below it.
 pub(super) fn errors(run: &Run) -> Vec<String> {
-    let lines = Vec::from_iter(run.stdout.lines().chain(run.stderr.lines()));
-    let starts =
-        (0..lines.len()).filter(|at| lines[*at].starts_with("error") || lines[*at].starts_with("refused"));
-    let below = |at: usize| lines[at + 1..].iter().take_while(|line| line.starts_with("  "));
-    starts.map(|at| below(at).fold(lines[at].to_owned(), |all, line| all + "\n" + line)).collect()
+    reports(&format!("{}\n{}", run.stdout, run.stderr), |line| {
+        line.starts_with("error") || line.starts_with("refused")
+    })
 }
 
 /// The commands of a help. Those that only show more are skipped.
@@ -127,7 +125,8 @@ impl Home<'_> {
             let mut up = self.skep("up");
             // Its errors end with "then deploy again", one for each volume.
             for _ in 0..=self.stores.len() {
-                let mut advised = errors(&up).into_iter().map(|error| fixes(commands(&error)));
+                let asks_for_it = errors(&up).into_iter().filter(|error| error.contains(" again"));
+                let mut advised = asks_for_it.map(|error| fixes(commands(&error)));
                 let Some(commands) = advised.find(|all| all.iter().any(|it| it != "up")) else { break };
                 commands.iter().for_each(|command| drop(self.obey(command)));
                 up = self.skep("up");

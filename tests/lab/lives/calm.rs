@@ -24,11 +24,7 @@ impl Home<'_> {
                     Vec::from_iter(swarm.tokens.iter().filter(|it| !self.secrets.contains(it)).cloned());
                 self.secrets.extend(new);
             }
-            let down =
-                view.hosts.iter().filter(|(name, _)| view.member(name).is_some_and(|member| member.is_down));
-            let tasks =
-                down.flat_map(|(_, host)| host.containers.iter().flatten()).filter(|it| !it.task.is_empty());
-            self.cut_off.extend(tasks.filter(|it| !view.wants(it)).map(|it| it.id.clone()));
+            self.check_writers(&view);
             let pending = self.pending(&view);
             if pending.is_subset(&self.stuck) || Instant::now() > deadline {
                 if !pending.is_subset(&self.stuck) {
@@ -37,7 +33,6 @@ impl Home<'_> {
                     tasks.for_each(|task| self.log(&format!("{task:?}")));
                 }
                 self.stuck = pending;
-                self.check_writers(&view);
                 return view;
             }
             // The swarm needs many seconds to notice a node, and each question costs the engines time.
@@ -78,7 +73,7 @@ impl Home<'_> {
             };
             pending.extend((!is_known).then(|| format!("the member {} {}", member.hostname, member.id)));
         }
-        pending.extend(busy_services(view, swarm));
+        pending.extend(busy_services(view, swarm, self.machines.healed));
         pending
     }
 }
@@ -88,8 +83,9 @@ fn is_final(error: &str) -> bool {
     !error.is_empty() && !error.contains("port already in use")
 }
 
-/// The services with a task that is starting or stopping, unless their tasks fail again and again.
-fn busy_services(view: &View, swarm: &Swarm) -> Vec<String> {
+/// The services with a task that is starting or stopping, unless their tasks fail again and again. A failure before
+/// the faults were `healed` says nothing about the next try.
+fn busy_services(view: &View, swarm: &Swarm, healed: Timestamp) -> Vec<String> {
     let is_ready = |id: &str| swarm.members.iter().any(|member| member.id == id && member.is_ready);
     let unwanted = view.containers().filter(|(host, container)| {
         view.member(host).is_some_and(|member| member.is_ready)
@@ -101,7 +97,9 @@ fn busy_services(view: &View, swarm: &Swarm) -> Vec<String> {
         let tasks = Vec::from_iter(swarm.tasks.iter().filter(|task| task.service == service.id));
         let wanted = || tasks.iter().filter(|task| task.is_wanted);
         let has_no_place = wanted().any(|task| task.state == "pending" && is_final(&task.error));
-        let failures = tasks.iter().filter(|task| ["failed", "rejected"].contains(&task.state.as_str()));
+        let failures = tasks
+            .iter()
+            .filter(|task| task.since > healed && ["failed", "rejected"].contains(&task.state.as_str()));
         let fails =
             failures.filter(|task| Timestamp::now().duration_since(task.since).as_secs() < 20).count()
                 > wanted().count().max(1);

@@ -2,8 +2,8 @@
 
 use super::files::Node;
 use super::home::Home;
-use crate::checker::lasting;
 use crate::random::Random;
+use crate::support::lasting;
 
 /// Runs a command, whatever its outcome.
 fn run(home: &mut Home, command: &str) -> Option<()> {

@@ -6,8 +6,9 @@ use serde_json::{Value, json};
 
 use super::home::Home;
 use super::life::Feature;
-use super::machines::{BOARDS, SERVER, TAGS, shell};
+use super::machines::{BOARDS, SERVER, TAGS};
 use crate::registry;
+use crate::support::sh;
 
 /// The swarm's secret, the password of the backups, and that of the registry in both of its forms.
 pub(super) const PLANTED: [&str; 4] =
@@ -90,7 +91,7 @@ impl Home<'_> {
     }
 
     pub(super) fn floating_address(&self) -> String {
-        self.machines.ip(50)
+        self.machines.bench.ip(50)
     }
 
     pub(super) fn write_first_files(&mut self, nodes: usize, managers: usize) {
@@ -142,6 +143,10 @@ impl Home<'_> {
                     all["nodes"][BOARDS[nodes - 1]]["labels"]["disk"] = json!("large");
                 }
             }
+        }
+        // Backups switch it on by themselves.
+        if !self.features.contains(&Feature::Backup) {
+            all["swarm"] = json!({"one_writer": true});
         }
         self.edit("", |inventory| *inventory = all);
         self.write_compose(Compose::default());
@@ -206,14 +211,11 @@ impl Home<'_> {
     pub(super) fn commit(&mut self, flags: &str) {
         let (bench, repository) = (&self.machines.bench, self.machines.folder(SERVER).join("srv/git"));
         let repository = repository.display();
-        shell(
-            bench.file(""),
-            &format!(
+        sh(            &format!(
                 "[ -e .git ] || {{ git init -q -b main; git init -q -b main --bare {repository}; }}
                  git add cluster.yml web.yml; git -c user.name=skep -c user.email=skep@example.net commit -qm next --allow-empty {flags}
                  git push -qf {repository} main"
-            ),
-        );
+            ), &bench.file(""));
         self.pushed = Some((self.stack(), self.compose.clone()));
         self.note(&format!("git commit {flags}; git push"));
     }

@@ -43,9 +43,6 @@ pub(super) struct Home<'m> {
     pub(super) last_members: Vec<Member>,
     pub(super) last_services: Vec<Service>,
     pub(super) stuck: BTreeSet<String>,
-    /// The containers that the swarm has given up, because their node was down. Whenever that node comes
-    /// back, Docker starts their successors beside them. The manual names that limit.
-    pub(super) cut_off: BTreeSet<String>,
     /// What happens during the next command.
     pub(super) disturbance: Option<Disturbance>,
     pub(super) failures: Vec<Failure>,
@@ -107,12 +104,11 @@ impl<'m> Home<'m> {
             last_members: Vec::new(),
             last_services: Vec::new(),
             stuck: BTreeSet::new(),
-            cut_off: BTreeSet::new(),
             disturbance: None,
             failures: Vec::new(),
             step: 0,
             done: Vec::new(),
-            log: File::create(super::folder().join(format!("{}.log", life.seed))).expect("a log"),
+            log: File::create(super::folder().join(format!("{}.log", life.name()))).expect("a log"),
             began: Instant::now(),
         };
         home.write_first_files(life.nodes, life.managers);
@@ -228,10 +224,7 @@ impl<'m> Home<'m> {
                 child.kill().expect("skep is killed");
             }
             if round % 20 == 0 {
-                let mut view = self.machines.hosts();
-                let lists = view.hosts.values_mut().flat_map(|host| &mut host.containers);
-                lists.for_each(|list| list.retain(|container| !self.cut_off.contains(&container.id)));
-                self.check_writers(&view);
+                self.check_writers(&self.machines.hosts());
             }
             thread::sleep(Duration::from_millis(50));
         }

@@ -10,8 +10,8 @@ use super::home::Home;
 use super::life::Feature;
 use super::machines::Fault;
 use crate::checker::view::{Service, View};
-use crate::checker::{self, Broken, Rule, lasting};
-use crate::support::Run;
+use crate::checker::{self, Broken, Rule};
+use crate::support::{Run, lasting};
 
 /// With one of these words, a line says that a service does not run afterwards.
 const DOWN: [&str; 10] =
@@ -184,13 +184,10 @@ impl Home<'_> {
             };
             TcpStream::connect_timeout(&address, Duration::from_secs(1)).and_then(ask).is_ok()
         };
-        // The firewalls of the others drop what a node sends from a new address, so it would be a second holder.
         let is_set_up = |board: &&String| {
-            view.hosts.get(*board).is_some_and(|host| {
-                let has = |path| host.root.join("etc").join(path).exists();
-                has("skep-floating/keepalived.conf")
-                    && !(host.has_moved() && has("skep-firewall/nftables.conf"))
-            })
+            view.hosts
+                .get(*board)
+                .is_some_and(|host| host.root.join("etc/skep-floating/keepalived.conf").exists())
         };
         let is_orphan =
             view.holders(&address).is_empty() && self.boards().iter().filter(is_set_up).any(answers);

@@ -100,6 +100,11 @@ impl Life {
         format!("{seed} {release} {nodes} {managers}{features}")
     }
 
+    /// The name of its log and its script. One seed gives other lives in other settings.
+    pub(super) fn name(&self) -> String {
+        self.head().replace(' ', "-").to_lowercase()
+    }
+
     pub(super) fn script(&self) -> String {
         let line = |step: &Step| format!("{:10} {:3}  # {}\n", step.kind.name, step.number, step.done);
         let controller = std::env::var("SKEP_TEST_CONTROLLER");

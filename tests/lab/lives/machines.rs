@@ -3,14 +3,13 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
-use std::process::Command;
 use std::thread;
 
+use jiff::Timestamp;
 use skep::lab::{NodeStatus, Spec};
 
-use crate::checker::lasting;
 use crate::checker::view::View;
-use crate::support::{Bench, Run};
+use crate::support::{Bench, sh};
 use crate::{hardware, registry};
 
 pub(super) const SERVER: &str = "n1";
@@ -35,18 +34,14 @@ pub(super) enum Fault {
 pub(super) struct Machines {
     pub(super) bench: Bench,
     pub(super) faults: BTreeSet<Fault>,
+    /// When the last faults have ended.
+    pub(super) healed: Timestamp,
     /// The device of the disk, and the board that it belongs to.
     pub(super) disk: (String, Option<&'static str>),
     /// The boards that have their second address.
     moved: BTreeSet<&'static str>,
     /// The boards that are on. Asking the lab takes longer than reading them.
     nodes: Vec<NodeStatus>,
-    network: String,
-}
-
-pub(super) fn shell(folder: PathBuf, script: &str) -> String {
-    let output = Command::new("sh").args(["-ec", script]).current_dir(folder).output();
-    Run::of(&output.expect("a shell runs")).exits(0).stdout
 }
 
 impl Machines {
@@ -68,15 +63,14 @@ impl Machines {
             registry::publish(&bench, SERVER, &format!("{name}/{tag}"), tag);
         }
         let disk = (hardware::attach(&bench, SERVER, "300M", "e2fsprogs"), None);
-        let network = bench.address(SERVER).rsplit_once('.').expect("an address").0.to_owned();
-        let (faults, moved) = Default::default();
-        let machines = Self { bench, faults, disk, moved, nodes: Vec::new(), network };
+        let (faults, healed, moved) = Default::default();
+        let machines = Self { bench, faults, healed, disk, moved, nodes: Vec::new() };
         let mut known = fs::read_to_string(machines.bench.lab().known_hosts()).expect("the host keys");
         for board in BOARDS {
-            shell(machines.folder(board), &format!("cd upper; tar -cf ../card.tar {CARD}"));
+            sh(&format!("cd upper; tar -cf ../card.tar {CARD}"), &machines.folder(board));
             let key =
                 fs::read_to_string(machines.folder(board).join("upper/etc/ssh/ssh_host_ed25519_key.pub"));
-            known += &format!("{} {}", machines.ip(110 + number(board)), key.expect("a host key"));
+            known += &format!("{} {}", machines.bench.ip(110 + number(board)), key.expect("a host key"));
         }
         fs::write(machines.bench.lab().known_hosts(), known).expect("the host keys are written");
         machines
@@ -91,7 +85,7 @@ impl Machines {
         let disk = &self.disk.0;
         self.bench
             .on(SERVER, &format!("rm -rf /srv/backup /srv/git; mkdir /srv/backup; blkdiscard -f {disk}"));
-        shell(self.bench.file(""), "find . -mindepth 1 -maxdepth 1 ! -name cache -exec rm -r {} +");
+        sh("find . -mindepth 1 -maxdepth 1 ! -name cache -exec rm -r {} +", &self.bench.file(""));
     }
 
     /// The files of a node on this computer.
@@ -99,19 +93,15 @@ impl Machines {
         self.bench.lab().dir().join("nodes").join(node)
     }
 
-    pub(super) fn ip(&self, number: u8) -> String {
-        format!("{}.{number}", self.network)
-    }
-
     pub(super) fn address(&self, node: &str) -> String {
-        self.ip(number(node) + if self.moved.contains(node) { 110 } else { 10 })
+        self.bench.ip(number(node) + if self.moved.contains(node) { 110 } else { 10 })
     }
 
     /// The board that has or had this address.
     pub(super) fn board(&self, address: &str) -> Option<&'static str> {
         BOARDS
             .into_iter()
-            .find(|board| [10, 110].iter().any(|first| self.ip(first + number(board)) == address))
+            .find(|board| [10, 110].iter().any(|first| self.bench.ip(first + number(board)) == address))
     }
 
     pub(super) fn is_on(&self, board: &str) -> bool {
@@ -133,7 +123,7 @@ impl Machines {
 
     /// Runs a script on a board, which may be going down. Returns whether it has succeeded.
     pub(super) fn try_on(&self, board: &str, script: &str) -> bool {
-        self.bench.lab().enter(board, &["sh", "-c", script]).is_ok_and(|output| output.status.success())
+        self.bench.try_on(board, script).is_some()
     }
 
     pub(super) fn switch_off(&mut self, board: &'static str) {
@@ -146,16 +136,13 @@ impl Machines {
     pub(super) fn flash(&mut self, board: &'static str) {
         self.switch_off(board);
         let options = serde_json::json!({"insecure-registries": [format!("{}:5000", self.address(SERVER))]});
-        shell(
-            self.folder(board),
-            &format!(
+        sh(            &format!(
                 "all='upper work docker containerd srv'; rm -rf $all || {{ chattr -Rf -i $all || true; rm -rf $all; }}
                  mkdir $all srv/notes; cd upper; tar -xf ../card.tar; mkdir etc/docker etc/network
                  mkdir -p etc/systemd/system.conf.d
                  printf '[Manager]\\nDefaultDeviceTimeoutSec=10s\\n' >etc/systemd/system.conf.d/disk.conf
                  echo '{options}' >etc/docker/daemon.json"
-            ),
-        );
+            ), &self.folder(board));
     }
 
     /// Switches a board off. It gets its other address at the next boot.
@@ -169,7 +156,7 @@ impl Machines {
     /// Waits until they accept logins, and their engines have tried to start.
     pub(super) fn switch_on(&mut self, boards: &[&'static str]) {
         for &board in boards {
-            let (address, gateway) = (self.address(board), self.ip(1));
+            let (address, gateway) = (self.address(board), self.bench.ip(1));
             let network = format!(
                 "auto lo\niface lo inet loopback\nauto host0\niface host0 inet static\n address {address}/24\n gateway {gateway}\n"
             );
@@ -190,13 +177,11 @@ impl Machines {
                 "mknod /dev/loop{number} b 7 {number}; echo add >/sys/block/loop{number}/uevent; sleep 1; systemctl daemon-reload
                  systemctl is-active dev-loop{number}.device && {{ ! systemctl is-enabled mnt-disk.mount || systemctl start mnt-disk.mount; }}"
             );
-            let has_failed = lasting(120, || (!self.try_on(board, &plug)).then_some(()));
-            assert!(has_failed.is_none(), "{board} does not get its disk");
+            self.bench.succeeds_on(board, &plug);
         }
         for board in boards {
             let boot = "timeout 90 systemctl is-system-running --wait; systemctl is-active ssh";
-            let has_failed = lasting(120, || (!self.try_on(board, boot)).then_some(()));
-            assert!(has_failed.is_none(), "{board} does not boot");
+            self.bench.succeeds_on(board, boot);
         }
         self.nodes = self.bench.lab().nodes();
         self.nodes.retain(|node| node.pid.is_some() && node.name != SERVER);
@@ -210,7 +195,7 @@ impl Machines {
     fn set_link(&self, board: &str, state: &str) {
         let peer = fs::read_to_string(self.bench.path_on(board, "/sys/class/net/host0/iflink"));
         let find = format!("grep -lx {} */ifindex | cut -d/ -f1", peer.expect("the other end").trim());
-        shell("/sys/class/net".into(), &format!("ip link set $({find}) {state}"));
+        sh(&format!("ip link set $({find}) {state}"), "/sys/class/net".as_ref());
     }
 
     /// A board only notices its disk at a boot.
@@ -236,15 +221,12 @@ impl Machines {
                 Fault::Power(board) => off.push(board),
                 Fault::Cable(board) => self.set_link(board, "up"),
                 Fault::Disk => self.reboot_with_the_disk(),
-                Fault::Registry => {
-                    registry::configure(&self.bench, SERVER, "");
-                    // Tasks that failed for lack of their image try again by themselves, after 5 seconds.
-                    thread::sleep(std::time::Duration::from_secs(8));
-                }
+                Fault::Registry => registry::configure(&self.bench, SERVER, ""),
                 Fault::Target => drop(self.bench.on(SERVER, "systemctl reset-failed; systemctl start ssh")),
             }
         }
         self.switch_on(&off);
+        self.healed = Timestamp::now();
     }
 }
 

@@ -23,7 +23,9 @@ pub(super) struct Store {
     saved: Option<String>,
     /// A plan has named a backup since the last row.
     is_restored: bool,
-    /// A node has failed while the service had no constraint, so the swarm may have moved it. The manual names that limit.
+    /// A plan has warned that a task which moves starts without these files, and has named the constraint against that.
+    is_warned_of: bool,
+    /// The user has not followed that advice, and a node has failed. So the swarm may have moved the service.
     may_stray: bool,
     /// That has happened, so it is up to the user which copy counts.
     has_rivals: bool,
@@ -59,7 +61,7 @@ fn count(rows: &str) -> usize {
 }
 
 impl Home<'_> {
-    /// Two containers on one node never have the same store, and during a command not even for a moment.
+    /// Two containers on one node never have the same store, not even for a moment.
     pub(super) fn check_writers(&mut self, view: &View) {
         let shared = |store: &Store| {
             let writers = store.writers(view);
@@ -74,7 +76,8 @@ impl Home<'_> {
         for store in &mut self.stores {
             let specs = self.last_services.iter().map(|service| &service.spec["TaskTemplate"]);
             let mut own = specs.filter(|spec| spec["ContainerSpec"]["Labels"]["store"] == store.name);
-            store.may_stray |= own.any(|spec| !spec["Placement"].to_string().contains("labels.skep."));
+            store.may_stray |=
+                store.is_warned_of && own.any(|spec| !spec["Placement"].to_string().contains("labels.skep."));
         }
     }
 
@@ -86,6 +89,8 @@ impl Home<'_> {
         let is_backup = command == "volume backup" && run.code == 0;
         self.failed_jobs.retain(|job| *job != "backup" || !is_backup);
         for store in &mut self.stores {
+            store.is_warned_of |=
+                run.stdout.contains(&format!("the files in `{}` stay on their node", store.name));
             let is_about = |verb: &str| command.starts_with(&format!("volume {verb} {} ", store.name));
             let (is_move, is_choice) = (is_about("move"), is_about("use"));
             if let Some(board) = store.board.clone().filter(|_| is_backup || (is_move && run.code == 0)) {
