@@ -101,7 +101,7 @@ fn stays_down(
             match required_label(&text) {
                 Some((key, _)) if key == NODE_LABEL => {
                     format!(
-                        "first write the new name of the node, or another node, in the place of `{text}` in its compose file"
+                        "its compose file needs the new name of the node, or another node, in the place of `{text}`; it then starts with the next deployment, as at the end of `skep up`"
                     )
                 }
                 _ => format!("let another node meet `{text}`, or take that constraint from the service"),

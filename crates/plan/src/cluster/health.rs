@@ -218,8 +218,12 @@ impl Health {
         let of_inventory =
             if desired == total { String::new() } else { format!("; the inventory has {desired}") };
         let message = format!("the swarm {risk}: {reachable} of {total} answer, {needed}{of_inventory}");
-        (spare < planned)
-            .then(|| Finding::new(&[], message, "bring back the managers that are off, or run `skep up`"))
+        let help = if reachable < total {
+            "bring back the managers that are off, or run `skep up`"
+        } else {
+            "run `skep up`"
+        };
+        (spare < planned).then(|| Finding::new(&[], message, help))
     }
 
     /// What differs from the inventory for one node. None if the node is as planned.

@@ -109,9 +109,13 @@ fn deployment(spec: &Value, service: Section<'_>) {
 }
 
 fn published(spec: &Value, service: Section<'_>) {
-    if spec["EndpointSpec"]["Mode"] == "dnsrr" && Spec(spec).ports().any(|port| !port.on_host) {
-        let help =
-            "write each port as `{target: 80, published: 8080, mode: host}`, or remove `endpoint_mode`";
+    if spec["EndpointSpec"]["Mode"] == "dnsrr"
+        && let Some(port) = Spec(spec).ports().find(|port| !port.on_host)
+    {
+        let help = &format!(
+            "in this file, write the port as `{{target: {}, published: {}, protocol: {}, mode: host}}`, in the place of any earlier number; or remove `endpoint_mode`",
+            port.target, port.number, port.protocol
+        );
         refuse(service, "deploy.endpoint_mode", "with `dnsrr`, ports cannot be published on all nodes", help);
     }
     let mut seen = BTreeSet::new();
