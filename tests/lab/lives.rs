@@ -123,7 +123,7 @@ fn live(lives: Vec<Life>) {
             }
         }
     }
-    println!("{}", Pairs::read());
+    println!("{}; the logs are in {}", Pairs::read(), folder().display());
     assert!(failed.is_empty(), "the lives of these seeds have broken rules: {failed:?}");
 }
 

@@ -71,11 +71,21 @@ impl Pairs {
 impl fmt::Display for Pairs {
     /// A row for each first step, with a letter in the column of each step that has followed it.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(
+            f,
+            "a letter for each kind that has followed the kind of the row; columns are in the order of the rows"
+        )?;
         for first in KINDS {
             let cell =
                 |name: &'static str| if self.seen.contains(&[first.name, name]) { &name[..1] } else { "." };
             writeln!(f, "{:10} {}", first.name, String::from_iter(KINDS.iter().map(|next| cell(next.name))))?;
         }
-        write!(f, "{} steps have seen {} of {} pairs", self.steps, self.seen.len(), KINDS.len().pow(2))
+        write!(
+            f,
+            "in all runs, {} steps have seen {} of {} pairs",
+            self.steps,
+            self.seen.len(),
+            KINDS.len().pow(2)
+        )
     }
 }
