@@ -14,6 +14,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_changed_label_names_the_services_that_stay_down", labels),
         ("a_renamed_service_or_volume_keeps_its_files_and_one_writer", renames),
         ("a_node_that_was_cut_off_has_one_writer_on_each_engine", cut_off),
+        ("two_deployments_at_once_make_one_writer", at_once),
         ("a_service_keeps_its_disk_and_follows_its_stick", hardware),
     ]
 }
@@ -237,9 +238,30 @@ fn cut_off() {
         deploy(bench, &text.replace("period: 3s", "period: 12s"), "").exits(0);
         bench.on("n1", "iptables -I INPUT ! -i lo -p tcp --dport 2377 -j DROP");
         bench.settles("n1", |members| members.iter().filter(|it| it.ends_with("Down")).count() == 3);
+        deploy(bench, &text.replace("  db:", "  new:"), " --prune")
+            .exits(1)
+            .prints("skep cannot stop web_db");
         bench.on("n1", "iptables -D INPUT 1");
         for node in workers {
             bench.settles_to(node, "xargs </var/lib/docker/volumes/web_data/_data/log", starts);
         }
     }
+}
+
+/// Both plans are made before either service exists: it waits for one that needs some seconds.
+fn at_once() {
+    let bench = &lab("gate-once");
+    let first = "    depends_on: {first: {condition: service_completed_successfully}}
+  first: {image: localhost/app, command: [sleep, '8'], volumes: ['/usr:/usr:ro'], deploy: {restart_policy: {condition: none}}}";
+    let text = stack("'/srv/db:/db'", "placement: {constraints: [node.role == worker]}") + first;
+    fs::write(bench.file("web.yml"), text).unwrap();
+    let deploy = |name| skep(bench, &format!("stack deploy {name} -c {}", bench.file("web.yml").display()));
+    let mut runs = std::thread::scope(|scope| {
+        ["web", "site"].map(|name| scope.spawn(move || deploy(name))).map(|run| run.join().unwrap())
+    });
+    runs.sort_by_key(|run| run.code);
+    let [earlier, later] = runs;
+    earlier.exits(0);
+    later.exits(1).says("with the same files since this plan");
+    has_started(bench, "n2", 1);
 }

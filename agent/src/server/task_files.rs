@@ -29,6 +29,9 @@ pub struct TaskFiles {
     pub filled: Vec<String>,
     /// The anonymous volumes of the tasks.
     pub anonymous: Vec<Anonymous>,
+    /// The names of the containers that run and are not tasks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub standalone: Vec<String>,
 }
 
 /// A volume that the engine removes together with its task.
@@ -83,7 +86,9 @@ fn read(services: &[&str]) -> io::Result<TaskFiles> {
         }
     }
     paths.retain(|(_, path)| count(path, 1, &table).0 > 0);
-    Ok(TaskFiles { filled: paths.into_iter().map(|(name, _)| name).collect(), anonymous })
+    let standalone = Container::all(&containers).filter(|it| it.service().is_none());
+    let standalone = standalone.map(|it| it.name().to_owned()).collect();
+    Ok(TaskFiles { filled: paths.into_iter().map(|(name, _)| name).collect(), anonymous, standalone })
 }
 
 /// The number and the size of the files at a path. It does not enter the mounts of file servers, which may hang.

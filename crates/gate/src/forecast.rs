@@ -11,6 +11,7 @@ use skep_stack::image_needs::Needs;
 use skep_stack::image_store::Store;
 use skep_stack::placement::eligible;
 use skep_stack::plan::Observed;
+use skep_stack::twins::program;
 use skep_volumes::left_behind::Departure;
 
 pub(super) type Nodes = BTreeSet<NodeName>;
@@ -29,6 +30,8 @@ pub struct Forecast {
     pub(super) awaited: Vec<String>,
     /// The specifications of the services that keep running, although their files no longer have them.
     pub(super) orphans: Vec<Value>,
+    /// Whether the containers that removed services have replaced run again.
+    pub(super) revives: bool,
     /// The images of the new specifications.
     pub(super) new_images: Needs,
     /// The engines that get another store, and so lose their images.
@@ -163,9 +166,4 @@ pub(super) fn runs_on(service: Service<'_>, swarm: &Observed) -> Nodes {
 /// The nodes that can get a new task of a specification.
 pub(super) fn places(spec: Spec<'_>, members: &[Value]) -> Nodes {
     names(eligible(spec.0, members).into_iter().filter(|member| Node(member).takes_tasks() && !spec.is_off()))
-}
-
-/// The image of a specification, in any version.
-pub(super) fn program(spec: Spec<'_>) -> String {
-    skep_stack::image::Image::read(spec.image()).repository()
 }

@@ -23,6 +23,7 @@ mod writer;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 
+use skep_docker::{Service, Spec};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::{Finding, Host};
 use skep_plan::plan::layout::{Address, Layout};
@@ -30,6 +31,7 @@ use skep_plan::plan::task_effect::Interruption;
 use skep_plan::plan::{Phase, Plan, Step};
 use skep_stack::image_needs::Needs;
 use skep_stack::plan::Observed;
+use skep_stack::twins;
 use skep_volumes::Catalog;
 
 pub use address::HandOver;
@@ -115,6 +117,8 @@ pub trait Subject: Clone {
 pub struct Checked<P> {
     plan: P,
     verdict: Verdict,
+    /// The IDs of the services that the safeguards have seen.
+    seen: BTreeSet<String>,
 }
 
 /// Lets all safeguards judge a plan. One that is refused already stops no task.
@@ -131,7 +135,8 @@ pub fn check<P: Subject>(plan: &P, input: &GateInput<'_>) -> Checked<P> {
         }
         plan.record(&verdict);
     }
-    Checked { plan, verdict }
+    let seen = input.swarm.services.iter().map(|service| Service(service).id().to_owned()).collect();
+    Checked { plan, verdict, seen }
 }
 
 /// Whether the gate needs to know the swarm for this plan.
@@ -147,6 +152,15 @@ impl<P> Checked<P> {
     /// What has to be done in addition to the plan.
     pub fn verdict(&self) -> &Verdict {
         &self.verdict
+    }
+}
+
+impl Checked<StackChange> {
+    /// Whether another run has made this service since the check, and it has the files of `new`.
+    pub fn is_overtaken_by(&self, other: Service<'_>, new: Spec<'_>) -> bool {
+        !self.seen.contains(other.id())
+            && self.planned.work.iter().all(|work| work.name() != other.name())
+            && twins::are_alike(other.spec(), new)
     }
 }
 

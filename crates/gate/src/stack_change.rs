@@ -156,6 +156,7 @@ impl Subject for StackChange {
                 .map(|service| Service(service).spec().0.clone())
                 .collect(),
             members: after.nodes.clone(),
+            revives: !self.switch.containers.is_empty() && planned.work.is_empty(),
             ..Forecast::default()
         };
         Forecast { new_images: self.images_needed(&planned, &forecast, swarm, &after), ..forecast }

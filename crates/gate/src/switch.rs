@@ -15,10 +15,10 @@ use skep_stack::convert::Stack;
 use skep_stack::image::Image;
 use skep_stack::placement::eligible;
 use skep_stack::plan::{Observed, Options, Planned, StackPlan, advice, of_stack};
+use skep_stack::twins::{program, written};
 use skep_stack::{pins, replaces};
 
-use super::forecast::{Nodes, names, places, program, runs_on};
-use super::writer::written;
+use super::forecast::{Nodes, names, places, runs_on};
 
 /// The lists of one engine.
 #[derive(Debug, Clone, Default)]
@@ -81,7 +81,8 @@ impl Input<'_> {
         for service in &self.stack.services {
             let planned = work.iter().find(|work| work.key == service.key);
             let spec = Spec(planned.map_or(&service.spec, |work| &work.spec));
-            match self.swarm.service(&service.name).or_else(|| self.under_another_name(spec)) {
+            // If the service or its stack is renamed, that is not a switch.
+            match replaces::in_the_swarm(spec, self.swarm).next() {
                 _ if replaces::of(spec).next().is_none() => {}
                 Some(running) => shown.problems.extend(self.rivals(spec, Service(running))),
                 None if planned.is_none() => {}
@@ -99,16 +100,6 @@ impl Input<'_> {
         Switch { containers, goes_back: of_stack(&self.swarm.services, &self.stack.name).next().is_none() }
     }
 
-    /// The service that has replaced the same containers. If it or its stack is renamed, that is not a switch.
-    fn under_another_name(&self, spec: Spec<'_>) -> Option<&Value> {
-        let nodes = |spec: Spec<'_>| names(eligible(spec.0, &self.swarm.nodes));
-        self.swarm.services.iter().find(|service| {
-            let other = Service(service).spec();
-            replaces::of(other).any(|one| replaces::of(spec).any(|own| own.name == one.name))
-                && !nodes(other).is_disjoint(&nodes(spec))
-        })
-    }
-
     /// The containers that stop for a new service.
     fn take_over(&self, spec: Spec<'_>, shown: &mut StackPlan) -> Vec<OldContainer> {
         let (service, allowed) = (spec.name(), names(eligible(spec.0, &self.swarm.nodes)));
@@ -116,7 +107,7 @@ impl Input<'_> {
             let message =
                 format!("{service} replaces containers, and skep cannot see whether they run on {node}");
             let help = format!(
-                "deploy from your computer while {node} is on; if the containers are gone, remove the label `{}` from the file",
+                "run `skep up` on your computer while {node} is on; if the containers are gone, remove the label `{}` from the file",
                 replaces::LABEL
             );
             shown.problems.push(advice(message, help));
@@ -229,6 +220,7 @@ impl Input<'_> {
     pub fn back(&self, shown: &mut StackPlan) -> Vec<OldContainer> {
         let mut containers = Vec::new();
         for spec in self.specs() {
+            shown.problems.extend(other_owner(spec, self.swarm));
             let running = self.swarm.service(spec.name()).map(Service);
             // After a rename of the node, only the files may have its new name.
             let mut places = running
@@ -306,7 +298,7 @@ impl Input<'_> {
             ));
         }
         let found = self.containers(node).find(|one| one.name() == name);
-        let help = "keep the stack; or run `skep stack rm STACK`, and then create the containers again";
+        let help = "it was removed, or the service has moved; keep the stack, or run `skep stack rm STACK`, and then create the containers again";
         found.map(|one| (node, one)).ok_or_else(|| advice(format!("{node} has no container {name}"), help))
     }
 
@@ -352,6 +344,16 @@ impl Input<'_> {
         };
         (0..services.len()).find(is_last).unwrap_or(services.len())
     }
+}
+
+/// The containers of a service must stay stopped if another stack has replaced them too.
+pub fn other_owner(spec: Spec<'_>, swarm: &Observed) -> Option<Finding> {
+    let mut all = replaces::in_the_swarm(spec, swarm).map(|it| Service(it).spec());
+    let other = all.find(|other| other.labels().stack() != spec.labels().stack())?;
+    Some(advice(
+        format!("{} has the files of the containers of {}", other.name(), spec.name()),
+        "remove one of the two stacks with `skep stack rm STACK`, and switch the other one back",
+    ))
 }
 
 /// Adds a container to the line of its service.

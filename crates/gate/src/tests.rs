@@ -1,6 +1,7 @@
 //! A home in which each safeguard has something to lose on n2.
 
 mod commands;
+mod writers;
 
 use serde_json::{Value, json};
 use skep_agent::server::task_files::Anonymous;
@@ -66,7 +67,11 @@ impl Home {
             files: 1,
             ..Anonymous::default()
         }];
-        let files = [("n2".into(), TaskFiles { filled: vec!["/srv/db".into()], anonymous })].into();
+        let files = [(
+            "n2".into(),
+            TaskFiles { filled: vec!["/srv/db".into()], anonymous, standalone: vec!["revived".into()] },
+        )]
+        .into();
         GateInput { files, ..GateInput::new(&self.swarm, layout, self.world.view().hosts) }
     }
 }

@@ -1,81 +1,128 @@
 //! Safeguard: a service and the one that takes its place never have the same files or ports.
 
-use std::collections::BTreeSet;
-
 use serde_json::Value;
-use skep_agent::backup::folders::folder_name;
-use skep_docker::{Labels, Service, Spec};
+use skep_base::words::{list, typed_word};
+use skep_docker::{Labels, Node, Service, Spec, Task};
+use skep_plan::cluster::Finding;
 use skep_stack::compare::COMMIT;
-use skep_stack::plan::advice;
+use skep_stack::placement::eligible;
+use skep_stack::plan::{Observed, advice};
+use skep_stack::replaces;
+use skep_stack::twins::{self, program, written};
 
-use super::forecast::{program, runs_on};
+use super::forecast::{Cause, Disruption, names, runs_on};
 use super::{Forecast, GateInput, Verdict};
 
 pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Verdict) {
     // In the host's network, the swarm does not know that both need the same ports.
     let is_on_host = |spec: &Value| Spec(spec).template().networks().any(|name| name == "host");
-    let renamed = forecast
-        .disruptions
-        .iter()
-        .filter(|it| it.next.is_none() && forecast.replacement(it).is_some_and(is_on_host));
+    let removed = || forecast.disruptions.iter().filter(|it| it.next.is_none());
+    let renamed = removed().filter(|it| forecast.replacement(it).is_some_and(is_on_host));
     verdict.stop_first.extend(renamed.map(|it| it.service.clone()));
     for one in &forecast.disruptions {
-        let Some(next) = one.next.as_ref().filter(|next| !Spec(next).is_off()) else { continue };
-        let new = &written(Spec(next)) - &one.before.as_ref().map(Spec).map(written).unwrap_or_default();
+        verdict.warnings.extend(loses_way_back(forecast, one));
+        let Some(next) = one.next.as_ref().map(Spec).filter(|next| !next.is_off()) else { continue };
+        for (node, files) in &input.files {
+            if one.cause == Cause::Specification && one.stops_on.contains(node) {
+                verdict.refusals.extend(replaces::rivals(
+                    next,
+                    node,
+                    files.standalone.iter().map(String::as_str),
+                ));
+            }
+        }
+        let new = &written(next) - &one.before.as_ref().map(Spec).map(written).unwrap_or_default();
         if new.is_empty() {
             continue;
         }
         let shared = |other: &Value| written(Spec(other)).intersection(&new).next().cloned();
-        let removed = forecast
-            .disruptions
-            .iter()
-            .filter(|it| it.next.is_none() && it.before.as_ref().and_then(shared).is_some());
-        verdict.stop_first.extend(removed.map(|it| it.service.clone()));
+        for old in removed().filter(|it| it.before.as_ref().and_then(shared).is_some()) {
+            verdict.stop_first.insert(old.service.clone());
+            let waits = one.waits || next.is_global();
+            verdict.refusals.extend(cannot_stop(&old.service, next, input.swarm).filter(|_| waits));
+        }
         // Another program, such as one that makes dumps, may be meant to work beside it.
-        for other in
-            input.swarm.services.iter().filter(|it| Labels::of(it).stack() != Spec(next).labels().stack())
-        {
-            let spec = Service(other).spec();
-            if let Some(files) = shared(spec.0)
-                .filter(|_| program(spec) == program(Spec(next)) && !verdict.stop_first.contains(spec.name()))
-                && !runs_on(Service(other), input.swarm).is_disjoint(&one.starts_on)
-            {
-                let message = format!(
-                    "{} may write to {files} beside {}, which has the same image",
-                    one.service,
-                    spec.name()
-                );
+        let same_program = |other: &Value| shared(other).filter(|_| program(Spec(other)) == program(next));
+        let others = input.swarm.services.iter().filter(|it| Labels::of(it).stack() != next.labels().stack());
+        for other in others.map(Service).filter(|it| !verdict.stop_first.contains(it.name())) {
+            let Some(files) = same_program(other.spec().0) else { continue };
+            let message = format!(
+                "{} may write to {files} beside {}, which has the same image",
+                one.service,
+                other.name()
+            );
+            let nodes = |spec: Spec<'_>| names(eligible(spec.0, &forecast.members));
+            let meets = !runs_on(other, input.swarm).is_disjoint(&one.starts_on);
+            if twins::are_twins(next, other.spec()) && (meets || nodes(next) == nodes(other.spec())) {
+                verdict.refusals.push(advice(message, about_twin(other.spec())));
+            } else if meets {
                 verdict.warnings.push(advice(message, "two writers destroy a database: if this is that stack under a new name, remove the old one first"));
             }
         }
-        for old in forecast
-            .orphans
-            .iter()
-            .filter(|old| !Spec(old).is_off() && program(Spec(old)) == program(Spec(next)))
-        {
-            let (service, name) = (&one.service, Spec(old).name());
-            let help = match Spec(next).labels().get(COMMIT) {
-                Some(_) => format!(
-                    "if {name} is its new name, commit that and push it; otherwise deploy the stack from your computer with `--prune`"
-                ),
-                None => format!(
-                    "deploy the whole stack with `--prune`, which stops {name} first; if both should run, name both in the files"
-                ),
-            };
-            verdict.refusals.extend(shared(old).map(|files| {
-                advice(
-                    format!("{service} would write to {files} beside {name}, which the files no longer have"),
-                    help,
-                )
-            }));
-        }
+        let orphans = forecast.orphans.iter().filter(|old| !Spec(old).is_off());
+        verdict.refusals.extend(
+            orphans.filter_map(|old| Some(beside_orphan(next, Spec(old).name(), &same_program(old)?))),
+        );
     }
 }
 
-/// Volumes on a server count too: two writers destroy a database there as well.
-pub(super) fn written(spec: Spec<'_>) -> BTreeSet<String> {
-    let mounts = spec.mounts().filter(|mount| mount.is_writable());
-    mounts
-        .filter_map(|mount| mount.path_of_node().map_or(mount.source().map(str::to_owned), folder_name))
-        .collect()
+fn about_twin(old: Spec<'_>) -> String {
+    let stack = typed_word(old.labels().stack().unwrap_or_default());
+    format!(
+        "if you have renamed that stack, write `was: {stack}` under its new name in `stacks`, or run `skep stack rm {stack}` and \
+         deploy again; {}",
+        twins::if_both_should_run()
+    )
+}
+
+fn beside_orphan(next: Spec<'_>, name: &str, files: &str) -> Finding {
+    let help = match next.labels().get(COMMIT) {
+        Some(_) => format!(
+            "if {name} is its new name, commit that and push it; otherwise deploy the stack from your computer with `--prune`"
+        ),
+        None => format!(
+            "deploy the whole stack with `--prune`, which stops {name} first; if both should run, name both in the files"
+        ),
+    };
+    advice(
+        format!("{} would write to {files} beside {name}, which the files no longer have", next.name()),
+        help,
+    )
+}
+
+/// A node that is only cut off still runs the old task, and starts the new one beside it when it is back.
+fn cannot_stop(old: &str, next: Spec<'_>, swarm: &Observed) -> Option<Finding> {
+    let unended = swarm.tasks_of(swarm.service(old)?).filter(|task| Task(task).state() == "running");
+    let down = names(unended.filter_map(|task| swarm.node_of(task)).filter(|node| Node(node).is_down()));
+    let node = (&down & &names(eligible(next.0, &swarm.nodes))).pop_first()?;
+    Some(advice(
+        format!("{node} is down, so skep cannot stop {old} there before {} gets its files", next.name()),
+        format!(
+            "deploy again when {node} is back; if it is lost, `skep status` shows how the data come back"
+        ),
+    ))
+}
+
+/// The warning if an imported service is removed, or leaves the node of its old containers.
+fn loses_way_back(forecast: &Forecast, one: &Disruption) -> Option<Finding> {
+    let (before, service) = (Spec(one.before.as_ref()?), &one.service);
+    let old = Some(Vec::from_iter(replaces::of(before).map(|it| it.name))).filter(|all| !all.is_empty())?;
+    let (old, stack) = (list(&old), typed_word(before.labels().stack()?));
+    let has_heir = forecast.new_services().any(|new| replaces::overlap(before, Spec(new)));
+    match &one.next {
+        None if !has_heir && !forecast.revives => Some(advice(
+            format!("{service} has replaced the container {old}, which stays stopped"),
+            format!("to go back to the old containers, stop here and run `skep stack switch-back {stack}`"),
+        )),
+        Some(_) if one.cause == Cause::Data && !one.stops_on.is_subset(&one.ends_on) => Some(advice(
+            format!(
+                "{service} leaves the node of its old container {old}, which is removed together with its volume"
+            ),
+            format!(
+                "{stack} cannot switch back afterwards, so take the label `{}` out of its file",
+                replaces::LABEL
+            ),
+        )),
+        _ => None,
+    }
 }

@@ -39,6 +39,7 @@ pub mod spread;
 pub mod tasks;
 pub mod trial;
 pub mod troubles;
+pub mod twins;
 pub mod volumes;
 
 mod check;

@@ -3,11 +3,13 @@
 
 use std::collections::BTreeSet;
 
+use serde_json::Value;
 use skep_base::words::typed_word;
 use skep_docker::{Node, Service, Spec, Task};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 
+use crate::placement::eligible;
 use crate::plan::{Observed, advice};
 
 /// Its value is such as `blog-db-1=unless-stopped,blog-db-2=on-failure:3`.
@@ -29,6 +31,21 @@ pub fn of(spec: Spec<'_>) -> impl Iterator<Item = Replaced<'_>> {
     pairs
         .map(|(name, restart)| Replaced { name: name.trim(), restart: restart.trim() })
         .filter(|it| !it.name.is_empty())
+}
+
+/// Whether both name one container. It is the same one if they are bound to the same node.
+pub fn overlap(one: Spec<'_>, other: Spec<'_>) -> bool {
+    of(one).any(|own| of(other).any(|it| it.name == own.name))
+}
+
+/// The services of the swarm that have replaced the same containers, under any name.
+pub fn in_the_swarm<'s>(spec: Spec<'s>, swarm: &'s Observed) -> impl Iterator<Item = &'s Value> {
+    swarm.services.iter().filter(move |service| {
+        let other = Service(service).spec();
+        let is_shared = |node| eligible(other.0, &swarm.nodes).contains(&node);
+        other.name() == spec.name()
+            || (overlap(spec, other) && eligible(spec.0, &swarm.nodes).into_iter().any(is_shared))
+    })
 }
 
 /// The value of the label.

@@ -39,7 +39,7 @@ pub enum ProblemKind {
     FloatingAddress,
     /// The firewall of a node does not run.
     FirewallOff,
-    /// A container runs beside the service that has replaced it.
+    /// A container runs beside the service that has replaced it, or one service runs under two names.
     TwoWriters,
     /// A service has no running task.
     NoTask,

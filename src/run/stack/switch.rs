@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 use futures_util::{StreamExt, stream};
 use serde_json::Value;
 use skep_base::words::{list, typed_word};
-use skep_docker::Container;
+use skep_docker::{Container, Spec};
 use skep_engine::{Api, Error};
 use skep_event::{Command, Event};
 use skep_exec::apply::millis;
 use skep_exec::apply::stack::Manager;
-use skep_gate::switch::{Contents, Engines, Input, OldContainer, nodes_to_ask};
+use skep_gate::switch::{Contents, Engines, Input, OldContainer, nodes_to_ask, other_owner};
 use skep_gate::{Checked, StackChange, Subject};
 use skep_inventory::model::NodeName;
 use skep_stack::convert::Stack;
@@ -74,6 +74,10 @@ pub(super) async fn around(
     }
     let going_back = async {
         let swarm = manager.observe().await?;
+        if let Some(found) = change.planned.work.iter().find_map(|work| other_owner(Spec(&work.spec), &swarm))
+        {
+            return Err(Failure::failed(&found.message).help(found.help()));
+        }
         let removal = flow.check_on(manager, &swarm, &StackChange::remove(stack, &swarm)).await;
         go_back(flow, manager, &removal, containers).await
     };
@@ -104,6 +108,7 @@ pub(crate) async fn back(common: &Common, name: &str) -> Result<u8, Failure> {
     let engines = &read(&flow, unread.specs().map(|spec| spec.0), &swarm).await;
     let mut removal = StackChange::remove(name, &swarm);
     let containers = Input { engines, ..unread }.back(&mut removal.planned.shown);
+    removal.switch.containers.clone_from(&containers);
     let removal = flow.check_on(&manager, &swarm, &removal).await;
     let runs = |old: &OldContainer| is(&engines[&old.node].containers, old, |it| it.is_running());
     let stopped = Vec::from_iter(

@@ -149,7 +149,14 @@ fn no_service_starts_beside_a_container_or_away_from_its_files() {
 
 #[test]
 fn the_way_back_needs_all_containers_and_the_newest_files() {
-    let cases: [Case; 5] = [
+    let cases: [Case; 6] = [
+        (
+            |shop| {
+                let spec = &mut shop.swarm.services[1]["Spec"];
+                (spec["Name"], spec["Labels"][skep_docker::NAMESPACE]) = ("store_db".into(), "store".into());
+            },
+            "error: store_db has the files of the containers of shop_db",
+        ),
         (
             |shop| {
                 shop.n2().containers[1]["NetworkSettings"] =

@@ -140,7 +140,7 @@ fn phrases(kind: ProblemKind, first: &Subject) -> (&'static str, &'static str) {
             ("a floating address does not have one holder", "each floating address has its holder again")
         }
         ProblemKind::TwoWriters => {
-            ("an old container writes to the files of {}", "the old container beside {} has stopped")
+            ("the files of {} have two writers", "the files of {} have one writer again")
         }
         ProblemKind::NoTask => ("{} does|do not run", "{} runs|run again"),
         ProblemKind::Crashes => ("{} keeps|keep crashing", "{} has|have stopped crashing"),

@@ -11,7 +11,7 @@ use skep_plan::cluster::{Finding, View};
 use skep_stack::local_files::{data_of, local_volumes, written_folders};
 use skep_stack::plan::Observed;
 use skep_stack::tasks::node_name;
-use skep_stack::{pins, replaces};
+use skep_stack::{pins, replaces, twins};
 use skep_volumes::{Catalog, copies, folders, help_for_waiting, ties};
 
 use super::LookInput;
@@ -72,6 +72,12 @@ pub(super) fn add(problems: &mut Vec<Problem>, input: &LookInput<'_>, observed: 
         });
         let subject = || Subject::Service(spec.name().to_owned());
         problems.extend(rivals.map(|finding| Problem::new(ProblemKind::TwoWriters, subject(), finding)));
+    }
+    for service in observed.services.iter().map(Service) {
+        let subject = Subject::Service(service.name().to_owned());
+        problems.extend(
+            twins::running(service, observed).map(|it| Problem::new(ProblemKind::TwoWriters, subject, it)),
+        );
     }
     let all = doubled.chain(loose).chain(folders::warning(specs(), view.inventory));
     problems.extend(all.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));

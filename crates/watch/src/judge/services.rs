@@ -114,7 +114,11 @@ pub(super) fn compare_with_commit(problems: &mut Vec<Problem>, ledger: &Ledger, 
         (Standing::Ahead, ProblemKind::NotAsCommitted, "commit the inventory, and push it"),
         (Standing::ChangedByHand, ProblemKind::NotAsCommitted, Standing::APPLY_AGAIN),
         (Standing::Paused, ProblemKind::Differs, "`skep serve resume` deploys it"),
-        (Standing::Left, ProblemKind::Differs, "`skep stack rm STACK` removes it"),
+        (
+            Standing::Left,
+            ProblemKind::Differs,
+            "`skep stack rm STACK` removes it; if it has replaced containers, `skep stack switch-back STACK` goes back to them",
+        ),
     ];
     for kind in [ProblemKind::NotAsCommitted, ProblemKind::Differs] {
         let has = |standing: Standing| all.iter().filter(move |(_, own)| *own == standing);

@@ -66,7 +66,7 @@ impl StackExecutor<'_> {
             }
         }
         let deploy = Deploy { stack, planned, versions, contents, logins, detach: change.detach, waiting };
-        self.guarded(super::deploy::deploy(manager, &deploy, &change.verdict().stop_first)).await
+        self.guarded(super::deploy::deploy(manager, &deploy, Some(change))).await
     }
 
     /// Gives running services their next specifications. Returns whether all run.

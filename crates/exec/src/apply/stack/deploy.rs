@@ -1,19 +1,20 @@
 //! Carries out the plan of a stack: makes networks, configs and secrets, then changes the services.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Instant;
 
 use serde_json::Value;
 use skep_docker::{ConfigKind, EditSpec, Service, Spec};
 use skep_engine::Error;
+use skep_gate::{Checked, StackChange};
 use skep_stack::converge::Sent;
 use skep_stack::convert::Stack;
 use skep_stack::health::Condition;
 use skep_stack::image::Image;
 use skep_stack::login::Logins;
 use skep_stack::plan::{Planned, ServiceChange, Versions};
-use skep_stack::replaces;
 use skep_stack::tasks::name;
+use skep_stack::{replaces, twins};
 
 use super::wait::{Waiting, Watch};
 use super::{Contents, Manager};
@@ -44,8 +45,9 @@ pub struct Deploy<'a> {
 pub(super) async fn deploy(
     manager: &Manager,
     deploy: &Deploy<'_>,
-    stop_first: &BTreeSet<String>,
+    change: Option<&Checked<StackChange>>,
 ) -> Result<bool, Error> {
+    let stops_first = |old| change.is_some_and(|it| it.verdict().stop_first.contains(name(old)));
     let new = deploy.stack.networks.iter().filter(|one| deploy.planned.shown.networks.contains(&one.name));
     for spec in new.filter_map(|network| network.spec.as_ref()) {
         manager.make_network(spec).await?;
@@ -53,18 +55,17 @@ pub(super) async fn deploy(
     let ids = manager.make(deploy.versions, deploy.contents).await?;
     let Planned { work, remove, .. } = deploy.planned;
 
-    let (mut first, last): (Vec<_>, Vec<_>) = remove
-        .iter()
-        .partition(|old| stop_first.contains(name(old)) || work.iter().any(|work| work.needs_a_port_of(old)));
+    let (mut first, last): (Vec<_>, Vec<_>) =
+        remove.iter().partition(|old| stops_first(old) || work.iter().any(|work| work.needs_a_port_of(old)));
     for service in &first {
         manager.delete_service(Service(service)).await?;
     }
-    first.retain(|old| stop_first.contains(name(old)));
+    first.retain(|old| stops_first(old));
     if !first.is_empty() {
         manager.await_no_tasks(&first).await?;
     }
     let watch = Watch::new(manager, deploy.waiting).hiding(deploy.contents.secrets());
-    let rollout = Rollout { manager, deploy, ids, unsent: work.clone(), watch };
+    let rollout = Rollout { manager, deploy, change, ids, unsent: work.clone(), watch };
     let went_well = rollout.run().await?;
     for service in last.into_iter().filter(|_| !deploy.waiting.stop.is_asked()) {
         manager.delete_service(Service(service)).await?;
@@ -72,10 +73,15 @@ pub(super) async fn deploy(
     Ok(went_well)
 }
 
+/// The error of the engine, or of skep itself.
+type NotSent = Box<dyn std::error::Error + Send + Sync>;
+
 /// The services of a plan that is being carried out.
 struct Rollout<'a> {
     manager: &'a Manager,
     deploy: &'a Deploy<'a>,
+    /// None if a program of the user has bypassed the gate.
+    change: Option<&'a Checked<StackChange>>,
     /// The IDs of configs and secrets, by [`ConfigKind::key`].
     ids: BTreeMap<String, String>,
     unsent: Vec<ServiceChange>,
@@ -121,7 +127,9 @@ impl Rollout<'_> {
     fn has_to_wait(&self, work: &ServiceChange) -> bool {
         let is_unsent = |name: &String| self.unsent.iter().any(|other| other.name() == name);
         // Its container has stopped already, so each second counts.
-        let is_urgent = work.running.is_none() && replaces::of(Spec(&work.spec)).next().is_some();
+        let is_urgent = self.change.is_some_and(|it| !it.switch.containers.is_empty())
+            && work.running.is_none()
+            && replaces::of(Spec(&work.spec)).next().is_some();
         let is_unready =
             |name: &String| self.watch.follows(name) && !(is_urgent && self.watch.has_started(name));
         work.takes_ports_of.iter().any(is_unsent)
@@ -163,7 +171,7 @@ impl Rollout<'_> {
         self.watch.follow(service, sent).must_finish = must_finish;
     }
 
-    async fn send(&self, work: &ServiceChange) -> Result<Value, Error> {
+    async fn send(&self, work: &ServiceChange) -> Result<Value, NotSent> {
         let mut spec = work.spec.clone();
         for kind in ConfigKind::ALL {
             EditSpec(&mut spec).set_config_ids(kind, |name| self.ids.get(&kind.key(name)).cloned());
@@ -175,6 +183,30 @@ impl Rollout<'_> {
             let _ = self.manager.await_no_tasks(&[old]).await;
         }
         let login = self.deploy.logins.and_then(|logins| logins.to(&Image::read(&work.image).registry));
-        self.manager.send(running, spec, login.as_ref()).await
+        self.give_way(work, None).await?;
+        let stored = self.manager.send(running, spec, login.as_ref()).await?;
+        self.give_way(work, Some(Service(&stored))).await?;
+        Ok(stored)
+    }
+
+    /// Deployments take no lock, so `skep serve` or another user may make a new service under another name meanwhile. If both
+    /// have made theirs, the later one sees the earlier one, and is removed.
+    async fn give_way(&self, work: &ServiceChange, made: Option<Service<'_>>) -> Result<(), NotSent> {
+        let is_new_writer = work.running.is_none() && !twins::written(Spec(&work.spec)).is_empty();
+        let Some(change) = self.change.filter(|_| is_new_writer) else { return Ok(()) };
+        let all = self.manager.api().list("list the services", "/services").await?;
+        let mut earlier =
+            all.iter().map(Service).filter(|it| made.is_none_or(|own| it.created() <= own.created()));
+        let Some(other) = earlier.find(|it| change.is_overtaken_by(*it, Spec(&work.spec))) else {
+            return Ok(());
+        };
+        if let Some(own) = made {
+            self.manager.delete_service(own).await?;
+        }
+        let message = format!(
+            "another run has made {} with the same files since this plan; deploy again",
+            other.name()
+        );
+        Err(message.into())
     }
 }

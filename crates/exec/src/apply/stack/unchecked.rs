@@ -15,7 +15,7 @@ use super::{Deploy, Manager, Waiting};
 /// # Errors
 /// Fails if the engine refuses to make a network, config or secret, or to remove a service.
 pub async fn deploy(manager: &Manager, deploy: &Deploy<'_>) -> Result<bool, Error> {
-    super::deploy::deploy(manager, deploy, &[].into()).await
+    super::deploy::deploy(manager, deploy, None).await
 }
 
 /// Removes a stack: its services, and when their tasks are gone, its configs, secrets and networks. Volumes stay.

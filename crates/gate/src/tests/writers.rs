@@ -1,0 +1,87 @@
+//! `web_rows` has its files on n2, and something else wants them.
+
+use skep_stack::plan::ServiceChange;
+
+use super::*;
+
+/// The home, and a deployment of the same service in the stack `site`.
+fn renamed(edit: fn(&mut Value)) -> (Home, StackChange) {
+    let (mut home, mut change) = (Home::new(), StackChange::default());
+    let old = home.add("web_rows", "/srv/rows", &["n2"]);
+    old["TaskTemplate"]["Placement"]["Constraints"] = json!(["node.labels.skep.node == n2"]);
+    let mut spec = old.clone();
+    (spec["Name"], spec["Labels"][NAMESPACE]) = ("site_rows".into(), "site".into());
+    edit(&mut spec);
+    change.planned.work.push(ServiceChange { spec, ..Default::default() });
+    (home, change)
+}
+
+fn said(plan: &impl Subject, home: &Home) -> String {
+    let Verdict { refusals, warnings, .. } = check(plan, &home.input()).verdict;
+    let refusals = refusals.iter().map(|it| format!("error: {}\n", it.message));
+    refusals.chain(warnings.iter().map(|it| format!("warning: {}\n", it.message))).collect()
+}
+
+#[test]
+fn only_the_same_service_in_a_second_stack_is_refused_and_reported() {
+    let edits: [fn(&mut Value); 4] = [
+        |_| {},
+        |spec| spec["Name"] = "site_cron".into(),
+        |spec| spec["Labels"]["skep.several-writers"] = "true".into(),
+        |spec| {
+            let mounts = spec["TaskTemplate"]["ContainerSpec"]["Mounts"].as_array_mut().unwrap();
+            mounts.push(json!({"Type": "volume", "Source": "own", "Target": "/own"}));
+        },
+    ];
+    for (edit, level) in edits.into_iter().zip(["error", "warning", "warning", "warning"]) {
+        let (mut home, change) = renamed(edit);
+        let text = said(&change, &home);
+        assert!(text.starts_with(level) && text.contains("may write to /srv/rows beside web_rows"), "{text}");
+        *home.add("new", "", &["n2"]) = change.planned.work[0].spec.clone();
+        let found = home.swarm.services.iter().filter_map(|it| twins::running(Service(it), &home.swarm));
+        assert_eq!(found.count(), usize::from(level == "error"));
+    }
+}
+
+#[test]
+fn a_rename_waits_for_the_node_that_may_still_run_the_old_task() {
+    let (mut home, mut change) =
+        renamed(|spec| spec["TaskTemplate"]["ContainerSpec"]["Image"] = "other".into());
+    change.remove_first("web", &home.swarm);
+    assert!(!said(&change, &home).contains("error"));
+    home.swarm.nodes[1]["Status"]["State"] = "down".into();
+    assert!(said(&change, &home).contains("error: n2 is down, so skep cannot stop web_rows"));
+}
+
+#[test]
+fn only_a_service_that_the_check_has_not_seen_overtakes_a_plan() {
+    let (home, change) = renamed(|_| {});
+    let (old, new) = (Service(home.swarm.services.last().unwrap()), Spec(&change.planned.work[0].spec));
+    assert!(!check(&change, &home.input()).is_overtaken_by(old, new));
+    assert!(check(&change, &Home::new().input()).is_overtaken_by(old, new));
+}
+
+#[test]
+fn each_plan_knows_the_old_container_of_a_service() {
+    let mut home = Home::new();
+    home.swarm.services[0]["Spec"]["Labels"]["skep.replaces"] = "revived=always".into();
+    let restart = StackChange::restart(&[&home.swarm.services[0]], &home.swarm);
+    assert!(said(&restart, &home).contains("error: revived runs on n2 beside db"));
+    assert!(said(&StackChange::remove("web", &home.swarm), &home).contains("revived, which stays stopped"));
+
+    const KEY: &str = "skep.folder.srv.db";
+    skep_stack::pins::add(&mut home.swarm.services[0]["Spec"], &["/srv/db".to_owned()]);
+    home.swarm.nodes[1]["Spec"]["Labels"][KEY] = "here".into();
+    let moves_to = |node: &str| {
+        let take =
+            SwarmAction::Label { node_id: Some("n2".into()), labels: [].into(), remove: [KEY.into()].into() };
+        let give = SwarmAction::Label {
+            node_id: Some(node.into()),
+            labels: [(KEY.into(), "here".into())].into(),
+            remove: [].into(),
+        };
+        said(&plan("n2", [take, give].map(Action::Swarm)), &home)
+            .contains("leaves the node of its old container")
+    };
+    assert_eq!(["n2", "n3"].map(moves_to), [false, true]);
+}
