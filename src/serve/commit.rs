@@ -53,7 +53,7 @@ pub(super) async fn follow(reconciler: &Reconciler) -> Result<u8, Failure> {
     let (ledger, head) = (reconciler.ledger().await?, git::head(repository).await?);
     let key = key()?;
     if tries_left(reconciler, &ledger, &head, &basis(&key, &ledger)) == 0
-        && ledger.changed_since(&reconciler.manager.running().await?).next().is_none()
+        && !ledger.may_be_outdated(&reconciler.manager.running().await?)
     {
         return say_differences(reconciler).await.map(|()| exit::OK);
     }
@@ -126,16 +126,22 @@ fn tries_left(reconciler: &Reconciler, ledger: &Ledger, id: &str, basis: &str) -
 /// older commit never follows a newer one.
 async fn deploy(reconciler: &Reconciler, repository: &GitRepository, key: &Key) -> Result<u8, Failure> {
     let mut checkout = Checkout::open(repository, "repository").await?;
-    let (ledger, id) = (reconciler.ledger().await?, checkout.id.clone());
+    let (mut ledger, id) = (reconciler.ledger().await?, checkout.id.clone());
     let basis = basis(key, &ledger);
-    let Some(tries_left) = tries_left(reconciler, &ledger, &id, &basis).checked_sub(1) else {
+    let tries = tries_left(reconciler, &ledger, &id, &basis);
+    if tries == 0 {
         let files = &read::files(reconciler, repository, &mut checkout, &ledger).await?;
         let waiting = ledger.commit.as_ref().map_or(&[][..], |commit| &commit.waiting);
         let compared = Some(compare::records(reconciler, files, key, &id, waiting).await?);
         let note =
             |ledger: &mut Ledger| ledger.commit.iter_mut().for_each(|it| it.compared.clone_from(&compared));
-        return reconciler.note(note).await.map(|()| exit::OK);
-    };
+        reconciler.note(note).await?;
+        let was_open = std::mem::replace(&mut ledger, reconciler.ledger().await?).has_open_services();
+        // If the last of them runs now, one more try deploys nothing, and replaces the old result.
+        if !was_open || ledger.has_open_services() {
+            return Ok(exit::OK);
+        }
+    }
     reconciler.say(&format!("commit {id:.7}: {}", checkout.subject));
     let (mut findings, mut compared) = (Findings::default(), None);
     match &read::files(reconciler, repository, &mut checkout, &ledger).await {
@@ -159,8 +165,9 @@ async fn deploy(reconciler: &Reconciler, repository: &GitRepository, key: &Key) 
                 || (last.id == id && last.compared.is_some() && !last.waiting.contains(part))
         })
     };
-    let ahead = Vec::from_iter(waiting.iter().filter(is_ahead).cloned());
-    let tries_left = if may_pass { tries_left } else { 0 };
+    let ahead =
+        Vec::from_iter(waiting.iter().filter(is_ahead).filter(|part| ledger.record(part).is_none()).cloned());
+    let tries_left = if may_pass { tries.saturating_sub(1) } else { 0 };
     let code = if tries_left > 0 { exit::UNREACHABLE } else { exit::of(problems.is_empty()) };
     let record = CommitRecord {
         id,

@@ -27,6 +27,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("serve_follows_images_through_an_outer_instance", images::images),
         ("serve_stands_by_and_takes_over", standby::standby),
         ("serve_says_deployed_only_if_the_commit_runs", truth::truth),
+        ("serve_follows_an_import_and_never_adds_a_writer", truth::imports),
         ("serve_updates_only_what_is_new_and_removes_replaced_images", updates::updates),
     ]
 }

@@ -5,24 +5,21 @@ use std::path::PathBuf;
 use clap::Args;
 use serde::Serialize;
 use skep_base::words::typed_word;
-use skep_docker::{Node, Service, Spec};
+use skep_docker::Service;
 use skep_event::Command;
 use skep_import::stack::project::{Project, plain_name};
 use skep_inventory::Inventory;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
-use skep_stack::placement::eligible;
 use skep_stack::plan::{Observed, of_stack};
-use skep_stack::replaces;
 use skep_view::report::{Level, Table, finding};
 use skep_volumes::renames::outside;
 
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::options::Common;
+use crate::run::stack::containers::{self, Replaced};
 use crate::run::stack::import::{Wanted, lone_services, write};
-use crate::run::stack::options::Sources;
-use crate::run::stack::{containers, project};
 use crate::run::workflow::Workflow;
 use crate::run::{Run, exit};
 
@@ -74,10 +71,8 @@ async fn show_unknown(common: &Common) -> Result<u8, Failure> {
     let (engines, faults) = containers::read(&flow, |node| flow.run.choices.includes(node), None).await;
     flow.leave().await;
     let mut projects = Vec::from_iter(engines.iter().flat_map(|engine| engine.projects(&inventory)));
-    let replaced = replaced(&inventory, &swarm);
-    projects.retain(|it| {
-        !it.container_names().any(|name| replaced.contains(&(it.engine.node.clone(), name.to_owned())))
-    });
+    let replaced = Replaced::read(&inventory, &swarm);
+    projects.retain(|it| replaced.stack_of(it).is_none());
     let (stacks, printer) = (outside(&swarm, &inventory), common.printer());
     let rows = rows(&Vec::from_iter(stacks.iter().copied()), &swarm, &projects);
     for (node, fault) in &faults {
@@ -150,21 +145,4 @@ fn command(row: &Row<'_>, all: &[Row<'_>], inventory: &Inventory) -> Option<Stri
         .filter(|_| is_taken)
         .map(|node| format!(" --from {node} --as {}", plain_name(&format!("{name}-{node}"))));
     Some(format!("stack import {}{}", typed_word(name), choice.unwrap_or_default()))
-}
-
-/// The containers that stacks of the inventory replace, with their nodes.
-fn replaced(inventory: &Inventory, swarm: &Observed) -> Vec<(NodeName, String)> {
-    let requests = inventory
-        .stacks
-        .iter()
-        .filter_map(|it| project::request(Some(inventory), Some(&it.name), &Sources::default()).ok());
-    let mut found = Vec::new();
-    for service in requests.flat_map(|request| project::converted(&request, Some(inventory)).1.services) {
-        for node in eligible(&service.spec, &swarm.nodes) {
-            found.extend(
-                replaces::of(Spec(&service.spec)).map(|it| (Node(node).name().into(), it.name.to_owned())),
-            );
-        }
-    }
-    found
 }

@@ -4,12 +4,17 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 use skep_agent::host::Fault;
-use skep_docker::{COMPOSE_PROJECT, Container, Labels};
+use skep_docker::{COMPOSE_PROJECT, Container, Labels, Node, Service, Spec};
 use skep_engine::{Api, Error};
 use skep_exec::fleet::HostSession;
-use skep_import::stack::project::Engine;
-use skep_inventory::model::NodeName;
+use skep_import::stack::project::{Engine, Project};
+use skep_inventory::model::{Inventory, NodeName};
+use skep_stack::placement::eligible;
+use skep_stack::plan::Observed;
+use skep_stack::replaces;
 
+use super::options::Sources;
+use super::project;
 use crate::run::image::ask_engines;
 use crate::run::workflow::Workflow;
 
@@ -63,5 +68,34 @@ async fn details(api: &Api, path: &str) -> Result<Option<Value>, Error> {
     match api.get("describe a container", path).await {
         Err(Error::Refused { status: 404, .. }) => Ok(None),
         other => other.map(Some),
+    }
+}
+
+/// The stacks of the inventory and of the swarm that replace containers, by node and container.
+pub(crate) struct Replaced(BTreeMap<(NodeName, String), String>);
+
+impl Replaced {
+    pub(crate) fn read(inventory: &Inventory, swarm: &Observed) -> Self {
+        let request = |name| project::request(Some(inventory), Some(name), &Sources::default()).ok();
+        let requests = inventory.stacks.iter().filter_map(|it| request(&it.name));
+        let written =
+            Vec::from_iter(requests.flat_map(|it| project::converted(&it, Some(inventory)).1.services));
+        let mut found = BTreeMap::new();
+        for spec in
+            swarm.services.iter().map(|it| Service(it).spec()).chain(written.iter().map(|it| Spec(&it.spec)))
+        {
+            let stack = spec.labels().stack().unwrap_or_default();
+            for node in eligible(spec.0, &swarm.nodes) {
+                found.extend(
+                    replaces::of(spec)
+                        .map(|it| ((Node(node).name().into(), it.name.to_owned()), stack.to_owned())),
+                );
+            }
+        }
+        Self(found)
+    }
+
+    pub(crate) fn stack_of(&self, project: &Project<'_>) -> Option<&String> {
+        project.container_names().find_map(|name| self.0.get(&(project.engine.node.clone(), name.to_owned())))
     }
 }

@@ -86,7 +86,8 @@ pub(crate) async fn write(common: &Common, wanted: &Wanted<'_>) -> Result<u8, Fa
         if plan.problems.is_empty() {
             flow.run
                 .note(inventory_change(common, &stack, &stack_entry(&stack, &folder, &imported))?.write()?);
-            flow.run.note(push_advice(&inventory).unwrap_or_default());
+            flow.run
+                .note(&push_advice(&inventory).map(|_| for_serve(&imported, &folder)).unwrap_or_default());
         }
         Ok::<_, Failure>(plan)
     };
@@ -110,6 +111,20 @@ pub(crate) async fn write(common: &Common, wanted: &Wanted<'_>) -> Result<u8, Fa
         }
     };
     Ok(flow.end_on_swarm(code, None).await)
+}
+
+/// What `skep serve` needs before it can deploy the stack.
+fn for_serve(imported: &Imported, folder: &Path) -> String {
+    let private = imported.files.iter().filter(|(_, file)| file.is_private);
+    let private = Vec::from_iter(private.map(|(name, _)| folder.join(name).display().to_string()));
+    let first = match private.is_empty() {
+        true => String::new(),
+        false => format!("add {} to `serve.files`, because git must not have secrets; ", list(&private)),
+    };
+    format!(
+        "for `skep serve`: {first}run `skep up`, then commit the inventory and {}, and push",
+        folder.display()
+    )
 }
 
 fn inventory_change<'c>(
@@ -191,6 +206,12 @@ async fn of_containers(
 ) -> Result<(String, Imported), Failure> {
     let (name, node, obstacles) = (project.name, &project.engine.node, project.obstacles());
     let refused = |message: String| Failure::new(exit::REFUSED, message);
+    if let Some(owner) = containers::Replaced::read(flow.run.inventory, swarm).stack_of(project) {
+        return Err(Failure::told(
+            exit::OK,
+            format!("Nothing to do: the stack {owner} replaces {name} on {node}."),
+        ));
+    }
     if !obstacles.is_empty() {
         let printer = flow.run.common.printer();
         obstacles.iter().for_each(|one| flow.run.note(&finding(Level::Error, one, printer.stderr())));

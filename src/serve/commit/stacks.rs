@@ -5,15 +5,17 @@ use std::sync::{Arc, Mutex};
 
 use ring::hmac::Key;
 use skep_agent::host::locked;
-use skep_docker::{Network, request};
+use skep_docker::{Network, Spec, request};
 use skep_event::{Command, Event};
 use skep_exec::apply::stack::Resolve;
 use skep_plan::plan::serve::files_key;
 use skep_stack::convert::{Service, Stack};
 use skep_stack::ledger::Ledger;
 use skep_stack::load::Project;
+use skep_stack::placement::eligible;
 use skep_stack::plan::{Observed, Options, of_stack};
 use skep_stack::tasks::name;
+use skep_stack::{pins, replaces};
 
 use super::read::{CommitFiles, binds};
 use super::{Findings, compare};
@@ -65,6 +67,12 @@ impl Deployment<'_> {
         if changed.is_empty() {
             return Ok(());
         }
+        let swarm = self.reconciler.manager.running().await?;
+        if stack.services.iter().any(|it| changed.contains(&it.key) && self.needs_up(Spec(&it.spec), &swarm))
+        {
+            waiting.extend(changed.iter().map(|key| format!("{}_{key}", stack.name)));
+            return Ok(());
+        }
         // After a failure or a kill, the swarm may have either version, so even a revert has to deploy these.
         deployed.extend(changed.iter().map(|key| (key.clone(), String::new())));
         self.reconciler
@@ -74,6 +82,14 @@ impl Deployment<'_> {
         deployed.retain(|key, _| !changed.contains(key));
         deployed.extend(wanted.into_iter().filter(|(key, _)| changed.contains(key)));
         self.reconciler.note(|ledger| drop(ledger.sources.insert(stack.name.clone(), deployed.clone()))).await
+    }
+
+    /// Whether a service needs a switch, which the limited login cannot do, or a name or label that no node has yet.
+    fn needs_up(&self, spec: Spec<'_>, swarm: &Observed) -> bool {
+        let switches =
+            replaces::of(spec).next().is_some() && replaces::in_the_swarm(spec, swarm).next().is_none();
+        (switches && !self.reconciler.installation.settings.policy.hosts)
+            || (self.behind.contains("nodes") && eligible(&pins::untied(spec), &swarm.nodes).is_empty())
     }
 
     /// A restart would give the service its old files, and `skep up` would not restart it again.

@@ -81,6 +81,7 @@ pub(super) fn run(release: Option<&str>) {
         .prints("my.web on n2, which stops first")
         .says("1 file outside its volumes, such as /note,");
     bench.skep(&["stack", "import", "my.web"]).exits(0).says("Nothing to do");
+    confirmed(bench, "stack import my.web --as second").exits(0).says("Nothing to do: the stack my-web");
     assert_eq!(running(), before);
     let file = fs::read_to_string(bench.file("stacks/my-web/compose.yml")).unwrap();
     assert!(["sesame", "USUAL", "logging", "hostname"].iter().all(|word| !file.contains(word)), "{file}");

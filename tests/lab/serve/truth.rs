@@ -8,8 +8,8 @@ use std::process::Command;
 
 use age::secrecy::ExposeSecret;
 
-use super::{HOST_NETWORK, House, ON_HOST, PUSH, service};
-use crate::support::Bench;
+use super::{HOST_NETWORK, House, IDLE, ON_HOST, PUSH, service};
+use crate::support::{Bench, lasting};
 
 const IMAGE: &str = "localhost:1/sh:1";
 
@@ -29,6 +29,61 @@ pub(super) fn truth() {
     inventory(house, "{}", "files: [.env]");
     commit(house, "");
     house.skep("serve now").exits(0).prints("web_app still runs, but its stack has left the inventory");
+}
+
+/// `serve` has no `hosts`, so only the user can switch.
+pub(super) fn imports() {
+    let house = &install("served-import");
+    let on = |script: &str| house.bench.on("n1", script);
+    let writers = || on("docker ps -f volume=rows --format '{{.Names}}' | cut -d. -f1 | xargs");
+    let edit = |name: &str, old: &str, new: &str| {
+        house.write(name, fs::read_to_string(house.bench.file(name)).unwrap().replacen(old, new, 1));
+    };
+    // Unlike `serve now`, a poll does not try again what has failed.
+    let a_poll_finds_it_deployed = || {
+        let other = lasting(90, || {
+            on("systemctl restart skep-serve; sleep 8");
+            Some(house.skep("serve status")).filter(|it| it.code != 0 || !it.stdout.contains(" deployed "))
+        });
+        assert!(other.is_none(), "{other:?}");
+    };
+    on(&format!(
+        "docker run -d --name solo --restart always --network host -v rows:/data -e WORD=one -e API_TOKEN=sesame {IMAGE} '{IDLE}'"
+    ));
+    house.skep("stack import solo").exits(0).says("add stacks/solo/.env to `serve.files`");
+    edit("cluster.yml", "age.key, ", "age.key, files: [stacks/solo/.env]");
+    house.skep("up --yes").exits(0);
+    commit(house, "stacks");
+    house.skep("serve now").exits(0);
+    house.skep("stack switch-back solo --yes").exits(0).never("stays stopped");
+    house.skep("serve now --all --yes").exits(0).prints("waiting for `skep up`: solo_solo");
+    assert_eq!(writers(), "solo\n");
+    house.skep("up --yes").exits(0);
+    a_poll_finds_it_deployed();
+
+    on("docker start solo");
+    edit("stacks/solo/compose.yml", "WORD: one", "WORD: two");
+    commit(house, "");
+    house.skep("serve now").exits(1).prints("solo runs on n1 beside solo_solo");
+    on("docker stop solo");
+    house.skep("stack deploy solo --yes").exits(0);
+    a_poll_finds_it_deployed();
+
+    edit("cluster.yml", "solo: {", "alone: {");
+    commit(house, "");
+    house.skep("serve now").exits(1).prints("write `was: solo`");
+    assert_eq!(writers(), "solo_solo\n");
+    edit("cluster.yml", "alone: {", "alone: {was: solo, ");
+    commit(house, "");
+    house.skep("serve now").exits(0).never("stays stopped");
+    assert_eq!(writers(), "alone_solo\n");
+
+    inventory(house, STACKS, "files: [stacks/solo/.env]");
+    commit(house, "");
+    house.skep("serve now").exits(0);
+    house.skep("status").prints("skep stack switch-back");
+    house.skep("stack switch-back alone --yes").exits(0);
+    assert_eq!(writers(), "solo\n");
 }
 
 fn install(name: &str) -> House {

@@ -12,7 +12,8 @@ use skep_agent::resource::file::sha256;
 use skep_docker::{EditSpec, Service, Spec};
 
 use super::Ledger;
-use crate::compare::usual;
+use crate::compare::{COMMIT, usual};
+use crate::health::ServiceHealth;
 use crate::image::without_digest;
 use crate::plan::{Observed, of_stack};
 use crate::tasks::name;
@@ -23,7 +24,7 @@ use crate::tasks::name;
 pub enum Standing {
     /// Nothing differs.
     AsCommitted,
-    /// It needs files that only `skep up` gives the hosts.
+    /// It needs something that only `skep up` does on the hosts.
     Waiting,
     /// The hosts have a newer version of this part of the inventory than the commit. No service has this standing.
     Ahead,
@@ -104,6 +105,27 @@ impl Ledger {
             let new = of_stack(&swarm.services, stack).map(name).filter(|own| !services.contains_key(*own));
             changed.map(|(own, _)| own.as_str()).chain(new)
         })
+    }
+
+    fn records(&self) -> impl Iterator<Item = (&String, &ServiceRecord)> {
+        self.commit.iter().flat_map(|commit| &commit.compared).flat_map(BTreeMap::values).flatten()
+    }
+
+    /// Whether a service of the last commit has failed, or waits.
+    pub fn has_open_services(&self) -> bool {
+        self.records().any(|(_, record)| matches!(record.standing, Standing::Failed | Standing::Waiting))
+    }
+
+    /// Whether a service has changed since it was compared, or has failed and runs by now, as after its node is back.
+    pub fn may_be_outdated(&self, swarm: &Observed) -> bool {
+        let has_recovered = |service: &Value| {
+            let (label, updated) = (Service(service).spec().labels().get(COMMIT), Service(service).updated());
+            self.commit.as_ref().is_some_and(|commit| label == Some(&commit.id) || updated > commit.at)
+                && ServiceHealth::of(service, swarm).is_well()
+        };
+        let failed = self.records().filter(|(_, record)| record.standing == Standing::Failed);
+        self.changed_since(swarm).next().is_some()
+            || failed.filter_map(|(own, _)| swarm.service(own)).any(has_recovered)
     }
 
     /// The services that are not as the last commit says. Empty during a deployment.
