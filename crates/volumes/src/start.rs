@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use serde_json::Value;
 use skep_docker::{Node, Service, Task};
 use skep_inventory::model::NodeName;
 use skep_stack::converge::{ServiceWatcher, State};
@@ -52,14 +53,17 @@ impl<'a> StartWatch<'a> {
         if !self.watcher.is_for(spec) {
             self.watcher = ServiceWatcher::for_new_tasks(spec.0.clone());
         }
-        let is_there = |node| Node(node).inventory_name() == Some(&self.node.0);
+        let is_there = |task: &Value| {
+            observed.node_of(task).is_some_and(|node| Node(node).inventory_name() == Some(&self.node.0))
+        };
+        let tasks = Vec::from_iter(tasks);
         match self.watcher.look(service, observed, elapsed) {
             State::Failed { cause, .. } => Start::Fails(cause),
             State::Underway(health) => Start::Waits(health.reason),
+            // Between two rejected tasks, a stopped update has none that speaks against it.
+            State::Resumable if !tasks.iter().any(|task| observed.runs(task)) => no_task,
             // A service that has finished has no task left.
-            _ if tasks.peek().is_none() || tasks.filter_map(|task| observed.node_of(task)).any(is_there) => {
-                Start::Runs
-            }
+            _ if tasks.is_empty() || tasks.iter().any(|task| is_there(task)) => Start::Runs,
             _ => Start::Waits("it runs on another node".to_owned()),
         }
     }

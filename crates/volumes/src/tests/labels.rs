@@ -114,3 +114,17 @@ fn a_service_counts_as_back_once_one_task_has_run_for_a_while() {
     runs.tasks = ["a", "b", "c"].map(failed).into();
     assert!(matches!(watch.look(&runs, after(20)), Start::Fails(_)));
 }
+
+#[test]
+fn a_stopped_update_whose_task_was_rejected_does_not_run() {
+    let (node, mut swarm) = ("n2".into(), database().swarm);
+    swarm.services[0]["UpdateStatus"] = json!({"State": "paused"});
+    swarm.tasks[0]["Spec"] = swarm.services[0]["Spec"]["TaskTemplate"].clone();
+    swarm.tasks[0]["Status"] = json!({"State": "rejected", "Err": "bind source path does not exist"});
+    for desired in ["ready", "shutdown"] {
+        swarm.tasks[0]["DesiredState"] = desired.into();
+        let mut watch = StartWatch::new("db", &node);
+        let states = [0, 5, 10, 20].map(|at| watch.look(&swarm, Duration::from_secs(at)));
+        assert!(!states.contains(&Start::Runs), "{desired}: {states:?}");
+    }
+}
