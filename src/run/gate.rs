@@ -17,6 +17,7 @@ use skep_volumes::left_behind::Departure;
 use crate::run::failure::Failure;
 use crate::run::image::{ensure, obtainable};
 use crate::run::options::Common;
+use crate::run::stack::hosts;
 use crate::run::volume::catalog::{self, History};
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{exit, manager};
@@ -60,8 +61,15 @@ impl Workflow<'_> {
                 .retain(|node, _| leaving.get(node) != Some(&Departure::Replacement));
         }
         let first = skep_gate::check(plan, &input);
-        input.unobtainable = Box::pin(obtainable::obstacles(self, manager, &first.verdict().questions)).await;
-        if input.unobtainable.is_empty() { first } else { skep_gate::check(plan, &input) }
+        (input.unobtainable, input.absent) = tokio::join!(
+            Box::pin(obtainable::obstacles(self, manager, &first.verdict().questions)),
+            Box::pin(hosts::absent(self, &first.verdict().paths))
+        );
+        if input.unobtainable.is_empty() && input.absent.is_empty() {
+            first
+        } else {
+            skep_gate::check(plan, &input)
+        }
     }
 
     fn gate_input<'s>(&'s self, swarm: &'s Observed) -> GateInput<'s> {

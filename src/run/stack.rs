@@ -4,7 +4,7 @@ pub(crate) mod containers;
 pub(crate) mod deploy;
 pub(crate) mod exec;
 mod folders;
-mod hosts;
+pub(super) mod hosts;
 pub(crate) mod import;
 mod labels;
 pub(crate) mod logs;

@@ -14,6 +14,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_changed_label_names_the_services_that_stay_down", labels),
         ("a_renamed_service_or_volume_keeps_its_files_and_one_writer", renames),
         ("a_node_that_was_cut_off_has_one_writer_on_each_engine", cut_off),
+        ("a_move_needs_the_paths_that_its_service_binds", binds),
         ("two_deployments_at_once_make_one_writer", at_once),
         ("a_service_keeps_its_disk_and_follows_its_stick", hardware),
     ]
@@ -127,6 +128,29 @@ fn data() {
     deploy(bench, &stack("'/srv/db:/db'", "labels: {skep.anywhere: 'true'}"), "").exits(0);
     skep(bench, "node drain n2").exits(0).prints("moves to n1");
     has_started(bench, "n1", 1);
+}
+
+fn binds() {
+    let (bench, lack) = (&lab("gate-binds"), "web_db cannot start on n1: it binds /srv/app.ini");
+    inventory(bench, ["", ""], &backup(bench, ""));
+    skep(bench, "up").exits(0);
+    bench.on("n2", "touch /srv/app.ini");
+    deploy_on_n2(bench, &stack("'data:/db', '/srv/app.ini:/app.ini:ro'", ""));
+    skep(bench, "volume move web_data n1").exits(6).prints(lack);
+    has_started(bench, "n2", 1);
+
+    // The path goes after the check, so only the wait can keep the old copy.
+    let remove = "until docker volume inspect web_data || ls -d /var/lib/docker/volumes/*web_data*; do sleep 0.1; done; rm /srv/app.ini";
+    bench.on("n1", &format!("touch /srv/app.ini; systemd-run -q sh -c '{remove}'"));
+    bench.on("n1", "docker service update -d --no-resolve-image --update-monitor 5s --env-add A=1 web_db");
+    has_started(bench, "n2", 2);
+    skep(bench, "volume move web_data n1").exits(1).says("bind source path does not exist");
+    bench.on("n2", "docker volume inspect web_data");
+    skep(bench, "status").exits(1).prints("copy or create that path");
+    bench.on("n1", "touch /srv/app.ini");
+    has_started(bench, "n1", 3);
+    skep(bench, "volume move web_data n1").exits(0);
+    assert_eq!(bench.on("n2", "docker volume ls -q"), "");
 }
 
 fn anonymous() {

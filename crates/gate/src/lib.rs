@@ -7,6 +7,7 @@
 
 mod address;
 pub mod anonymous;
+mod binds;
 mod data;
 pub mod deployment;
 mod forecast;
@@ -22,6 +23,7 @@ mod writer;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
+use std::path::PathBuf;
 
 use skep_docker::{Service, Spec};
 use skep_inventory::model::NodeName;
@@ -45,13 +47,14 @@ type Safeguard = fn(&GateInput<'_>, &Forecast, &mut Verdict);
 
 /// Each promise about running services. The first one ties services to nodes, and the others see the forecast with these
 /// ties.
-const SAFEGUARDS: [Safeguard; 7] = [
+const SAFEGUARDS: [Safeguard; 8] = [
     data::judge,
     place::judge,
     image::judge,
     anonymous::judge,
     writer::judge,
     hardware::judge,
+    binds::judge,
     address::judge,
 ];
 
@@ -69,12 +72,18 @@ pub struct GateInput<'a> {
     pub catalog: Option<Catalog>,
     /// Why nodes cannot get the images of [`Verdict::questions`], by node and image.
     pub unobtainable: BTreeMap<(NodeName, String), String>,
+    /// The paths of [`Verdict::paths`] that do not exist.
+    pub absent: Paths,
 }
+
+/// Files and folders, by node.
+pub type Paths = BTreeMap<NodeName, BTreeSet<PathBuf>>;
 
 impl<'a> GateInput<'a> {
     /// The input before any node was asked.
     pub fn new(swarm: &'a Observed, layout: Layout, hosts: &'a BTreeMap<NodeName, Host>) -> Self {
-        Self { swarm, layout, hosts, files: BTreeMap::new(), catalog: None, unobtainable: BTreeMap::new() }
+        let (files, catalog, unobtainable, absent) = Default::default();
+        Self { swarm, layout, hosts, files, catalog, unobtainable, absent }
     }
 }
 
@@ -85,6 +94,8 @@ pub struct Verdict {
     pub needs: Needs,
     /// The images that nodes must have, or be able to get.
     pub questions: Vec<ImageQuestion>,
+    /// What the tasks bind that nodes may get.
+    pub paths: Paths,
     /// Whether it is refused because a task may move to a node without its image.
     pub lacks_image: bool,
     /// The services that are tied to their nodes first.

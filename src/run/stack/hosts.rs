@@ -1,12 +1,14 @@
 //! Checks that the nodes have what a stack needs. Asks only nodes on which its changed services run or publish ports.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
 use serde_json::Value;
 use skep_agent::facts::Support;
 use skep_agent::facts::hardware::DataDisk;
 use skep_agent::resource::{Key, Observed, directory};
 use skep_exec::fleet::HostSession;
+use skep_gate::Paths;
 use skep_gate::deployment::DeploymentFacts;
 use skep_inventory::model::NodeName;
 use skep_stack::hosts::{HostAnswer, Question, questions};
@@ -38,6 +40,27 @@ pub(crate) async fn ask(
     }
 }
 
+/// Those of these paths that do not exist. Ignores nodes that do not answer.
+pub(crate) async fn absent(flow: &Workflow<'_>, paths: &Paths) -> Paths {
+    let ask = async |session: &HostSession| {
+        let survey =
+            session.survey(paths[session.node()].iter().cloned().map(Key::Directory).collect()).await?;
+        Ok(BTreeSet::from_iter(survey.observed.into_iter().filter_map(if_absent)))
+    };
+    let answers = flow.on_nodes(|node| paths.contains_key(node), ask).await;
+    answers
+        .into_iter()
+        .filter_map(|(node, found)| Some((node, found.ok().filter(|it| !it.is_empty())?)))
+        .collect()
+}
+
+fn if_absent<E>(answer: (Key, Result<Observed, E>)) -> Option<PathBuf> {
+    match answer {
+        (Key::Directory(path), Ok(Observed::Directory(directory::Observed::Absent))) => Some(path),
+        _ => None,
+    }
+}
+
 /// Looks for the paths on a node, and tries the volumes.
 async fn look(session: &HostSession, question: Question) -> Option<(HostAnswer, Vec<DataDisk>)> {
     let Question { paths, volumes } = question;
@@ -54,11 +77,7 @@ async fn look(session: &HostSession, question: Question) -> Option<(HostAnswer, 
             trial::faults(&volumes, &String::from_utf8_lossy(&printed))
         }
     };
-    let is_missing = |(key, observed)| match (key, observed) {
-        (Key::Directory(path), Ok(Observed::Directory(directory::Observed::Absent))) => Some(path),
-        _ => None,
-    };
-    let missing = survey.observed.into_iter().filter_map(is_missing).collect();
+    let missing = survey.observed.into_iter().filter_map(if_absent).collect();
     let lacks = |option| {
         matches!(survey.facts.kernel.options.get(option), Some(Support::Missing | Support::ModuleMissing))
     };

@@ -12,8 +12,10 @@ use super::*;
 use crate::deployment::Deployment;
 
 const NAMES: [&str; SAFEGUARDS.len()] =
-    ["data", "place", "image", "anonymous", "writer", "hardware", "address"];
-const MOVES: &str = "data place image anonymous hardware address";
+    ["data", "place", "image", "anonymous", "writer", "hardware", "binds", "address"];
+const MOVES: &str = "data place image anonymous hardware binds address";
+/// The nodes of a specification were checked for its paths when it was deployed.
+const CHANGES: &str = "data place image anonymous hardware address";
 
 /// The safeguards that add something to a plan.
 fn acting(plan: &impl Subject) -> String {
@@ -79,13 +81,13 @@ fn each_command_meets_the_safeguards_that_its_steps_concern() {
         NodeDrain: on_n2([set("drain")]) => MOVES;
         NodeRm | SwarmLeave: on_n2([Leave { node_id: id(), role }]) => MOVES;
         NodePromote | NodeDemote: on_n2([Promote { node_id: id() }]), on_n2([Rejoin { node_id: id(), role, advertise }]) => MOVES;
-        NodeReplace: on_n2([Forget { node_id: id(), manager: false }]) => "data place image anonymous hardware";
+        NodeReplace: on_n2([Forget { node_id: id(), manager: false }]) => "data place image anonymous hardware binds";
         SwarmBackup: on_n2([SaveState { root: root() }]) => MOVES;
         SwarmRestore | SwarmRecover: on_n2([SetAside { root: root() }]), on_n2([revive]) => MOVES;
         Shutdown: on_n2([PauseTasks]) => "data place anonymous";
-        VolumeMove | VolumeRestore | VolumeUse: arrival() => "data place image anonymous hardware";
-        StackDeploy | StackDiff | Serve: renaming(restart.clone()) => NAMES.join(" ");
-        StackRestart | StackRollback | StackSpread: restart, StackChange { spreads: true, ..restart.clone() } => MOVES;
+        VolumeMove | VolumeRestore | VolumeUse: arrival() => "data place image anonymous hardware binds";
+        StackDeploy | StackDiff | Serve: renaming(restart.clone()) => "data place image anonymous writer hardware address";
+        StackRestart | StackRollback | StackSpread: restart, StackChange { spreads: true, ..restart.clone() } => CHANGES;
         StackRm: StackChange::remove("web", &swarm) => "data place anonymous address";
         NodeAdd: plan("n4", [Action::Swarm(Join { role, advertise })]) => "";
         NodeActivate | Start: on_n2([set("active"), ResumeTasks { node_ids: vec![id()] }]) => "";
@@ -95,6 +97,19 @@ fn each_command_meets_the_safeguards_that_its_steps_concern() {
         SwarmUnlock | ImagePush | ImageRm | ImagePrune | Bundle | Status | Audit | Ssh | Outdated
             | StackLs | StackPs | StackLogs | StackExec | VolumeLs | ImageLs: Plan::default() => "";
     }
+}
+
+#[test]
+fn data_do_not_move_to_a_node_that_lacks_a_bound_path() {
+    let home = Home::new();
+    let input = GateInput { absent: [("n3".into(), ["/dev/stick".into()].into())].into(), ..home.input() };
+    let has = |all: &[Finding]| {
+        all.iter().any(|it| it.message.starts_with("app cannot start on n3: it binds /dev/stick"))
+    };
+    assert!(has(&check(&arrival(), &input).refusals));
+    assert!(!has(&check(&arrival(), &home.input()).refusals));
+    let drain = check(&on_n2([set("drain")]), &input);
+    assert!(has(&drain.warnings) && drain.refusals.is_empty());
 }
 
 #[test]
