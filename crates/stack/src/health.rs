@@ -5,11 +5,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use skep_base::words::{count, list};
-use skep_docker::Node;
-use skep_docker::Task;
+use skep_docker::{Node, Spec, Task};
 use skep_plan::cluster::{AVAILABILITY_LABEL, Finding};
 
-use super::placement::eligible;
+use super::pins;
+use super::placement::{Unfit, eligible, unfit};
 use super::plan::{Observed, advice};
 use super::replicas::{NEXT_TRY, Replica, Replicas};
 use super::tasks::cause;
@@ -21,6 +21,9 @@ pub(super) const MONITOR: Duration = Duration::from_secs(5);
 const FORGOTTEN: &str = "a node is back, but the swarm does not try to place its task again";
 /// The part of a reason before the command that gives the task a node.
 const UNTIL: &str = "takes no tasks until ";
+
+/// What an engine says if a task binds a path that its node lacks.
+const NO_PATH: &str = "bind source path does not exist";
 
 /// What a service waits for during that time.
 pub(super) const CHECKING: &str = "checking that it keeps running";
@@ -98,6 +101,9 @@ impl ServiceHealth {
         }
         match (self.condition, &self.stack) {
             _ if self.reason.contains(FORGOTTEN) => format!("run `skep stack restart {}`", self.service),
+            _ if self.reason.contains(NO_PATH) => {
+                "copy or create that path on the node of the task; the swarm tries again by itself".to_owned()
+            }
             (_, None) => format!("`skep stack logs {}` may show why", self.service),
             (Condition::Stopped, Some(stack)) => {
                 format!("deploy {stack} again, or go back: `skep stack rollback {}`", self.service)
@@ -221,7 +227,12 @@ impl Replicas<'_> {
             (Some(idle), _) => format!("; {0} {UNTIL}`skep node activate {0}`", idle.name()),
             // A node that went down with a task is named anyway.
             (None, Some(down)) if self.about_lost_nodes().is_empty() => format!("; {} is down", down.name()),
-            _ => String::new(),
+            (None, Some(_)) => String::new(),
+            // A pin has a finding of its own.
+            (None, None) => match unfit(Spec(&pins::untied(self.service.spec())), &self.observed.nodes) {
+                Some(Unfit::Constraint(text)) => format!("; no node meets `{text}`"),
+                _ => String::new(),
+            },
         }
     }
 

@@ -172,6 +172,18 @@ fn failures_end_the_wait_with_their_first_cause() {
 }
 
 #[test]
+fn a_task_without_a_node_names_the_constraint_that_none_meets() {
+    let mut seen = swarm(1, "", &[task(1, 1, "pending")]);
+    let placement = json!({"Constraints": ["node.labels.skep.node == old"]});
+    seen.services[0]["Spec"]["TaskTemplate"]["Placement"] = placement.clone();
+    seen.tasks[0]["Spec"]["Placement"] = placement;
+    assert_eq!(
+        health(&seen).1,
+        "0/1 running: no suitable node; no node meets `node.labels.skep.node == old`"
+    );
+}
+
+#[test]
 fn a_task_may_wait_for_the_port_of_one_that_stops() {
     let mut pending = task(1, 1, "pending");
     pending["Status"]["Err"] = "no suitable node (host-mode port already in use on 1 node)".into();
