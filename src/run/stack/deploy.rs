@@ -96,6 +96,7 @@ impl<'a> Prepared<'a> {
         let transfers =
             image::transfer::plan(flow, manager, change.verdict().needs.clone(), &logins, &mut shown).await;
         shown.warnings.extend(about_names.filter(|_| !shown.images.is_empty()));
+        shown.warnings.extend(Box::pin(switch::drift(flow, wanted, &change.switch.containers)).await);
         shown.join_findings();
         Ok(Self {
             wanted,

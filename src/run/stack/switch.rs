@@ -14,8 +14,10 @@ use skep_exec::apply::stack::Manager;
 use skep_gate::switch::{Contents, Engines, Input, OldContainer, nodes_to_ask, other_owner};
 use skep_gate::{Checked, StackChange, Subject};
 use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
 use skep_stack::convert::Stack;
 use skep_stack::plan::{Observed, StackPlan, of_stack};
+use skep_stack::replaces;
 use skep_view::report::{Level, finding};
 
 use super::options::Sources;
@@ -46,6 +48,17 @@ pub(super) async fn read<'s>(
     };
     let answers = Box::pin(ask_engines(flow, |node| nodes.contains(node), ask)).await;
     answers.into_iter().filter_map(|(node, answer)| Some((node, answer.ok()?))).collect()
+}
+
+/// The warnings for services that would not run as the containers that stop for them.
+pub(super) async fn drift(flow: &Workflow<'_>, stack: &Stack, old: &[OldContainer]) -> Vec<Finding> {
+    let (engines, _) =
+        super::containers::read(flow, |node| old.iter().any(|it| it.node == *node), None).await;
+    let projects = Vec::from_iter(engines.iter().flat_map(|engine| engine.projects(flow.run.inventory)));
+    let specs = stack.services.iter().map(|service| Spec(&service.spec));
+    let switched =
+        specs.filter(|spec| replaces::of(*spec).any(|own| old.iter().any(|it| it.name == own.name)));
+    switched.filter_map(|spec| projects.iter().find_map(|project| project.drift(spec))).collect()
 }
 
 /// Does a deployment once its old containers have stopped. Returns whether all services run.
@@ -130,9 +143,11 @@ pub(crate) async fn back(common: &Common, name: &str) -> Result<u8, Failure> {
             }
             () if containers.is_empty() => {
                 let message = format!("`{name}` is not a stack that has replaced containers");
-                return Err(
-                    Failure::usage(message).help("`skep stack rollback` undoes the last change of services")
-                );
+                let help = match inventory.stacks.iter().find(|it| it.was.as_deref() == Some(name)) {
+                    Some(renamed) => format!("its new name is {}", renamed.name),
+                    None => "`skep stack rollback` undoes the last change of services".to_owned(),
+                };
+                return Err(Failure::usage(message).help(help));
             }
             // A run that was killed may have taken their restart policies.
             () if stopped.is_empty() => has_services.then(|| "Remove the services?".to_owned()),

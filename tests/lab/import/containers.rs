@@ -102,7 +102,7 @@ pub(super) fn run(release: Option<&str>) {
     confirmed(bench, "stack deploy my-web --detach").exits(1).prints("needs the whole stack");
     bench.skep(&["stack", "deploy", "my-web"]).exits(1).says("nothing was changed");
     assert_eq!((running(), old()), (before, "running unless-stopped\n".to_owned()));
-    confirmed(bench, "up").exits(0).never("sesame").never("anonymous");
+    confirmed(bench, "up").exits(0).never("sesame").never("anonymous").never("differs");
     assert_eq!((inside(), old()), (seen.clone(), "exited no\n".to_owned()));
     bench.skep(&["plan", "--exit-code"]).exits(0);
     bench.skep(&["stack", "import"]).exits(0).never("my.web");

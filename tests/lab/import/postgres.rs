@@ -24,6 +24,7 @@ pub(super) fn run() {
     let before = bench.on("n1", "docker inspect -f '{{.State.Pid}}' shop-db-1 writer");
     bench.init_from("n1");
     confirmed(bench, "up").exits(0);
+    let without_stacks = fs::read_to_string(bench.inventory_path()).unwrap();
     bench.skep(&["stack", "import", "shop"]).exits(0).says("swarm.yml").never("se$ame").never("no effect");
     assert_eq!(bench.on("n1", "docker inspect -f '{{.State.Pid}}' shop-db-1 writer"), before);
     let file = bench.file("stacks/shop/compose.yaml");
@@ -32,7 +33,7 @@ pub(super) fn run() {
 
     let restart =
         gap(bench, OLD, || drop(bench.on("n1", "cd /srv/shop; docker compose stop; docker compose up -d")));
-    let switch = gap(bench, NEW, || drop(confirmed(bench, "up").exits(0)));
+    let switch = gap(bench, NEW, || drop(confirmed(bench, "up").exits(0).never("differs")));
     bench.skep(&["plan", "--exit-code"]).exits(0);
     bench.on("n1", "docker start writer");
     bench.skep(&["status"]).exits(1).prints("writer runs on n1 beside shop_load");
@@ -44,7 +45,10 @@ pub(super) fn run() {
     assert!(switch <= restart + Duration::from_secs(5) || std::env::var_os("SKEP_TIMED").is_none());
 
     fs::write(&file, own.replace("/load shop-db-1", "sh -c 'exit 7'")).unwrap();
-    confirmed(bench, "stack deploy shop").exits(1).says("its old containers run again");
+    confirmed(bench, "stack deploy shop")
+        .exits(1)
+        .prints("in `command`")
+        .says("its old containers run again");
     writes(bench, OLD);
     fs::write(&file, own).unwrap();
 
@@ -60,26 +64,28 @@ pub(super) fn run() {
         writes(bench, OLD);
     }
 
+    // Under another name, the files still mean the same volumes.
+    let import_as = |name| confirmed(bench, &format!("stack import shop --as {name}")).exits(0);
+    let forget = || fs::write(bench.inventory_path(), &without_stacks).unwrap();
+    import_as("other").says("Nothing to do: the stack shop replaces");
+    forget();
+    import_as("other").says("swarm.yml").never("differs").never("would start on");
+
     // Files that do not describe what runs are not copied.
     bench.on("n1", "sed -i s/shop-db-1/db/ /srv/shop/compose.yaml");
-    bench
-        .skep(&["stack", "import", "shop", "--as", "store"])
-        .exits(0)
-        .says("does not copy the project's own files");
-    confirmed(bench, "stack deploy store").exits(0);
+    forget();
+    import_as("store").says("does not copy the project's own files").says("load runs with another `command`");
+    confirmed(bench, "stack deploy store").exits(0).never("differs");
     writes(bench, "store_db store_load");
     bench.on("n1", "systemctl restart docker");
     writes(bench, "store_db store_load");
 
     // A rename is not a switch, and the network with its own name stays.
     let inventory = fs::read_to_string(bench.inventory_path()).unwrap();
-    let lines = inventory
-        .lines()
-        .filter(|line| !line.contains("shop: {"))
-        .map(|line| line.replace("store: {", "mall: {was: store, ") + "\n");
-    fs::write(bench.inventory_path(), String::from_iter(lines)).unwrap();
+    fs::write(bench.inventory_path(), inventory.replace("store: {", "mall: {was: store, ")).unwrap();
     confirmed(bench, "up").exits(0).never("container stopped");
     writes(bench, "mall_db mall_load");
+    confirmed(bench, "stack switch-back store").exits(2).says("its new name is mall");
     bench.on("n1", "docker network rm shop_default");
     confirmed(bench, "stack switch-back mall").exits(6).says("its network shop_default is gone");
     writes(bench, "mall_db mall_load");

@@ -4,11 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
+use skep_base::words::list;
 use skep_docker::{Spec, text};
 use skep_inventory::yaml::{self, Yaml};
+use skep_plan::cluster::Finding;
 use skep_stack::convert::Stack;
 use skep_stack::image::Image;
-use skep_stack::plan::{Images, Observed};
+use skep_stack::plan::{Images, Observed, advice};
+use skep_stack::replaces;
 
 use super::container::Inspected;
 use super::files::looks_private;
@@ -100,7 +103,9 @@ impl Project<'_> {
             let all = whole.of_container(key, &spec);
             let has_image =
                 written.get("image").and_then(word).is_some_and(|it| is_same_image(it, Spec(&spec).image()));
-            let mounts = mounts_of(&spec).filter(|mount| !has_mount(written, mount));
+            // Under another name, the files mean other volumes.
+            let is_renamed = |mount: &Value| stack != self.name && mount["Type"] == "volume";
+            let mounts = mounts_of(&spec).filter(|mount| is_renamed(mount) || !has_mount(written, mount));
             let mounts = mounts.map(|mount| added.mount(key, &plain(mount)));
             let deploy = ["replicas", "endpoint_mode", "placement", "restart_policy", "labels"];
             let settings = [
@@ -167,6 +172,22 @@ impl Project<'_> {
             Some(format!("{key} runs with another `{what}` than they say"))
         })
     }
+
+    /// The warning if a service would not run as the container that it replaces. The gate compares images and files.
+    pub fn drift(&self, service: Spec<'_>) -> Option<Finding> {
+        let (key, first) =
+            self.each().find(|(_, it)| replaces::of(service).any(|old| old.name == it.name()))?;
+        let runs = self.specification(service.labels().stack()?, key, &Images::new());
+        let pairs = settings(service.0, first).into_iter().zip(settings(&runs, first));
+        let keys =
+            Vec::from_iter(pairs.filter(|(one, other)| one != other).map(|((key, _), _)| format!("`{key}`")));
+        (!keys.is_empty()).then(|| {
+            advice(
+                format!("{} differs from the container {} in {}", service.name(), first.name(), list(&keys)),
+                "if the container has changed since the import, make that change in the stack's files too",
+            )
+        })
+    }
 }
 
 fn word(node: &Yaml) -> Option<&str> {
@@ -218,8 +239,24 @@ fn has_mount(service: &Yaml, mount: &Value) -> bool {
     is_config(service, &target) || service.get("volumes").into_iter().flat_map(Yaml::items).any(is_it)
 }
 
-/// What decides which program runs on which files, with the defaults of the image.
-fn effect(spec: &Value, container: Inspected<'_>, written: &Yaml) -> [(&'static str, Value); 8] {
+/// What decides which program runs on which files.
+fn effect(spec: &Value, container: Inspected<'_>, written: &Yaml) -> Vec<(&'static str, Value)> {
+    let is_added = |mount: &&Value| {
+        is_config(written, &path(&mount["Target"]))
+            || container.device_paths().any(|device| mount["Source"] == device)
+    };
+    let mounts = mounts_of(spec).filter(|mount| !is_added(mount)).map(|mount| {
+        let [source, target] = ["Source", "Target"].map(|key| text(&mount[key]).trim_end_matches('/'));
+        (target, source, mount["ReadOnly"] == true)
+    });
+    let image = Image::read(Spec(spec).image());
+    let image = [("image", json!([image.familiar(), image.digest]))];
+    let rest = [("volumes", json!(BTreeSet::from_iter(mounts))), ("replicas", Spec(spec).replicas().into())];
+    [&image[..], &settings(spec, container), &rest].concat()
+}
+
+/// How the program is started and reached, with the defaults of the image.
+fn settings(spec: &Value, container: Inspected<'_>) -> [(&'static str, Value); 5] {
     let (own, usual) = (&spec["TaskTemplate"]["ContainerSpec"], &container.image["Config"]);
     let or = |key: &str, of_image: &str| {
         Some(text(&own[key])).filter(|it| !it.is_empty()).unwrap_or(text(&usual[of_image]))
@@ -232,24 +269,12 @@ fn effect(spec: &Value, container: Inspected<'_>, written: &Yaml) -> [(&'static 
         [.., entrypoint, command] => [entrypoint, command],
     };
     let variables = words(&usual["Env"]).chain(words(&own["Env"])).filter_map(|one| one.split_once('='));
-    let is_added = |mount: &&Value| {
-        is_config(written, &path(&mount["Target"]))
-            || container.device_paths().any(|device| mount["Source"] == device)
-    };
-    let mounts = mounts_of(spec).filter(|mount| !is_added(mount)).map(|mount| {
-        let [source, target] = ["Source", "Target"].map(|key| text(&mount[key]).trim_end_matches('/'));
-        (target, source, mount["ReadOnly"] == true)
-    });
     let ports = Spec(spec).ports().map(|port| (port.to_string(), port.on_host));
-    let image = Image::read(Spec(spec).image());
     [
-        ("image", json!([image.familiar(), image.digest])),
         ("command", command.concat().into()),
         ("environment", json!(BTreeMap::from_iter(variables))),
         ("user", or("User", "User").into()),
         ("working_dir", or("Dir", "WorkingDir").into()),
-        ("volumes", json!(BTreeSet::from_iter(mounts))),
         ("ports", json!(BTreeSet::from_iter(ports))),
-        ("replicas", Spec(spec).replicas().into()),
     ]
 }

@@ -104,6 +104,36 @@ fn a_file_from_containers_has_only_what_the_user_has_chosen() {
 }
 
 #[test]
+fn a_container_that_has_changed_since_the_import_is_named() {
+    let (_, stack) = read(&with_project(&engine(), |project| project.import("home", &Images::new())));
+    let drift = |engine: &Engine| {
+        with_project(engine, |project| {
+            Vec::from_iter(
+                stack.services.iter().filter_map(|it| Some(project.drift(Spec(&it.spec))?.message)),
+            )
+        })
+    };
+    assert_eq!(drift(&engine()), [""; 0]);
+    let mut changed = engine();
+    let text = serde_json::to_string(&changed.containers).unwrap().replace("sesame", "barley");
+    changed.containers = serde_json::from_str(&text).unwrap();
+    assert_eq!(drift(&changed), ["home_db differs from the container home-db-1 in `environment`"]);
+}
+
+#[test]
+fn own_files_keep_their_volumes_under_another_name() {
+    let added = with_project(&engine(), |project| {
+        let (own, origin) =
+            (load::Project::of_text(OWN, Default::default()), project.origin().unwrap().unwrap());
+        file(
+            &project.with_own_files(("other", &Images::new()), &origin, [].into(), &own.root).unwrap(),
+            SWARM_FILE,
+        )
+    });
+    assert!(added.contains("home_data:/data"), "{added}");
+}
+
+#[test]
 fn own_files_get_one_more_and_must_describe_what_runs() {
     let import = |text: &str| {
         with_project(&engine(), |project| {
