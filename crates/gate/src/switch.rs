@@ -7,7 +7,7 @@ use std::path::Path;
 use serde_json::Value;
 use skep_agent::backup::folders::folder_name;
 use skep_base::words::typed_word;
-use skep_docker::{Container, ContainerMount, Network, Service, Spec, StoredImage};
+use skep_docker::{Container, ContainerMount, Network, Node, Service, Spec, StoredImage};
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_stack::compare::Change;
@@ -128,18 +128,34 @@ impl Input<'_> {
                 } else if container.is_alive() {
                     let message =
                         format!("{service} replaces {} on {node}, so it must start there", container.name());
-                    let help = match allowed.iter().eq([node]) {
-                        true => format!("`skep status` shows why {node} takes no tasks"),
-                        false => format!(
-                            "write `node.labels.skep.node == {node}` into its `placement.constraints`"
-                        ),
-                    };
-                    shown.problems.push(advice(message, help));
+                    shown.problems.push(advice(message, self.way_to(spec, node, container)));
                 }
             }
             shown.problems.extend(self.unnamed_writer(spec, node).filter(|_| allowed.contains(node)));
         }
         found
+    }
+
+    /// What lets a service start on the node of its container, and only there.
+    fn way_to(&self, spec: Spec<'_>, node: &NodeName, container: Container<'_>) -> String {
+        let member = self.swarm.nodes.iter().find(|member| Node(member).name() == node.0);
+        let is_elsewhere = |volume: &String| {
+            let is_home = |member| pins::place(member, volume).is_some();
+            !member.is_some_and(is_home) && self.swarm.nodes.iter().any(is_home)
+        };
+        match pins::of(spec.0).into_iter().find(is_elsewhere) {
+            Some(volume) => format!(
+                "another node has the real copy of {volume}. To keep that one, stop {} and take the label `{}` out of the file; \
+                 to keep the container's copy, run `skep volume use {} {node}`",
+                container.name(),
+                replaces::LABEL,
+                typed_word(&volume)
+            ),
+            None if names(eligible(spec.0, &self.swarm.nodes)).iter().eq([node]) => {
+                format!("`skep status` shows why {node} takes no tasks")
+            }
+            None => format!("write `node.labels.skep.node == {node}` into its `placement.constraints`"),
+        }
     }
 
     /// Somebody has started an old container again.
@@ -261,15 +277,18 @@ impl Input<'_> {
             all().any(|it| it.name() == name && (["", it.id()].contains(&id) || name == "bridge"))
         };
         let (network, _) = container.networks().find(|(name, id)| !is_there(name, id))?;
-        let help = format!(
-            "to go back anyway, run `skep stack rm {}`, and then create the containers again, as with `docker compose up -d \
-             --force-recreate`",
-            typed_word(&self.stack.name)
-        );
         Some(advice(
             format!("{} cannot start, because its network {network} is gone from {node}", container.name()),
-            help,
+            self.back_by_hand(node),
         ))
+    }
+
+    fn back_by_hand(&self, node: &NodeName) -> String {
+        format!(
+            "to go back anyway, run `skep stack rm {0}`, take {0} out of `stacks`, and create the containers again on {node}, as \
+             with `docker compose up -d --force-recreate`; another node would start them without their data",
+            typed_word(&self.stack.name)
+        )
     }
 
     /// The container with this name, if its node is the only one that may have the newest files.
@@ -298,7 +317,7 @@ impl Input<'_> {
             ));
         }
         let found = self.containers(node).find(|one| one.name() == name);
-        let help = "it was removed, or the service has moved; keep the stack, or run `skep stack rm STACK`, and then create the containers again";
+        let help = format!("it was removed, or the service has moved; {}", self.back_by_hand(node));
         found.map(|one| (node, one)).ok_or_else(|| advice(format!("{node} has no container {name}"), help))
     }
 

@@ -107,6 +107,18 @@ fn containers_stop_and_start_in_the_order_of_their_services() {
 }
 
 #[test]
+fn a_container_away_from_the_real_copy_leads_to_a_choice_between_the_copies() {
+    let mut shop = Shop::new();
+    shop.swarm.nodes[0]["Spec"]["Labels"]["skep.volume.shop_data"] = "here".into();
+    let mut stack = shop.stack();
+    stack.services.iter_mut().for_each(|it| _ = pins::add(&mut it.spec, &["shop_data".to_owned()]));
+    let mut shown = StackPlan::default();
+    let input = Input { stack: &stack, swarm: &shop.swarm, engines: &shop.engines };
+    input.take_over(Spec(&stack.services[1].spec), &mut shown);
+    assert!(shown.problems[0].help().ends_with("`skep volume use shop_data n2`"), "{:?}", shown.problems);
+}
+
+#[test]
 fn no_service_starts_beside_a_container_or_away_from_its_files() {
     let cases: [Case; 9] = [
         (Shop::deploy, "error: db runs on n2 beside shop_db"),
