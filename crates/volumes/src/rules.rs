@@ -32,10 +32,24 @@ pub fn warnings(specs: &[Value], swarm: &Observed, inventory: &Inventory) -> Vec
                 .iter()
                 .copied()
                 .find(|own| own.ends_with(&format!("_{name}")))
-                .or(suggestion(name, &free))?;
+                .or(suggestion(name, &free).filter(|own| is_close(name, own)))?;
             let message = format!("`{name}` under `backup.volumes` names nothing that a service uses");
             Some(Finding::warning(message).remedy(format!("did you mean `{meant}`?")))
         }
     };
     rules().filter_map(warning).collect()
+}
+
+/// Folders such as /srv make any two paths alike, so only the rest counts.
+fn is_close(one: &str, other: &str) -> bool {
+    match (one.split_once('/'), other.split_once('/')) {
+        (Some((first, one)), Some((same, other))) if first == same => is_close(one, other),
+        _ => suggestion(one, &[other]).is_some(),
+    }
+}
+
+#[test]
+fn a_shared_folder_does_not_make_two_paths_close() {
+    assert!(is_close("/srv/fotos", "/srv/photos") && is_close("/svr/photos", "/srv/photos"));
+    assert!(!is_close("/srv/solo", "/srv/blog/w.sh"));
 }
