@@ -24,7 +24,7 @@ pub(crate) fn swarm(release: Option<&str>) -> Bench {
     for node in ["n1", "n2"] {
         bench.on(
             node,
-            "mkdir /srv/flags; cd /; p='bin/sh bin/sleep bin/cat'
+            "mkdir /srv/flags /srv/same; cd /; p='bin/sh bin/sleep bin/cat'
             tar -ch $p $(ldd $p | grep -o '/lib[^ ]*' | sort -u) 2>/dev/null |
             docker import -c 'ENV PATH=/bin' -c 'ENTRYPOINT [\"sh\", \"-c\"]' - localhost:1/sh:1",
         );
@@ -170,14 +170,14 @@ fn same_tasks(bench: &Bench) {
         );
         deploy(bench, "same", &service("a", IDLE, &format!("labels: [v={label}]"), &rest), &[]).exits(0)
     };
-    let first = "}, volumes: ['/srv/flags/:/f']";
+    let first = "}, volumes: ['/srv/same/:/f']";
     let is_old = bench.on("n1", "docker version -f '{{.Server.Version}}'").as_str() < "27";
     assert_eq!(version(1, first).stdout.contains("`oom_score_adj` needs engine 27"), is_old);
     version(1, first).prints("matches its files");
     bench.on("n1", "docker service update -q --no-resolve-image --env-add A=1 same_a");
     let tasks = || bench.on("n1", "docker service ps -q same_a");
     let before = tasks();
-    version(2, "A: 1}, volumes: ['/srv/flags:/f']").prints("its tasks keep running");
+    version(2, "A: 1}, volumes: ['/srv/same:/f']").prints("its tasks keep running");
     bench.skep(&["stack", "exec", "same_a", "sh", "-c", "echo $T"]).exits(0).prints("{{ x }}");
     assert_eq!(tasks(), before);
 }
