@@ -92,6 +92,8 @@ fn killed_before_the_last_password(bench: &Bench) {
     let before = shadow(bench, "n1", "root");
     bench.on("n1", "mv /usr/sbin/chpasswd /usr/sbin/chpasswd.real; printf '#!/bin/sh\nsleep 3; exit 1\n' > /usr/sbin/chpasswd; chmod 755 /usr/sbin/chpasswd");
     killed_at(bench, "n1", "checking the password");
+    // A program that was on its way to the host must not find the real chpasswd.
+    bench.succeeds_on("n1", "! pgrep -f '[r]oot@notty|[p]erl -'");
     bench.on("n1", "mv /usr/sbin/chpasswd.real /usr/sbin/chpasswd; test -s /root/.ssh/authorized_keys");
     assert_eq!(shadow(bench, "n1", "root"), before);
     bench.skep(&["plan", "--limit", "n1", "--accept-new-host-keys"]).prints("replace the password of root");
