@@ -14,6 +14,8 @@ use skep_stack::plan::advice;
 use super::forecast::{Forecast, runs_on};
 use super::{GateInput, Verdict};
 
+pub(super) const CONNECT: &str = "connect its disk or device first; `skep status` shows more";
+
 pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Verdict) {
     verdict
         .refusals
@@ -23,19 +25,20 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
             one.next.iter().flat_map(|next| Spec(next).mounts()).filter_map(|mount| mount.path_of_node())
         {
             for node in one.starts_on.difference(&one.runs_on) {
-                let is_unplugged = hardware(input, node)
-                    .is_some_and(|it| it.missing.iter().any(|own| Path::new(path).starts_with(own)));
-                if is_unplugged || disk_with(input, node, path).and_then(|disk| of_disk(node, disk)).is_some()
-                {
+                if is_unplugged(input, node, path) {
                     let message =
                         format!("{} may move to {node}, where {path} is not available", one.service);
-                    verdict
-                        .warnings
-                        .push(advice(message, "connect its disk or device first; `skep status` shows more"));
+                    verdict.warnings.push(advice(message, CONNECT));
                 }
             }
         }
     }
+}
+
+/// Whether a path is on a disk or device that the node should have, and lacks now.
+pub(super) fn is_unplugged(input: &GateInput<'_>, node: &NodeName, path: &str) -> bool {
+    hardware(input, node).is_some_and(|it| it.missing.iter().any(|own| Path::new(path).starts_with(own)))
+        || disk_with(input, node, path).and_then(|disk| of_disk(node, disk)).is_some()
 }
 
 fn hardware<'i>(input: &GateInput<'i>, node: &NodeName) -> Option<&'i Hardware> {

@@ -101,15 +101,22 @@ fn each_command_meets_the_safeguards_that_its_steps_concern() {
 
 #[test]
 fn data_do_not_move_to_a_node_that_lacks_a_bound_path() {
-    let home = Home::new();
-    let input = GateInput { absent: [("n3".into(), ["/dev/stick".into()].into())].into(), ..home.input() };
-    let has = |all: &[Finding]| {
-        all.iter().any(|it| it.message.starts_with("app cannot start on n3: it binds /dev/stick"))
+    let mut home = Home::new();
+    home.swarm.services[1]["Spec"]["TaskTemplate"]["ContainerSpec"]["Mounts"] = json!(
+        ["/dev/stick", "/mnt/disk/films", "/srv/app.ini"]
+            .map(|path| json!({"Type": "bind", "Source": path, "ReadOnly": true}))
+    );
+    let absent = ["/dev/stick", "/mnt/disk/films", "/srv/app.ini"].map(PathBuf::from).into();
+    let input = GateInput { absent: [("n3".into(), absent)].into(), ..home.input() };
+    let advised = |all: &[Finding]| {
+        let own = all.iter().filter(|it| it.message.starts_with("app cannot start on n3"));
+        Vec::from_iter(own.map(|it| it.help().split(' ').next().unwrap().to_owned()))
     };
-    assert!(has(&check(&arrival(), &input).refusals));
-    assert!(!has(&check(&arrival(), &home.input()).refusals));
+    assert_eq!(advised(&check(&arrival(), &input).refusals), ["connect", "connect", "copy"]);
+    assert_eq!(advised(&check(&arrival(), &home.input()).refusals), [""; 0]);
+    // Another safeguard has warned of the stick.
     let drain = check(&on_n2([set("drain")]), &input);
-    assert!(has(&drain.warnings) && drain.refusals.is_empty());
+    assert_eq!((advised(&drain.warnings), drain.refusals.len()), (vec!["connect".into(), "copy".into()], 0));
 }
 
 #[test]
