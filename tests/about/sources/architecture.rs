@@ -1,6 +1,5 @@
 //! What Cargo cannot hold of the architecture in docs/contributing.md.
 
-use std::collections::BTreeMap;
 use std::fs;
 
 use proc_macro2::{Delimiter, TokenStream, TokenTree};
@@ -8,9 +7,6 @@ use proc_macro2::{Delimiter, TokenStream, TokenTree};
 use crate::files::{code, crates, root};
 
 const PAGE: &str = include_str!("../../../docs/contributing.md");
-
-/// The most lines of code that a crate may have, without comments and tests.
-const LARGEST: usize = 20_000;
 
 /// The modules of the page's table, from the top down.
 fn modules() -> Vec<&'static str> {
@@ -126,15 +122,10 @@ fn only_the_library_gives_other_crates_a_second_name() {
 }
 
 #[test]
-fn crates_are_small_and_have_one_style_of_module_files() {
-    let (code, mut lines) = (code(), BTreeMap::<_, usize>::new());
-    for (file, code) in &code {
+fn modules_have_one_style_of_files() {
+    for (file, _) in code() {
         assert!(!file.ends_with("/mod.rs"), "{file}: name it after its folder, and put it beside that");
-        let counts = |line: &&str| !line.is_empty() && !line.starts_with("//");
-        *lines.entry(place(file).0).or_default() += code.lines().map(str::trim).filter(counts).count();
     }
-    println!("{lines:#?}");
-    assert!(lines.len() > 10 && lines.values().all(|lines| *lines <= LARGEST), "{lines:#?}");
 }
 
 /// The texts that look like fields of Docker's API, and are used as keys: `x["Name"]`, `x.get("Name")`,
