@@ -34,6 +34,7 @@ pub(crate) mod plugins;
 pub(crate) mod power;
 pub(crate) mod probes;
 mod read_hosts;
+pub(crate) mod removal;
 pub(crate) mod running_hosts;
 pub(crate) mod serve_setup;
 mod settle;

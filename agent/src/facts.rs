@@ -3,7 +3,6 @@
 pub mod clock;
 pub mod engine;
 pub mod floating;
-mod gzip;
 pub mod hardware;
 pub mod inspection;
 pub mod kernel;

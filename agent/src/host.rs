@@ -13,6 +13,7 @@ pub mod engine_data;
 mod fault;
 mod files;
 pub(crate) mod folder;
+pub(crate) mod gzip;
 pub(crate) mod http;
 pub(crate) mod lines;
 pub mod mounts;

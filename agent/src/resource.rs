@@ -25,6 +25,7 @@ pub mod dropin;
 mod effect;
 pub mod exports;
 pub mod file;
+pub mod footprint;
 pub mod hold;
 pub mod hook;
 pub mod iptables;
@@ -341,4 +342,6 @@ kinds! {
     Devices = devices,
     /// The addresses in the files of a member.
     SwarmAddresses = swarm_addresses,
+    /// What else skep has left on a host.
+    Footprint = footprint,
 }

@@ -14,8 +14,8 @@ use skep_plan::cluster::quorum::one_more;
 use crate::run::failure::Failure;
 use crate::run::inputs::{WholeInventory, choices, load_without_files};
 use crate::run::inventory_change::InventoryChange;
-use crate::run::members::Remains;
 use crate::run::options::{Changing, Common};
+use crate::run::removal::{self, Remains};
 use crate::run::{candidates, exit, members, up};
 
 #[derive(Debug, Subcommand)]
@@ -42,12 +42,12 @@ pub(super) enum NodeCommand {
     Hardware,
     /// Let nodes leave the swarm, then remove them from the inventory
     #[command(
-        after_help = "Examples:\n  skep node rm n4           Docker and its data stay on the host\n  skep node rm n4 --purge   also undo what skep did there, as far as this computer's journals know"
+        after_help = "Examples:\n  skep node rm n4           Docker and its data stay on the host\n  skep node rm n4 --purge   also take skep off the host; volumes stay\n  skep node rm n1 n2 n3 --purge   all nodes: this ends the swarm"
     )]
     Rm {
         #[command(flatten)]
         nodes: NodeArgs,
-        /// Also undo everything that skep did on these hosts
+        /// Also remove skep's files and the packages that it has added, such as Docker
         #[arg(long)]
         purge: bool,
     },
@@ -95,7 +95,7 @@ pub(super) async fn run(common: &Common, command: NodeCommand) -> Result<u8, Fai
         NodeCommand::Hardware => hardware::run(common).await,
         NodeCommand::Ls => super::status::run(common, &Default::default()).await,
         NodeCommand::Rm { nodes: NodeArgs { nodes }, purge } => {
-            members::remove(common, &nodes, if purge { Remains::Foreign } else { Remains::All }).await
+            removal::remove(common, &nodes, if purge { Remains::Foreign } else { Remains::All }).await
         }
         NodeCommand::Replace { node, host, no_restore } => {
             replace(common, node, host, &Changing { no_restore, ..Changing::default() }).await

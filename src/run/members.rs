@@ -1,77 +1,16 @@
-//! `skep node rm`, `drain` and `activate`, `skep swarm leave`, and a check of `skep node replace`.
+//! `skep node drain` and `activate`, `skep swarm leave`, and a check of `skep node replace`.
 
 use std::time::Duration;
 
-use skep_base::words::count;
 use skep_event::Command;
-use skep_inventory::edit::remove_node;
 use skep_inventory::model::{Inventory, NodeName};
-use skep_plan::cluster::{View, join};
 use skep_plan::plan::swarm::removal::{LabelsAfter, availability, with_labels};
-use skep_plan::plan::{Plan, backup, firewall, floating};
 
 use crate::run::failure::Failure;
 use crate::run::gate::one_plan;
 use crate::run::inputs::load;
-use crate::run::inventory_change::{InventoryChange, push_advice};
 use crate::run::options::Common;
-use crate::run::undo::purge;
-use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{Run, exit, serve_setup};
-
-/// What stays on a host that leaves the inventory.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Remains {
-    /// Everything.
-    All,
-    /// Only what skep has not put there.
-    Foreign,
-}
-
-/// Lets nodes leave the swarm, then removes them from the inventory.
-pub(crate) async fn remove(common: &Common, nodes: &[NodeName], remains: Remains) -> Result<u8, Failure> {
-    let inventory = load(common)?;
-    let edit = InventoryChange::prepare(common, |path, text| {
-        nodes.iter().try_fold(text.to_owned(), |text, name| remove_node(path, &text, &name.0))
-    })?;
-    let mut flow = Workflow::begin(common, &inventory, Command::NodeRm, nodes).await?;
-    let serve = serve_setup::removal(&flow, &edit.inventory, nodes).await;
-    let whole = |view: &View<'_>| {
-        let mut plan = with_labels(view, nodes, LabelsAfter::Forgotten);
-        if plan.refusals.is_empty() {
-            plan.phases.extend(
-                Plan::new(vec![floating::after_removal(view, nodes), firewall::after_removal(view, nodes)])
-                    .phases,
-            );
-            plan.phases.extend(backup::removal(view, nodes).phases);
-            plan.phases.extend(serve.phases);
-            plan.warnings.extend(serve.warnings);
-        }
-        plan
-    };
-    let is_done = flow.make(DO_THIS, whole).await;
-    if is_done {
-        flow.run.remember(&flow.observation, &edit.inventory, edit.file_state().as_ref()).await;
-    }
-    let code = flow.end().await;
-    if !is_done {
-        return Ok(code);
-    }
-    let left = match remains {
-        Remains::All => "Docker and its data stay on the host".to_owned(),
-        Remains::Foreign => {
-            let (runs, code) = purge(common, nodes).await?;
-            if code != exit::OK {
-                return Ok(code);
-            }
-            format!("undid {} there; data in Docker's volumes stay on the host", count(runs, "run"))
-        }
-    };
-    edit.write()?;
-    common.printer().note(&format!("removed {} from {}; {left}", join(nodes), common.inventory.display()));
-    push_advice(&edit.inventory).iter().for_each(|advice| common.printer().note(advice));
-    Ok(code)
-}
+use crate::run::{Run, exit};
 
 /// Fails if the only node of an inventory still has its swarm, and is to be replaced by the machine at `new`. No other
 /// node can report that, and the new machine would make a second swarm.

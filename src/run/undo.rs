@@ -1,11 +1,9 @@
 //! `skep undo`: puts back what a past run changed.
 
-use std::collections::BTreeSet;
-
 use skep_engine::Engine;
 use skep_event::Event;
 use skep_exec::apply::{Record, find, former_names, list, state_dir};
-use skep_inventory::model::{Inventory, NodeName};
+use skep_inventory::model::Inventory;
 use skep_plan::cluster::{Finding, Holdings};
 use skep_plan::plan::undo::{self, PastRun};
 
@@ -48,35 +46,6 @@ async fn carry_out(flow: &mut Workflow<'_>, past_run: &PastRun, plan_only: bool)
         flow.verify(|flow| left(flow, past_run)).await;
     }
     Ok(())
-}
-
-/// Undoes on these nodes what all past runs for this inventory did there, the newest first. Returns how many runs that
-/// were, and the exit code of the first undo that was not complete.
-pub(crate) async fn purge(common: &Common, nodes: &[NodeName]) -> Result<(usize, u8), Failure> {
-    let inventory = load(common)?;
-    let common = &Common { limit: nodes.to_vec(), yes: true, ..common.clone() };
-    let names = former_names(&state_dir(), &inventory.name);
-    let mut undone = BTreeSet::new();
-    let mut count = 0;
-    for id in list(&state_dir())? {
-        let record = read(&id)?;
-        let Some(Event::Started { cluster, undoes, .. }) = record.started() else { continue };
-        // An undo and the run that it undid leave nothing.
-        undone.extend(undoes.clone());
-        if !names.contains(cluster) || undoes.is_some() || undone.contains(&id) || record.alive {
-            continue;
-        }
-        if !record.past_run().has_changed_host(nodes) {
-            continue;
-        }
-        common.printer().note(&format!("undoing the run {id}"));
-        let code = undo(common, &id, false).await?;
-        if code != exit::OK {
-            return Ok((count, code));
-        }
-        count += 1;
-    }
-    Ok((count, exit::OK))
 }
 
 /// Reads the journal of a run.

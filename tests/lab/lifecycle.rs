@@ -180,6 +180,7 @@ fn purged() {
     let before = bench.on("n2", packages);
     bench.skep(&["up", "--yes"]).exits(0);
     assert_ne!(bench.on("n2", packages), before);
+    bench.on("n2", "rm /var/log/apt/history.log");
     bench.skep(&["node", "rm", "n2", "--purge", "--yes"]).exits(0).says("removed n2");
     assert_eq!(bench.on("n2", packages), before);
     assert_eq!(bench.members("n1"), ["n1 Ready Leader"]);

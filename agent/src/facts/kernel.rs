@@ -7,10 +7,9 @@ use memchr::{memchr, memchr_iter, memrchr};
 use serde::{Deserialize, Serialize};
 
 use super::kernel_options::{CONTROLLERS, FILESYSTEMS, TRACES, makes, module_of};
-use crate::facts::gzip;
 use crate::facts::read::{those, value};
 use crate::host::lines::{lines, to_text};
-use crate::host::{Host, Support, cgroups, text};
+use crate::host::{Host, Support, cgroups, gzip, text};
 
 /// The kernel and what it can do.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -15,6 +15,7 @@ pub(super) mod fetching;
 mod lock;
 mod names;
 mod needs;
+pub(super) mod own;
 mod proxy;
 pub mod reach;
 pub mod version;
@@ -202,11 +203,13 @@ impl Kind for Packages {
         }
         let after = Status::read(host)?;
         verify(change, &after)?;
+        let receipt = Receipt::of(change, &before, &after);
+        own::note(change, &receipt, host)?;
         hold_again(&before, &after, host)?;
         if let Some(unit) = &change.service {
             run_again(unit, host, progress)?;
         }
-        Ok(Receipt::of(change, &before, &after))
+        Ok(receipt)
     }
 
     fn undo(receipt: &Receipt) -> Option<Change> {

@@ -233,7 +233,7 @@ pub fn armored(key: Vec<u8>) -> String {
 }
 
 /// The file of the repository's source.
-fn source_file(name: &str) -> String {
+pub(super) fn source_file(name: &str) -> String {
     format!("{SOURCES}/{name}.sources")
 }
 

@@ -134,8 +134,16 @@ impl Forecast {
         (self.losses().map(|it| &*it.service).collect(), nodes.collect())
     }
 
-    /// The nodes whose volumes are out of use afterwards.
+    /// Whether the last member leaves.
+    pub(super) fn ends_swarm(&self) -> bool {
+        self.members.is_empty() && self.stops.iter().any(|stop| stop.cause == Cause::Node(Absence::ForGood))
+    }
+
+    /// The nodes whose volumes are out of use afterwards, while the swarm goes on.
     pub fn departures(&self) -> BTreeMap<NodeName, Departure> {
+        if self.ends_swarm() {
+            return BTreeMap::new();
+        }
         let departure = |stop: &Stop| match stop.cause {
             Cause::Node(Absence::UntilActivated) => Some(Departure::Drain),
             Cause::Node(Absence::UntilStart) => Some(Departure::Shutdown),

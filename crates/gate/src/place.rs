@@ -22,6 +22,7 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
                 }
                 None => ("is removed".to_owned(), FOR_GOOD.to_owned()),
             },
+            Some(_) if forecast.ends_swarm() => ("ends with the swarm".to_owned(), FOR_GOOD.to_owned()),
             Some(next) if Spec(next).is_off() => ("stops: it has 0 replicas".to_owned(), FOR_GOOD.to_owned()),
             Some(next) if one.ends_on.is_empty() => stays_down(input, forecast, one, Spec(next), verdict),
             Some(next) => {

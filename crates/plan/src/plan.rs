@@ -22,6 +22,7 @@ mod make;
 pub mod next_engine;
 mod own_units;
 pub mod placed;
+pub mod purge;
 mod reboot;
 pub mod serve;
 pub mod shares;

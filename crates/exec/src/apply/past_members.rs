@@ -46,7 +46,9 @@ fn follow(members: &mut BTreeSet<NodeName>, run: &PastRun) {
     for step in &run.list {
         let PastAction::Swarm(action, _) = &step.what else { continue };
         match action {
-            SwarmAction::Leave { .. } | SwarmAction::Dissolve { .. } => drop(members.remove(&step.node)),
+            SwarmAction::Leave { .. } | SwarmAction::Dissolve { .. } | SwarmAction::End { .. } => {
+                members.remove(&step.node);
+            }
             SwarmAction::Remove { name, .. } => drop(members.remove(&NodeName(name.clone()))),
             SwarmAction::Release { .. } => members.clear(),
             // These concern an old record or an old swarm. Only members do any other step.

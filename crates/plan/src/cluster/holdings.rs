@@ -19,6 +19,11 @@ impl Holdings {
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
+
+    /// Whether it has more of any kind.
+    pub fn exceeds(&self, other: Self) -> bool {
+        self.services > other.services || self.secrets > other.secrets || self.configs > other.configs
+    }
 }
 
 impl std::fmt::Display for Holdings {

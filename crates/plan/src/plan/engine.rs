@@ -19,6 +19,9 @@ use crate::rules::distribution::{self, DOCKER, DOCKER_ENGINE, VERSIONED};
 /// The systemd unit of the engine.
 pub(super) const UNIT: &str = "docker.service";
 
+/// A host has this file while skep holds the engine's packages.
+pub(super) const NOT_UNATTENDED: &str = "/etc/apt/apt.conf.d/51skep-engine";
+
 /// The resources that a host's engine needs.
 #[derive(Debug, Default)]
 pub(super) struct Part {
@@ -318,7 +321,7 @@ fn not_unattended(held: bool, texts: &Texts<'_>) -> Resource {
     } else {
         String::new()
     };
-    system_file("/etc/apt/apt.conf.d/51skep-engine", text)
+    system_file(NOT_UNATTENDED, text)
 }
 
 fn apt_proxy(proxy: &Proxy, texts: &Texts<'_>) -> Resource {

@@ -108,7 +108,7 @@ impl SwarmAction {
             }
             ResumeTasks { node_ids } => TaskEffect::Resumes(node_ids),
             PauseTasks => TaskEffect::DrainsAll(Absence::UntilStart),
-            Dissolve { .. } => TaskEffect::DrainsAll(Absence::ForGood),
+            Dissolve { .. } | End { .. } => TaskEffect::DrainsAll(Absence::ForGood),
             RestartEngine { .. } | SaveState { .. } | SetAside { .. } | Revive { .. } | Readdress { .. } => {
                 TaskEffect::StopsEngine(Absence::Step)
             }

@@ -80,6 +80,7 @@ pub(super) fn bare(key: &Key) -> Observed {
         Key::Disk(_) => Observed::Disk(Default::default()),
         Key::ContainerdRoot(()) => Observed::ContainerdRoot(Default::default()),
         Key::Devices(()) => Observed::Devices(Default::default()),
+        Key::Footprint(()) => Observed::Footprint(Default::default()),
         Key::Wizard(()) => Observed::Wizard(wizard::Observed::default()),
     }
 }
@@ -94,6 +95,7 @@ fn as_told(mut entry: exports::ExportEntry) -> exports::ExportEntry {
 pub(super) fn settled(resource: &Resource) -> Observed {
     match resource {
         Resource::SwarmAddresses(_) => Observed::SwarmAddresses(()),
+        Resource::Footprint(_) => Observed::Footprint(Default::default()),
         Resource::Packages(packages::Desired { install, .. }) => Observed::Packages(packages::Observed {
             installed: install.iter().map(|name| (name.clone(), "1".to_owned())).collect(),
             ..Default::default()

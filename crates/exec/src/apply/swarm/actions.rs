@@ -5,6 +5,7 @@ use skep_agent::resource::Change;
 use skep_agent::resource::swarm_addresses::Addresses;
 use skep_engine::{Engine, Error};
 use skep_inventory::model::{NodeName, Role};
+use skep_plan::cluster::Holdings;
 use skep_plan::plan::swarm::{SwarmAction, SwarmReceipt};
 use tokio::time::sleep;
 
@@ -54,7 +55,10 @@ impl Executor<'_> {
             }
             Recover { advertise } => self.run(node, async |at| at.lead_alone(*advertise).await).await,
             Leave { node_id, .. } => self.on_node(node, async |at| at.leave(node_id).await).await,
-            Dissolve { swarm, .. } => self.on_node(node, async |at| at.dissolve(swarm).await).await,
+            Dissolve { swarm, .. } => {
+                self.on_node(node, async |at| at.dissolve(swarm, Holdings::default()).await).await
+            }
+            End { swarm, holds, .. } => self.on_node(node, async |at| at.dissolve(swarm, *holds).await).await,
             Demote { node_id } => self.on_node(node, async |at| at.demote(node_id).await.map(Some)).await,
             Promote { node_id } => self.on_node(node, async |at| at.promote(node_id).await.map(Some)).await,
             Remove { node_id, .. } => self.run(node, async |at| at.remove(node_id).await).await,

@@ -5,6 +5,7 @@ use skep_agent::host::Fault;
 use skep_base::words::count;
 use skep_engine::{Engine, Error, Local};
 use skep_inventory::model::Role;
+use skep_plan::cluster::Holdings;
 use skep_plan::cluster::membership::{is_manager, is_ready, kept, role};
 use skep_plan::plan::swarm::SwarmReceipt;
 
@@ -38,8 +39,12 @@ impl Attempt<'_> {
         Ok(manager.remove_node(node_id, record.state != "down").await?)
     }
 
-    /// Ends a swarm: its last member leaves. Fails if the swarm has other members or holds anything.
-    pub(super) async fn dissolve(self, swarm: &str) -> Result<Option<SwarmReceipt>, StepError> {
+    /// Ends a swarm: its last member leaves. Fails if the swarm has other members, or holds more than `agreed`.
+    pub(super) async fn dissolve(
+        self,
+        swarm: &str,
+        agreed: Holdings,
+    ) -> Result<Option<SwarmReceipt>, StepError> {
         let local = self.own.local().await?;
         if local.state == SwarmState::Inactive {
             return Ok(None);
@@ -49,12 +54,12 @@ impl Attempt<'_> {
             let cause = format!("{} is now in another swarm, {}", self.node, local.cluster);
             return Err(Fault::new("swarm", cause).into());
         }
-        // The plan saw no other members and nothing that could be lost, but that may be minutes ago.
+        // The plan has checked this, but that may be minutes ago.
         let others = nodes.iter().filter(|record| record.id != local.node_id).count();
-        if others > 0 || !holdings.is_empty() {
+        if others > 0 || holdings.exceeds(agreed) {
             let what = if others > 0 { count(others, "other member") } else { holdings.to_string() };
             let fault = Fault::new("swarm", format!("it now has {what}, so skep does not end it"));
-            return Err(fault.help("look at `skep status`, then run the undo again").into());
+            return Err(fault.help("look at `skep status`, then run the same command again").into());
         }
         self.own.leave(true).await?;
         *self.swarm.ours.lock().await = None;

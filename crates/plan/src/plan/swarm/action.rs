@@ -14,6 +14,7 @@ use skep_inventory::model::{NodeName, Role};
 
 use super::SwarmReceipt;
 use super::undo::{SwarmUndo, Undone};
+use crate::cluster::{Finding, Holdings};
 use crate::plan::Exclusion;
 use crate::plan::task_effect::{Absence, TaskEffect};
 
@@ -161,6 +162,14 @@ pub enum SwarmAction {
         subnet_size: Option<u8>,
         task_history: Option<i64>,
     },
+    /// Ends a swarm for good: its last member leaves, although the swarm holds something.
+    End {
+        /// The swarm's ID.
+        swarm: String,
+        name: String,
+        /// What the user has agreed to lose.
+        holds: Holdings,
+    },
 }
 
 impl SwarmAction {
@@ -240,7 +249,10 @@ impl SwarmAction {
             KeepLabels { name, .. } => format!("keep the labels of {name} for its next join"),
             Release { name } => format!("give up the swarm {name} that was taken over"),
             Leave { role, .. } => format!("leave the swarm, as {role}"),
-            Dissolve { name, .. } => format!("end the swarm {name} as its last member"),
+            End { name, holds, .. } if !holds.is_empty() => {
+                format!("end the swarm {name}, and delete its {holds}")
+            }
+            Dissolve { name, .. } | End { name, .. } => format!("end the swarm {name} as its last member"),
         }
     }
 
@@ -281,6 +293,11 @@ impl SwarmAction {
             Rename { from, to } => undo.name(from, to),
             Release { .. } => Err(undo.not_taken_over(node)?),
             Forget { node_id, .. } => Err(undo.not_restored(node, node_id)),
+            End { name, .. } => Err(Finding::warning_of(
+                node,
+                format!("the swarm {name} does not come back"),
+                "`skep swarm restore` starts it from a backup, and `skep up` makes a new one",
+            )),
             AwaitJoin | FinishJoin { .. } | Rejoin { .. } | Remove { .. } | RestartEngine { .. } => {
                 return None;
             }

@@ -2,6 +2,7 @@
 
 use skep_agent::backup::folders::labelled_volume;
 use skep_agent::facts::SwarmNode;
+use skep_base::words::list;
 use skep_inventory::hardware;
 use skep_inventory::model::NodeName;
 
@@ -10,7 +11,7 @@ use crate::cluster::obstacle::{self, why_unread};
 use crate::cluster::quorum::{Managers, Shift};
 use crate::cluster::remedy::remedy;
 use crate::cluster::volume_labels::Place;
-use crate::cluster::{Finding, NODE_LABEL, View, is_labelled, kept_labels};
+use crate::cluster::{Finding, Holdings, NODE_LABEL, View, is_labelled, kept_labels};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::{PhaseName, Plan, Step};
 
@@ -21,6 +22,38 @@ pub fn removal(view: &View<'_>, nodes: &[NodeName]) -> Plan {
     let mut nodes: Vec<_> = nodes.iter().collect();
     nodes.sort_by_key(|name| record(membership, name).is_some_and(is_manager));
     all_or_nothing(nodes.into_iter().map(|name| leave(membership, &mut managers, name)))
+}
+
+/// The plan after which all nodes have left, and the swarm has ended with what it `holds`. The tasks stop first, so that
+/// none moves from node to node.
+pub fn of_all(view: &View<'_>, holds: Holdings) -> Plan {
+    let membership = view.membership();
+    let mut nodes = Vec::from_iter(view.inventory.nodes.iter().map(|node| node.name.clone()));
+    let Some(roster) = &membership.ours else { return removal(view, &nodes) };
+    let is_listed = |member: &SwarmNode| {
+        nodes.iter().filter_map(|name| record(membership, name)).any(|own| own.id == member.id)
+    };
+    let others = Vec::from_iter(membership.records().filter(|it| !is_listed(it)).map(|it| &it.hostname));
+    if !others.is_empty() {
+        let message = format!("the swarm has members that are not in the inventory: {}", list(&others));
+        let help = "add them with `skep node add` to end the swarm; docs/leave.md says how to keep it";
+        return Plan::refused(vec![Finding::new(&[], message, help)]);
+    }
+    let leader = membership.records().find(|member| member.leader);
+    let last = leader.and_then(|leader| membership.name_of(leader)).unwrap_or(&roster.via);
+    nodes.retain(|name| name != last);
+    let leaving = removal(view, &nodes);
+    if !leaving.refusals.is_empty() {
+        return leaving;
+    }
+    let mut steps = Vec::new();
+    if holds.services > 0 {
+        steps.push(Step::swarm(last, SwarmAction::PauseTasks));
+    }
+    steps.extend(leaving.steps().map(|(_, step)| step.clone()));
+    let end = SwarmAction::End { swarm: roster.cluster.id.clone(), name: view.inventory.name.clone(), holds };
+    steps.push(Step::swarm(last, end));
+    Plan::of(PhaseName::Swarm, steps)
 }
 
 /// What becomes of the labels of a node that leaves.

@@ -37,6 +37,9 @@ impl<'a> HostUndo<'a> {
         if let Receipt::Disk(disk::Change { desired, .. }) = receipt {
             self.warn(node, format!("{} stays mounted, because data may be there", desired.key.at.display()));
         }
+        if let Receipt::Footprint(_) = receipt {
+            self.warn(node, "the files that the purge has removed do not come back".to_owned());
+        }
         let back = receipt.undo()?;
         let observed = match self.view.hosts.get(node)?.observed.get(&back.key()?) {
             Some(Ok(observed)) => observed,

@@ -1,4 +1,4 @@
-//! Unpacks `/proc/config.gz` (gzip, RFC 1952) without another process.
+//! Unpacks gzip (RFC 1952) without another process: `/proc/config.gz`, and old logs of apt.
 
 use std::iter::once;
 
@@ -14,7 +14,7 @@ const NAME: u8 = 8;
 const COMMENT: u8 = 16;
 
 /// Returns the unpacked bytes. None if the input is not gzip, or is cut short or damaged.
-pub(super) fn unpack(packed: &[u8]) -> Option<Vec<u8>> {
+pub(crate) fn unpack(packed: &[u8]) -> Option<Vec<u8>> {
     let (data, length) = data(packed)?;
     let mut unpacked = vec![0; length.min(MAX_LENGTH)];
     let unpacked_length = decompress_slice_iter_to_slice(&mut unpacked, once(data), false, true).ok()?;
