@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use skep_event::Event;
 use skep_exec::apply::any_failed;
 use skep_plan::cluster::health::Health;
-use skep_plan::cluster::quorum::quorum;
+use skep_plan::cluster::quorum::{self, quorum};
 use skep_plan::cluster::{Finding, View, membership, waits};
 use skep_plan::plan::swarm::refusal::rivals;
 use skep_plan::plan::{self, Plan};
@@ -107,6 +107,9 @@ impl Workflow<'_> {
         passing.extend(joined::findings(&self.run, &mut self.observation).await);
         for (node, host) in self.view().seen().filter(|(node, _)| self.run.choices.includes(&node.name)) {
             passing.extend(plan::shares::judge(self.run.inventory, node, host, nfs::stale_mounts));
+        }
+        if any_failed(&self.accounts) {
+            passing.extend(quorum::left_even(self.view().membership().managers()));
         }
         // The plan has already shown what cannot be done, and the summary will show which nodes failed.
         if (!any_failed(&self.accounts) && lasting.is_empty() && aside.is_empty()) || !passing.is_empty() {

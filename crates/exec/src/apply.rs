@@ -16,6 +16,7 @@ mod journal;
 
 pub mod ledger;
 mod local;
+mod odd_managers;
 mod past_members;
 mod place;
 mod port;
@@ -36,6 +37,7 @@ mod tests;
 
 mod volumes;
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -145,6 +147,7 @@ async fn execute_steps(
 ) -> Accounts {
     let ExecuteOptions { sessions, swarm, managers, inventory, run, forks, sink, stop, downloads } = means;
     let executor = Executor {
+        plan,
         sessions,
         inventory,
         run: run.to_owned(),
@@ -156,6 +159,7 @@ async fn execute_steps(
         hand_overs,
         accounts: Mutex::default(),
         held_back: Mutex::default(),
+        unfinished: Mutex::default(),
         swarm: swarm::SwarmExecutor::new(sessions, swarm, managers),
     };
     for phase in &plan.phases {
@@ -164,10 +168,14 @@ async fn execute_steps(
         executor.phase(phase).await;
         sink(Event::PhaseDone { phase: phase.name, ms: millis(begun.elapsed()) });
     }
+    for (node, fault) in locked(&executor.unfinished).drain(..) {
+        executor.account(&node, |account| _ = account.fault.get_or_insert(fault));
+    }
     executor.accounts.into_inner().unwrap_or_else(PoisonError::into_inner)
 }
 
 struct Executor<'a> {
+    plan: &'a Plan,
     sessions: &'a Sessions,
     inventory: &'a Inventory,
     run: String,
@@ -180,6 +188,8 @@ struct Executor<'a> {
     accounts: Mutex<Accounts>,
     /// The sorts of steps that are no longer done on any node, each with the reason.
     held_back: Mutex<Vec<(Exclusion, Fault)>>,
+    /// The nodes that go on with their steps, but do not become what the plan says. They fail when the plan has ended.
+    unfinished: Mutex<Vec<(NodeName, Fault)>>,
     swarm: swarm::SwarmExecutor<'a>,
 }
 
@@ -217,16 +227,30 @@ impl Executor<'_> {
             if self.stop.is_asked() {
                 return self.account(&step.node, |account| account.stopped = true);
             }
-            self.step(phase, turn, place, step).await;
+            let (step, held_back) = self.fitted(step).await;
+            self.step(phase, turn, place, &step, held_back).await;
         }
     }
 
-    async fn step(&self, phase: PhaseName, turn: &Turn, place: usize, step: &Step) {
+    /// The step as it can be done after the failures so far, and the reason if it is not tried at all.
+    async fn fitted<'s>(&self, step: &'s Step) -> (Cow<'s, Step>, Option<Fault>) {
+        if let Some(fault) = self.held_back(step) {
+            return (Cow::Borrowed(step), Some(fault));
+        }
+        let Some(fault) = Box::pin(self.lacks_partner(step)).await else {
+            return (Cow::Borrowed(step), None);
+        };
+        let Some(instead) = odd_managers::as_worker(step) else { return (Cow::Borrowed(step), Some(fault)) };
+        locked(&self.unfinished).push((step.node.clone(), fault));
+        (Cow::Owned(instead), None)
+    }
+
+    async fn step(&self, phase: PhaseName, turn: &Turn, place: usize, step: &Step, held_back: Option<Fault>) {
         let node = step.node.clone();
         let title = step.action.describe().title;
         (self.sink)(Event::StepStarted { node: node.clone(), phase, step: place, title: title.clone() });
         let begun = Instant::now();
-        let result = match self.held_back(step) {
+        let result = match held_back {
             Some(fault) => Err(fault),
             None => {
                 self.hand_over_and_act(step)

@@ -29,6 +29,19 @@ pub const fn can_lose(reachable: usize, total: usize) -> bool {
     reachable > quorum(total)
 }
 
+/// The finding if a run that has failed leaves an even number of managers.
+pub fn left_even(managers: Managers) -> Option<Finding> {
+    if managers.total == 0 || !managers.total.is_multiple_of(2) {
+        return None;
+    }
+    let message = format!("the swarm has an even number of managers now: {}", even_managers(managers.total));
+    Some(Finding::new(
+        &[],
+        message,
+        "keep all managers on; fix what has failed, then run the same command again",
+    ))
+}
+
 /// How many managers a swarm has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Managers {
