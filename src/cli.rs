@@ -10,6 +10,7 @@ mod image;
 mod init;
 mod inventory;
 mod lab;
+mod limit;
 mod man;
 mod node;
 mod outdated;
@@ -91,6 +92,7 @@ fn arguments() -> Arguments {
 async fn run(arguments: Arguments) -> Result<u8, Failure> {
     let Arguments { common, command } = arguments;
     log::begin(common.logs())?;
+    limit::check(&common, &command)?;
     match command {
         Command::Init(command) => init::run(&common, &command).await,
         Command::Plan(command) => plan::run(&common, command).await,

@@ -12,6 +12,7 @@ use skep_inventory::model::NodeName;
 use skep_plan::cluster::Finding;
 use skep_view::report::{Cell, Level, Printer, Table, Tone, finding, printable};
 
+use super::limit::Scope;
 use crate::run::failure::Failure;
 use crate::run::image::push;
 use crate::run::image::space::{self, Listed, NodeImages};
@@ -45,6 +46,16 @@ pub(super) enum ImageCommand {
     Prune,
 }
 
+impl ImageCommand {
+    pub(super) fn scope(&self) -> Scope {
+        match self {
+            Self::Ls => Scope::ReadOnly,
+            Self::Push { .. } | Self::Prune => Scope::Limited,
+            Self::Rm { .. } => Scope::AllNodes,
+        }
+    }
+}
+
 type Nodes = BTreeMap<NodeName, NodeImages>;
 
 pub(super) async fn run(common: &Common, command: ImageCommand) -> Result<u8, Failure> {
@@ -58,10 +69,8 @@ pub(super) async fn run(common: &Common, command: ImageCommand) -> Result<u8, Fa
 
 async fn space(common: &Common, command: Command) -> Result<u8, Failure> {
     let (inventory, printer) = (load_without_files(common)?, common.printer());
-    // Any manager may answer, whatever `--limit` says.
-    let run = Run::quietly(common, &inventory, Default::default(), command.clone())?;
-    let (mut flow, _, swarm) = Workflow::on_swarm(run).await?;
-    flow.run.choices = choices(common, &Default::default());
+    let run = Run::quietly(common, &inventory, choices(common, &Default::default()), command.clone())?;
+    let (flow, _, swarm) = Workflow::on_swarm(run).await?;
     let (nodes, mut code) = answers(&printer, space::list(&flow, &swarm).await);
     match command {
         Command::ImagePrune => code = code.max(prune(&flow, &nodes).await),

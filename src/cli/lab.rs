@@ -11,6 +11,7 @@ use skep_view::report::Activity;
 use skep_view::report::{Cell, Printer, Table, Tone};
 
 use super::complete;
+use super::limit::Scope;
 use crate::cli::demo;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
@@ -77,6 +78,16 @@ pub(super) struct WhichLab {
     /// Name of the lab
     #[arg(long, default_value = "lab", add = ArgValueCandidates::new(complete::labs))]
     pub(super) name: String,
+}
+
+impl Arguments {
+    pub(super) fn scope(&self) -> Scope {
+        match self {
+            Self::Ls => Scope::ReadOnly,
+            Self::Ssh { node, .. } => Scope::Named(vec![node.clone()]),
+            Self::Up { .. } | Self::Down { .. } | Self::Demo { .. } => Scope::Lab,
+        }
+    }
 }
 
 pub(super) async fn run(common: &Common, command: Arguments) -> Result<u8, Failure> {

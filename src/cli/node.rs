@@ -11,6 +11,7 @@ use skep_inventory::model::{NodeName, Role};
 use skep_plan::cluster::join;
 use skep_plan::cluster::quorum::one_more;
 
+use super::limit::Scope;
 use crate::run::failure::Failure;
 use crate::run::inputs::{WholeInventory, choices, load_without_files};
 use crate::run::inventory_change::InventoryChange;
@@ -79,6 +80,20 @@ pub(super) struct NodeArgs {
     /// Names of nodes in the inventory
     #[arg(required = true, value_name = "NODE", add = ArgValueCandidates::new(candidates::nodes))]
     nodes: Vec<NodeName>,
+}
+
+impl NodeCommand {
+    pub(super) fn scope(&self) -> Scope {
+        use NodeCommand::*;
+        match self {
+            Ls | Hardware => Scope::ReadOnly,
+            Add { .. } => Scope::AllNodes,
+            Replace { node, .. } => Scope::Named(vec![node.clone()]),
+            Rm { nodes: named, .. } | Promote(named) | Demote(named) | Drain(named) | Activate(named) => {
+                Scope::Named(named.nodes.clone())
+            }
+        }
+    }
 }
 
 fn role(text: &str) -> Result<Role, String> {

@@ -17,6 +17,7 @@ use skep_inventory::model::NodeName;
 use skep_inventory::serve::PORT;
 use skep_stack::ledger::{Ledger, Standing};
 
+use super::limit::Scope;
 use crate::run::failure::Failure;
 use crate::run::inputs::{choices, load_without_files};
 use crate::run::manager;
@@ -24,7 +25,7 @@ use crate::run::options::Common;
 use crate::run::serve_setup::{Instructions, SecretIs};
 use crate::run::watch::messages;
 use crate::run::{Run, exit};
-use crate::serve::reconcile::{self, Question, Scope};
+use crate::serve::reconcile::{self, Question};
 use crate::serve::{control, daemon, forward};
 
 #[derive(Debug, Args)]
@@ -85,9 +86,24 @@ enum ServeCommand {
         rotate: bool,
     },
     #[command(hide = true)]
-    Look(Scope),
+    Look(reconcile::Scope),
     #[command(hide = true)]
     Answer { question: Question },
+}
+
+impl Serve {
+    pub(super) fn scope(&self) -> Scope {
+        use ServeCommand::*;
+        match &self.command {
+            None if self.test_notify || !self.forward.is_empty() => Scope::ReadOnly,
+            Some(Status | Log { .. } | Diff { .. } | Webhook { rotate: false } | Answer { .. }) => {
+                Scope::ReadOnly
+            }
+            None | Some(Now { .. } | Pause { .. } | Resume { .. } | Webhook { rotate: true } | Look(_)) => {
+                Scope::AllNodes
+            }
+        }
+    }
 }
 
 fn inner_url(text: &str) -> Result<Uri, String> {

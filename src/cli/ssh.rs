@@ -10,6 +10,7 @@ use skep_exec::fleet;
 use skep_inventory::model::{Node, NodeName};
 use skep_view::report;
 
+use super::limit::Scope;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::{Common, node_name};
@@ -24,6 +25,12 @@ pub(super) struct Ssh {
     /// A command for the node's shell, as for ssh
     #[arg(trailing_var_arg = true)]
     command: Vec<String>,
+}
+
+impl Ssh {
+    pub(super) fn scope(&self) -> Scope {
+        Scope::Named(vec![self.node.clone()])
+    }
 }
 
 pub(super) async fn run(common: &Common, arguments: &Ssh) -> Result<u8, Failure> {

@@ -10,6 +10,7 @@ use skep_plan::cluster::View;
 use skep_plan::plan::Plan;
 use skep_plan::plan::swarm::secrets::{new_root, new_tokens};
 
+use super::limit::Scope;
 use crate::run::failure::Failure;
 use crate::run::gate::one_plan;
 use crate::run::inputs::load_without_files;
@@ -84,6 +85,19 @@ pub(super) enum Swarm {
         #[arg(required = true, value_name = "NODE", add = ArgValueCandidates::new(candidates::nodes))]
         nodes: Vec<NodeName>,
     },
+}
+
+impl Swarm {
+    pub(super) fn scope(&self) -> Scope {
+        use Swarm::*;
+        match self {
+            Restore { is_trial: true, .. } => Scope::ReadOnly,
+            Unlock => Scope::Limited,
+            Backup { .. } => Scope::OneManager,
+            Leave { nodes } => Scope::Named(nodes.clone()),
+            RotateTokens | RotateCa | Lock { .. } | Restore { .. } | Recover { .. } => Scope::AllNodes,
+        }
+    }
 }
 
 pub(super) async fn run(common: &Common, command: Swarm) -> Result<u8, Failure> {

@@ -15,6 +15,7 @@ use skep_volumes::moves::Move;
 use skep_volumes::restore::Restore;
 use skep_volumes::snapshots::Moment;
 
+use super::limit::Scope;
 use crate::run::failure::Failure;
 use crate::run::options::Common;
 use crate::run::volume::restore::Selection;
@@ -148,6 +149,19 @@ pub(super) struct RestoreArgs {
     /// Stop services even if they lose files in anonymous volumes
     #[arg(long)]
     force: bool,
+}
+
+impl VolumeCommand {
+    pub(super) fn scope(&self) -> Scope {
+        use VolumeCommand::*;
+        match self {
+            Ls { .. } | Get { .. } => Scope::ReadOnly,
+            Backup { .. } | Repair { .. } => Scope::Limited,
+            Restore(RestoreArgs { on: Some(node), .. }) => Scope::Named(vec![node.clone()]),
+            Move { node, of: Some(source), .. } => Scope::Named(vec![source.clone(), node.clone()]),
+            Restore(_) | Move { .. } | Use { .. } => Scope::AllNodes,
+        }
+    }
 }
 
 fn moment(text: &str) -> Result<(String, Moment), String> {

@@ -51,6 +51,11 @@ pub(crate) fn read_and_warn(common: &Common) -> Result<Inventory, Failure> {
     Ok(inventory)
 }
 
+/// The same without the warnings, if the command reads the inventory again.
+pub(crate) fn read_quietly(common: &Common) -> Result<Inventory, Failure> {
+    Ok(read(&common.inventory).map_err(|wrong| failure(common, &wrong))?.inventory)
+}
+
 fn failure(common: &Common, diagnostics: &Diagnostics) -> Failure {
     Failure::told(exit::USAGE, diagnostics.render(common.printer().stderr().colour))
 }

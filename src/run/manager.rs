@@ -20,9 +20,11 @@ const HEAD_START: Duration = Duration::from_secs(2);
 
 /// Connects to a manager, and reads what the swarm has. The session must live as long as the manager is needed.
 pub(crate) async fn connect(run: &Run<'_>) -> Result<(HostSession, Manager, Observed), Failure> {
-    let managers = run.inventory.managers().filter(|node| run.choices.includes(&node.name));
+    let mut managers = Vec::from_iter(run.inventory.managers());
+    // Any manager may answer, but those of `--limit` are asked first.
+    managers.sort_by_key(|node| !run.choices.includes(&node.name));
     let in_turn = |(node, place)| tokio::time::sleep(HEAD_START * place).then(move |()| one(run, node));
-    let mut tries: FuturesUnordered<_> = managers.zip(0_u32..).map(in_turn).collect();
+    let mut tries: FuturesUnordered<_> = managers.into_iter().zip(0_u32..).map(in_turn).collect();
     let mut faults: Vec<Fault> = Vec::new();
     loop {
         let next = tokio::select! {

@@ -22,7 +22,7 @@ pub(crate) struct Common {
     /// Folder with your own templates, instead of the one in the inventory
     #[arg(long, global = true, value_name = "DIR", hide_short_help = true)]
     pub(crate) templates: Option<PathBuf>,
-    /// Change only these nodes (comma-separated); skep still reads the others
+    /// Change only these nodes (comma-separated); commands that cannot do that refuse it
     #[arg(long, global = true, value_name = "NODE,…", value_delimiter = ',', value_parser = node_name, add = ArgValueCandidates::new(candidates::nodes))]
     pub(crate) limit: Vec<NodeName>,
     /// Print events as JSON lines; commands that ask for confirmation need --yes

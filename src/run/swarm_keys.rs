@@ -79,7 +79,8 @@ pub(crate) async fn unlock(common: &Common) -> Result<u8, Failure> {
         printer.note(&format!("unlocked {}", join(&unlocked)));
     }
     match unread.is_empty() {
-        true if unlocked.is_empty() => printer.note("no manager is locked"),
+        true if unlocked.is_empty() && common.limit.is_empty() => printer.note("no manager is locked"),
+        true if unlocked.is_empty() => printer.note("no manager of `--limit` is locked"),
         true => {}
         false => printer.note(&format!(
             "skep cannot tell whether {} is locked: its engine does not answer",
@@ -99,7 +100,8 @@ pub(crate) async fn unlock_managers(flow: &Workflow<'_>) -> Result<Vec<NodeName>
 
 fn locked(flow: &Workflow<'_>) -> Vec<NodeName> {
     let standings = flow.view().membership().standings.clone().into_iter();
-    standings.filter(|(_, standing)| *standing == NodeStanding::Locked).map(|(name, _)| name).collect()
+    let locked = standings.filter(|(_, standing)| *standing == NodeStanding::Locked);
+    locked.map(|(name, _)| name).filter(|name| flow.run.choices.includes(name)).collect()
 }
 
 /// The same with a key that skep has already.

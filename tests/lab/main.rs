@@ -35,10 +35,13 @@ mod import;
 mod interrupted;
 mod journey;
 mod laptop;
+mod leaving;
 mod lifecycle;
+mod limit;
 mod lives;
 mod members;
 mod obstacles;
+mod odd_managers;
 mod placed;
 mod plugins;
 mod power;
@@ -94,6 +97,9 @@ fn main() -> ExitCode {
         guides::trials(),
         journey::trials(),
         lifecycle::trials(),
+        leaving::trials(),
+        limit::trials(),
+        odd_managers::trials(),
         engine::trials(),
         rescue::trials(),
         survive::trials(),

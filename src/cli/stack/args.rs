@@ -5,6 +5,7 @@ use clap::Subcommand;
 use super::config::{Check, Config};
 use super::import::Import;
 use super::ls::Ls;
+use crate::cli::limit::Scope;
 use crate::run::stack::exec::Exec;
 use crate::run::stack::logs::Logs;
 use crate::run::stack::options::{Deploy, Diff, Services};
@@ -95,4 +96,17 @@ pub(in crate::cli) enum Stack {
         #[arg(required = true, value_name = "STACK")]
         stacks: Vec<String>,
     },
+}
+
+impl Stack {
+    pub(in crate::cli) fn scope(&self) -> Scope {
+        use Stack::*;
+        match self {
+            Diff(_) | Config(_) | Check(_) | Import(_) | Ls(_) | Ps { .. } | Logs(_) => Scope::ReadOnly,
+            Exec(_) | RecreateVolumes { .. } => Scope::Limited,
+            Deploy(_) | SwitchBack { .. } | Restart(_) | Rollback(_) | Spread { .. } | Rm { .. } => {
+                Scope::AllNodes
+            }
+        }
+    }
 }

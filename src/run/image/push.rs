@@ -175,9 +175,17 @@ async fn plan(flow: &Workflow<'_>, pushed: &Pushed, swarm: &Observed) -> Result<
             pushed.name
         ));
     }
+    let (chosen, left_out): (Vec<_>, Vec<_>) =
+        fitting.iter().partition(|node| flow.run.choices.includes(node));
+    if !left_out.is_empty() {
+        flow.run.note(&format!(
+            "`--limit` leaves out {}; a later push or deploy brings the image there.",
+            list(&left_out)
+        ));
+    }
     let (name, mut nodes, mut code) = (pushed.local_name(), Vec::new(), exit::OK);
     for (node, images) in
-        ask_engines(flow, |node| fitting.contains(node), async |_, api| stored(api).await).await
+        ask_engines(flow, |node| chosen.contains(&node), async |_, api| stored(api).await).await
     {
         match images {
             Ok(images) => nodes.extend((!images.iter().any(|image| image.is(&name))).then_some(node)),

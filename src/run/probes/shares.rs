@@ -23,7 +23,8 @@ pub(crate) async fn drive(
     sessions: &BTreeMap<NodeName, HostSession>,
     run: &str,
 ) -> Deep {
-    let nodes = case.subjects().filter_map(|subject| Some((subject, sessions.get(&subject.node.name)?)));
+    let chosen = case.subjects().filter(|subject| case.view.choices.includes(&subject.node.name));
+    let nodes = chosen.filter_map(|subject| Some((subject, sessions.get(&subject.node.name)?)));
     let used = nodes.map(|(subject, session)| async move {
         let mut results = Vec::new();
         // One after another, because an agent handles one request at a time anyway.

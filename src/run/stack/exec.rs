@@ -7,6 +7,7 @@ use serde_json::Value;
 use skep_docker::{Node, Task};
 use skep_engine::{Api, SOCKET, take_frame};
 use skep_event::Command;
+use skep_plan::cluster::Choices;
 use skep_stack::plan::Observed;
 use skep_stack::tasks::{name, node_name, should_run, state};
 use tokio::io::{AsyncRead, AsyncReadExt};
@@ -38,7 +39,7 @@ pub(crate) async fn run(common: &Common, arguments: &Exec) -> Result<u8, Failure
     let inventory = load_without_files(common)?;
     let run = Run::quietly(common, &inventory, choices(common, &Default::default()), Command::StackExec)?;
     let (mut session, _, observed) = manager::connect(&run).await?;
-    let (task, node) = task(&observed, &arguments.service)?;
+    let (task, node) = task(&observed, &arguments.service, &run.choices)?;
     if session.node().0 != node {
         session.finish().await;
         let unknown = || Failure::failed(format!("the task runs on {node}, which is not in the inventory"));
@@ -55,7 +56,11 @@ pub(crate) async fn run(common: &Common, arguments: &Exec) -> Result<u8, Failure
 }
 
 /// A task with a container, and its node. One that is not healthy yet is the last choice.
-fn task<'o>(observed: &'o Observed, written: &str) -> Result<(&'o Value, &'o str), Failure> {
+fn task<'o>(
+    observed: &'o Observed,
+    written: &str,
+    choices: &Choices,
+) -> Result<(&'o Value, &'o str), Failure> {
     let (rest, node) = written.split_once('@').unwrap_or((written, ""));
     let (service, slot) = rest.split_once('.').unwrap_or((rest, ""));
     let service = select::service(observed.services.iter().collect(), service)?;
@@ -69,9 +74,11 @@ fn task<'o>(observed: &'o Observed, written: &str) -> Result<(&'o Value, &'o str
     let placed = placed.filter(|(_, own)| ["", node_name(own), Node(own).hostname()].contains(&node));
     let best = placed
         .map(|(task, own)| (task, node_name(own)))
+        .filter(|(_, node)| choices.includes(&(*node).into()))
         .min_by_key(|(task, node)| (!should_run(task), state(task) != "running", Task(task).slot(), *node));
+    let place = if choices.limit.is_some() { " on the nodes of `--limit`" } else { "" };
     best.ok_or_else(|| {
-        Failure::failed(format!("`{written}` has no running task"))
+        Failure::failed(format!("`{written}` has no running task{place}"))
             .help(format!("see `skep status` and `skep stack logs {}`", name(service)))
     })
 }

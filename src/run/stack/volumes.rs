@@ -57,7 +57,7 @@ async fn find(
     flow: &Workflow<'_>,
     wanted: &Wanted,
 ) -> Result<BTreeMap<NodeName, BTreeMap<String, OldVolume>>, Error> {
-    let sessions = flow.observation.sessions.iter();
+    let sessions = flow.observation.sessions.iter().filter(|(name, _)| flow.run.choices.includes(name));
     let looks = sessions.filter_map(|(name, session)| Some((name, session, wanted.get(name)?)));
     let looks = looks.map(|(name, session, volumes)| async move {
         let manager = Manager::new(session);

@@ -25,7 +25,7 @@ pub fn backup(view: &View<'_>) -> Plan {
     let may_stop = |name: &NodeName| {
         matches!(membership.standing(name), NodeStanding::Member { role: Role::Manager, ready: true, .. })
     };
-    let managers = view.inventory.nodes.iter().map(|node| &node.name).filter(|name| may_stop(name));
+    let managers = view.chosen().map(|node| &node.name).filter(|name| may_stop(name));
     // A manager without tasks is best, because nothing has to move.
     let rank = |name: &&NodeName| {
         let record = membership.record(name);
