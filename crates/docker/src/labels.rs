@@ -10,7 +10,7 @@ pub const NAMESPACE: &str = "com.docker.stack.namespace";
 /// The label with the image of a service as its file names it.
 pub const IMAGE: &str = "com.docker.stack.image";
 
-/// The label of later versions of a config or secret. Its value is the name of the first version.
+/// The label of each config and secret that skep makes for a stack. Its value is the name of the first version.
 pub const VERSION_OF: &str = "skep.version-of";
 
 /// Node label that binds a member to its name in the inventory.

@@ -18,6 +18,7 @@ use skep_stack::plan::{
     Images, Observed, Options, Planned, ServiceAction, ServiceChange, Versions, advice, of_stack, plan,
 };
 use skep_stack::plugins::{self, Plugin};
+use skep_stack::removals::{self, Removal};
 use skep_stack::trial::VolumeTrouble;
 use skep_stack::volumes::folder;
 use skep_stack::writers::Writers;
@@ -36,6 +37,7 @@ const PASSES: &[fn(&Deployment<'_>, &Observed, &mut Planned)] = &[
     refuse_taken_devices,
     check_hosts,
     add_plugins,
+    add_removals,
     mark_commit,
     add_notes,
 ];
@@ -97,11 +99,24 @@ impl Deployment<'_> {
             detach: options.detach,
             ..StackChange::default()
         };
-        predecessors.iter().for_each(|earlier| change.remove_first(earlier, self.swarm));
+        for earlier in &predecessors {
+            change.remove_first(earlier, self.swarm);
+            change.planned.shown.removals.extend(self.left_by(earlier));
+        }
         PASSES.iter().for_each(|pass| pass(self, &swarm, &mut change.planned));
         change.switch = switch::Input { stack, swarm: &self.labelled(), engines: &facts.engines }
             .forth(&options, &mut change.planned);
         change
+    }
+
+    /// What goes with the old name of the stack. What has a name of its own keeps it.
+    fn left_by(&self, earlier: &str) -> Vec<Removal> {
+        let Self { stack, facts, .. } = self;
+        let is_declared =
+            |name: &str| stack.configs.iter().chain(&stack.secrets).any(|file| file.name == name);
+        let mut left = removals::own_parts(earlier, self.swarm);
+        left.retain(|part| !is_declared(&part.name) && !part.is_wanted_by(stack, &facts.versions));
+        left
     }
 
     /// The swarm with the labels that the deployment adds.
@@ -231,6 +246,18 @@ fn add_plugins(input: &Deployment<'_>, swarm: &Observed, Planned { shown, work, 
             }
         }
     }
+}
+
+fn add_removals(input: &Deployment<'_>, swarm: &Observed, planned: &mut Planned) {
+    // Leftovers are not a reason to deploy, or to ask.
+    if planned.shown.is_empty() {
+        return;
+    }
+    let mut old = removals::old_versions(input.stack, &input.facts.versions, planned, swarm);
+    if !input.options.detach && !input.inventory.swarm.keep_images {
+        old.extend(removals::old_images(planned, swarm));
+    }
+    planned.shown.removals.extend(old);
 }
 
 fn mark_commit(input: &Deployment<'_>, _: &Observed, Planned { shown, work, .. }: &mut Planned) {

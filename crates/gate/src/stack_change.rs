@@ -12,6 +12,7 @@ use skep_stack::plan::{
     Images, Observed, Planned, ServiceAction, ServiceChange, ServicePlan, StackPlan, advice, network_names,
     of_stack,
 };
+use skep_stack::removals::{self, Removal};
 use skep_stack::{pins, replaces};
 
 use super::data::needs_its_files;
@@ -81,12 +82,19 @@ impl StackChange {
         Self::replace(services.iter().copied().map(forced), swarm)
     }
 
-    /// Removes a stack.
+    /// Removes everything that has the label of a stack.
     pub fn remove(stack: &str, swarm: &Observed) -> Self {
-        let mut change = Self {
-            planned: Planned { shown: StackPlan::of(stack), ..Planned::default() },
-            ..Self::default()
-        };
+        Self::remove_with(removals::whole_stack(stack, swarm), stack, swarm)
+    }
+
+    /// Removes a stack, except the configs and secrets that skep has not made.
+    pub fn remove_own(stack: &str, swarm: &Observed) -> Self {
+        Self::remove_with(removals::own_parts(stack, swarm), stack, swarm)
+    }
+
+    fn remove_with(removals: Vec<Removal>, stack: &str, swarm: &Observed) -> Self {
+        let shown = StackPlan { removals, ..StackPlan::of(stack) };
+        let mut change = Self { planned: Planned { shown, ..Planned::default() }, ..Self::default() };
         change.remove_first(stack, swarm);
         change
     }

@@ -17,7 +17,10 @@ mod templates;
 mod traefik;
 mod unsupported;
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
+use skep_docker::ConfigKind;
 use skep_inventory::yaml::Yaml;
 use skep_inventory::{Diagnostic, Location};
 
@@ -43,6 +46,8 @@ pub struct Stack {
     pub configs: Vec<FileObject>,
     /// The secrets that its services use.
     pub secrets: Vec<FileObject>,
+    /// The configs and secrets that the files call `external`, also unused ones, by [`ConfigKind::key`].
+    pub external_files: BTreeSet<String>,
 }
 
 /// Converts a project to a stack. Also returns its problems, such as keys that have no effect in a swarm.
@@ -76,6 +81,8 @@ impl<'p> Context<'p> {
         stack.networks = self.networks(&stack);
         stack.configs = self.files("configs", &stack);
         stack.secrets = self.files("secrets", &stack);
+        stack.external_files =
+            ConfigKind::ALL.into_iter().flat_map(|kind| self.external_files(kind)).collect();
         self.check_dependencies(&stack);
         refused::shared_ports(&stack.services, self.top);
         stack

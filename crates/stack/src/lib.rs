@@ -31,6 +31,7 @@ pub mod plan;
 pub mod plugins;
 pub mod program;
 pub mod pushed;
+pub mod removals;
 pub mod replaced_images;
 pub mod replaces;
 pub mod share_users;

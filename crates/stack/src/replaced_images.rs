@@ -16,10 +16,7 @@ pub fn find(updated: &[&str], before: &Observed, after: &Observed) -> OldImages 
     let digests = |images: Vec<&str>| -> BTreeSet<_> {
         images.into_iter().filter_map(OldImages::digits).map(str::to_owned).collect()
     };
-    let services = || before.services.iter().filter(|service| updated.contains(&name(service)));
-    let tasks = services().flat_map(|service| before.tasks_of(service));
-    let earlier = services().flat_map(|service| versions(Service(service)));
-    let earlier: Vec<_> = earlier.chain(tasks.map(|task| Task(task).template().image())).collect();
+    let earlier = earlier(updated, before);
     let pushed: Vec<_> = pushed::all(after).iter().map(pushed::Pushed::local_name).collect();
     let current = after.services.iter().flat_map(|service| versions(Service(service)));
     let mut needed: Vec<_> = current.chain(pushed.iter().map(String::as_str)).collect();
@@ -28,6 +25,14 @@ pub fn find(updated: &[&str], before: &Observed, after: &Observed) -> OldImages 
     needed.extend(earlier.iter().filter(|image| names.contains(&without_digest(image))));
     let needed = digests(needed);
     OldImages { replaced: &digests(earlier) - &needed, needed }
+}
+
+/// The images that these services, their rollbacks and their old tasks have.
+pub(super) fn earlier<'s>(updated: &[&str], swarm: &'s Observed) -> Vec<&'s str> {
+    let services = || swarm.services.iter().filter(|service| updated.contains(&name(service)));
+    let tasks = services().flat_map(|service| swarm.tasks_of(service));
+    let of_services = services().flat_map(|service| versions(Service(service)));
+    of_services.chain(tasks.map(|task| Task(task).template().image())).collect()
 }
 
 fn versions(service: Service<'_>) -> impl Iterator<Item = &str> {

@@ -203,10 +203,7 @@ pub(crate) async fn carry_out(
     labels::note_folders(flow, &shown.labels).await;
     if went_well {
         let observed = manager.observe().await?;
-        // A deploy that only waits has not asked, so it removes nothing.
-        if !shown.is_empty() {
-            stack::clean(manager, &wanted.name, &observed).await;
-        }
+        stack::clean_as_planned(manager, shown, &observed).await;
         let updated: Vec<_> = planned.work.iter().filter(|_| !detach).map(|work| work.name()).collect();
         image::replaced::remove(flow, &updated, before, &observed).await;
         warn_of_anonymous(flow, planned, &observed).await;

@@ -91,7 +91,11 @@ pub(super) async fn around(
         {
             return Err(Failure::failed(&found.message).help(found.help()));
         }
-        let removal = flow.check_on(manager, &swarm, &StackChange::remove(stack, &swarm)).await;
+        let mut removal = StackChange::remove_own(stack, &swarm);
+        // Nobody sees this plan, so a network that was there before stays.
+        let is_new = |name: &String| change.planned.shown.networks.contains(name);
+        removal.planned.shown.removals.retain(|part| part.file_kind().is_some() || is_new(&part.name));
+        let removal = flow.check_on(manager, &swarm, &removal).await;
         go_back(flow, manager, &removal, containers).await
     };
     if let Err(failure) = Box::pin(going_back).await {
@@ -119,7 +123,7 @@ pub(crate) async fn back(common: &Common, name: &str) -> Result<u8, Failure> {
     let (flow, manager, swarm) = Workflow::begin_on_swarm(common, &inventory, Command::StackRm).await?;
     let unread = Input { stack, swarm: &swarm, engines: &Engines::new() };
     let engines = &read(&flow, unread.specs().map(|spec| spec.0), &swarm).await;
-    let mut removal = StackChange::remove(name, &swarm);
+    let mut removal = StackChange::remove_own(name, &swarm);
     let containers = Input { engines, ..unread }.back(&mut removal.planned.shown);
     removal.switch.containers.clone_from(&containers);
     let removal = flow.check_on(&manager, &swarm, &removal).await;
@@ -130,7 +134,7 @@ pub(crate) async fn back(common: &Common, name: &str) -> Result<u8, Failure> {
     let has_services = of_stack(&swarm.services, name).next().is_some();
     let done = async {
         let StackPlan { problems, .. } = &removal.planned.shown;
-        if has_services && problems.is_empty() && !containers.is_empty() {
+        if !removal.planned.shown.is_empty() && problems.is_empty() && !containers.is_empty() {
             flow.show_stack(&StackPlan { interruptions: Vec::new(), ..removal.planned.shown.clone() });
         }
         problems.iter().for_each(|one| flow.run.note(&finding(Level::Error, one, common.printer().stderr())));

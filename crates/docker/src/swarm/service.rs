@@ -1,6 +1,7 @@
 //! Services, as managers report them.
 
 use jiff::Timestamp;
+use serde_json::{Value, json};
 
 use super::{Port, Spec, Task, time};
 use crate::json::text;
@@ -57,6 +58,15 @@ pub enum Rollback {
 }
 
 impl<'a> Service<'a> {
+    /// A service that has nothing but its specification, and the one for a rollback.
+    pub fn with_specs(spec: Spec<'_>, previous: Option<Spec<'_>>) -> Value {
+        let mut service = json!({ "Spec": spec.0 });
+        if let Some(previous) = previous {
+            service["PreviousSpec"] = previous.0.clone();
+        }
+        service
+    }
+
     /// Its ID.
     pub fn id(self) -> &'a str {
         text(&self.0["ID"])

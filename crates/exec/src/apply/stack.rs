@@ -24,7 +24,7 @@ use crate::fleet::HostSession;
 pub use deploy::Deploy;
 pub use images::{Resolve, image, images, platform, to_resolve};
 pub use logs::{Line, LogRange, Logs, logs};
-pub use remove::clean;
+pub use remove::{clean, clean_as_planned};
 #[expect(deprecated, reason = "programs that use the library keep them")]
 pub use unchecked::{deploy, remove, replace, restart, rollback};
 pub use versions::{Contents, versions};

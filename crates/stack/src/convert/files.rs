@@ -3,10 +3,11 @@
 use std::path::PathBuf;
 
 use serde_json::{Value, json};
+use skep_docker::ConfigKind;
 use skep_inventory::Location;
 use skep_inventory::yaml::Pair;
 
-use super::read::Section;
+use super::read::{Problems, Section};
 use super::{Context, Stack};
 
 /// A config or secret of a stack.
@@ -85,6 +86,18 @@ impl Context<'_> {
     /// The stack's own configs or secrets, and the external ones that its services use.
     pub(super) fn files(&self, section: &str, stack: &Stack) -> Vec<FileObject> {
         self.top.entries(section).iter().filter_map(|entry| self.file(section, entry, stack)).collect()
+    }
+
+    /// The keys of all external configs or secrets.
+    pub(super) fn external_files(&self, kind: ConfigKind) -> Vec<String> {
+        // `files` reports the problems of these entries.
+        let problems = &Problems::default();
+        let top = Section { node: self.top.node, problems };
+        let external = |entry: &Pair| {
+            let (name, is_external) = self.name(&entry.key, Section { node: &entry.value, problems });
+            is_external.then(|| kind.key(&name))
+        };
+        top.entries(kind.section()).iter().filter_map(external).collect()
     }
 
     fn file(&self, section: &str, entry: &Pair, stack: &Stack) -> Option<FileObject> {

@@ -13,6 +13,7 @@ use crate::compare::Change;
 use crate::health::{Condition, ServiceHealth};
 use crate::pins;
 use crate::plugins::Plugin;
+use crate::removals::Removal;
 
 /// The plan as users see it, also in JSON.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -39,6 +40,9 @@ pub struct StackPlan {
     pub images: Vec<NewImage>,
     /// The services of the stack, with and without changes.
     pub services: Vec<ServicePlan>,
+    /// The networks, configs, secrets and images to remove.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removals: Vec<Removal>,
     /// Services without changes whose tasks are not as they should be. A deploy waits for them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unsettled: Vec<ServiceHealth>,
@@ -159,6 +163,7 @@ impl StackPlan {
             && self.files.is_empty()
             && self.labels.is_empty()
             && self.images.is_empty()
+            && self.removals.is_empty()
             && self.services.iter().all(rests)
             && self.unsettled.iter().all(|health| health.condition != Condition::Stopped)
     }

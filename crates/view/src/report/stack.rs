@@ -12,6 +12,7 @@ use skep_stack::health::Condition;
 use skep_stack::image::Image;
 use skep_stack::plan::{ServiceAction, ServicePlan, StackPlan};
 use skep_stack::plugins::Plugin;
+use skep_stack::removals::{Removal, RemovalKind};
 
 use super::diff;
 use super::errors::{Level, findings};
@@ -26,6 +27,7 @@ pub(super) fn plan(plan: &StackPlan, surface: &Surface) -> String {
     let mut lines = new_parts(plan, surface);
     let changed = plan.services.iter().filter(|service| service.fate != ServiceAction::Unchanged);
     lines.extend(changed.flat_map(|service| service_lines(service, surface)));
+    lines.extend(plan.removals.iter().map(|removal| removal_line(removal, surface)));
     for health in &plan.unsettled {
         let verb = if health.condition == Condition::Stopped { "resume" } else { "await " };
         let what = format!("service {}, {}", clean(&health.service), clean(&health.summary()));
@@ -83,6 +85,16 @@ fn new_parts(plan: &StackPlan, surface: &Surface) -> Vec<String> {
         lines.push(item(Tone::Good, verb, &what, surface));
     }
     lines
+}
+
+fn removal_line(Removal { kind, name, .. }: &Removal, surface: &Surface) -> String {
+    let what = match kind {
+        RemovalKind::Network => format!("network {name}"),
+        RemovalKind::Config => format!("config {name}"),
+        RemovalKind::Secret => format!("secret {name}"),
+        RemovalKind::Image => format!("old versions of image {name}, which no rollback needs"),
+    };
+    item(Tone::Bad, "remove", &what, surface)
 }
 
 /// A line of a plan.
@@ -249,6 +261,7 @@ mod tests {
                 shared: true,
             }],
             labels: Vec::new(),
+            removals: Vec::new(),
             unsettled: Vec::new(),
             stack: "web".to_owned(),
             networks: vec!["web_default".to_owned()],

@@ -6,7 +6,7 @@ use futures_util::future::try_join_all;
 use secrecy::SecretString;
 use serde_json::Value;
 use skep_agent::server::task_files::{COMMAND, TaskFiles};
-use skep_docker::{Network, Service, name};
+use skep_docker::{Config, Network, Service, name};
 use skep_engine::Error;
 use skep_gate::{Checked, StackChange};
 use skep_inventory::model::NodeName;
@@ -53,11 +53,7 @@ impl StackExecutor<'_> {
     ) -> Result<bool, Error> {
         let Self { manager, change, waiting, .. } = *self;
         let planned = &self.tie().await?;
-        // What has a name of its own keeps it when its stack is renamed.
-        let files = stack.configs.iter().chain(&stack.secrets).map(|file| &file.name);
-        let kept =
-            stack.networks.iter().map(|it| &it.name).chain(files).chain(versions.values().map(|it| &it.name));
-        if let Err(error) = self.remove_stacks(&Vec::from_iter(kept.map(String::as_str))).await {
+        if let Err(error) = self.remove_stacks().await {
             // Another stack may still use a network of the old one.
             let left = manager.running().await?.services;
             let runs = |stack: &String| of_stack(&left, stack).next().is_some();
@@ -86,7 +82,7 @@ impl StackExecutor<'_> {
     /// Removes whole stacks.
     pub async fn remove(&self) -> Result<(), Error> {
         self.tie().await?;
-        self.remove_stacks(&[]).await
+        self.remove_stacks().await
     }
 
     /// Removes only the services of these stacks, and waits until their tasks have stopped.
@@ -98,13 +94,15 @@ impl StackExecutor<'_> {
         Ok(())
     }
 
-    async fn remove_stacks(&self, kept: &[&str]) -> Result<(), Error> {
+    /// Removes only the networks, configs and secrets that the plan has named.
+    async fn remove_stacks(&self) -> Result<(), Error> {
         let Self { manager, change, waiting, .. } = *self;
+        let is_named = |id: &str| change.planned.shown.removals.iter().any(|removal| removal.id == id);
         let remove = async |stack: &String| {
             let mut swarm = manager.observe().await?;
-            swarm.networks.retain(|network| !kept.contains(&Network(network).name()));
+            swarm.networks.retain(|network| is_named(Network(network).id()));
             for files in [&mut swarm.configs, &mut swarm.secrets] {
-                files.retain(|file| !kept.contains(&name(file)));
+                files.retain(|file| is_named(Config(file).id()));
             }
             super::remove::remove(manager, stack, &swarm, waiting.sink).await
         };

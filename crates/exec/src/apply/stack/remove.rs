@@ -3,10 +3,11 @@
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use skep_docker::{ConfigKind, Service, Spec, Task, id};
+use skep_docker::{Service, id};
 use skep_engine::{Error, query};
 use skep_event::{Event, Sink};
-use skep_stack::plan::{Observed, of_stack};
+use skep_stack::plan::{Observed, StackPlan, of_stack};
+use skep_stack::removals::{Removal, unused_versions};
 use skep_stack::tasks::name;
 use tokio::time::sleep;
 
@@ -55,24 +56,31 @@ pub(super) async fn services(
     Ok(())
 }
 
-/// Removes versions of a stack's configs and secrets that nothing needs: no service, no previous version of a service
-/// (for a rollback), and no task that has not ended.
+/// Removes the configs and secrets that skep has made for a stack, and that nothing needs: no service, no previous version
+/// of a service (for a rollback), and no task that has not ended.
 pub async fn clean(manager: &Manager, stack: &str, observed: &Observed) {
-    let tasks = observed.tasks.iter().map(Task).filter(|task| !task.has_ended());
-    let specs =
-        observed.services.iter().map(Service).flat_map(|one| [Some(one.spec()), one.previous()]).flatten();
-    let needed: Vec<_> = tasks.map(Task::template).chain(specs.map(Spec::template)).collect();
-    for (kind, there) in ConfigKind::ALL.into_iter().zip([&observed.configs, &observed.secrets]) {
-        let is_needed = |id: &str| needed.iter().flat_map(|task| task.uses(kind)).any(|(_, used)| used == id);
-        for one in of_stack(there, stack).filter(|one| !is_needed(id(one))) {
-            let path = format!("/{}/{}", kind.section(), id(one));
-            // If somebody has started to use it, the engine refuses, and it stays.
-            let _ = manager.api.delete("remove an old version", &path).await;
-        }
-    }
+    manager.remove_versions(&unused_versions(stack, observed)).await;
+}
+
+/// The same, but only for those that a plan has named.
+pub async fn clean_as_planned(manager: &Manager, plan: &StackPlan, observed: &Observed) {
+    let mut unused = unused_versions(&plan.stack, observed);
+    unused.retain(|version| plan.removals.contains(version));
+    manager.remove_versions(&unused).await;
 }
 
 impl Manager {
+    async fn remove_versions(&self, versions: &[Removal]) {
+        for version in versions {
+            let Some(kind) = version.file_kind() else { continue };
+            // If somebody has started to use it, the engine refuses, and it stays.
+            let _ = self
+                .api
+                .delete("remove an old version", &format!("/{}/{}", kind.section(), version.id))
+                .await;
+        }
+    }
+
     pub(super) async fn delete_service(&self, service: Service<'_>) -> Result<(), Error> {
         self.api.delete("remove a service", &format!("/services/{}", service.id())).await
     }

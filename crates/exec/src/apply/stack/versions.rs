@@ -111,8 +111,8 @@ fn is_version(there: Config<'_>, name: &str) -> bool {
 /// The name and the specification of a new version, without its content.
 fn new(object: &FileObject, taken: bool) -> (String, Value) {
     let (mut name, mut labels) = (object.name.clone(), object.labels.clone());
+    labels[VERSION_OF] = name.clone().into();
     if taken {
-        labels[VERSION_OF] = name.clone().into();
         name = format!("{}-{}", &name[..name.len().min(LONGEST - 9)], letters());
     }
     let spec = Config::spec(&name, labels, &object.driver);
@@ -228,7 +228,8 @@ mod tests {
             place: Default::default(),
         };
         let (name, spec) = new(&object("web_conf"), false);
-        assert_eq!((name.as_str(), &spec), ("web_conf", &json!({"Name": "web_conf", "Labels": {"a": "b"}})));
+        assert_eq!(name, "web_conf");
+        assert_eq!(spec, json!({"Name": "web_conf", "Labels": {"a": "b", VERSION_OF: "web_conf"}}));
         let long = "x".repeat(64);
         let (name, spec) = new(&object(&long), true);
         assert_eq!(name.len(), 64);
