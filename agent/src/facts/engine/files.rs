@@ -44,6 +44,9 @@ pub struct SwarmFiles {
     /// Whether the data directory has files of a classic storage driver. They make engine 29 choose the classic store.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_classic_store: bool,
+    /// Whether containerd has layers of images. Its store can be in use beside old files of the classic one.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_containerd_images: bool,
     /// `IP:port` of the managers that the node knows, by their node IDs.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub managers: BTreeMap<String, String>,
@@ -72,6 +75,7 @@ impl SwarmFiles {
         };
         // The engine does not count the files of vfs.
         let has_classic_store = CLASSIC_DRIVERS.into_iter().filter(|driver| *driver != "vfs").any(has_files);
+        let has_containerd_images = has_containerd_images(host);
         let free = free(host, data);
         let own = root.iter().map(|root| root.join("swarm")).find(|place| places.contains(place));
         let is_out = running.is_some_and(|running| running.swarm.state == SwarmState::Inactive);
@@ -82,6 +86,7 @@ impl SwarmFiles {
                 root,
                 free,
                 has_classic_store,
+                has_containerd_images,
                 left_behind: left_behind.flatten(),
                 ..Self::default()
             };
@@ -96,6 +101,7 @@ impl SwarmFiles {
             root,
             free,
             has_classic_store,
+            has_containerd_images,
             trusts: host
                 .read(state.join(ROOT_CERTIFICATE))
                 .ok()
@@ -112,6 +118,14 @@ impl SwarmFiles {
             left_behind: left_behind.flatten(),
         }
     }
+}
+
+/// Each snapshotter has a folder of its own, and the classic store uses none of them.
+fn has_containerd_images(host: &Host) -> bool {
+    let entries = |folder: PathBuf| std::fs::read_dir(folder).into_iter().flatten().flatten();
+    entries(host.path(engine_data::containerd_root(host)))
+        .filter(|entry| entry.file_name().to_string_lossy().starts_with("io.containerd.snapshotter."))
+        .any(|snapshotter| entries(snapshotter.path().join("snapshots")).next().is_some())
 }
 
 /// Free bytes for root on the disk that has, or will have, the state of the swarm.

@@ -87,7 +87,9 @@ impl Membership {
 
 /// Whether `skep up` cures it. It does not if something would be lost that the file may still hold.
 pub(crate) fn is_curable(damaged: Damaged, host: &Host) -> bool {
-    damaged != Damaged::Containerd || host.facts.swarm_files.has_classic_store
+    let files = &host.facts.swarm_files;
+    let engine_has_all_images = files.has_classic_store && !files.has_containerd_images;
+    damaged != Damaged::Containerd || engine_has_all_images
 }
 
 fn no_start(node: &NodeName, host: &Host) -> Option<Finding> {
@@ -109,10 +111,14 @@ fn no_start(node: &NodeName, host: &Host) -> Option<Finding> {
             "run `skep up`, which sets it aside; the engine has its own list of images and containers"
                 .to_owned()
         }
-        Damaged::Containerd => format!(
-            "on {node}, run `mv {file} {file}.damaged`, then `skep up`; the volumes stay, but the node has to get all \
-             its images again"
-        ),
+        Damaged::Containerd => {
+            // Run again, the command must leave the new file alone. The damage of a later boot gets another name.
+            let aside = typed_word(&format!("{}.damaged-{:.8}", path.display(), host.facts.system.boot_id));
+            format!(
+                "on {node}, run `mv -n {file} {aside}`, then `skep up`; the volumes stay, but the node has to get all \
+                 its images again"
+            )
+        }
     };
     Some(Finding::of(
         node,
@@ -135,6 +141,15 @@ pub fn kept_ports(node: &NodeName, host: &Host) -> Option<Finding> {
 mod tests {
     use super::*;
     use crate::world::{World, down, ip, lead, record};
+
+    #[test]
+    fn old_files_of_the_classic_store_do_not_make_the_images_of_containerd_expendable() {
+        let mut world = World::new("home").manager("n1");
+        world.facts_mut("n1").swarm_files.has_classic_store = true;
+        assert!(is_curable(Damaged::Containerd, world.host_mut("n1")));
+        world.facts_mut("n1").swarm_files.has_containerd_images = true;
+        assert!(!is_curable(Damaged::Containerd, world.host_mut("n1")));
+    }
 
     #[test]
     fn a_worker_that_is_down_and_knows_no_manager_of_today_is_stranded() {
