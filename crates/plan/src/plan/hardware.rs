@@ -218,7 +218,8 @@ fn resources(view: &View<'_>, node: &Node, host: &Host) -> Vec<Resource> {
 /// Backups pin services, so their tasks start again on the same node. A single node is never cut off. The default
 /// leaves a host alone that has its own runc in the place of the wrapper.
 fn has_one_writer(inventory: &Inventory, host: &Host) -> bool {
-    let is_taken = matches!(host.observed.get(&Key::Devices(())), Some(Ok(Observed::Devices(it))) if it.has_program && it.listed.is_none());
+    let is_taken =
+        matches!(host.observed.get(&Key::Devices(())), Some(Ok(Observed::Devices(it))) if it.is_taken());
     inventory.swarm.one_writer.unwrap_or(inventory.backup.is_some() && inventory.nodes.len() > 1 && !is_taken)
 }
 
