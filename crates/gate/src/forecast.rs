@@ -14,6 +14,8 @@ use skep_stack::plan::Observed;
 use skep_stack::twins::program;
 use skep_volumes::left_behind::Departure;
 
+use super::removed_files::RemovedFiles;
+
 pub(super) type Nodes = BTreeSet<NodeName>;
 
 /// The disruptions of a plan, and the swarm after it.
@@ -38,6 +40,8 @@ pub struct Forecast {
     pub(super) new_stores: BTreeMap<NodeName, Store>,
     /// Whether the next engines allocate no network with an IPv6 subnet.
     pub(super) loses_ipv6: bool,
+    /// The placed files that nodes lose.
+    pub(super) removed_files: Vec<RemovedFiles>,
 }
 
 /// A step at which tasks of a node stop.

@@ -16,6 +16,7 @@ use skep_stack::pins;
 use skep_stack::placement::eligible;
 
 use super::forecast::{Cause, Disruption, Forecast, Nodes, Stop, names, places};
+use super::removed_files::RemovedFiles;
 use super::{GateInput, Subject, Tie, Verdict};
 
 impl Subject for Plan {
@@ -45,6 +46,7 @@ impl Subject for Plan {
             disruptions: all.filter(|it| !it.stops_on.is_empty() || !it.starts_on.is_empty()).collect(),
             new_stores: input.hosts.iter().filter_map(new_store).collect(),
             loses_ipv6: next_engine::breaks_ipv6_subnets(input.hosts, self),
+            removed_files: RemovedFiles::of_plan(self),
             ..scheduler.forecast
         }
     }

@@ -15,6 +15,8 @@ mod hardware;
 mod host_plan;
 mod image;
 mod place;
+mod placed_files;
+mod removed_files;
 mod stack_change;
 pub mod switch;
 #[cfg(test)]
@@ -40,6 +42,7 @@ pub use address::HandOver;
 pub use data::Tie;
 pub use forecast::Forecast;
 pub use image::ImageQuestion;
+use removed_files::RemovedFiles;
 use skep_agent::server::task_files::TaskFiles;
 pub use stack_change::StackChange;
 
@@ -47,7 +50,7 @@ type Safeguard = fn(&GateInput<'_>, &Forecast, &mut Verdict);
 
 /// Each promise about running services. The first one ties services to nodes, and the others see the forecast with these
 /// ties.
-const SAFEGUARDS: [Safeguard; 8] = [
+const SAFEGUARDS: [Safeguard; 9] = [
     data::judge,
     place::judge,
     image::judge,
@@ -55,6 +58,7 @@ const SAFEGUARDS: [Safeguard; 8] = [
     writer::judge,
     hardware::judge,
     binds::judge,
+    placed_files::judge,
     address::judge,
 ];
 
@@ -153,10 +157,12 @@ pub fn check<P: Subject>(plan: &P, input: &GateInput<'_>) -> Checked<P> {
 /// Whether the gate needs to know the swarm for this plan.
 pub fn concerns_tasks(plan: &Plan) -> bool {
     use skep_plan::plan::task_effect::TaskEffect::{Joins, Labels, None as Nothing};
-    !plan.is_refused()
-        && !plan
-            .steps()
-            .all(|(_, step)| matches!(step.action.on_tasks(), Nothing | Joins(_) | Labels(None, _)))
+    if plan.is_refused() {
+        return false;
+    }
+    let leaves_tasks_alone =
+        plan.steps().all(|(_, step)| matches!(step.action.on_tasks(), Nothing | Joins(_) | Labels(None, _)));
+    !leaves_tasks_alone || !RemovedFiles::of_plan(plan).is_empty()
 }
 
 impl<P> Checked<P> {

@@ -1,6 +1,7 @@
 //! A home in which each safeguard has something to lose on n2.
 
 mod commands;
+mod placed_files;
 mod writers;
 
 use serde_json::{Value, json};

@@ -12,7 +12,7 @@ use super::*;
 use crate::deployment::Deployment;
 
 const NAMES: [&str; SAFEGUARDS.len()] =
-    ["data", "place", "image", "anonymous", "writer", "hardware", "binds", "address"];
+    ["data", "place", "image", "anonymous", "writer", "hardware", "binds", "files", "address"];
 const MOVES: &str = "data place image anonymous hardware binds address";
 /// The nodes of a specification were checked for its paths when it was deployed.
 const CHANGES: &str = "data place image anonymous hardware address";
