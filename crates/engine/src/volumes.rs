@@ -48,15 +48,25 @@ impl Api {
         Ok(!self.containers_with(name, false).await?.is_empty())
     }
 
-    /// Removes a volume, and the ended containers that still refer to it.
+    /// The names of the containers that have a volume and are not tasks, also of stopped ones.
     ///
     /// # Errors
-    /// If the engine refuses, for example because a running container uses the volume.
+    /// If the engine does not answer.
+    pub async fn standalone_containers_with(&self, volume: &str) -> Result<Vec<String>, Error> {
+        let containers = self.containers_with(volume, true).await?;
+        let standalone = containers.iter().map(Container).filter(|container| container.service().is_none());
+        Ok(standalone.map(|container| container.name().to_owned()).collect())
+    }
+
+    /// Removes a volume, and the ended tasks that still refer to it.
+    ///
+    /// # Errors
+    /// If the engine refuses, for example because a running task or any other container has the volume.
     pub async fn remove_volume(&self, name: &str) -> Result<(), Error> {
         for container in self.containers_with(name, true).await? {
-            if !Container(&container).is_running() {
-                let id = Container(&container).id();
-                self.delete("remove an ended container", &format!("/containers/{id}")).await?;
+            let container = Container(&container);
+            if container.service().is_some() && !container.is_running() {
+                self.delete("remove an ended container", &format!("/containers/{}", container.id())).await?;
             }
         }
         self.delete("remove the volume", &format!("/volumes/{}", query(name))).await

@@ -4,16 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use serde_json::Value;
+use skep_base::words::list;
 use skep_docker::{Service, VolumeOptions};
 use skep_engine::Error;
 use skep_event::Command;
 use skep_exec::apply::stack::Manager;
 use skep_inventory::model::NodeName;
+use skep_plan::cluster::Finding;
 use skep_plan::plan::volumes::{OldVolume, recreate};
 use skep_stack::placement::eligible;
 use skep_stack::plan::{Observed, of_stack};
 use skep_stack::trial::{Volume, is_same, volumes};
 
+use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
@@ -22,11 +25,14 @@ use crate::run::workflow::{DO_THIS, Workflow};
 /// The volumes that each node may need.
 type Wanted = BTreeMap<NodeName, BTreeSet<Volume>>;
 
+/// Those that differ on each node, by name.
+type OldVolumes = BTreeMap<NodeName, BTreeMap<String, OldVolume>>;
+
 pub(crate) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
     let mut flow = Workflow::begin(common, &inventory, Command::StackRecreateVolumes, &[]).await?;
     flow.run.words = vec![stack.to_owned()];
-    let old = match crate::run::manager::of(&flow.run, &flow.observation) {
+    let mut old = match crate::run::manager::of(&flow.run, &flow.observation) {
         Some(manager) => {
             let observed = manager.observe().await?;
             if of_stack(&observed.services, stack).next().is_none() {
@@ -36,7 +42,13 @@ pub(crate) async fn run(common: &Common, stack: &str) -> Result<u8, Failure> {
         }
         None => BTreeMap::new(),
     };
-    flow.make(DO_THIS, |view| recreate(view, &old)).await;
+    let held = leave_out_held(&flow, &mut old).await?;
+    let mut plan = recreate(&flow.view(), &old);
+    plan.problems.extend(held);
+    let has_problems = !plan.problems.is_empty();
+    if flow.make(DO_THIS, |_| plan).await && has_problems {
+        flow.code = Some(exit::FAILED);
+    }
     Ok(flow.end().await)
 }
 
@@ -53,10 +65,7 @@ fn wanted(stack: &str, observed: &Observed) -> Wanted {
 }
 
 /// Finds volumes that are not as the services want them.
-async fn find(
-    flow: &Workflow<'_>,
-    wanted: &Wanted,
-) -> Result<BTreeMap<NodeName, BTreeMap<String, OldVolume>>, Error> {
+async fn find(flow: &Workflow<'_>, wanted: &Wanted) -> Result<OldVolumes, Error> {
     let sessions = flow.observation.sessions.iter().filter(|(name, _)| flow.run.choices.includes(name));
     let looks = sessions.filter_map(|(name, session)| Some((name, session, wanted.get(name)?)));
     let looks = looks.map(|(name, session, volumes)| async move {
@@ -71,6 +80,30 @@ async fn find(
         Ok((name.clone(), old))
     });
     join_all(looks).await.into_iter().collect()
+}
+
+/// Takes out the volumes that containers of the user have, and returns a problem for each. The engine removes a volume
+/// only after all its containers, and only tasks are skep's to remove.
+async fn leave_out_held(flow: &Workflow<'_>, old: &mut OldVolumes) -> Result<Vec<Finding>, Error> {
+    let mut problems = Vec::new();
+    for (node, session) in flow.observation.sessions.iter() {
+        let Some(volumes) = old.get_mut(node) else { continue };
+        let manager = Manager::new(session);
+        for (name, kind) in volumes.clone() {
+            let containers = manager.api().standalone_containers_with(&name).await?;
+            if containers.is_empty() || kind == OldVolume::Directory {
+                continue;
+            }
+            volumes.remove(&name);
+            let message = format!(
+                "the volume {name} on {node} has containers that are not tasks: {}",
+                list(&containers)
+            );
+            let help = "remove them there if you do not need them, then run the same command again";
+            problems.push(Finding::of(node, message, help));
+        }
+    }
+    Ok(problems)
 }
 
 async fn kind(manager: &Manager, name: &str, own: &Value) -> Result<OldVolume, Error> {
