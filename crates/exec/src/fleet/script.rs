@@ -124,7 +124,7 @@ impl Start<'_> {
             "for o in $d/agent-*; do [ $o = $a ] || rm -f $o; done",
             // Removes what interrupted transfers have left. Newer files stay, since another skep may be sending an
             // agent now.
-            "find $d -name \"new-*\" -mmin +60 -exec rm -f {} + 2>/dev/null",
+            "find $d -maxdepth 1 -name \"new-*\" -mmin +60 -exec rm -f {} + 2>/dev/null",
             &format!("exec $a {arguments}"),
         ]
         .join("; ")
