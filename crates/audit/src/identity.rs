@@ -1,5 +1,6 @@
 //! What must be unique to each host, and whether the host knows its own name.
 
+use skep_base::file_edits::add_line;
 use std::collections::BTreeMap;
 
 use skep_inventory::model::NodeName;
@@ -203,7 +204,7 @@ fn lookup(subject: &InspectedHost<'_>) -> Finding {
     finding
         .seen("/etc/hosts", format!("no line with {hostname}"))
         .seen("/etc/nsswitch.conf", lookup)
-        .remedy(format!("run `echo '127.0.1.1 {hostname}' >> /etc/hosts` on the host"))
+        .remedy(format!("run `{}` on the host", add_line("/etc/hosts", &format!("127.0.1.1 {hostname}"))))
 }
 
 #[cfg(test)]
@@ -313,6 +314,6 @@ mod tests {
             sudo.said(&LOOKUP),
             ["warning n1: the host does not know its own name, so every sudo asks the network for it"]
         );
-        assert_eq!(sudo.verdicts(&LOOKUP)[0].remedy, ["run `echo '127.0.1.1 n1' >> /etc/hosts` on the host"]);
+        assert!(sudo.verdicts(&LOOKUP)[0].remedy[0].ends_with("'127.0.1.1 n1' >> /etc/hosts` on the host"));
     }
 }

@@ -17,6 +17,8 @@ mod data;
 mod days;
 pub mod deep;
 mod engine;
+#[cfg(all(test, target_os = "linux"))]
+mod followed;
 mod hardware;
 mod identity;
 pub mod joined;

@@ -1,5 +1,6 @@
 //! Which user the agent runs as, and when the login expires.
 
+use skep_base::file_edits::add_line;
 use skep_base::words::count;
 use skep_plan::rules::on_host;
 
@@ -67,10 +68,11 @@ fn through_sudo(subject: &InspectedHost<'_>, user: &str) -> Finding {
     }
     // sudo ignores files whose names contain a dot or end in a tilde.
     let rule_file = user.replace(['.', '~'], "_");
+    let allow =
+        add_line(&format!("/etc/sudoers.d/010-{rule_file}"), &format!("{user} ALL=(ALL) NOPASSWD: ALL"));
     Finding::note(format!("{message}: runs without a person cannot answer")).seen(place, rule.text).remedy(
         format!(
-            "write `sudo_password: {{env: SUDO_PASSWORD}}` to {} in {}, or on the host: \
-             `echo '{user} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/010-{rule_file}`",
+            "write `sudo_password: {{env: SUDO_PASSWORD}}` to {} in {}, or on the host: `{allow}`",
             subject.node.name,
             subject.inventory.path.display()
         ),
@@ -194,7 +196,7 @@ mod tests {
         assert!(asks.verdicts(&LOGIN)[0].remedy[0].contains("pi ALL=(ALL) NOPASSWD: ALL"));
         for (user, file) in [("pi", "010-pi`"), ("maya.b~", "010-maya_b_`")] {
             let asks = asks.clone().inspection("n1", |seen| seen.access.account.user = user.to_owned());
-            assert!(asks.verdicts(&LOGIN)[0].remedy[0].ends_with(&format!(" > /etc/sudoers.d/{file}")));
+            assert!(asks.verdicts(&LOGIN)[0].remedy[0].ends_with(&format!(" >> /etc/sudoers.d/{file}")));
         }
         let given = asks.inventory(|inventory| {
             inventory.nodes[0].login.sudo_password = Some(SecretSource::Env("SUDO_PASSWORD".to_owned()));

@@ -184,7 +184,7 @@ fn conflict(subject: &InspectedHost<'_>, uri: &str, suite: &str, keys: &BTreeMap
     match files.iter().next_back() {
         _ if is_dockers => finding.remedy("run `skep up`, which keeps one entry"),
         Some(file) if files.len() > 1 => finding.remedy(format!(
-            "keep one of them: run `rm {file}` on the host if it contains nothing else, then `apt-get update`"
+            "keep one of them: run `mv -n {file} {file}.disabled` on the host if it contains nothing else, then `apt-get update`"
         )),
         _ => finding.remedy(format!("keep one of the entries in {}", files.into_iter().collect::<String>())),
     }

@@ -6,6 +6,7 @@ pub mod atomic;
 pub mod duration;
 pub mod encoding;
 pub mod fetch;
+pub mod file_edits;
 pub mod glob;
 pub mod subnets;
 pub mod user_file;

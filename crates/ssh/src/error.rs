@@ -185,7 +185,7 @@ impl Unreachable {
             },
             Self::Connection(error) if error.kind() == io::ErrorKind::ConnectionRefused => format!(
                 "check {server}; if the power was cut during the first boot, its host keys may be empty: on \
-                 its console, run `rm /etc/ssh/ssh_host_*; ssh-keygen -A; systemctl restart ssh`"
+                 its console, run `find /etc/ssh -name 'ssh_host_*' -empty -delete; ssh-keygen -A; systemctl restart ssh`"
             ),
             _ => format!("check that the host is switched on and {server}"),
         }

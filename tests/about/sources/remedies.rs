@@ -8,8 +8,8 @@ use std::path::Path;
 use crate::files::{code, root};
 use proc_macro2::{Delimiter, TokenStream, TokenTree};
 
-/// Commands of other programs than Docker that can cost a swarm a member, or a node its data or its logins.
-const RISKY: [&str; 7] = [
+/// Commands of other programs than Docker that can cost a swarm a member, or a node its data, its settings or its logins.
+const RISKY: [&str; 11] = [
     "skep swarm leave",
     "skep node rm",
     "--force-new-cluster",
@@ -17,6 +17,10 @@ const RISKY: [&str; 7] = [
     "chown -R",
     "chmod -R",
     "rm -r ",
+    "sed -i",
+    "cp -a ",
+    "`mv ",
+    "`rm ",
 ];
 
 /// Docker's objects, whose name comes before the verb of a command.
@@ -108,8 +112,10 @@ fn all_advice_that_takes_something_away_has_been_reviewed() {
     .unwrap();
 
     let risky = texts.iter().flat_map(|text| {
-        let others =
-            RISKY.iter().filter(|command| text.text.contains(**command)).map(|it| it.trim().to_owned());
+        let others = RISKY
+            .iter()
+            .filter(|command| text.text.contains(**command))
+            .map(|it| it.trim_matches([' ', '`']).to_owned());
         others.chain(docker_commands(&text.text)).map(|command| (command, text.file.as_str()))
     });
     let risky: BTreeSet<_> = risky.collect();

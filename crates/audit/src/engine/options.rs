@@ -5,6 +5,7 @@ use std::path::Path;
 use skep_agent::mask::masked;
 use skep_agent::resource::daemon::{Change, Daemon, Desired, Observed, swarm};
 use skep_agent::resource::{self, Key, Kind};
+use skep_base::words::typed_word;
 use skep_plan::rules::engine_options::{self, Options};
 use skep_plan::rules::joined_or;
 
@@ -77,13 +78,17 @@ fn moved_data(subject: &InspectedHost<'_>, options: &Options) -> Option<Finding>
     let (next, now) = (options.get("data-root")?.as_str()?, &subject.host.engine()?.settings.root);
     let message =
         format!("after its next start the engine looks for its data in {next}, but they are in {now}");
-    let copy =
-        format!("systemctl stop docker docker.socket && cp -a {now}/. {next}/ && systemctl start docker");
+    let from = typed_word(now);
+    let to = typed_word(next);
+    // A second copy would put old files over those that the engine has written since. Each engine has `volumes`.
+    let copy = format!(
+        "test ! -e {to}/volumes && systemctl stop docker docker.socket && cp -a {from}/. {to}/ && systemctl start docker"
+    );
     (now.starts_with('/') && Path::new(next) != Path::new(now)).then(|| {
         Finding::warning(message)
             .seen(FILE, format!("data-root: {next}"))
             .seen(INFO, format!("DockerRootDir {now}"))
-            .remedy(format!("on {}: `{copy}`, or remove `data-root` again", subject.node.name))
+            .remedy(format!("on {}: `{copy}`, which copies nothing over the data of an engine; or remove `data-root` again", subject.node.name))
     })
 }
 

@@ -4,6 +4,7 @@ use skep_agent::facts::inspection::kernel::{BootFile, Kernel};
 use skep_agent::facts::kernel_options::built_without;
 use skep_agent::resource::boot::switch::{DISABLE, arguments, disables, in_force};
 use skep_agent::resource::boot::{BootSettings, Loader, SWITCHED};
+use skep_base::file_edits::add_line;
 use skep_plan::rules::InspectedHost;
 
 /// How to enable these controllers: with skep, if it can change the boot file, and by hand with the exact command for
@@ -47,16 +48,18 @@ fn by_hand(kernel: &Kernel, place: Option<&BootSettings>, booted: &[&str], by_fi
             file(kernel, path).map(|file| in_environment(file, &arguments)).into_iter().collect()
         }
         Loader::Pi if by_firmware => in_device_tree(),
-        Loader::Pi => vec![format!("sed -i '1s/$/ {arguments}/' {path} && reboot")],
+        Loader::Pi => vec![format!("sed -i '/{arguments}/b; 1s/$/ {arguments}/' {path} && reboot")],
         Loader::UbootMenu => {
-            let line = format!(r#"echo 'U_BOOT_PARAMETERS="$U_BOOT_PARAMETERS {arguments}"' >> {path}"#);
-            vec![format!("{line} && u-boot-update && reboot")]
+            let line = format!(r#"U_BOOT_PARAMETERS="$U_BOOT_PARAMETERS {arguments}""#);
+            vec![format!("{} && u-boot-update && reboot", add_line(path, &line))]
         }
         Loader::Extlinux => {
-            vec![format!(r"sed -i 's/^[[:space:]]*append .*/& {arguments}/I' {path} && reboot")]
+            vec![format!(
+                r"sed -i '/{arguments}/b; s/^[[:space:]]*append .*/& {arguments}/I' {path} && reboot"
+            )]
         }
         Loader::Grub => vec![format!(
-            r#"sed -i 's/^GRUB_CMDLINE_LINUX="/&{arguments} /' {path} && update-grub && reboot"#
+            r#"sed -i '/{arguments}/b; s/^GRUB_CMDLINE_LINUX="/&{arguments} /' {path} && update-grub && reboot"#
         )],
     }
 }
@@ -84,8 +87,8 @@ fn in_environment(file: &BootFile, arguments: &str) -> String {
         return format!("sed -i 's/^docker_optimizations=off/docker_optimizations=on/' {path} && reboot");
     }
     format!(
-        "grep -q ^extraargs= {path} && sed -i 's/^extraargs=.*/& {arguments}/' {path} || echo \
-         'extraargs={arguments}' >> {path}; reboot"
+        "grep -q ^extraargs= {path} && sed -i '/{arguments}/b; s/^extraargs=.*/& {arguments}/' {path} || \
+         printf '\\nextraargs={arguments}\\n' >> {path}; reboot"
     )
 }
 

@@ -314,8 +314,8 @@ fn the_memory_controller_comes_back_by_the_boot_file_of_the_board() {
     for (found, line) in [
         (
             boot(&[armbian], "Orange Pi 5", "6.1", ""),
-            "grep -q ^extraargs= /boot/armbianEnv.txt && sed -i 's/^extraargs=.*/& cgroup_enable=memory/' \
-             /boot/armbianEnv.txt || echo 'extraargs=cgroup_enable=memory' >> /boot/armbianEnv.txt; reboot",
+            "grep -q ^extraargs= /boot/armbianEnv.txt && sed -i '/cgroup_enable=memory/b; s/^extraargs=.*/& cgroup_enable=memory/' \
+             /boot/armbianEnv.txt || printf '\\nextraargs=cgroup_enable=memory\\n' >> /boot/armbianEnv.txt; reboot",
         ),
         (
             boot(&[("/boot/armbianEnv.txt", &["docker_optimizations=off"])], "Orange Pi 5", "6.1", ""),
@@ -323,11 +323,11 @@ fn the_memory_controller_comes_back_by_the_boot_file_of_the_board() {
         ),
         (
             boot(&[new, old], pi, downstream, disabled),
-            "sed -i '1s/$/ cgroup_enable=memory/' /boot/firmware/cmdline.txt && reboot",
+            "sed -i '/cgroup_enable=memory/b; 1s/$/ cgroup_enable=memory/' /boot/firmware/cmdline.txt && reboot",
         ),
         (
             boot(&[old], pi, "6.1.21-v8+", disabled),
-            "sed -i '1s/$/ cgroup_enable=memory/' /boot/cmdline.txt && reboot",
+            "sed -i '/cgroup_enable=memory/b; 1s/$/ cgroup_enable=memory/' /boot/cmdline.txt && reboot",
         ),
         (
             boot(&[new], pi, "6.8.0-1005-raspi", disabled),
@@ -349,20 +349,43 @@ fn the_memory_controller_comes_back_by_the_boot_file_of_the_board() {
         ),
         (
             boot(&[("/boot/extlinux/extlinux.conf", &[])], "Pine64", "6.1", ""),
-            "sed -i 's/^[[:space:]]*append .*/& cgroup_enable=memory/I' /boot/extlinux/extlinux.conf && reboot",
+            "sed -i '/cgroup_enable=memory/b; s/^[[:space:]]*append .*/& cgroup_enable=memory/I' /boot/extlinux/extlinux.conf && reboot",
         ),
         (
             boot(&[("/etc/default/u-boot", &[]), ("/boot/extlinux/extlinux.conf", &[])], "Pine64", "6.1", ""),
-            "echo 'U_BOOT_PARAMETERS=\"$U_BOOT_PARAMETERS cgroup_enable=memory\"' >> /etc/default/u-boot && \
+            "grep -qsxF 'U_BOOT_PARAMETERS=\"$U_BOOT_PARAMETERS cgroup_enable=memory\"' /etc/default/u-boot || \
+             printf '\\n%s\\n' 'U_BOOT_PARAMETERS=\"$U_BOOT_PARAMETERS cgroup_enable=memory\"' >> /etc/default/u-boot && \
              u-boot-update && reboot",
         ),
         (
             boot(&[("/etc/default/grub", &[])], "", "6.1.0-44-amd64", ""),
-            "sed -i 's/^GRUB_CMDLINE_LINUX=\"/&cgroup_enable=memory /' /etc/default/grub && update-grub && reboot",
+            "sed -i '/cgroup_enable=memory/b; s/^GRUB_CMDLINE_LINUX=\"/&cgroup_enable=memory /' /etc/default/grub && update-grub && reboot",
         ),
         (boot(&[], "", "6.1", ""), "add `cgroup_enable=memory` to the kernel's command line, and reboot"),
     ] {
         assert_eq!(found, line);
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn the_advice_about_a_boot_file_adds_the_argument_once() {
+    for (path, model, text) in [
+        ("/boot/armbianEnv.txt", "Orange Pi 5", "verbosity=1"),
+        ("/boot/armbianEnv.txt", "Orange Pi 5", "extraargs=quiet\n"),
+        ("/boot/cmdline.txt", "Raspberry Pi 4 Model B", "root=/dev/sda2\n"),
+        ("/boot/extlinux/extlinux.conf", "Pine64", "label a\n  APPEND quiet\n"),
+        ("/etc/default/grub", "", "GRUB_CMDLINE_LINUX=\"quiet\"\n"),
+    ] {
+        let audited = single().facts("n1", |facts| {
+            facts.kernel.controllers.retain(|name| name != "memory");
+            let kernel = &mut facts.inspection.as_mut().unwrap().kernel;
+            kernel.model = Some(model.to_owned());
+            kernel.boot_files = vec![BootFile { path: path.to_owned(), lines: Vec::new() }];
+        });
+        let after = crate::followed::followed(&remedies(&audited, &CGROUP)[1..], path, text);
+        assert_eq!(after.matches("cgroup_enable=memory").count(), 1, "{after}");
+        assert!(!after.contains("=1extraargs"), "{after}");
     }
 }
 

@@ -1,5 +1,7 @@
 //! Forwarding of packets, which containers need.
 
+use skep_base::file_edits::comment_out;
+
 use crate::{Check, Family, Finding, InspectedHost};
 
 pub(crate) const IP_FORWARDING: Check = Check {
@@ -15,6 +17,9 @@ pub(crate) const IP_FORWARDING: Check = Check {
     examine: |case| case.each(|subject| [judge(subject)]),
 };
 
+/// The pattern of the lines that switch forwarding off.
+const FORWARDING_OFF: &str = r"net.ipv4.(ip_forward|conf.all.forwarding)\s*=\s*0";
+
 fn judge(subject: &InspectedHost<'_>) -> Finding {
     let settings = &subject.inspection.network.forwarding;
     let by_systemd = settings.iter().rfind(|setting| setting.file != "/etc/sysctl.conf");
@@ -24,7 +29,7 @@ fn judge(subject: &InspectedHost<'_>) -> Finding {
             "a file switches forwarding off when settings are reloaded, but containers need it",
         )
         .seen(format!("{}:{}", last.file, last.line), "net.ipv4.ip_forward = 0")
-        .remedy(format!("on {}: `sed -i '{} s/^/#/' {}`", subject.node.name, last.line, last.file)),
+        .remedy(format!("on {}: `{}`", subject.node.name, comment_out(&last.file, FORWARDING_OFF))),
         None => Finding::ok("no file switches forwarding off").seen_all(
             settings.iter().map(|setting| (format!("{}:{}", setting.file, setting.line), &setting.value)),
         ),
@@ -59,8 +64,8 @@ fn advertisements(subject: &InspectedHost<'_>) -> Option<Finding> {
             let finding = if is_advertised { Finding::warning(message) } else { Finding::note(message) };
             let key = format!("net.ipv6.conf.{}.accept_ra", link.name);
             Some(finding.seen("net.ipv6.conf.all.forwarding", "1").seen(&key, "1").remedy(format!(
-                "on {}: `echo '{key} = 2' > /etc/sysctl.d/61-accept-ra.conf && sysctl --system`",
-                subject.node.name
+                "on {}: `echo '{key} = 2' > /etc/sysctl.d/61-accept-ra-{}.conf && sysctl --system`",
+                subject.node.name, link.name
             )))
         }
         _ => ipv6_links.next().map(|_| Finding::ok("advertisements of IPv6 routers are used, or not needed")),

@@ -41,7 +41,7 @@ fn judge(subject: &InspectedHost<'_>) -> Option<Finding> {
         _ => Finding::note(message)
             .seen(evidence, "`unmanaged-devices` names neither docker nor veth")
             .remedy(format!(
-                "on {node}: `printf '[keyfile]\\nunmanaged-devices=interface-name:docker*;interface-name:veth*;interface-name:br-*\\n' > /etc/NetworkManager/conf.d/docker.conf && nmcli general reload`"
+                "on {node}: `printf '[keyfile]\\nunmanaged-devices=interface-name:docker*;interface-name:veth*;interface-name:br-*\\n' > /etc/NetworkManager/conf.d/skep-unmanaged.conf && nmcli general reload`"
             )),
     })
 }

@@ -437,22 +437,23 @@ fn forwarding() {
         );
     }
     let audited = network(single(), "n1", |network| network.forwarding = vec![on, off]);
-    expect(
-        &audited,
-        &IP_FORWARDING,
-        Warning,
-        "switches forwarding off",
-        "on n1: `sed -i '3 s/^/#/' /etc/sysctl.conf`",
-    );
+    expect(&audited, &IP_FORWARDING, Warning, "switches forwarding off", "/#&/' /etc/sysctl.conf`");
     // systemd of Debian 13 does not read /etc/sysctl.conf.
     let hardened = vec![line("/etc/sysctl.d/70-hard.conf", "0"), line("/etc/sysctl.conf", "1")];
     let audited = network(single(), "n1", |network| network.forwarding = hardened);
-    expect(
-        &audited,
-        &IP_FORWARDING,
-        Warning,
-        "switches forwarding off",
-        "on n1: `sed -i '3 s/^/#/' /etc/sysctl.d/70-hard.conf`",
+    expect(&audited, &IP_FORWARDING, Warning, "switches forwarding off", "/#&/' /etc/sysctl.d/70-hard.conf`");
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn the_advice_about_forwarding_touches_no_other_line() {
+    let off = Setting { file: "/etc/sysctl.conf".into(), line: 1, value: "0".into() };
+    let audited = network(single(), "n1", |network| network.forwarding = vec![off]);
+    let advice = &audited.verdicts(&IP_FORWARDING)[0].remedy;
+    let other = "net.ipv4.ip_forward_use_pmtu=0\n";
+    assert_eq!(
+        crate::followed::followed(advice, "/etc/sysctl.conf", &format!("{other}-net/ipv4/ip_forward = 0\n")),
+        format!("{other}#-net/ipv4/ip_forward = 0\n")
     );
 }
 

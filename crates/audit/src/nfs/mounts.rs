@@ -6,6 +6,8 @@ use skep_agent::facts::inspection::nfs::place::Found;
 use skep_agent::host::mounts::{MountInfo, Row};
 use skep_agent::resource::Change;
 use skep_agent::resource::mount::{Action, is_source, unit_name};
+use skep_base::file_edits::{comment_out, literal};
+use skep_base::words::typed_word;
 use skep_inventory::model::{Share, ShareMount};
 use skep_inventory::sharing;
 
@@ -150,7 +152,11 @@ fn dangers(
         |danger: &str, remedy| found.push(Finding::warning(format!("{at} {danger}")).remedy(remedy));
     let stacked = rows.iter().filter(|row| is_nfs(&row.info.fstype)).count();
     if stacked > 1 {
-        warn(&format!("has {stacked} NFS mounts on top of each other"), format!("umount {at}"));
+        let point = typed_word(&mount.at.to_string_lossy());
+        let all_but_one = format!(
+            "while [ $(findmnt -n -t nfs,nfs4 -M {point} | wc -l) -gt 1 ] && umount {point}; do :; done"
+        );
+        warn(&format!("has {stacked} NFS mounts on top of each other"), all_but_one);
     }
     let writes = share.options.iter().any(|option| option == "rw");
     if has("soft") && writes && !has("ro") {
@@ -185,13 +191,22 @@ fn conflicts(subject: &InspectedHost<'_>, share: &Share, mount: &ShareMount, row
         found.push(finding.remedy(format!("systemctl disable --now {unit}; then `{SKEP_UP}`")));
     }
     for line @ Declared { by, source, .. } in declared() {
-        let Some(number) = by.strip_prefix("/etc/fstab:") else { continue };
+        if !by.starts_with("/etc/fstab:") {
+            continue;
+        }
         let message =
             format!("{by} also mounts {source} at {at}, in addition to the unit of the share `{name}`");
-        let remove = format!("sed -i '{number}d' /etc/fstab && systemctl daemon-reload");
-        found.push(Finding::warning(message).seen(by, line.to_string()).remedy(remove));
+        let remedy =
+            format!("{} && systemctl daemon-reload", comment_out("/etc/fstab", &in_fstab(&mount.at)));
+        found.push(Finding::warning(message).seen(by, line.to_string()).remedy(remedy));
     }
     found
+}
+
+/// The pattern of the lines of /etc/fstab with this mount point.
+fn in_fstab(point: &Path) -> String {
+    let written = point.to_string_lossy().trim_end_matches('/').replace(' ', r"\040");
+    format!(r"^\s*\S+\s+{}/*\s", literal(&written))
 }
 
 /// Notes mounts with NFS version 3 that are not in the inventory. Usually that version was not chosen on purpose.

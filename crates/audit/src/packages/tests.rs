@@ -114,7 +114,7 @@ fn sources_that_contradict_each_other() {
     let message = "apt refuses its sources: https://download.docker.com/linux/debian bookworm is listed with several keys";
     assert_eq!(conflict().all(&SOURCES), [format!("error n1: {message}")]);
     let verdict = conflict().verdicts(&SOURCES).remove(0);
-    assert!(verdict.remedy[0].contains("`rm /etc/apt/sources.list.d/docker.sources`"), "{verdict:?}");
+    assert!(verdict.remedy[0].contains("`mv -n /etc/apt/sources.list.d/docker.sources "), "{verdict:?}");
     assert_eq!(verdict.evidence.len(), 2);
     let ours = conflict().inventory(|inventory| inventory.engine.source = EngineSource::Docker);
     assert_eq!(ours.all(&SOURCES), [format!("warning n1: {message}")]);

@@ -157,7 +157,7 @@ fn left_behind(inventory: &Inventory, node: &Node, name: &str, path: &PathBuf) -
             let message =
                 format!("the share {name} moves from {old} to {new} on {from}, but its files stay in {old}");
             let (old, new) = (typed_word(&format!("{old}/.")), typed_word(&format!("{new}/")));
-            (message, format!("copy them on {from}: `cp -a {old} {new}`"), vec![from.clone()])
+            (message, format!("copy them on {from}: `cp -a -u {old} {new}`"), vec![from.clone()])
         }
         Some(share) => {
             let (to, new) = (&share.server, share.path.display());
@@ -170,7 +170,7 @@ fn left_behind(inventory: &Inventory, node: &Node, name: &str, path: &PathBuf) -
             };
             let (source, target) = (remote(&old.to_string()), remote(&new.to_string()));
             let help = format!(
-                "copy them, as root on both hosts: `ssh {from} tar -C {source} -c . | ssh {to} tar -C {target} -x`"
+                "copy them, as root on both hosts: `ssh {from} tar -C {source} -c . | ssh {to} tar -C {target} -x --keep-newer-files`"
             );
             (message, help, vec![from.clone(), to.clone()])
         }

@@ -263,3 +263,17 @@ fn its_logs() {
     let flag = remedy(flagged("--log-driver=json-file"));
     assert!(flag.contains("`--log-driver=local`") && !flag.contains("inventory"), "{flag}");
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn the_advice_to_copy_its_data_never_puts_old_files_over_new_ones() {
+    let advice = file("{\"data-root\": \"/mnt/ssd\"}").verdicts(&OPTIONS).remove(0).remedy.remove(0);
+    let files = crate::followed::Files::new();
+    files.write("/var/lib/docker/volumes/db", "old");
+    files.write("/mnt/ssd/lost+found/a", "");
+    files.follow(&advice);
+    assert_eq!(files.read("/mnt/ssd/volumes/db"), "old");
+    files.write("/mnt/ssd/volumes/db", "new");
+    files.follow(&advice);
+    assert_eq!(files.read("/mnt/ssd/volumes/db"), "new");
+}

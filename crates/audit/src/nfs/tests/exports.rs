@@ -192,11 +192,6 @@ fn files_of_exports() {
         let found = told(text, etab);
         assert_eq!(found, expected, "{text}");
     }
-    let blank = beside(healthy(), "\n/srv/a 10.0.0.0/8 (rw)\n", "/srv/a\t10.0.0.0/8(ro)\n/srv/a\t*(rw)\n");
-    assert_eq!(
-        remedies(&blank, &EXPORT_FILES),
-        [r"sed -i '2s/[[:space:]]\+(/(/g' /etc/exports && exportfs -ra"]
-    );
     let unread = nfs(healthy(), "n1", |nfs| {
         drop(nfs.unread.insert("/etc/exports".into(), "is a directory".to_owned()))
     });
@@ -256,4 +251,16 @@ fn the_root_of_nfs4() {
     }
     let other = beside(healthy(), "/srv/other 10.0.0.0/8(ro,fsid=0)\n", "");
     assert_eq!(remedies(&other, &ROOT), ["remove `fsid=0` from /etc/exports:1; then `exportfs -ra`"]);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn the_advice_about_a_blank_finds_its_line_after_others_have_moved() {
+    let exports = "/srv/a 10.0.0.0/8 (rw)\n/srv/b\t*.lan  (ro)\n/srv/c (ro)\n";
+    let mut advice = remedies(&beside(healthy(), &format!("# old\n{exports}"), ""), &EXPORT_FILES);
+    advice.retain(|remedy| remedy.starts_with("sed "));
+    assert_eq!(
+        crate::followed::followed(&advice, "/etc/exports", exports),
+        "/srv/a 10.0.0.0/8(rw)\n/srv/b\t*.lan(ro)\n/srv/c (ro)\n"
+    );
 }

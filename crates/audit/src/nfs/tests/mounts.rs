@@ -129,7 +129,6 @@ fn what_stands_in_the_way_of_a_mount() {
         ["warning: /etc/fstab:7 also mounts n1:/srv/shared at /mnt/shared, in addition to the unit of the \
              share `shared`"]
     );
-    assert_eq!(remedies(&fstab, &MOUNTS), ["sed -i '7d' /etc/fstab && systemctl daemon-reload"]);
     let automount = declared("/etc/fstab:7", "nfs4", "_netdev,x-systemd.automount");
     assert_eq!(said(&automount, &MOUNTS, "n2").len(), 2);
     let own = declared("/etc/systemd/system/mnt-shared.mount", "nfs4", "_netdev");
@@ -182,4 +181,23 @@ fn containers_on_shares() {
     assert_eq!(said(&unseen, &CONTAINERS, "n2"), ["unknown: docker.service cannot be read"]);
     let bare = dropin(None).facts("n2", |facts| facts.engine = Engine::Absent { swarm: false });
     assert_eq!(said(&bare, &CONTAINERS, "n2"), [""; 0]);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn the_advice_about_fstab_touches_no_other_line() {
+    let line = |number: usize| Declared {
+        by: format!("/etc/fstab:{number}"),
+        at: POINT.into(),
+        source: format!("n{number}:/srv/shared"),
+        fstype: "nfs4".to_owned(),
+        options: Vec::new(),
+    };
+    let audited = nfs(healthy(), "n2", |nfs| nfs.declared = vec![line(1), line(2)]);
+    let others = "LABEL=data /mnt/shared2 ext4 nofail 0 2\n/mnt/shared /srv/x none bind\n";
+    let fstab = format!("n1:/srv/shared /mnt/shared nfs4\n n2:/srv/shared\t/mnt/shared/ nfs4\n{others}");
+    assert_eq!(
+        crate::followed::followed(&remedies(&audited, &MOUNTS), "/etc/fstab", &fstab),
+        format!("#n1:/srv/shared /mnt/shared nfs4\n# n2:/srv/shared\t/mnt/shared/ nfs4\n{others}")
+    );
 }

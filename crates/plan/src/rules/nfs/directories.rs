@@ -255,13 +255,15 @@ fn foreign_directory(subject: &InspectedHost<'_>, export: &Export) -> Option<Fin
                 .seen(place.real.display().to_string(), rights.to_string())
                 .remedy(format!("chmod +t {path}"))
         }
-        None if place.found == Found::Absent => Finding::warning(format!(
-            "{path} is exported, but does not exist"
-        ))
-        .remedy(format!("mkdir -p {path}, or remove the line from {}; then `exportfs -ra`", export.place())),
+        None if place.found == Found::Absent => {
+            Finding::warning(format!("{path} is exported, but does not exist")).remedy(format!(
+                "mkdir -p {path}, or put `#` before the line {}; then `exportfs -ra`",
+                export.place()
+            ))
+        }
         None if place.found == Found::Other => {
             Finding::warning(format!("{path} is exported, but is not a directory"))
-                .remedy(format!("remove the line from {}; then `exportfs -ra`", export.place()))
+                .remedy(format!("put `#` before the line {}; then `exportfs -ra`", export.place()))
         }
         _ => return None,
     };

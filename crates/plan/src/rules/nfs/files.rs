@@ -5,6 +5,7 @@ use std::path::Path;
 use skep_agent::facts::inspection::nfs::{ETAB, File};
 use skep_agent::resource::exports::served::same_client;
 use skep_agent::resource::exports::{FILE, Flaw, FlawKind, Parsed, parse};
+use skep_base::file_edits::{edit_lines, literal};
 use skep_base::words::count;
 
 use super::SKEP_UP;
@@ -62,12 +63,17 @@ fn flawed(file: &File, flaw: &Flaw, parsed: &Parsed) -> Finding {
             let (severity, what) =
                 if writes { (Severity::Error, " for writing") } else { (Severity::Warning, "") };
             let why = "the line has a blank before `(`, or no client";
-            let remedy = match text.contains(" (") || text.contains("\t(") {
-                true => format!(r"sed -i '{line}s/[[:space:]]\+(/(/g' {path} && exportfs -ra"),
-                false => format!(
+            let has_client = text.split_whitespace().nth(1).is_some_and(|word| !word.starts_with('('));
+            let has_blank = text.contains(" (") || text.contains("\t(");
+            let remedy = if has_client && has_blank {
+                let words: Vec<_> = text.split_whitespace().map(literal).collect();
+                let pattern = format!(r"^\s*{}\s*$", words.join(r"\s+"));
+                format!("{} && exportfs -ra", edit_lines(&path.to_string(), &pattern, r"s/\s+\(/(/g"))
+            } else {
+                format!(
                     "in {path}, line {line}: name the clients, such as `{shared} 192.168.2.0/24(ro)`; then \
                      `exportfs -ra`"
-                ),
+                )
             };
             Finding::rated(severity, format!("{place} exports {shared} to everybody{what}: {why}"))
                 .remedy(remedy)
@@ -113,7 +119,7 @@ fn twins(subject: &InspectedHost<'_>) -> Vec<Finding> {
         Some(
             first
                 .seen(second.seen(finding))
-                .remedy(format!("remove the line {}; then `exportfs -ra`", second.place())),
+                .remedy(format!("put `#` before the line {}; then `exportfs -ra`", second.place())),
         )
     };
     written.iter().enumerate().filter_map(twin).collect()
