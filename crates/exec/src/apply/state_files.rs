@@ -154,5 +154,6 @@ mod tests {
         fs::rename(root.join("swarm.skep-old"), root.join("swarm")).unwrap();
         run(REVIVE, &root, "");
         assert_eq!(read("swarm/raft"), read("swarm.skep-old/raft"));
+        assert_eq!(read("swarm.skep-old.1/raft"), "new", "the state from before the restore is still there");
     }
 }

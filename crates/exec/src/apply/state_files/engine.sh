@@ -14,6 +14,16 @@ start_engine() {
     systemctl start docker.service
 }
 
+# Moves a state to FOLDER.skep-old. An earlier one there gets the next free number: it may be the only good one.
+keep_as_old() { # STATE FOLDER
+    if [ -e "$2.skep-old" ]; then
+        number=1
+        while [ -e "$2.skep-old.$number" ]; do number=$((number + 1)); done
+        mv "$2.skep-old" "$2.skep-old.$number"
+    fi
+    mv "$1" "$2.skep-old"
+}
+
 # The engine runs again, whatever happens.
 trap start_engine EXIT
 

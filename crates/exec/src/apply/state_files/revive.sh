@@ -22,15 +22,11 @@ stop_engine
 rm -rf "$folder.skep-new"
 if [ "$archive" ]; then
     tar -C @ROOT@ --transform 's/^swarm/swarm.skep-new/' -xzf "$archive"
-    if [ -e "$folder" ]; then
-        rm -rf "$folder.skep-old"
-        mv "$folder" "$folder.skep-old"
-    fi
+    [ ! -e "$folder" ] || keep_as_old "$folder" "$folder"
     mv "$folder.skep-new" "$folder"
 else
     cp -a "$folder" "$folder.skep-new"
-    rm -rf "$folder.skep-old"
-    mv "$folder.skep-new" "$folder.skep-old"
+    keep_as_old "$folder.skep-new" "$folder"
 fi
 changed=yes
 if [ "$key" ]; then

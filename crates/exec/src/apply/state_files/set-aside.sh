@@ -1,11 +1,7 @@
 # Makes an old manager forget its swarm. Its state stays beside the old place.
 stop_engine
 folder=@ROOT@/swarm
-# An older copy is only removed if there is something new to keep.
-if [ -e "$folder" ]; then
-    rm -rf "$folder.skep-old"
-    mv "$folder" "$folder.skep-old"
-fi
+[ ! -e "$folder" ] || keep_as_old "$folder" "$folder"
 trap - EXIT
 start_engine
 # Without a swarm, nothing else removes the containers of its tasks.
