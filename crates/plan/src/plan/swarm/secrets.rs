@@ -4,7 +4,7 @@ use skep_agent::facts::SwarmNode;
 use skep_inventory::model::NodeName;
 
 use crate::cluster::health::Health;
-use crate::cluster::membership::{Membership, OurSwarm, is_manager, is_reachable};
+use crate::cluster::membership::{Membership, NodeStanding, OurSwarm, is_manager};
 use crate::cluster::{Finding, View, join};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::{PhaseName, Plan, Step};
@@ -36,30 +36,47 @@ pub fn new_root(view: &View<'_>) -> Plan {
     })
 }
 
-/// Sets whether managers need the unlock key whenever their engine starts.
+/// Sets whether managers need the unlock key whenever their engine starts. The swarm forgets its key with the lock.
 pub fn lock(view: &View<'_>, on: bool) -> Plan {
-    through_manager(view, |_, roster| {
-        Ok((roster.cluster.autolock != on).then_some(SwarmAction::SetLock { on }))
+    through_manager(view, |membership, roster| {
+        if roster.cluster.autolock == on {
+            return Ok(None);
+        }
+        if !on {
+            check_key_is_not_needed(membership, roster, "the lock is not switched off")?;
+        }
+        Ok(Some(SwarmAction::SetLock { on }))
     })
 }
 
-/// Replaces the unlock key. A manager that is off would still need the old one.
+/// Replaces the unlock key.
 pub fn new_unlock_key(view: &View<'_>) -> Plan {
     through_manager(view, |membership, roster| {
-        let off = named(membership, roster, |record| is_manager(record) && !is_reachable(record));
         if !roster.cluster.autolock {
             let message = "the swarm has no unlock key, because it is not locked";
             return Err(Finding::new(&[], message, "lock it with `skep swarm lock`"));
         }
-        let message =
-            format!("the unlock key is not replaced while {} is off: it needs the old key", join(&off));
-        let help = "bring the manager back first";
-        if off.is_empty() {
-            Ok(Some(SwarmAction::ReplaceUnlockKey))
-        } else {
-            Err(Finding::new(&off, message, help))
-        }
+        check_key_is_not_needed(membership, roster, "the unlock key is not replaced")?;
+        Ok(Some(SwarmAction::ReplaceUnlockKey))
     })
+}
+
+/// Fails if a manager is locked or off. It starts only with the present key. `refused` says what skep does not do then.
+fn check_key_is_not_needed(membership: &Membership, roster: &OurSwarm, refused: &str) -> Result<(), Finding> {
+    // The other managers take a while to notice that one is locked.
+    let locked = membership.standings.iter().filter(|(_, standing)| **standing == NodeStanding::Locked);
+    let locked = Vec::from_iter(locked.map(|(name, _)| name.clone()));
+    if !locked.is_empty() {
+        let message = format!("{refused} while {} is locked: it needs the old key", join(&locked));
+        let help = "first run `skep swarm unlock`; `skep swarm lock` prints the key";
+        return Err(Finding::new(&locked, message, help));
+    }
+    let off = named(membership, roster, |record| is_manager(record) && !membership.answers(record));
+    if !off.is_empty() {
+        let message = format!("{refused} while {} is off: it needs the old key", join(&off));
+        return Err(Finding::new(&off, message, "bring the manager back first"));
+    }
+    Ok(())
 }
 
 /// The names of the members for which `which` is true.
@@ -120,6 +137,8 @@ mod tests {
         assert_eq!(told(&new_unlock_key(&locked("n4").view())), ["n1: replace the unlock key"]);
         assert!(told(&new_unlock_key(&locked("n3").view()))[0].contains("while n3 is off"));
         assert!(told(&new_unlock_key(&three("").view()))[0].contains("it is not locked"));
+        assert!(told(&lock(&locked("n3").view(), false))[0].contains("not switched off while n3 is off"));
+        assert!(told(&lock(&locked("n4").view(), false))[0].starts_with("n1: switch the lock off"));
         assert_eq!(lock(&locked("").view(), true), Plan::new(Vec::new()));
         assert_eq!(told(&lock(&three("").view(), true)).len(), 1);
     }
