@@ -63,9 +63,7 @@ fn opened(restic: &Restic<'_>, known: &[State]) -> Result<State, Fault> {
     let is_unchanged = existed && is_allowed && at_target.is_some_and(|(_, then)| then == node);
     let state = match at_target {
         Some((own, _)) if is_unchanged => own.clone(),
-        Some((own, then)) if then != node => {
-            leave(&restic.as_node(then), own)?.renamed(then, node).with_backups_of(stored()?)
-        }
+        Some((own, then)) if then != node => under_new_name(restic, own, then, stored()?)?,
         _ => {
             let stored = stored()?;
             // What a replaced machine knows is older than what its successor has stored.
@@ -88,14 +86,30 @@ fn opened(restic: &Restic<'_>, known: &[State]) -> Result<State, Fault> {
     Ok(state)
 }
 
-/// Notes in the repository of an earlier name that its volumes are gone. Returns the state with all its backups there.
-fn leave(earlier: &Restic<'_>, own: &State) -> Result<State, Fault> {
-    let Some(snapshots) = earlier.glance(&earlier.own())? else { return Ok(own.clone()) };
-    let own = own.clone().with_all_backups(&snapshots);
-    if Owner::allows(&snapshots, &earlier.machine) {
+/// The state of a machine that was called `then`. `stored` is the state in the repository of its new name.
+///
+/// A member is only renamed. Any other machine takes the place of the one that had this name.
+fn under_new_name(restic: &Restic<'_>, own: &State, then: &str, stored: State) -> Result<State, Fault> {
+    let earlier = restic.as_node(then);
+    let snapshots = earlier.glance(&earlier.own())?;
+    let own = own.clone().with_all_backups(snapshots.as_deref().unwrap_or_default());
+    let was_removed = snapshots.as_ref().is_some_and(|all| !Owner::allows(all, &restic.machine));
+    if snapshots.is_some() && !was_removed {
         earlier.store_as(&own.left(), STATE_TAG)?;
     }
-    Ok(own)
+    let renamed = own.renamed(then, &restic.settings.node);
+    let engine = LocalEngine(restic.host);
+    if !was_removed && is_in_a_swarm(engine)? {
+        return Ok(renamed.with_backups_of(stored));
+    }
+    let mut state = State { ran: now(), ..renamed.in_place_of(stored) };
+    state.find(disk::find_awaited(engine, &restic.settings, &state));
+    Ok(state)
+}
+
+fn is_in_a_swarm(engine: LocalEngine<'_>) -> Result<bool, Fault> {
+    let certificate = engine.folder()?.with_file_name("swarm/certificates/swarm-node.crt");
+    Ok(engine.0.path(certificate).exists())
 }
 
 /// Closes the repository of a removed node to its machine.

@@ -73,9 +73,32 @@ impl State {
             }
             self.volumes.insert(name, kept);
         }
+        self.swarm = self.swarm.into_iter().chain(stored.swarm).max_by_key(|backup| backup.time);
+        for (name, real) in stored.real {
+            if self.real.get(&name).is_none_or(|own| own.time < real.time) {
+                self.real.insert(name, real);
+            }
+        }
         self.earlier
             .extend(Vec::from_iter(stored.earlier.into_iter().filter(|it| !self.earlier.contains(it))));
         self
+    }
+
+    /// The state of a machine that had another name, and takes the place of the machine with the state `stored`. It awaits
+    /// the volumes of that one, as a new machine does.
+    #[must_use]
+    pub fn in_place_of(self, stored: Self) -> Self {
+        let mut awaited = stored.clone().taken_over(None).volumes;
+        awaited.retain(|name, theirs| {
+            let has_newer = |own: &Entry| own.presence.is_copied() && own.generation > theirs.generation;
+            theirs.presence != Presence::Gone && !self.volumes.get(name).is_some_and(has_newer)
+        });
+        let mut state = self.with_backups_of(stored);
+        for (name, theirs) in awaited {
+            let entry = state.entry(&name);
+            *entry = Entry { history: std::mem::take(&mut entry.history), ..theirs };
+        }
+        state
     }
 
     /// What stays in the repository of an earlier name. A machine that gets this name must not await these volumes.
@@ -111,6 +134,21 @@ mod tests {
             presences(&same),
             [("shares/media", Here), ("web_cache", Skipped), ("web_db", Here), ("web_old", Gone)]
         );
+    }
+
+    #[test]
+    fn a_machine_that_had_another_name_awaits_it_too_and_keeps_its_own() {
+        let mut old = State::parse(SAMPLE.as_bytes()).unwrap();
+        old.swarm = Some(Default::default());
+        let mut own = State::default();
+        own.entry("own");
+        own.entry("web_db");
+        let new = own.clone().renamed("n4", "n2").in_place_of(old.clone());
+        assert_eq!(presences(&new)[0], ("own", Here));
+        assert_eq!(presences(&new)[1..], presences(&old.clone().taken_over(None)));
+        assert_eq!(new.swarm, old.swarm);
+        own.begin("web_db", 7, "n4");
+        assert_eq!(own.renamed("n4", "n2").in_place_of(old).volumes["web_db"].presence, Here);
     }
 
     #[test]

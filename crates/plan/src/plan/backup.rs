@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use skep_agent::backup::places::PROGRAM;
 use skep_agent::backup::volume::SHARE;
-use skep_agent::backup::{Installed, Mode, Presence, Settings, Target};
+use skep_agent::backup::{Installed, Mode, Presence, Settings, State, Target};
 use skep_agent::resource::mount::unit_name;
 use skep_base::words::list;
 use skep_inventory::backup::{Backup, BackupTarget, Keep, UnreadSecret, VolumeRule};
@@ -17,6 +17,7 @@ pub use action::{BackupAction, Chosen};
 
 use super::draft::Draft;
 use super::{Action, PhaseName, Plan, Step};
+use crate::cluster::membership::{CutOff, NodeStanding};
 use crate::cluster::volume_labels::{Place, all_places};
 use crate::cluster::{Finding, View, volume_backups};
 
@@ -110,8 +111,8 @@ fn restore(
     let volumes = has.into_iter().flat_map(|has| &has.state.volumes);
     let awaited = volumes.filter(|(_, entry)| entry.presence == Presence::Awaited && !entry.is_found);
     let known: Vec<_> = awaited.map(|(name, _)| name.clone()).collect();
-    let is_new = view.hosts[node].facts.swarm_files.certificate.is_empty();
-    if !is_new || (has.is_some() && known.is_empty()) {
+    let knows_all = has.is_some_and(|has| is_state_of(node, &has.state) && !has.state.is_replaced);
+    if !is_newcomer(view, node) || (knows_all && known.is_empty()) {
         return None;
     }
     let labelled = || all_places(view).filter(|(_, _, place)| matches!(place, Place::Here | Place::Lost));
@@ -126,6 +127,18 @@ fn restore(
     let is_own = |volume: &str| labelled().any(|(name, own, _)| name == node.0 && own == volume);
     let moved = labelled().map(|(_, volume, _)| volume).filter(|volume| !is_own(volume));
     Some(BackupAction::RestoreAwaited { known, moved: moved.collect() })
+}
+
+/// Whether a host is in no swarm, or in one that has removed it.
+fn is_newcomer(view: &View<'_>, node: &NodeName) -> bool {
+    let standing = view.membership().standing(node);
+    view.hosts[node].facts.swarm_files.certificate.is_empty()
+        || matches!(standing, NodeStanding::CutOff { why: CutOff::Removed, .. })
+}
+
+/// A machine that had another name learns what it awaits only when it opens the repository of this one.
+fn is_state_of(node: &NodeName, state: &State) -> bool {
+    state.repository.rsplit_once('/').is_none_or(|(_, name)| name == node.0)
 }
 
 fn settings(inventory: &Inventory, backup: &Backup, node: &NodeName, secrets: &str) -> Settings {

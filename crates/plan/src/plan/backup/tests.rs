@@ -118,3 +118,12 @@ fn the_unit_waits_for_the_clock_and_the_mounts_and_thaws() {
     assert!(unit.contains(&format!("ExecStopPost={PROGRAM} backup end %i")));
     assert!(timer(&backup("/mnt/nas")).contains("Persistent=true"));
 }
+
+#[test]
+fn a_machine_that_had_another_name_gets_the_volumes_of_this_one() {
+    let mut world = installed();
+    state(&mut world).repository = "/mnt/nas/backup/n1".to_owned();
+    assert_eq!(titles(&world), [""; 0]);
+    state(&mut world).repository = "/mnt/nas/backup/n4".to_owned();
+    assert_eq!(titles(&world), titles(&new_machine())[1..]);
+}

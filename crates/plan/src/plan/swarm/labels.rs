@@ -46,11 +46,15 @@ impl Planner<'_> {
         let mut actions = own.filter_map(|step| step.action.of_swarm());
         let (record, ghosts) = (self.membership.record(&node.name), self.membership.ghosts(&node.name));
         // A node that joins again gets a new node ID and has no labels.
-        if actions.clone().any(|action| matches!(action, SwarmAction::Rejoin { .. })) {
+        let rejoin = actions.clone().find(|action| matches!(action, SwarmAction::Rejoin { .. }));
+        if let Some(SwarmAction::Rejoin { node_id, .. }) = rejoin {
             let mut labels = self.labels_before_removal(node).cloned().unwrap_or_default();
             // A volume that was restored elsewhere meanwhile has only an old copy here.
             labels.retain(|key, _| labelled_volume(key).is_none() || !self.is_taken(key));
-            labels.extend(inherited(self.view, node, &record.into_iter().chain(ghosts).collect::<Vec<_>>()));
+            // Any other record with its name may be that of the machine which it replaces.
+            let (own, others): (Vec<_>, Vec<_>) = ghosts.into_iter().partition(|ghost| ghost.id == *node_id);
+            labels.extend(for_new_machine(self.view, inherited(self.view, node, &others)));
+            labels.extend(inherited(self.view, node, &Vec::from_iter(record.into_iter().chain(own))));
             return Some(label(node, None, labels));
         }
         // A member with its name has got them already.
