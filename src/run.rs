@@ -35,6 +35,7 @@ pub(crate) mod power;
 pub(crate) mod probes;
 mod read_hosts;
 pub(crate) mod removal;
+mod restoring;
 pub(crate) mod running_hosts;
 pub(crate) mod serve_setup;
 mod settle;

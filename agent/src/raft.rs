@@ -1,4 +1,5 @@
 //! The files in which a manager keeps the state of its swarm, and how to give the managers in them other addresses.
+//! [`hold`] changes their objects too.
 //!
 //! Docker has no command for this: a manager keeps the address that it had when it joined, even after
 //! `--force-new-cluster`. The addresses are in the entries of the log that add a manager, and in the snapshots. Raft
@@ -7,6 +8,7 @@
 //! The formats are those of etcd (`walpb`, `raftpb`, `snappb`) and of swarmkit (`api`). Their fields are named here by
 //! their numbers.
 
+pub mod hold;
 pub(crate) mod protobuf;
 pub mod secretbox;
 #[cfg(test)]
@@ -29,6 +31,8 @@ const OWNER: u64 = 1;
 pub(crate) const ENTRY: u64 = 2;
 /// The record type that begins a file, with the checksum of the files before it.
 const CHECKSUM: u64 = 4;
+/// The entry type that changes objects, such as nodes and tasks.
+const OF_OBJECTS: u64 = 0;
 /// The entry type that changes who is a manager.
 const OF_MEMBERS: u64 = 1;
 /// The algorithm of encrypted data, unless the engine is in FIPS mode.
@@ -65,6 +69,16 @@ pub struct Readdresser<'a> {
     sums: Option<(u32, u32)>,
     /// The last entry that a snapshot replaces. Up to there, the engine reads none, and they may have a key that is gone.
     covered: u64,
+    /// None if all objects stay as they are.
+    objects: Option<&'a dyn ObjectChange>,
+}
+
+/// A change of the swarm's objects. Each method returns None if it cannot read its message.
+trait ObjectChange {
+    /// The data of an entry of the log.
+    fn request(&self, request: &[u8]) -> Option<Vec<u8>>;
+    /// All objects of a snapshot.
+    fn store(&self, store: &[u8]) -> Option<Vec<u8>>;
 }
 
 impl<'a> Readdresser<'a> {
@@ -74,7 +88,13 @@ impl<'a> Readdresser<'a> {
             let (_, header) = line.split_once(": ").filter(|(name, _)| name.starts_with("raft-dek"))?;
             bytes(&STANDARD.decode(header.trim()).ok()?, 2).map(<[u8]>::to_vec)
         };
-        Self { keys: key_file.lines().filter_map(key).collect(), managers, sums: None, covered: 0 }
+        Self {
+            keys: key_file.lines().filter_map(key).collect(),
+            managers,
+            sums: None,
+            covered: 0,
+            objects: None,
+        }
     }
 
     /// The next file of the log. A last record that a power cut has left incomplete is dropped, as the engine does.
@@ -100,11 +120,7 @@ impl<'a> Readdresser<'a> {
         let (kind, old) = (number(record, 1), u32::try_from(number(record, 2)).ok()?);
         let data = match (kind, bytes(record, 3)) {
             (OWNER, Some(member)) => Some(self.member(member)?),
-            (ENTRY, Some(entry)) if number(entry, 1) == OF_MEMBERS => {
-                let change = |change: &[u8]| replace(change, 4, |member| self.member(member));
-                let unread = || (number(entry, 3) <= self.covered).then(|| entry.to_vec());
-                Some(replace(entry, 4, |sealed| self.inside(sealed, change)).or_else(unread)?)
-            }
+            (ENTRY, Some(entry)) => Some(self.entry(entry)?),
             (_, data) => data.map(<[u8]>::to_vec),
         };
         let new = self.sums.map_or(old, |(_, new)| checksum(new, data.as_deref().unwrap_or_default()));
@@ -113,13 +129,37 @@ impl<'a> Readdresser<'a> {
         Some([with_number(1, kind), with_number(2, new.into()), data].concat())
     }
 
+    /// An entry has a type, a term, an index and data.
+    fn entry(&self, entry: &[u8]) -> Option<Vec<u8>> {
+        let with_address = |change: &[u8]| replace(change, 4, |member| self.member(member));
+        let changed = match (number(entry, 1), self.objects) {
+            (OF_MEMBERS, _) => replace(entry, 4, |sealed| self.inside(sealed, with_address)),
+            (OF_OBJECTS, Some(objects)) => {
+                replace(entry, 4, |sealed| self.inside(sealed, |request| objects.request(request)))
+            }
+            _ => Some(entry.to_vec()),
+        };
+        if changed.is_none() && number(entry, 3) <= self.covered {
+            return Some(entry.to_vec());
+        }
+        changed
+    }
+
+    /// The state in a snapshot has a version, the managers and the objects.
+    fn state(&self, state: &[u8]) -> Option<Vec<u8>> {
+        let state = replace(state, 2, |members| replace(members, 1, |member| self.member(member)))?;
+        match self.objects {
+            Some(objects) => replace(&state, 3, |store| objects.store(store)),
+            None => Some(state),
+        }
+    }
+
     /// A snapshot, before the log. One with a wrong checksum stays as it is, because the engine does not use it.
     pub fn snapshot(&mut self, file: &[u8]) -> Option<Vec<u8>> {
         let Some(old) = bytes(file, 2).filter(|data| u64::from(checksum(0, data)) == number(file, 1)) else {
             return Some(file.to_vec());
         };
-        let members = |members: &[u8]| replace(members, 1, |member| self.member(member));
-        let new = replace(old, 1, |sealed| self.inside(sealed, |state| replace(state, 2, members)))?;
+        let new = replace(old, 1, |sealed| self.inside(sealed, |state| self.state(state)))?;
         self.covered = number(bytes(old, 2)?, 2);
         Some([with_number(1, checksum(0, &new).into()), with_bytes(2, &new)].concat())
     }

@@ -1,6 +1,7 @@
 //! `skep swarm backup`, `restore` and `recover`.
 
 mod file;
+mod held_state;
 mod node_key;
 mod trial;
 
@@ -19,21 +20,26 @@ use skep_exec::apply::{self, ARCHIVE, NODE_KEY};
 use skep_gate::Checked;
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::backup::{Manifest, VERSION};
-use skep_plan::cluster::membership;
-use skep_plan::cluster::{BACKUP_LABEL, Choices};
+use skep_plan::cluster::{BACKUP_LABEL, Choices, Finding, View, restoring};
 use skep_plan::plan::Plan;
 use skep_plan::plan::swarm::{SwarmAction, rescue};
 
 use crate::run::backup::file::{Backup, MOST, NODE_KEY_PATH, Readers, ask, decrypt, keys, open};
 use crate::run::failure::Failure;
-use crate::run::inputs::{WholeInventory, choices, load_without_files};
+use crate::run::inputs::{WholeInventory, choices, known_nodes, load_without_files};
 use crate::run::options::Common;
-use crate::run::volume::{self, swarm_file};
+use crate::run::volume::swarm_file;
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{exit, swarm_keys, up};
 
 /// A backup holds all secrets of the swarm, and a thief can try passphrases without limit.
 const SHORTEST_PASSPHRASE: usize = 8;
+
+/// What errors call the file beside the backups of volumes.
+const STORED: &str = "the backup of the swarm";
+
+const OLD_KEY: &str =
+    "the unlock key is the one of the backup again: run `skep swarm lock` to print it, and store it";
 
 /// Writes the state of the swarm to an encrypted file.
 pub(crate) async fn save(
@@ -42,8 +48,8 @@ pub(crate) async fn save(
     recipients: &[String],
 ) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
-    let readers = if recipients.is_empty() { new_passphrase(ask)? } else { Readers::Keys(keys(recipients)?) };
     let path = output.unwrap_or_else(|| notes::default_name(&inventory.name));
+    let readers = if recipients.is_empty() { new_passphrase(ask)? } else { Readers::Keys(keys(recipients)?) };
     let mut flow = Workflow::begin(common, &inventory, Command::SwarmBackup, &[]).await?;
     let Some(plan) = flow.propose(DO_THIS, rescue::backup).await else { return Ok(flow.end().await) };
     let mut fetched = None;
@@ -149,40 +155,77 @@ pub(crate) async fn restore(
         return trial::run(common, &open(path, identity)?).await;
     }
     let inventory = load_without_files(common)?;
-    let given = path.map(|path| open(path, identity)).transpose()?;
-    given.iter().try_for_each(|backup| check_name(&inventory, &backup.manifest))?;
+    known_nodes(&inventory, node.as_slice(), |unknown| {
+        format!("`--node` names {unknown}, which the inventory does not have")
+    })?;
+    let mut early = None;
+    if path.is_none() && !is_trial {
+        // New machines cannot read the backups yet.
+        early = stored(common, &inventory).await.ok();
+    }
+    let known = match path {
+        Some(path) => Some(open(path, identity)?),
+        None if is_trial => {
+            return trial::run(common, &decrypt(&stored(common, &inventory).await?, STORED, identity)?).await;
+        }
+        None => early.as_ref().map(|content| decrypt(content, STORED, identity)).transpose()?,
+    };
+    if let Some(backup) = &known {
+        first_manager(&inventory, &backup.manifest, node.as_ref())?;
+    }
     if inventory.backup.is_some()
-        && !is_trial
-        && let Some(code) = prepare_hosts(common, given.is_some()).await?
+        && let Some(code) = prepare_hosts(common, path.is_some()).await?
     {
         return Ok(code);
     }
-    let backup = match given {
-        Some(backup) => backup,
-        None => stored(common, &inventory, identity).await?,
+    let backup = match known {
+        Some(backup) if path.is_some() => backup,
+        known => {
+            // A machine that had another name has opened its repository only now.
+            let newest = stored(common, &inventory).await?;
+            match known {
+                Some(backup) if early.as_ref() == Some(&newest) => backup,
+                _ => decrypt(&newest, STORED, identity)?,
+            }
+        }
     };
-    if is_trial {
-        return trial::run(common, &backup).await;
-    }
-    let node = node.unwrap_or_else(|| backup.manifest.node.clone());
+    let node = first_manager(&inventory, &backup.manifest, node.as_ref())?;
     let mut flow =
         Workflow::begin(common, &inventory, Command::SwarmRestore, std::slice::from_ref(&node)).await?;
     flow.run.words = restore_words(path, identity, &node);
-    let runs = membership::ours(&flow.view()).as_ref() == Some(&backup.manifest.swarm);
-    if runs && notes::is_restoring(&backup.manifest) {
+    if restoring::backup_time(&flow.view()) == Some(&backup.manifest.made) {
         flow.run.note("an earlier run has restored this backup, but did not finish");
-    } else if let Some(plan) = agree(&mut flow, &backup, &node).await {
-        notes::begin_restore(&backup.manifest);
-        start(&mut flow, &plan, &backup, &node).await?;
+    } else {
+        start(&mut flow, &backup, &backup.manifest, &node).await?;
     }
-    // This must come before the swarm gives up the other nodes, and starts their services here without their data.
     if flow.is_well() {
+        if backup.unlock_key.is_some() {
+            flow.run.note(OLD_KEY);
+        }
         flow.look_again().await;
         flow.await_leader().await;
-        volume::follow_restored(&mut flow).await;
         flow.await_lost_members().await;
     }
     continue_with_all(flow).await
+}
+
+/// The node on which the swarm starts. Fails if the names in the backup do not fit the inventory.
+fn first_manager(
+    inventory: &Inventory,
+    manifest: &Manifest,
+    chosen: Option<&NodeName>,
+) -> Result<NodeName, Failure> {
+    check_name(inventory, manifest)?;
+    let node = chosen.unwrap_or(&manifest.node);
+    if inventory.node(node).is_some() {
+        return Ok(node.clone());
+    }
+    let other = inventory.managers().next().map_or("NODE", |manager| &manager.name.0);
+    let help = format!(
+        "call its machine {node} again, so that it gets the volumes of {node} too; or start the swarm on another node: \
+         `--node {other}`"
+    );
+    Err(Failure::usage(format!("the backup comes from {node}, which the inventory does not have")).help(help))
 }
 
 /// Gives new machines their engines and their volumes, so that the services find their data when the swarm starts them.
@@ -203,35 +246,35 @@ async fn prepare_hosts(common: &Common, has_file: bool) -> Result<Option<u8>, Fa
 }
 
 /// The newest backup of the swarm beside the backups of volumes.
-async fn stored(
-    common: &Common,
-    inventory: &Inventory,
-    identity: Option<&PathBuf>,
-) -> Result<Backup, Failure> {
+async fn stored(common: &Common, inventory: &Inventory) -> Result<Vec<u8>, Failure> {
     if inventory.backup.is_none() {
         return Err(Failure::usage("no file is named, and the inventory has no `backup`")
             .help("name the file that `skep swarm backup` has written"));
     }
-    let backup =
-        decrypt(&swarm_file::newest(common, inventory, MOST).await?, "the backup of the swarm", identity)?;
-    check_name(inventory, &backup.manifest).map(|()| backup)
+    swarm_file::newest(common, inventory, MOST).await
 }
 
-/// Plans a restore, and asks.
-async fn agree(flow: &mut Workflow<'_>, backup: &Backup, node: &NodeName) -> Option<Checked<Plan>> {
-    let locked = backup.unlock_key.is_some();
-    flow.propose(DO_THIS, |view| rescue::restore(view, &backup.manifest, locked, node)).await
-}
-
-/// Sends the state to the node, and starts the swarm there.
+/// Plans a restore and asks. Then sends the state to the node, and starts the swarm there.
 async fn start(
     flow: &mut Workflow<'_>,
-    plan: &Checked<Plan>,
     backup: &Backup,
+    manifest: &Manifest,
     node: &NodeName,
 ) -> Result<(), Failure> {
-    let mut sent =
-        flow.observation.sessions[node].send_file(ARCHIVE, &backup.state).await.map_err(Failure::from);
+    let held = held_state::of(backup);
+    let plan = |view: &View<'_>| {
+        let mut plan = rescue::restore(view, manifest, backup.unlock_key.is_some(), node);
+        if held.is_none() && !plan.is_empty() {
+            let message =
+                "skep cannot read the log in the backup, so the services start at once, as they were then";
+            plan.warn([Finding::warning(message)
+                .remedy("go on only if no volume has moved and no image has changed since the backup")]);
+        }
+        plan
+    };
+    let Some(plan) = &flow.propose(DO_THIS, plan).await else { return Ok(()) };
+    let state = held.as_ref().unwrap_or(&backup.state);
+    let mut sent = flow.observation.sessions[node].send_file(ARCHIVE, state).await.map_err(Failure::from);
     if let (Ok(()), Some(key)) = (&sent, &backup.unlock_key) {
         sent = send_node_key(flow, node, &backup.node_key().unwrap_or_default(), key).await;
     }

@@ -8,7 +8,7 @@ use skep_exec::apply;
 use skep_inventory::hardware::Disk;
 use skep_inventory::model::{NodeName, RebootPolicy};
 use skep_plan::cluster::health::Health;
-use skep_plan::cluster::{Choices, Finding, membership, open_hosts};
+use skep_plan::cluster::{Choices, Finding, open_hosts};
 use skep_plan::plan::swarm::{SwarmAction, replacement};
 use skep_plan::plan::{self, Phase, Plan, Step};
 
@@ -21,8 +21,8 @@ use crate::run::settle::Differences;
 use crate::run::stack::{self, Stacks};
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{
-    Run, ask, backup, exit, first_login, floating, fresh_boards, image, joined, managers, plugins, ssh_key,
-    volume,
+    Run, ask, backup, exit, first_login, floating, fresh_boards, image, joined, managers, plugins, restoring,
+    ssh_key, volume,
 };
 
 /// Does everything: connects, observes, plans, asks, applies and verifies. `edit` is written when the changes begin.
@@ -64,6 +64,9 @@ pub(crate) async fn bring_up(
             }
             run_last_hooks(&mut flow, last_hooks).await;
         }
+    }
+    if !flow.run.choices.hosts_only {
+        restoring::report_unfinished(&mut flow);
     }
     Ok(flow.end_for_all().await)
 }
@@ -169,18 +172,15 @@ fn keeps_inventory(flow: &Workflow<'_>, plan: &Plan) -> bool {
 async fn complete(flow: &mut Workflow<'_>, stacks: &Stacks) {
     let is_whole = flow.verify(differences).await;
     flow.run.remember(&flow.observation, flow.run.inventory, flow.run.file.as_ref()).await;
-    if !is_whole || !flow.is_well() {
+    // A manager that is still off must not keep all services of a restored swarm down.
+    if !flow.is_well() || !(is_whole || restoring::is_due(flow)) {
         return;
     }
-    if let Some(swarm) = membership::ours(&flow.view()) {
-        apply::backup_notes::end_restore(&swarm);
-    }
-    if !volume::follow_restored(flow).await
-        || !plugins::set_up(flow).await
-        || !stacks.deploy(flow).await
-        || !volume::tie_others(flow).await
-    {
+    if !set_up_services(flow, stacks).await {
         flow.code = Some(exit::FAILED);
+    }
+    if !is_whole {
+        return;
     }
     // A stack that fails must not keep its fix from arriving.
     let code = flow.code.take();
@@ -190,6 +190,22 @@ async fn complete(flow: &mut Workflow<'_>, stacks: &Stacks) {
     if flow.code.is_none() && !floating::await_holders(flow).await {
         flow.code = Some(exit::FAILED);
     }
+}
+
+/// Pins services to their data, installs plugins and deploys stacks. Returns whether all that is done.
+async fn set_up_services(flow: &mut Workflow<'_>, stacks: &Stacks) -> bool {
+    let ends_restore = restoring::is_due(flow);
+    if ends_restore && !Box::pin(restoring::correct_labels(flow)).await {
+        return false;
+    }
+    let is_deployed = volume::follow_restored(flow).await
+        && plugins::set_up(flow).await
+        && stacks.deploy(flow).await
+        && volume::tie_others(flow).await;
+    if is_deployed && ends_restore {
+        return Box::pin(restoring::release(flow, stacks)).await;
+    }
+    is_deployed
 }
 
 /// Runs the hooks that have waited for plugins and stacks. As in any plan, a node that has failed runs none.

@@ -6,6 +6,7 @@ mod history;
 mod house;
 mod real_copy;
 mod store;
+mod successors;
 
 use std::fs;
 
@@ -29,6 +30,9 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_disk_is_carried_over_goes_missing_and_is_replaced", history::disks),
         ("labels_survive_a_leave_and_volumes_may_be_behind_a_link", history::left),
         ("backups_of_earlier_versions_keep_their_meaning", history::earlier_versions),
+        ("a_restored_swarm_waits_for_the_node_that_a_volume_has_moved_to", successors::late_node),
+        ("a_restore_checks_names_first_and_gives_a_renamed_machine_its_volumes", successors::other_name),
+        ("a_former_member_gets_the_volumes_of_the_node_that_it_replaces", successors::former_member),
     ]
 }
 

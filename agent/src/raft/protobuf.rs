@@ -73,6 +73,25 @@ pub(super) fn replace(
     Some(changed)
 }
 
+/// The message without some of its fields. None if it cannot be read.
+pub(super) fn without(message: &[u8], is_dropped: impl Fn(u64, Field<'_>) -> bool) -> Option<Vec<u8>> {
+    let mut fields = Fields(message);
+    let mut kept = Vec::new();
+    while !fields.0.is_empty() {
+        let before = fields.0;
+        let (at, field) = fields.next()?;
+        if !is_dropped(at, field) {
+            kept.extend(&before[..before.len() - fields.0.len()]);
+        }
+    }
+    Some(kept)
+}
+
+/// The message with another number in one field.
+pub(super) fn set_number(message: &[u8], wanted: u64, value: u64) -> Option<Vec<u8>> {
+    Some([without(message, |at, _| at == wanted)?, with_number(wanted, value)].concat())
+}
+
 /// A message with this one field.
 pub(super) fn with_number(at: u64, value: u64) -> Vec<u8> {
     [varint(at << 3), varint(value)].concat()

@@ -18,6 +18,7 @@ mod manager;
 
 mod pause;
 mod plugins;
+mod restoring;
 mod services;
 mod tasks;
 mod time_limits;
@@ -168,14 +169,13 @@ impl Engine {
         token: &SecretString,
         advertise: IpAddr,
     ) -> Result<(), Error> {
-        let request = SwarmJoinRequest {
-            listen_addr: Some(listen(advertise)),
-            advertise_addr: Some(advertised(advertise)),
-            remote_addrs: Some(remotes),
-            join_token: Some(token.expose_secret().to_owned()),
-            ..SwarmJoinRequest::default()
-        };
-        match self.limits.request("join", self.docker.join_swarm(request)).await {
+        let request = self.docker.join_swarm(join_request(remotes, token, advertise));
+        self.follow_join(self.limits.request("join", request).await).await
+    }
+
+    /// Waits for the join to which the engine has given this answer.
+    async fn follow_join(&self, answer: Result<(), Error>) -> Result<(), Error> {
+        match answer {
             Ok(()) => self.await_active().await,
             Err(error) if error.leaves_join_open() => match self.await_active().await {
                 // The join has not started at all. The first error says why.
@@ -278,6 +278,16 @@ fn forced(advertise: IpAddr) -> SwarmInitRequest {
         force_new_cluster: Some(true),
         spec: Some(SwarmSpec { ca_config, ..SwarmSpec::default() }),
         ..SwarmInitRequest::default()
+    }
+}
+
+fn join_request(remotes: Vec<String>, token: &SecretString, advertise: IpAddr) -> SwarmJoinRequest {
+    SwarmJoinRequest {
+        listen_addr: Some(listen(advertise)),
+        advertise_addr: Some(advertised(advertise)),
+        remote_addrs: Some(remotes),
+        join_token: Some(token.expose_secret().to_owned()),
+        ..SwarmJoinRequest::default()
     }
 }
 

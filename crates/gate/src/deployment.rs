@@ -31,6 +31,7 @@ use crate::switch::{self, Engines};
 
 /// What follows the comparison, in this order. The swarm that a pass gets has the new labels of volumes.
 const PASSES: &[fn(&Deployment<'_>, &Observed, &mut Planned)] = &[
+    replace_held_services,
     label_volumes,
     warn_of_data,
     explain_waits,
@@ -79,6 +80,8 @@ pub struct DeploymentFacts {
     pub notes: Vec<Finding>,
     /// The warning for a change of a stack that runs.
     pub if_changed: Option<Finding>,
+    /// Whether no task starts until a restore of the swarm is finished.
+    pub is_held: bool,
 }
 
 impl Deployment<'_> {
@@ -135,6 +138,24 @@ impl Deployment<'_> {
         };
         self.stack.services.iter().filter(|service| self.options.includes(service)).map(spec).collect()
     }
+}
+
+/// A rolling update cannot go on while no task starts. It would leave waiting tasks with the old image, and so would its
+/// rollback.
+fn replace_held_services(input: &Deployment<'_>, _: &Observed, planned: &mut Planned) {
+    if !input.facts.is_held {
+        return;
+    }
+    for work in planned.work.iter_mut().filter(|work| work.running.is_some()) {
+        work.replace = true;
+        work.restarts = true;
+    }
+    for service in planned.shown.services.iter_mut().filter(|it| it.fate == ServiceAction::Updated) {
+        service.fate = ServiceAction::Replaced;
+        service.restarts = true;
+    }
+    planned.unsettled.clear();
+    planned.shown.unsettled.clear();
 }
 
 fn label_volumes(

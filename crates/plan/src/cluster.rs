@@ -27,6 +27,7 @@ pub mod open_hosts;
 pub mod placement;
 pub mod quorum;
 pub mod remedy;
+pub mod restoring;
 pub mod revisions;
 mod services;
 pub mod twins;

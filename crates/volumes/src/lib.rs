@@ -14,6 +14,7 @@ pub mod left_behind;
 pub mod listing;
 pub mod moves;
 mod new_place;
+pub mod old_labels;
 pub mod renames;
 pub mod restore;
 pub mod restored;

@@ -4,6 +4,7 @@ mod home;
 mod labels;
 mod lives;
 mod moves;
+mod old_labels;
 mod restores;
 
 use serde_json::{Value, json};

@@ -11,7 +11,9 @@ use skep_agent::host::Fault;
 use skep_docker::Service;
 use skep_inventory::model::NodeName;
 use skep_plan::cluster::health::{FindingKind, Health};
-use skep_plan::cluster::{BACKUP_LABEL, Finding, Severity, View, hardware, open_hosts, volume_labels};
+use skep_plan::cluster::{
+    BACKUP_LABEL, Finding, Severity, View, hardware, open_hosts, restoring, volume_labels,
+};
 use skep_plan::plan::{self, firewall};
 use skep_stack::health::Condition;
 use skep_stack::ledger::Ledger;
@@ -84,7 +86,13 @@ pub fn judge(input: &LookInput<'_>) -> Look {
     problems.extend(missing.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
     let unfinished = volume_labels::unfinished(view).into_iter().filter(|_| busy.nodes.is_empty());
     problems.extend(unfinished.map(|finding| Problem::new(ProblemKind::Differs, Subject::Swarm, finding)));
-    if let Some((finding, is_whole)) = plan::shutdown::not_started(view).filter(|_| busy.nodes.is_empty()) {
+    let stopped = match restoring::unfinished(view) {
+        Some(finding) => Some((finding, true)),
+        None => plan::shutdown::not_started(view),
+    };
+    if let Some((finding, is_whole)) = stopped
+        && busy.nodes.is_empty()
+    {
         use ProblemKind::{Crashes, FewTasks, FloatingAddress, NoTask, NotAsCommitted};
         problems.retain(|it| {
             !is_whole || ![NoTask, FewTasks, Crashes, FloatingAddress, NotAsCommitted].contains(&it.kind)

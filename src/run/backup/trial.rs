@@ -9,7 +9,6 @@ use skep_exec::apply;
 use skep_inventory::model::NodeName;
 use skep_lab::{Lab, Spec};
 use skep_plan::cluster::backup::Manifest;
-use skep_plan::plan::swarm::rescue;
 
 use crate::run::backup::file::Backup;
 use crate::run::backup::start;
@@ -17,7 +16,7 @@ use crate::run::exit;
 use crate::run::failure::Failure;
 use crate::run::inputs::load_without_files;
 use crate::run::options::Common;
-use crate::run::workflow::{DO_THIS, Workflow};
+use crate::run::workflow::Workflow;
 
 /// Gives the node the address at which the swarm looks for its manager. The node's network is its own, so no other
 /// host sees that.
@@ -69,12 +68,8 @@ async fn restore(common: &Common, inventory: PathBuf, backup: &Backup) -> Result
     let node = NodeName::from("n1");
     let mut flow = Workflow::begin(common, &inventory, Command::SwarmRestore, &[]).await?;
     // An older engine may fail to read the state, but here that does no harm.
-    let (any_engine, locked) =
-        (Manifest { engine: "0".to_owned(), ..backup.manifest.clone() }, backup.unlock_key.is_some());
-    if let Some(plan) = flow.propose(DO_THIS, |view| rescue::restore(view, &any_engine, locked, &node)).await
-    {
-        start(&mut flow, &plan, backup, &node).await?;
-    }
+    let any_engine = Manifest { engine: "0".to_owned(), ..backup.manifest.clone() };
+    start(&mut flow, backup, &any_engine, &node).await?;
     let found = match flow.is_well() {
         true => Some(apply::ask_engine(&flow.observation.sessions, &node, Engine::holdings).await?),
         false => None,

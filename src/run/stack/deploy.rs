@@ -24,7 +24,7 @@ use crate::run::options::Common;
 use crate::run::stack::options::{Deploy, Diff, Files};
 use crate::run::stack::{folders, hosts, labels, plugins, project, served, switch};
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{Run, exit, image};
+use crate::run::{Run, exit, image, restoring};
 
 /// What a deployment needs.
 pub(crate) struct Prepared<'a> {
@@ -56,6 +56,10 @@ impl<'a> Prepared<'a> {
             let failure = Failure::usage(format!("the files have no service `{unknown}`"));
             return Err(failure.help(format!("they have {}", known.join(", "))));
         }
+        let released = restoring::as_released(manager, observed).await?;
+        let is_held = released.is_some();
+        let observed = released.as_ref().unwrap_or(observed);
+        let options = &Options { detach: options.detach || is_held, ..options.clone() };
         let logins = Logins::of_user(|name| project.variables.get(name).cloned());
         let (images, about_names) =
             image::resolve::resolve(flow, manager, (wanted, observed), resolve, &logins).await;
@@ -69,7 +73,8 @@ impl<'a> Prepared<'a> {
         };
         let if_changed = served::is_served(&flow.run, &wanted.name).then(served::about_change);
         let notes = logins.warnings().into_iter().chain(served::about_untracked(&flow.run, read)).collect();
-        let facts = DeploymentFacts { images, versions, notes, if_changed, ..DeploymentFacts::default() };
+        let facts =
+            DeploymentFacts { images, versions, notes, if_changed, is_held, ..DeploymentFacts::default() };
         let mut deployment = Deployment {
             stack: wanted,
             swarm: observed,

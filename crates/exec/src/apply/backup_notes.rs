@@ -1,6 +1,6 @@
-//! What this computer notes about backups: the newest one of each swarm, and restores that have not finished.
+//! What this computer notes about backups: the newest one of each swarm.
 //!
-//! The notes only improve advice and spare a command, so it is not an error if they cannot be written.
+//! The notes only improve advice, so it is not an error if they cannot be written.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use skep_base::atomic;
 use skep_inventory::model::Inventory;
-use skep_plan::cluster::backup::Manifest;
 
 use crate::apply::{former_names, state_dir};
 
@@ -53,19 +52,4 @@ pub fn newest(inventory: &Inventory) -> Option<(Timestamp, PathBuf)> {
         .chain(found)
         .filter_map(|path| Some((fs::metadata(&path).ok()?.modified().ok()?.try_into().ok()?, path)))
         .max()
-}
-
-/// Notes that a restore has begun, so that an interrupted one is recognised.
-pub fn begin_restore(backup: &Manifest) {
-    write(&note("restoring", &backup.swarm), &backup.made);
-}
-
-/// Whether a restore of this very backup has begun, and not finished.
-pub fn is_restoring(backup: &Manifest) -> bool {
-    fs::read_to_string(note("restoring", &backup.swarm)).is_ok_and(|made| made == backup.made)
-}
-
-/// Notes that the swarm with this ID is whole.
-pub fn end_restore(swarm: &str) {
-    let _ = fs::remove_file(note("restoring", swarm));
 }

@@ -106,7 +106,7 @@ impl SwarmAction {
             SetAvailability { node_id, .. } | Undrain { node_id } => {
                 TaskEffect::Resumes(std::slice::from_ref(node_id))
             }
-            ResumeTasks { node_ids } => TaskEffect::Resumes(node_ids),
+            ResumeTasks { node_ids } | EndRestore { node_ids } => TaskEffect::Resumes(node_ids),
             PauseTasks => TaskEffect::DrainsAll(Absence::UntilStart),
             Dissolve { .. } | End { .. } => TaskEffect::DrainsAll(Absence::ForGood),
             RestartEngine { .. } | SaveState { .. } | SetAside { .. } | Revive { .. } | Readdress { .. } => {

@@ -98,6 +98,12 @@ impl Executor<'_> {
             ResumeTasks { node_ids } => {
                 self.tell(node, async |manager| manager.resume_tasks(node_ids).await).await
             }
+            EndRestore { node_ids } => {
+                self.tell(node, async |manager| manager.end_restore(node_ids).await).await?;
+                // Until the scheduler has tried again, tasks report that no node takes them.
+                sleep(PAUSE).await;
+                Ok(None)
+            }
             ReplaceTokens => self.tell(node, Engine::replace_tokens).await,
             SetLock { on } => self.tell(node, async |manager| manager.set_autolock(*on).await).await,
             ReplaceUnlockKey => self.tell(node, Engine::replace_unlock_key).await,

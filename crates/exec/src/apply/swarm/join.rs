@@ -128,7 +128,12 @@ impl Attempt<'_> {
                 }
                 let tokens = manager.tokens().await?;
                 let token = if role == Role::Manager { tokens.manager } else { tokens.worker };
-                own.join(manager.manager_addresses().await?, &token, advertise).await?;
+                let remotes = manager.manager_addresses().await?;
+                if manager.api().is_restoring().await? {
+                    own.join_paused(remotes, &token, advertise).await?;
+                } else {
+                    own.join(remotes, &token, advertise).await?;
+                }
             }
             // A manager must be ready before the next one joins, or two could be missing at the same time. If the join
             // was requested earlier, only the manager can tell whether the node has joined this swarm.

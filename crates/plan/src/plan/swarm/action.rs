@@ -130,6 +130,8 @@ pub enum SwarmAction {
         /// Whether the swarm is locked. Then the manager needs a key file that skep has unlocked.
         locked: bool,
     },
+    /// Activates the members that a restore has paused, at the same moment, and notes that the restore is finished.
+    EndRestore { node_ids: Vec<String> },
     /// Takes over a swarm that skep did not make, by labelling it.
     Adopt { name: String },
     /// Changes the swarm's name, which is only a label.
@@ -231,6 +233,7 @@ impl SwarmAction {
             Revive { .. } => {
                 "start the swarm again from the state of this node, as its only manager".to_owned()
             }
+            EndRestore { .. } => "finish the restore: let the nodes run tasks".to_owned(),
             Adopt { name } => format!("take the swarm over as {name}"),
             Rename { from, to } => format!("rename the swarm from {from} to {to}"),
             Configure { task_history } => format!("keep {task_history} finished tasks per slot"),
@@ -301,7 +304,9 @@ impl SwarmAction {
             AwaitJoin | FinishJoin { .. } | Rejoin { .. } | Remove { .. } | RestartEngine { .. } => {
                 return None;
             }
-            Drain { .. } | Undrain { .. } | PauseTasks | ResumeTasks { .. } => return None,
+            Drain { .. } | Undrain { .. } | PauseTasks | ResumeTasks { .. } | EndRestore { .. } => {
+                return None;
+            }
             ReplaceTokens | ReplaceRoot | SetLock { .. } | ReplaceUnlockKey => return None,
             Recover { .. } | SaveState { .. } | SetAside { .. } | Revive { .. } | Readdress { .. } => {
                 return None;

@@ -8,11 +8,12 @@ use skep_inventory::model::{NodeName, Role};
 
 use crate::cluster::backup::Manifest;
 use crate::cluster::health::Health;
-use crate::cluster::membership::{Membership, NodeStanding, Unknown};
+use crate::cluster::membership::{Membership, NodeStanding, Unknown, kept};
 use crate::cluster::obstacle::{self, why_unread};
 use crate::cluster::on_disk::{OnDisk, ip};
 use crate::cluster::quorum::quorum;
-use crate::cluster::{Finding, Host, View, advertise, disk, join, leaderless};
+use crate::cluster::{Finding, Host, View, advertise, disk, join, leaderless, restoring};
+use crate::plan::swarm::secrets::through_manager;
 use crate::plan::swarm::{SwarmAction, addresses};
 use crate::plan::{Phase, PhaseName, Plan, Step, in_turn};
 
@@ -22,6 +23,10 @@ pub fn backup(view: &View<'_>) -> Plan {
     let Some(roster) = &membership.ours else {
         return Plan::refused(Health::of(view).findings(view));
     };
+    // A later restore would take the paused members for the user's wish.
+    if let Some(unfinished) = restoring::unfinished(view) {
+        return Plan::refused(vec![unfinished]);
+    }
     let may_stop = |name: &NodeName| {
         matches!(membership.standing(name), NodeStanding::Member { role: Role::Manager, ready: true, .. })
     };
@@ -94,6 +99,10 @@ pub fn restore(view: &View<'_>, backup: &Manifest, locked: bool, node: &NodeName
     };
     let revive = SwarmAction::Revive { root: root(host), advertise, from_backup: true, locked };
     let mut plan = alone(view, membership, node, revive);
+    if locked {
+        let message = "the swarm gets the unlock key of the backup again; a newer key no longer works";
+        plan.warn([Finding::warning(message).remedy("afterwards, `skep swarm lock` prints the key")]);
+    }
     let unreached: Vec<NodeName> = unreached(view, membership);
     if !unreached.is_empty() {
         let why = why_unread(&unreached, view.obstacles, "did not answer");
@@ -108,6 +117,14 @@ pub fn restore(view: &View<'_>, backup: &Manifest, locked: bool, node: &NodeName
         )]);
     }
     plan
+}
+
+/// Lets a restored swarm run its tasks.
+pub fn end_restore(view: &View<'_>) -> Plan {
+    through_manager(view, |_, roster| {
+        let paused = roster.nodes.iter().filter(|record| kept(record).1 == "pause");
+        Ok(Some(SwarmAction::EndRestore { node_ids: paused.map(|record| record.id.clone()).collect() }))
+    })
 }
 
 /// Starts the swarm again from the manager that knows most, after too many managers were lost. `lost` are nodes that

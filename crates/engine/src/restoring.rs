@@ -1,0 +1,58 @@
+//! A swarm that was started from a backup, and whose members are paused until the restore is finished.
+
+use std::net::IpAddr;
+
+use bollard::models::{NodeSpec, NodeSpecAvailabilityEnum as Availability};
+use futures_util::future::try_join_all;
+use secrecy::SecretString;
+use serde_json::json;
+use skep_docker::{ClusterInfo, request};
+use skep_plan::cluster::AVAILABILITY_LABEL;
+use skep_plan::cluster::restoring::RESTORING_LABEL;
+
+use super::{Api, Engine, Error, join_request};
+
+impl Api {
+    /// Whether a restore of the swarm is not finished. The engine must be a manager.
+    ///
+    /// # Errors
+    /// Fails if the engine refuses, or if the swarm has no leader.
+    pub async fn is_restoring(&self) -> Result<bool, Error> {
+        const DOING: &str = "describe the swarm";
+        let swarm = self.limits.settled(DOING, async || self.get(DOING, "/swarm").await.map(Some)).await?;
+        Ok(ClusterInfo(&swarm).labels().get(RESTORING_LABEL).is_some())
+    }
+}
+
+impl Engine {
+    /// As [`Engine::join`], but the new member takes no tasks.
+    ///
+    /// # Errors
+    /// Fails if the engine refuses, gives up, or does not finish in time.
+    pub async fn join_paused(
+        &self,
+        remotes: Vec<String>,
+        token: &SecretString,
+        advertise: IpAddr,
+    ) -> Result<(), Error> {
+        // bollard's request has no availability.
+        let body = request::paused(json!(join_request(remotes, token, advertise)));
+        self.follow_join(self.api.post("join", "/swarm/join", &body, None).await.map(drop)).await
+    }
+
+    /// Activates these members at once, so that the tasks spread over all of them. Then notes that the restore is
+    /// finished. The engine must be a manager.
+    ///
+    /// # Errors
+    /// Fails if the engine refuses.
+    pub async fn end_restore(&self, node_ids: &[String]) -> Result<(), Error> {
+        try_join_all(node_ids.iter().map(|id| self.update_node("activate the node", id, activated))).await?;
+        self.unlabel_swarm(RESTORING_LABEL).await
+    }
+}
+
+fn activated(spec: &mut NodeSpec) {
+    spec.availability = Some(Availability::ACTIVE);
+    // A run that was killed while it had drained the member would pause it again.
+    spec.labels.get_or_insert_default().remove(AVAILABILITY_LABEL);
+}
