@@ -17,12 +17,14 @@ pub(super) fn run(folder: &Path) -> Result<u8, Failure> {
 
 fn write(folder: &Path) -> io::Result<()> {
     fs::create_dir_all(folder)?;
-    clap_mangen::generate_to(explained(Arguments::command()), folder)?;
-    for entry in fs::read_dir(folder)? {
-        let page = entry?.path();
+    // The folder may have the pages of other programs.
+    let own = tempfile::tempdir()?;
+    clap_mangen::generate_to(explained(Arguments::command()), own.path())?;
+    for entry in fs::read_dir(own.path())? {
+        let page = entry?;
         // The help of a command ends with examples, but clap calls this section EXTRA.
-        let text = fs::read_to_string(&page)?.replace(".SH EXTRA\n", ".SH EXAMPLES\n");
-        fs::write(page, text)?;
+        let text = fs::read_to_string(page.path())?.replace(".SH EXTRA\n", ".SH EXAMPLES\n");
+        fs::write(folder.join(page.file_name()), text)?;
     }
     Ok(())
 }

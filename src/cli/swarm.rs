@@ -46,7 +46,7 @@ pub(super) enum Swarm {
         after_help = "Examples:\n  skep swarm backup                                 ask for a passphrase\n  skep swarm backup --recipient ~/.ssh/id_ed25519.pub   for your SSH key, without questions\n\nVolumes and images are not part of the swarm's state; `skep volume backup` copies volumes."
     )]
     Backup {
-        /// The file [default: swarm-NAME-DATE.age]
+        /// A new file, or an earlier backup to replace [default: swarm-NAME-DATE.age]
         #[arg(long, short, value_name = "FILE")]
         output: Option<PathBuf>,
         /// Encrypt for this public key of age or SSH, or for the keys in this file; may be repeated

@@ -3,6 +3,7 @@
 mod file;
 mod held_state;
 mod node_key;
+mod output;
 mod trial;
 
 use std::path::{Path, PathBuf};
@@ -49,6 +50,7 @@ pub(crate) async fn save(
 ) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
     let path = output.unwrap_or_else(|| notes::default_name(&inventory.name));
+    output::check(&path)?;
     let readers = if recipients.is_empty() { new_passphrase(ask)? } else { Readers::Keys(keys(recipients)?) };
     let mut flow = Workflow::begin(common, &inventory, Command::SwarmBackup, &[]).await?;
     let Some(plan) = flow.propose(DO_THIS, rescue::backup).await else { return Ok(flow.end().await) };
@@ -86,6 +88,7 @@ async fn write(
     path: &Path,
 ) -> Result<(Backup, usize), Failure> {
     let content = backup.encrypt(readers)?;
+    output::check(path)?;
     atomic::write(path, &content, 0o600)
         .map_err(|error| Failure::failed(format!("{}: {error}", path.display())))?;
     let Manifest { name, swarm, made, node, .. } = &backup.manifest;

@@ -10,6 +10,9 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_restore_keeps_the_root_certificate_and_can_be_repeated", restored),
         ("a_recovery_keeps_placed_files_and_join_tokens", recovered),
         ("a_failed_restore_leaves_no_plain_key", failed),
+        ("the_lock_stays_on_while_a_manager_needs_its_key", needed_key),
+        ("a_restore_names_the_old_unlock_key_and_keeps_each_old_state", old_key),
+        ("a_backup_of_the_swarm_replaces_only_an_earlier_one", other_file),
     ]
 }
 
@@ -110,4 +113,50 @@ fn failed() {
     let mut unlock = bench.command(&["swarm", "unlock"]);
     let output = unlock.stdin(fs::File::open(bench.file("key.txt")).unwrap()).output().unwrap();
     Run::of(&output).exits(0).says("unlocked n1");
+}
+
+fn needed_key() {
+    let managers = [("n1", "manager"), ("n2", "manager"), ("n3", "manager")];
+    let bench = swarm(Bench::with_engine("needed-key", 3), &managers);
+    let key = bench.skep(&["swarm", "lock", "--quiet", "--yes"]).exits(0).stdout;
+    bench.on(
+        "n3",
+        "until grep -q ENCRYPTED /var/lib/docker/swarm/certificates/swarm-node.key; do sleep 1; done",
+    );
+    bench.on("n3", "systemctl restart docker");
+    bench.skep(&["swarm", "lock", "--off", "--yes"]).exits(6).prints("while n3 is locked");
+    assert_eq!(bench.on("n1", "docker swarm unlock-key -q").trim(), key.trim());
+}
+
+fn old_key() {
+    let bench = swarm(Bench::with_engine("old-key", 1), &NODES[..1]);
+    let lock = ["swarm", "lock", "--quiet", "--yes"];
+    let key = bench.skep(&lock).exits(0).stdout;
+    let restore = backup(&bench, "locked.age");
+    let restore = restore.each_ref().map(String::as_str);
+    bench.skep(&["swarm", "lock", "--rotate", "--yes"]).exits(0);
+    // A locked manager does not answer for its swarm.
+    while_stopped(&bench, "touch /var/lib/docker/swarm/original");
+    bench
+        .skep(&restore)
+        .exits(0)
+        .prints("a newer key no longer works")
+        .says("`skep swarm lock`")
+        .never("SWMKEY");
+    assert_eq!(bench.skep(&lock).exits(0).stdout, key);
+    while_stopped(&bench, "true");
+    bench.skep(&restore).exits(0);
+    bench.on("n1", "test -e /var/lib/docker/swarm.skep-old.1/original");
+}
+
+fn other_file() {
+    let bench = swarm(Bench::with_engine("other-file", 1), &NODES[..1]);
+    let note = bench.file("note").display().to_string();
+    let key = format!("{}.pub", bench.lab().key().display());
+    bench.skep(&["swarm", "backup", "--yes", "-o", &note, "-r", &key]).exits(2).says("is not a backup");
+    assert_eq!(fs::read_to_string(note).unwrap(), "kept");
+    backup(&bench, "daily.age");
+    let first = fs::read(bench.file("daily.age")).unwrap();
+    backup(&bench, "daily.age");
+    assert!(fs::read(bench.file("daily.age")).unwrap() != first);
 }

@@ -23,6 +23,9 @@ const KEPT: usize = 100;
 const SUFFIX: &str = ".json";
 /// Only the owner may read a saved audit, because it contains much about the hosts.
 const MODE: u32 = 0o600;
+/// What the page of an audit and a saved audit contain, in all versions.
+const PAGE_MARK: &str = r#"<meta name="generator" content="skep "#;
+const SAVED_MARK: &str = r#""event":"audit""#;
 
 /// Which files an audit reads and writes.
 #[derive(Debug)]
@@ -38,10 +41,13 @@ pub(super) struct AuditFiles {
 impl AuditFiles {
     /// Reads the earlier audit, and checks that the other files can be written.
     pub(super) fn of(command: &Audit, cluster: &str) -> Result<Self, Failure> {
-        for (option, path) in
-            [("--html", command.html.as_ref()), ("--save", command.save.as_ref().and_then(Option::as_ref))]
-        {
-            path.map_or(Ok(()), |path| may_be_written(option, path))?;
+        if let Some(path) = &command.html {
+            may_be_written("--html", path)?;
+            may_be_replaced("--html", path, PAGE_MARK)?;
+        }
+        if let Some(Some(path)) = &command.save {
+            may_be_written("--save", path)?;
+            may_be_replaced("--save", path, SAVED_MARK)?;
         }
         let folder = folder(command.kernel_config.is_some());
         let since = match command.since.as_deref() {
@@ -100,6 +106,16 @@ fn may_be_written(option: &str, path: &Path) -> Result<(), Failure> {
         }
         () => Ok(()),
     }
+}
+
+/// Fails if the path has anything but an empty file, or an earlier file of this option.
+fn may_be_replaced(option: &str, path: &Path, mark: &str) -> Result<(), Failure> {
+    let is_ours = |text: String| text.is_empty() || text.contains(mark);
+    if !path.exists() || (path.is_file() && fs::read_to_string(path).is_ok_and(is_ours)) {
+        return Ok(());
+    }
+    let message = format!("{option} {}: it exists, and is not from an earlier audit", path.display());
+    Err(Failure::usage(message).help("name another file"))
 }
 
 fn not_written(path: &Path, error: &io::Error) -> Failure {
@@ -244,6 +260,19 @@ mod tests {
             left[0].ends_with("20260728T000000-1.json") && left[KEPT - 1].ends_with("20260727T000004-1.json")
         );
         assert!(folder.path().join("notes.txt").exists());
+    }
+
+    #[test]
+    fn only_the_files_of_an_earlier_audit_are_replaced() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("file");
+        for (own, mark) in [(audit_page(&sample(), None, CHECKS), PAGE_MARK), (sample().saved(), SAVED_MARK)]
+        {
+            fs::write(&path, own).unwrap();
+            may_be_replaced("--option", &path, mark).unwrap();
+            fs::write(&path, "name: home\n").unwrap();
+            assert_eq!(code(may_be_replaced("--option", &path, mark)), exit::USAGE);
+        }
     }
 
     #[test]
