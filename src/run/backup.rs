@@ -378,11 +378,17 @@ async fn send_node_key(
 /// Ends a rescue. If the swarm works again, does for the other nodes what `skep up` does.
 async fn continue_with_all(flow: Workflow<'_>) -> Result<u8, Failure> {
     let (common, is_done) = (flow.run.common, flow.is_well());
+    let is_paused = restoring::backup_time(&flow.view()).is_some();
     let code = flow.end().await;
     if !is_done {
         return Ok(code);
     }
     common.printer().note("the swarm works again; next, the other nodes join it, as with `skep up`");
+    if is_paused {
+        common
+            .printer()
+            .note("no task starts until the stacks are deployed; if this run fails, `skep up` goes on");
+    }
     // Nodes that did not answer a moment ago are lost, and not booting.
     let common = &Common { wait: common.wait.or(Some(Duration::from_secs(1))), ..common.clone() };
     // The rescue itself must work even if files that the inventory names were lost too.

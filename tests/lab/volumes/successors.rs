@@ -110,6 +110,7 @@ pub(super) fn other_name() {
     fs::write(bench.file("web.yml"), broken).expect("the stack is written");
     skep(bench, &restore).exits(1).says("the restore of the swarm is not finished");
     skep(bench, "status").prints("the restore of the swarm is not finished");
+    skep(bench, "node activate n1").exits(6).prints("run `skep up`");
     assert_eq!(bench.on("n1", "docker node ls --format '{{.Availability}}' | xargs"), "Pause Pause\n");
     assert_eq!(starts(bench, "n1") + &starts(bench, "n2"), "");
 

@@ -11,7 +11,7 @@ use crate::cluster::obstacle::{self, why_unread};
 use crate::cluster::quorum::{Managers, Shift};
 use crate::cluster::remedy::remedy;
 use crate::cluster::volume_labels::Place;
-use crate::cluster::{Finding, Holdings, NODE_LABEL, View, is_labelled, kept_labels};
+use crate::cluster::{Finding, Holdings, NODE_LABEL, View, is_labelled, kept_labels, restoring};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::{PhaseName, Plan, Step};
 
@@ -103,6 +103,11 @@ pub fn with_labels(view: &View<'_>, nodes: &[NodeName], after: LabelsAfter) -> P
 
 /// The plan after which `nodes` have this availability: `active` or `drain`.
 pub fn availability(view: &View<'_>, nodes: &[NodeName], wanted: &str) -> Plan {
+    if let Some(unfinished) = restoring::unfinished(view)
+        && wanted == "active"
+    {
+        return Plan::refused(vec![unfinished]);
+    }
     all_or_nothing(nodes.iter().map(|name| {
         let Some((record, via)) = record(view.membership(), name).zip(view.manager()) else {
             let message = format!("{name} is not in the swarm, or no manager answers");
