@@ -1,5 +1,6 @@
 //! `skep serve` with real git servers and a real registry.
 
+mod data;
 mod images;
 mod local;
 mod pushes;
@@ -29,6 +30,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("serve_says_deployed_only_if_the_commit_runs", truth::truth),
         ("serve_follows_an_import_and_never_adds_a_writer", truth::imports),
         ("serve_updates_only_what_is_new_and_removes_replaced_images", updates::updates),
+        ("serve_starts_nothing_without_its_pin_and_adds_no_second_writer", data::pins_and_writers),
     ]
 }
 

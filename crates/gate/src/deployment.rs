@@ -11,9 +11,11 @@ use skep_docker::{EditSpec, Labels, Network, Spec};
 use skep_inventory::model::{Inventory, NodeName};
 use skep_plan::cluster::Finding;
 use skep_plan::cluster::hardware::of_disk;
+use skep_plan::plan::layout::Layout;
 use skep_stack::compare::COMMIT;
 use skep_stack::convert::{Service, Stack};
 use skep_stack::hosts::{self, HostAnswer};
+use skep_stack::placement::eligible;
 use skep_stack::plan::{
     Images, Observed, Options, Planned, ServiceAction, ServiceChange, Versions, advice, of_stack, plan,
 };
@@ -34,6 +36,7 @@ const PASSES: &[fn(&Deployment<'_>, &Observed, &mut Planned)] = &[
     replace_held_services,
     label_volumes,
     warn_of_data,
+    judge_writers,
     explain_waits,
     refuse_taken_devices,
     check_hosts,
@@ -176,11 +179,34 @@ fn warn_of_data(input: &Deployment<'_>, swarm: &Observed, Planned { shown, work,
     shown.warnings.extend(folders::warning(specs.iter(), inventory));
     shown.warnings.extend(rules::warnings(&specs, swarm, inventory));
     shown.warnings.extend(share_users::warnings(work, &swarm.nodes, &inventory.shares));
-    shown.warnings.extend(
-        work.iter().filter_map(|work| Some(Writers::of(Spec(&work.spec), &inventory.shares)?.planned())),
-    );
     let points = Vec::from_iter(input.facts.disks.iter().map(|(node, disk)| (node.clone(), disk.at.clone())));
     shown.warnings.extend(disks::warnings(work, &swarm.nodes, inventory, &points));
+}
+
+/// Nobody reads the warnings of a commit, so it fails if it adds a second writer.
+fn judge_writers(input: &Deployment<'_>, swarm: &Observed, Planned { shown, work, .. }: &mut Planned) {
+    for change in work.iter() {
+        let Some(writers) = Writers::of(Spec(&change.spec), &input.inventory.shares) else { continue };
+        if input.commit.is_some() && adds_a_writer(change, &writers, swarm, input.inventory) {
+            shown.problems.push(writers.refused());
+        } else {
+            shown.warnings.push(writers.planned());
+        }
+    }
+}
+
+/// Whether these writers are new, are bound to meet on one node, and have files that matter.
+fn adds_a_writer(change: &ServiceChange, writers: &Writers<'_>, swarm: &Observed, inventory: &Inventory) -> bool {
+    let spec = Spec(&change.spec);
+    let running = change.running.as_ref().map(|service| skep_docker::Service(service).spec());
+    let earlier = running.and_then(|running| Writers::of(running, &inventory.shares));
+    if pins::runs_anywhere(spec) || earlier.is_some_and(|earlier| writers.were_in(&earlier)) {
+        return false;
+    }
+    // An update pins a single task with files, if nothing else has.
+    let will_meet = pins::is_single(spec) || spec.is_global() || eligible(spec.0, &swarm.nodes).len() < 2;
+    let layout = Layout::of(inventory);
+    will_meet && writers.files().iter().any(|name| layout.stays_behind(name))
 }
 
 fn explain_waits(input: &Deployment<'_>, swarm: &Observed, Planned { shown, unsettled, .. }: &mut Planned) {
@@ -296,4 +322,38 @@ fn add_notes(
 ) {
     let changes = of_stack(&swarm.services, &stack.name).next().is_some() && !shown.is_empty();
     shown.warnings.extend(facts.notes.iter().chain(facts.if_changed.iter().filter(|_| changes)).cloned());
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use skep_world::World;
+
+    use super::*;
+
+    fn spec(replicas: u8, order: &str, is_pinned: bool) -> Value {
+        let task = json!({"ContainerSpec": {"Mounts": [{"Type": "volume", "Source": "db"}]}});
+        let mode = json!({"Replicated": {"Replicas": replicas}});
+        let mut spec = json!({"Mode": mode, "UpdateConfig": {"Order": order}, "TaskTemplate": task});
+        if is_pinned {
+            pins::add(&mut spec, &["db".to_owned()]);
+        }
+        spec
+    }
+
+    #[test]
+    fn only_new_writers_that_must_meet_fail_a_commit() {
+        let inventory = World::new("home").manager("n1").inventory;
+        let nodes = vec![json!({"Spec": {"Labels": {"skep.volume.db": "here"}}}), json!({"Spec": {}})];
+        let swarm = Observed { nodes, ..Observed::default() };
+        let fails = |before: Value, spec: Value| {
+            let change = ServiceChange { spec, running: Some(json!({"Spec": before})), ..Default::default() };
+            adds_a_writer(&change, &Writers::of(Spec(&change.spec), &[]).unwrap(), &swarm, &inventory)
+        };
+        assert!(fails(spec(1, "stop-first", true), spec(2, "stop-first", true)));
+        assert!(fails(spec(1, "stop-first", false), spec(1, "start-first", false)));
+        assert!(fails(spec(1, "start-first", true), spec(2, "start-first", true)));
+        assert!(!fails(spec(2, "stop-first", true), spec(3, "stop-first", true)));
+        assert!(!fails(spec(1, "stop-first", false), spec(2, "stop-first", false)));
+    }
 }

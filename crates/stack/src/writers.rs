@@ -45,18 +45,29 @@ impl<'s> Writers<'s> {
                 || (name.contains(".Task.Slot") && !spec.may_start_first())
         };
         let files = written_volumes(spec.0).chain(paths).filter(|name| !is_its_own(name));
-        let files: Vec<_> = files.map(|name| format!("`{name}`")).collect();
+        let files: Vec<_> = files.map(str::to_owned).collect();
         (!files.is_empty()).then(|| Self { service: spec.name(), overlap, files })
     }
 
+    /// The volumes and paths that both tasks can write to.
+    pub fn files(&self) -> &[String] {
+        &self.files
+    }
+
+    /// Whether an earlier version of the service had these writers too.
+    pub fn were_in(&self, earlier: &Writers<'_>) -> bool {
+        self.overlap == earlier.overlap && self.files.iter().all(|name| earlier.files.contains(name))
+    }
+
     fn message(&self) -> String {
+        let files: Vec<_> = self.files.iter().map(|name| format!("`{name}`")).collect();
         let when = match self.overlap {
             Overlap::Replicas => "",
             Overlap::StartFirst => "during an update with `start-first`, ",
         };
         format!(
             "{when}two tasks can write to {} on one node, which destroys most databases",
-            list(&self.files)
+            list(&files)
         )
     }
 
@@ -74,6 +85,11 @@ impl<'s> Writers<'s> {
     /// The warning of a deploy.
     pub fn planned(&self) -> Finding {
         Finding::warning(format!("{}: {}", self.service, self.message())).remedy(self.help())
+    }
+
+    /// The error of a deployment whose warnings nobody reads.
+    pub fn refused(&self) -> Finding {
+        Finding::new(&[], format!("{}: {}", self.service, self.message()), self.help())
     }
 
     /// The warning about a service of the swarm. Its command restarts no task.

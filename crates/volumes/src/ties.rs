@@ -1,6 +1,7 @@
 //! Decides which node has the real copy of each volume that a deployment needs. If that is not certain, the user decides.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use serde_json::Value;
 use skep_agent::backup::folders::{is_folder, rule_for};
@@ -82,6 +83,18 @@ pub fn is_settled(volume: &str, swarm: &Observed) -> bool {
     };
     let used = used_on(volume, swarm);
     !used.is_empty() && used.iter().all(is_labelled)
+}
+
+/// Whether only a look at the nodes can tell where a folder belongs: no node has its label, and no task uses it.
+pub fn is_unplaced_folder(name: &str, swarm: &Observed) -> bool {
+    let is_labelled = swarm.nodes.iter().any(|member| pins::place(member, name).is_some());
+    is_folder(name) && !is_labelled && used_on(name, swarm).is_empty()
+}
+
+/// Whether a folder is in a share of the inventory, which has the same files on all nodes.
+pub fn is_in_share(name: &str, inventory: &Inventory) -> bool {
+    let mut mounts = inventory.shares.iter().filter_map(|share| share.mount.as_ref());
+    mounts.any(|mount| Path::new(name).starts_with(&mount.at))
 }
 
 /// Decides about these volumes of these services. `silent` are the nodes about whose volumes nothing is known.

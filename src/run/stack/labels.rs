@@ -30,11 +30,14 @@ pub(super) async fn plan(flow: &Workflow<'_>, stack: &Stack, specs: &[Value], ob
         return Ties::default();
     }
     let catalog = catalog::for_deployment(flow, observed, &Vec::from_iter(volumes.clone()), specs).await;
-    // A folder on a file server is the same everywhere. `skep serve` cannot look at folders, so they wait for `skep up`.
+    // A folder on a file server is the same everywhere.
     let is_remote =
         |name: &String| catalog.measures.iter().any(|((_, own), measure)| own == name && measure.is_remote);
-    let is_unseen = |name: &String| is_folder(name) && flow.run.common.caller == Caller::ServeAlone;
-    volumes.retain(|name| !is_remote(name) && !is_unseen(name));
+    volumes.retain(|name| !is_remote(name));
+    if flow.run.common.caller == Caller::ServeAlone {
+        // It cannot look at folders. It deploys no service with an unplaced one, but compares it with the swarm.
+        volumes.retain(|name| !ties::is_in_share(name, inventory) && !ties::is_unplaced_folder(name, observed));
+    }
     let names = inventory.nodes.iter().map(|node| node.name.clone());
     let silent: Vec<_> = names
         .filter(|node| !catalog.volumes.contains_key(node) && !catalog.states.contains_key(node))

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use ring::hmac::Key;
+use serde_json::Value;
 use skep_agent::host::locked;
 use skep_docker::{Network, Spec, request};
 use skep_event::{Command, Event};
@@ -16,6 +17,7 @@ use skep_stack::placement::eligible;
 use skep_stack::plan::{Observed, Options, of_stack};
 use skep_stack::tasks::name;
 use skep_stack::{pins, replaces};
+use skep_volumes::ties;
 
 use super::read::{CommitFiles, binds};
 use super::{Findings, compare};
@@ -68,8 +70,9 @@ impl Deployment<'_> {
             return Ok(());
         }
         let swarm = self.reconciler.manager.running().await?;
-        if stack.services.iter().any(|it| changed.contains(&it.key) && self.needs_up(Spec(&it.spec), &swarm))
-        {
+        let due = stack.services.iter().filter(|service| changed.contains(&service.key));
+        let specs: Vec<_> = due.map(|service| service.spec.clone()).collect();
+        if specs.iter().any(|spec| self.needs_up(Spec(spec), &swarm)) || self.cannot_pin(&specs, &swarm) {
             waiting.extend(changed.iter().map(|key| format!("{}_{key}", stack.name)));
             return Ok(());
         }
@@ -90,6 +93,17 @@ impl Deployment<'_> {
             replaces::of(spec).next().is_some() && replaces::in_the_swarm(spec, swarm).next().is_none();
         (switches && !self.reconciler.installation.settings.policy.hosts)
             || (self.behind.contains("nodes") && eligible(&pins::untied(spec), &swarm.nodes).is_empty())
+    }
+
+    /// Whether a service must be pinned to a folder that the limited login cannot look for. Without its pin, it could start
+    /// on a node where that folder is empty.
+    fn cannot_pin(&self, specs: &[Value], swarm: &Observed) -> bool {
+        if self.reconciler.installation.settings.policy.hosts {
+            return false;
+        }
+        let inventory = &self.files.inventory;
+        let followed = ties::wanted(specs, swarm, inventory);
+        followed.iter().any(|name| ties::is_unplaced_folder(name, swarm) && !ties::is_in_share(name, inventory))
     }
 
     /// A restart would give the service its old files, and `skep up` would not restart it again.
