@@ -17,6 +17,7 @@ use std::process::{Command, ExitCode};
 
 use crate::host::Host;
 
+pub use predecessor::{GRACE_LABEL, USUAL_WAIT};
 pub(crate) use replug::stale;
 
 /// Where the wrapper is.
@@ -45,6 +46,12 @@ pub fn main(arguments: &[OsString]) -> ExitCode {
     let error = real_runc().map(|runc| Command::new(runc).args(arguments).exec());
     eprintln!("{WRAPPER}: {}", error.map_or("runc is not installed".to_owned(), |error| error.to_string()));
     ExitCode::from(127)
+}
+
+/// Whether the tasks of this host wait for their predecessors.
+pub(crate) fn has_one_writer() -> bool {
+    let listed = fs::read_to_string(LIST).unwrap_or_default();
+    listed.lines().any(|line| line == ONE_WRITER) && Path::new(WRAPPER).is_file()
 }
 
 fn prepare(bundle: &Path, id: &str) -> Option<()> {

@@ -25,7 +25,7 @@ pub(super) struct Plan {
 pub(super) async fn run(common: &Common, arguments: Plan) -> Result<u8, Failure> {
     let inventory = WholeInventory::load(common).await?;
     let stacks = stack::read_wanted(common, &inventory)?;
-    let choices = choices(common, &arguments.changing);
+    let choices = stacks.inform(choices(common, &arguments.changing));
     if let Some(code) = managers::refuse(common, &inventory, &choices, Command::Plan, false)? {
         return Ok(code);
     }

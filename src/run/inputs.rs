@@ -152,6 +152,7 @@ pub(crate) fn choices(common: &Common, changing: &Changing) -> Choices {
         trust_inventory: changing.trust_inventory,
         no_restore: changing.no_restore,
         hosts_only: false,
+        has_slow_writer: None,
         format: changing.format_disk.iter().map(|word| word.trim_end_matches('/').to_owned()).collect(),
     }
 }

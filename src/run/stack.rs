@@ -27,7 +27,7 @@ mod wanted;
 use super::failure::Failure;
 
 pub(crate) use skep_exec::apply::stack::START_LIMIT;
-pub(crate) use wanted::{Stacks, read as read_wanted};
+pub(crate) use wanted::{Stacks, has_slow_writer, read as read_wanted};
 
 fn unknown_stack(stack: &str) -> Failure {
     Failure::usage(format!("the swarm has no stack `{stack}`")).help("`skep stack ls` lists the stacks")

@@ -33,6 +33,7 @@ pub(crate) async fn bring_up(
     edit: Option<&InventoryChange<'_>>,
 ) -> Result<u8, Failure> {
     let stacks = stack::read_wanted(common, inventory)?;
+    let choices = stacks.inform(choices);
     let command = edit.map_or(Command::Up, |edit| edit.command.clone());
     if let Some(code) = managers::refuse(common, inventory, &choices, command.clone(), true)? {
         return Ok(code);

@@ -1,5 +1,7 @@
 //! What skep checks before a task stops. Each test looks at the files and tasks themselves afterwards.
 
+mod grace;
+
 use std::fs;
 
 use skep::lab::Spec;
@@ -14,6 +16,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_changed_label_names_the_services_that_stay_down", labels),
         ("a_renamed_service_or_volume_keeps_its_files_and_one_writer", renames),
         ("a_node_that_was_cut_off_has_one_writer_on_each_engine", cut_off),
+        ("a_long_grace_period_gives_no_second_writer", grace::run),
         ("a_move_needs_the_paths_that_its_service_binds", binds),
         ("two_deployments_at_once_make_one_writer", at_once),
         ("a_service_keeps_its_disk_and_follows_its_stick", hardware),

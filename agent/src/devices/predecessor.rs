@@ -1,7 +1,8 @@
 //! Lets a task wait until its predecessor has let go of its files.
 //!
 //! The swarm gives up the tasks of a node that is cut off. When the node is back, it stops them and starts their
-//! successors at the same moment. This reads the engine's files, because the engine is waiting for runc.
+//! successors at the same moment. In an update, it waits only one minute for a task to stop. This reads the engine's files,
+//! because the engine is waiting for runc.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -16,7 +17,13 @@ use skep_docker::ContainerFile;
 const UNTIL_STOP: Duration = Duration::from_secs(6);
 
 /// The engine kills a task after its grace period. But old engines also note any other signal as a stop.
-const UNTIL_END: Duration = Duration::from_secs(300);
+pub const USUAL_WAIT: Duration = Duration::from_secs(300);
+
+/// The label of a container whose grace period is longer than [`USUAL_WAIT`]. Its value is in seconds.
+pub const GRACE_LABEL: &str = "skep.grace";
+
+/// How long a killed task may take to end.
+const UNTIL_GONE: Duration = Duration::from_secs(30);
 
 /// Returns when the container with this configuration may start.
 pub(super) fn wait(config: &Value, id: &str) -> Option<()> {
@@ -68,10 +75,16 @@ fn patience(new: ContainerFile<'_>, other: ContainerFile<'_>) -> Duration {
         Some(_) => other.program() == new.program(),
     };
     match is_predecessor && written(new).any(|own| written(other).any(|it| it == own)) {
-        true if other.was_told_to_stop() => UNTIL_END,
+        true if other.was_told_to_stop() => until_end(new).max(until_end(other)),
         true => UNTIL_STOP,
         false => Duration::ZERO,
     }
+}
+
+/// How long a task may still run after it was told to stop.
+fn until_end(task: ContainerFile<'_>) -> Duration {
+    let seconds = task.label(GRACE_LABEL).and_then(|seconds| seconds.parse().ok());
+    seconds.map_or(USUAL_WAIT, Duration::from_secs).saturating_add(UNTIL_GONE)
 }
 
 #[cfg(test)]
@@ -86,6 +99,15 @@ mod tests {
             "com.docker.swarm.task.name": name,
         });
         json!({"Config": {"Labels": labels, "Image": image}, "Path": command, "MountPoints": {"/db": mount}})
+    }
+
+    #[test]
+    fn a_task_waits_for_the_whole_of_a_long_grace_period() {
+        let volume = &json!({"Type": "volume", "Name": "data", "RW": true});
+        let [mut old, new] = ["db.1.a", "db.1.b"].map(|name| task(name, "db", "db", volume));
+        old["HasBeenManuallyStopped"] = true.into();
+        old["Config"]["Labels"][GRACE_LABEL] = "3600".into();
+        assert!(patience(ContainerFile(&new), ContainerFile(&old)) > Duration::from_secs(3600));
     }
 
     #[test]
@@ -105,7 +127,7 @@ mod tests {
             let mut other = task(name, image, command, volume);
             assert_eq!(wait(&new, &other), UNTIL_STOP * waits.into(), "{name} {image}");
             other["HasBeenManuallyStopped"] = true.into();
-            assert_eq!(wait(&new, &other), UNTIL_END * waits.into(), "{name} {image}");
+            assert_eq!(wait(&new, &other), (USUAL_WAIT + UNTIL_GONE) * waits.into(), "{name} {image}");
         }
         for (mount, waits) in [
             (json!({"Type": "bind", "Name": "", "Source": "/srv/db"}), true),

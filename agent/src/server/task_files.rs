@@ -32,6 +32,9 @@ pub struct TaskFiles {
     /// The names of the containers that run and are not tasks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub standalone: Vec<String>,
+    /// Whether a new task waits until its predecessor has ended.
+    #[serde(default)]
+    pub has_one_writer: bool,
 }
 
 /// A volume that the engine removes together with its task.
@@ -88,7 +91,8 @@ fn read(services: &[&str]) -> io::Result<TaskFiles> {
     paths.retain(|(_, path)| count(path, 1, &table).0 > 0);
     let standalone = Container::all(&containers).filter(|it| it.service().is_none());
     let standalone = standalone.map(|it| it.name().to_owned()).collect();
-    Ok(TaskFiles { filled: paths.into_iter().map(|(name, _)| name).collect(), anonymous, standalone })
+    let filled = paths.into_iter().map(|(name, _)| name).collect();
+    Ok(TaskFiles { filled, anonymous, standalone, has_one_writer: crate::devices::has_one_writer() })
 }
 
 /// The number and the size of the files at a path. It does not enter the mounts of file servers, which may hang.

@@ -111,6 +111,11 @@ impl<'a> ContainerFile<'a> {
         Labels(&self.0["Config"]["Labels"]).get(SERVICE)
     }
 
+    /// The value of one of its labels.
+    pub fn label(self, key: &str) -> Option<&'a str> {
+        Labels(&self.0["Config"]["Labels"]).get(key)
+    }
+
     /// The name that a task shares with its predecessors, such as `web_db.1`. None if it is not a task.
     pub fn slot(self) -> Option<&'a str> {
         Some(Labels(&self.0["Config"]["Labels"]).get("com.docker.swarm.task.name")?.rsplit_once('.')?.0)

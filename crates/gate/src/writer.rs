@@ -8,10 +8,12 @@ use skep_stack::compare::COMMIT;
 use skep_stack::placement::eligible;
 use skep_stack::plan::{Observed, advice};
 use skep_stack::replaces;
+use skep_stack::slow_stop::risky_grace;
 use skep_stack::twins::{self, program, written};
+use skep_stack::writers::ALLOWED;
 
 use super::forecast::{Cause, Disruption, names, runs_on};
-use super::{Forecast, GateInput, Verdict};
+use super::{Forecast, GateInput, Verdict, data};
 
 pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Verdict) {
     // In the host's network, the swarm does not know that both need the same ports.
@@ -22,6 +24,7 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
     for one in &forecast.disruptions {
         verdict.warnings.extend(loses_way_back(forecast, one));
         let Some(next) = one.next.as_ref().map(Spec).filter(|next| !next.is_off()) else { continue };
+        judge_slow_stop(input, one, next, verdict);
         for (node, files) in &input.files {
             if one.cause == Cause::Specification && one.stops_on.contains(node) {
                 verdict.refusals.extend(replaces::rivals(
@@ -63,6 +66,31 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
         verdict.refusals.extend(
             orphans.filter_map(|old| Some(beside_orphan(next, Spec(old).name(), &same_program(old)?))),
         );
+    }
+}
+
+/// The swarm starts a successor after one minute, even if the old task has not ended.
+fn judge_slow_stop(input: &GateInput<'_>, one: &Disruption, next: Spec<'_>, verdict: &mut Verdict) {
+    let Some(before) = one.before.as_ref().map(Spec) else { return };
+    let Some(grace) = risky_grace(before) else { return };
+    let is_replaced = one.cause == Cause::Specification && before.template().0 != next.template().0;
+    if !is_replaced || next.labels().get(ALLOWED) == Some("true") {
+        return;
+    }
+    let kept = &data::written(input, before) & &data::written(input, next);
+    for node in one.stops_on.intersection(&one.starts_on) {
+        let answer = input.files.get(node);
+        let is_at_risk = |name: &&String| answer.is_none_or(|it| !it.has_one_writer && it.filled.contains(name));
+        let Some(files) = kept.iter().find(is_at_risk) else { continue };
+        let message = format!(
+            "{} may take {} s to stop, but the swarm starts its next task after 60 s, so both could write to {files} on {node}",
+            one.service,
+            grace.as_secs()
+        );
+        let help = "write `swarm: {one_writer: true}` into the inventory and run `skep up`; the next task then waits";
+        // A node that does not answer may have the wrapper.
+        let findings = if answer.is_some() { &mut verdict.refusals } else { &mut verdict.warnings };
+        findings.push(advice(message, help));
     }
 }
 

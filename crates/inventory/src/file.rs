@@ -279,7 +279,7 @@ pub struct Swarm {
     #[serde(default)]
     pub keep_images: bool,
     /// Let a task with files wait until its predecessor on the same node has ended, through a wrapper around runc.
-    /// Default: true with `backup` and several nodes.
+    /// Default: true with `backup` and several nodes, or if a service with files has a `stop_grace_period` of over a minute.
     pub one_writer: Option<bool>,
 }
 

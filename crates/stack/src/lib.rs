@@ -35,6 +35,7 @@ pub mod removals;
 pub mod replaced_images;
 pub mod replaces;
 pub mod share_users;
+pub mod slow_stop;
 pub mod source;
 pub mod spread;
 pub mod tasks;

@@ -19,7 +19,7 @@ use super::health::{Condition, ServiceHealth};
 pub use super::observed::Observed;
 
 use super::tasks::{is_job, name};
-use super::{check, features, pins, placement};
+use super::{check, features, pins, placement, slow_stop};
 
 /// What a registry reports about an image.
 #[derive(Debug, Clone, PartialEq)]
@@ -150,6 +150,7 @@ pub fn plan(
         let running = observed.service(&service.name);
         let mut spec = specification(service, running, images, versions, &mut planned.shown.warnings);
         pins::follow(&mut spec, running, &observed.nodes, &options.caches);
+        slow_stop::label_long_grace(&mut spec);
         planned.shown.warnings.extend(features::fit(
             &mut spec,
             running.map(|running| skep_docker::Service(running).spec().0),

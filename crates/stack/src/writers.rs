@@ -14,7 +14,7 @@ use super::convert::Stack;
 use super::load::Project;
 
 /// The label of a service whose program is made for several writers.
-pub(crate) const ALLOWED: &str = "skep.several-writers";
+pub const ALLOWED: &str = "skep.several-writers";
 
 /// Why two tasks can run on one node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

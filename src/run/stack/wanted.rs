@@ -7,9 +7,11 @@ use skep_docker::Spec;
 use skep_exec::apply::ledger;
 use skep_exec::apply::stack::{Manager, Resolve};
 use skep_inventory::Inventory;
+use skep_plan::cluster::Choices;
 use skep_stack::convert::Stack;
 use skep_stack::load::Project;
 use skep_stack::plan::Options;
+use skep_stack::slow_stop::risky_grace;
 
 use crate::run::failure::Failure;
 use crate::run::manager;
@@ -85,6 +87,14 @@ impl Stacks {
         self.0.iter().flat_map(|(_, stack)| &stack.services).map(|service| Spec(&service.spec))
     }
 
+    /// Adds what the hosts need for these stacks, unless the caller knows that already or `--limit` has left them unread.
+    pub(crate) fn inform(&self, mut choices: Choices) -> Choices {
+        if choices.limit.is_none() {
+            choices.has_slow_writer.get_or_insert_with(|| has_slow_writer(&self.0));
+        }
+        choices
+    }
+
     pub(crate) fn use_network(&self, name: &str) -> bool {
         self.0.iter().flat_map(|(_, stack)| &stack.networks).any(|network| network.name == name)
     }
@@ -96,6 +106,12 @@ impl Stacks {
     fn manager(&self, flow: &Workflow<'_>) -> Option<Manager> {
         manager::of(&flow.run, &flow.observation).filter(|_| !self.is_empty())
     }
+}
+
+/// Whether a service of these stacks may still write when the swarm starts its successor.
+pub(crate) fn has_slow_writer(stacks: &[(Project, Stack)]) -> bool {
+    let mut services = stacks.iter().flat_map(|(_, stack)| &stack.services);
+    services.any(|service| risky_grace(Spec(&service.spec)).is_some())
 }
 
 async fn prepare<'a>(

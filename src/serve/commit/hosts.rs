@@ -9,7 +9,7 @@ use super::Findings;
 use super::read::CommitFiles;
 use crate::run::failure::Failure;
 use crate::run::inputs::choices;
-use crate::run::{exit, up};
+use crate::run::{exit, stack, up};
 use crate::serve::reconcile::Reconciler;
 
 /// Changes the hosts if that is allowed. Returns the parts of the inventory that they still lack.
@@ -47,11 +47,11 @@ pub(super) async fn bring_up(
 
 async fn change(
     reconciler: &Reconciler,
-    CommitFiles { common, inventory, .. }: &CommitFiles,
+    CommitFiles { common, inventory, stacks, .. }: &CommitFiles,
 ) -> Result<(), Failure> {
-    match up::bring_up(common, &inventory.without_stacks(), choices(common, &Default::default()), None)
-        .await?
-    {
+    let mut choices = choices(common, &Default::default());
+    choices.has_slow_writer = Some(stack::has_slow_writer(stacks));
+    match up::bring_up(common, &inventory.without_stacks(), choices, None).await? {
         exit::OK => {
             let mut sums = host_sums(inventory);
             sums.retain(|part, _| !ONLY_BY_UP.contains(&part.as_str()));

@@ -100,6 +100,8 @@ pub struct Choices {
     pub hosts_only: bool,
     /// The blank disks that may be formatted, each as `NODE:MOUNT-POINT`.
     pub format: BTreeSet<String>,
+    /// Whether a service of the stacks may still write when the swarm starts its successor. None if they were not read.
+    pub has_slow_writer: Option<bool>,
 }
 
 impl Choices {

@@ -210,17 +210,24 @@ fn resources(view: &View<'_>, node: &Node, host: &Host) -> Vec<Resource> {
     };
     let folder = containerd_folder(inventory, &node.name).filter(can_be_mounted);
     all.extend(folder.map(Resource::ContainerdRoot));
-    let one_writer = has_one_writer(inventory, host).then(|| ONE_WRITER.into());
+    let one_writer = has_one_writer(view, host).then(|| ONE_WRITER.into());
     all.push(Resource::Devices(listed.devices.values().cloned().chain(one_writer).collect()));
     all
 }
 
-/// Backups pin services, so their tasks start again on the same node. A single node is never cut off. The default
-/// leaves a host alone that has its own runc in the place of the wrapper.
-fn has_one_writer(inventory: &Inventory, host: &Host) -> bool {
-    let is_taken =
-        matches!(host.observed.get(&Key::Devices(())), Some(Ok(Observed::Devices(it))) if it.is_taken());
-    inventory.swarm.one_writer.unwrap_or(inventory.backup.is_some() && inventory.nodes.len() > 1 && !is_taken)
+/// The default leaves a host alone that has its own runc in the place of the wrapper.
+fn has_one_writer(view: &View<'_>, host: &Host) -> bool {
+    let inventory = view.inventory;
+    let is_taken = matches!(host.observed.get(&Key::Devices(())), Some(Ok(Observed::Devices(it))) if it.is_taken());
+    // Backups pin services, so their tasks start again on the same node. A single node is never cut off.
+    let may_be_cut_off = inventory.backup.is_some() && inventory.nodes.len() > 1;
+    let has_slow_writer = view.choices.has_slow_writer.unwrap_or_else(|| lists_one_writer(host));
+    inventory.swarm.one_writer.unwrap_or((may_be_cut_off || has_slow_writer) && !is_taken)
+}
+
+fn lists_one_writer(host: &Host) -> bool {
+    let Some(Ok(Observed::Devices(devices))) = host.observed.get(&Key::Devices(())) else { return false };
+    devices.listed.iter().flatten().any(|line| line == Path::new(ONE_WRITER))
 }
 
 /// Engine 26 removes the containers of tasks when it stops, so their paths are noted first.
