@@ -90,7 +90,7 @@ pub fn part(catalog: &Catalog, (Route { volume, of, on }, snapshot): &Backup, pa
         return Plan::refused(vec![refusal]);
     }
     let (of, path) = (snapshot.repository.as_ref().unwrap_or(of).clone(), format!("{}{path}", snapshot.top));
-    let action = BackupAction::FetchPart { volume: volume.clone(), of, snapshot: snapshot.chosen(), path };
+    let action = BackupAction::FetchPart { volume: volume.clone(), of, snapshot: snapshot.chosen(catalog.now), path };
     Plan::of(PhaseName::Backup, vec![step(on, action)])
 }
 
@@ -115,7 +115,7 @@ fn steps_of(catalog: &Catalog, wanted: &Restore, group: &[Backup]) -> Result<Vec
         let replaces = catalog.volume(on, &volume).is_some_and(|it| it.kind.is_movable());
         swaps.push(step(on, BackupAction::Swap { volume: volume.clone(), replaces, labels }));
         let (of, snapshot) =
-            (snapshot.repository.as_ref().unwrap_or(&route.of).clone(), Some(snapshot.chosen()));
+            (snapshot.repository.as_ref().unwrap_or(&route.of).clone(), Some(snapshot.chosen(catalog.now)));
         fetches.push(step(on, BackupAction::Fetch { volume, of, snapshot }));
     }
     if wanted.into.is_some() || group[0].0.volume.starts_with(SHARE) {

@@ -60,8 +60,13 @@ impl Listed {
         self.time.strftime("%Y-%m-%d %H:%M:%S").to_string()
     }
 
-    pub(super) fn chosen(&self) -> Chosen {
-        Chosen { id: self.id.clone(), time: self.shown_time() }
+    /// Its age in seconds. `now` is in seconds since 1970.
+    pub fn age(&self, now: u64) -> u64 {
+        now.saturating_sub(self.time.timestamp().as_second().unsigned_abs())
+    }
+
+    pub(super) fn chosen(&self, now: u64) -> Chosen {
+        Chosen { id: self.id.clone(), time: self.shown_time(), age: Some(self.age(now)) }
     }
 
     /// Whether this image has written it, as far as that is known. An engine names an image that is gone by its ID.

@@ -8,7 +8,7 @@ use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 use skep_agent::backup::folders::is_folder;
 use skep_agent::backup::places::repository_parts;
-use skep_base::words::small_size;
+use skep_base::words::{rough_time, small_size};
 use skep_event::Command;
 use skep_exec::apply::backup::write_part;
 use skep_inventory::model::NodeName;
@@ -68,10 +68,11 @@ pub(super) async fn run(
             .map_err(failure)?;
         let files = restore::files(&flow, &backup, path).await.map_err(failure)?;
         common.printer().note(&format!(
-            "{} as it was on {} at {}",
+            "{} as it was on {} at {} ({} old)",
             route.volume,
             backup.repository.as_ref().map_or(&*route.of.0, |name| repository_parts(&name.0).0),
-            backup.shown_time()
+            backup.shown_time(),
+            rough_time(backup.age(catalog.now))
         ));
         match purpose {
             Use::List => {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use skep_agent::backup::folders::label_key;
 use skep_agent::backup::{Purpose, Unrepairable};
-use skep_base::words::list;
+use skep_base::words::{list, rough_time};
 use skep_inventory::model::NodeName;
 
 use crate::cluster::volume_labels::Place;
@@ -156,6 +156,17 @@ pub struct Chosen {
     pub id: String,
     /// When it was made, for people.
     pub time: String,
+    /// How old it was when the plan was made, in seconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub age: Option<u64>,
+}
+
+impl Chosen {
+    /// `2026-12-24 03:00:20 (5 h old, snapshot 4f2a9c01)`.
+    fn described(&self) -> String {
+        let age = self.age.map(|age| format!("{} old, ", rough_time(age))).unwrap_or_default();
+        format!("{} ({age}snapshot {:.8})", self.time, self.id)
+    }
 }
 
 impl BackupAction {
@@ -175,8 +186,8 @@ impl BackupAction {
             Self::Check => "test the repository, and the restore of one volume".to_owned(),
             Self::KeepSwarm => "store the backup of the swarm beside those of the volumes".to_owned(),
             Self::Prepare { of, .. } => format!("check that it has room, and can read the backups of {of}"),
-            Self::Fetch { volume, of, snapshot: Some(Chosen { id, time }) } => {
-                format!("fetch {volume} as it was on {of} at {time} (snapshot {id:.8})")
+            Self::Fetch { volume, of, snapshot: Some(chosen) } => {
+                format!("fetch {volume} as it was on {of} at {}", chosen.described())
             }
             Self::Fetch { volume, of, .. } => format!("fetch {volume} from that backup of {of}"),
             Self::AwaitStop { volumes } => format!("wait until no container uses {}", list(volumes)),
@@ -206,10 +217,11 @@ impl BackupAction {
                     list(dumps)
                 )
             }
-            Self::FetchPart { volume, of, snapshot: Chosen { id, time }, path } => {
+            Self::FetchPart { volume, of, snapshot, path } => {
                 let path = path.splitn(3, '/').last().unwrap_or_default();
                 format!(
-                    "put {path} into {volume} as it was on {of} at {time} (snapshot {id:.8}), and keep what is there beside it"
+                    "put {path} into {volume} as it was on {of} at {}, and keep what is there beside it",
+                    snapshot.described()
                 )
             }
             Self::Repair { unrepairable } => format!(
