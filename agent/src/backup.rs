@@ -13,6 +13,7 @@ mod freeze;
 mod in_place;
 mod installed;
 mod job;
+pub mod lost;
 pub mod new_folders;
 mod open;
 pub mod owner;
@@ -54,6 +55,8 @@ pub(crate) fn main(words: &[&str]) -> ExitCode {
             job::noted(host, "open", restic(places::NEW_SETTINGS).and_then(|restic| open::open(&restic)))
         }
         ["note"] => new_folders::run(host),
+        ["held"] => lost::print_held(host),
+        ["recheck"] => lost::recheck(host),
         ["states"] => stored::print(host),
         ["aside", volume] => job::noted(host, "aside", swap::set_aside(host, volume)),
         ["restic", repository, arguments @ ..] => {

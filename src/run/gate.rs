@@ -53,7 +53,11 @@ impl Workflow<'_> {
             let knows =
                 |node| self.observation.hosts.get(node).is_some_and(|host| host.facts.backup.is_some());
             let history = if leaving.keys().all(knows) { History::OfNodesThatAnswer } else { History::Whole };
-            let catalog = Box::pin(catalog::read(self, history)).await;
+            let mut catalog = Box::pin(catalog::read(self, history)).await;
+            // A drain or a shutdown loses no volume, and must not wait for a target that is off.
+            let for_good = leaving.iter().filter(|(_, departure)| departure.is_for_good());
+            let for_good: Vec<_> = for_good.map(|(node, _)| node.clone()).collect();
+            Box::pin(catalog::confirm_backups(self, &mut catalog, &for_good, 0)).await;
             input
                 .catalog
                 .insert(catalog)

@@ -7,6 +7,7 @@ mod house;
 mod real_copy;
 mod store;
 mod successors;
+mod target;
 
 use std::fs;
 
@@ -33,6 +34,8 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_restored_swarm_waits_for_the_node_that_a_volume_has_moved_to", successors::late_node),
         ("a_restore_checks_names_first_and_gives_a_renamed_machine_its_volumes", successors::other_name),
         ("a_former_member_gets_the_volumes_of_the_node_that_it_replaces", successors::former_member),
+        ("backups_that_the_target_has_lost_are_not_listed", target::emptied),
+        ("a_target_that_is_off_may_have_backups_and_a_restore_prints_their_age", target::off),
     ]
 }
 

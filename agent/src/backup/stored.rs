@@ -11,7 +11,7 @@ use super::restic::Restic;
 use crate::host::{Fault, Host, at_once};
 
 /// Each restic needs some 80 MB to derive its key.
-const AT_ONCE: usize = 3;
+pub(super) const AT_ONCE: usize = 3;
 
 /// Which states the controller wants.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 use skep_agent::backup::folders::{folder_name, is_folder, rule_for};
+use skep_agent::backup::lost::Held;
 use skep_agent::backup::volume::Volume;
 use skep_agent::backup::{Entry, Presence, Snapshot, State};
 use skep_agent::facts::hardware::{DataDisk, DiskState};
@@ -57,6 +58,8 @@ pub struct Catalog {
     pub former: BTreeSet<NodeName>,
     /// Whether the states are those of all repositories.
     pub repositories: Repositories,
+    /// What the target has in the repositories that were checked.
+    pub held: Held,
     /// The volumes that have a backup at another target, with its number from 0.
     pub at_other_target: BTreeMap<String, usize>,
     /// The newest backup of each volume at those targets, with the number of its target.

@@ -30,12 +30,19 @@ pub enum Departure {
     Shutdown,
 }
 
+impl Departure {
+    /// Whether the machine does not come back.
+    pub fn is_for_good(self) -> bool {
+        matches!(self, Self::Removal | Self::Replacement)
+    }
+}
+
 /// One warning for each of these nodes that has volumes.
 pub fn warnings(catalog: &Catalog, nodes: &[NodeName], departure: Departure) -> Vec<Finding> {
     let mut rows = rows(catalog);
     rows.retain(|row| matches!(row.state, RowState::Current | RowState::NodeOff | RowState::Awaited));
     // A drain names the services that wait for their folders.
-    let is_for_good = matches!(departure, Departure::Removal | Departure::Replacement);
+    let is_for_good = departure.is_for_good();
     rows.retain(|row| {
         !is_folder(&row.volume)
             || catalog.is_copied(&row.volume)
@@ -67,7 +74,7 @@ pub fn warnings(catalog: &Catalog, nodes: &[NodeName], departure: Departure) -> 
                 row.state == RowState::NodeOff && row.backup.is_none(),
             )
         })?;
-        let described: Vec<_> = own.iter().map(|row| described(row, catalog.now)).collect();
+        let described: Vec<_> = own.iter().map(|row| described(catalog, row)).collect();
         let place = if departure == Departure::Replacement { "the old machine of " } else { "" };
         let message = format!("these volumes stay on {place}{node}: {}", described.join(", "));
         let (on, is_off) = (other(&first.volume), !catalog.volumes.contains_key(node));
@@ -101,19 +108,33 @@ fn last_used(catalog: &Catalog, node: &NodeName) -> BTreeSet<String> {
     written.chain(member.labels().pairs().filter_map(|(key, _)| labelled_volume(key))).collect()
 }
 
-fn described(row: &Row, now: u64) -> String {
-    let backup =
-        row.backup.as_ref().map_or("no backup".to_owned(), |last| format!("backup {}", age(last, now)));
+fn described(catalog: &Catalog, row: &Row) -> String {
+    let backup = match &row.backup {
+        Some(last) if catalog.is_unconfirmed(&row.node, last) => {
+            format!("backup {}, but the target cannot be read", age(last, catalog.now))
+        }
+        Some(last) => format!("backup {}", age(last, catalog.now)),
+        None if may_have_backup(catalog, row) => "backup unknown: the target cannot be read".to_owned(),
+        None => "no backup".to_owned(),
+    };
     format!("{} ({backup})", row.volume)
+}
+
+/// Only its repository knows the backups of a machine that is lost.
+fn may_have_backup(catalog: &Catalog, row: &Row) -> bool {
+    !catalog.states.contains_key(&row.node) && catalog.may_have_other_backups(&row.volume)
 }
 
 fn help(
     catalog: &Catalog,
-    Row { node, volume, backup, .. }: &Row,
+    row @ Row { node, volume, backup, .. }: &Row,
     other: &str,
     departure: Departure,
 ) -> String {
     match departure {
+        _ if may_have_backup(catalog, row) && !catalog.ready.is_empty() => {
+            "check that the target is on; `skep volume ls` then lists their backups".to_owned()
+        }
         _ if catalog.states.is_empty() => {
             "with `backup` in the inventory, skep copies and moves volumes".to_owned()
         }

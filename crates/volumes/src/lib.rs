@@ -24,6 +24,7 @@ mod start;
 #[cfg(test)]
 mod tests;
 pub mod ties;
+pub mod vanished;
 mod waits;
 mod way_back;
 mod whereabouts;

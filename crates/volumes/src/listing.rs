@@ -81,8 +81,15 @@ pub fn rows(catalog: &Catalog) -> Vec<Row> {
             rows.extend(absent(catalog, node, volume, entry).map(|state| row(catalog, node, volume, state)));
         }
     }
+    // Nothing is left of a removed volume whose backups are gone.
+    rows.retain(|row| row.state != RowState::Removed || !has_lost_its_backup(catalog, row));
     rows.sort_by(|one, other| (&one.node, &one.volume).cmp(&(&other.node, &other.volume)));
     rows
+}
+
+fn has_lost_its_backup(catalog: &Catalog, row: &Row) -> bool {
+    let noted = catalog.entry(&row.node, &row.volume).and_then(|entry| entry.backup.as_ref());
+    noted.is_some_and(|last| catalog.has_vanished(&row.node, last))
 }
 
 /// What the state of a node says about a volume that it does not have, or that skep cannot see. None if that is history.
@@ -159,7 +166,7 @@ pub(super) fn row(catalog: &Catalog, node: &NodeName, volume: &str, state: RowSt
         state,
         services: catalog.services(volume).into_iter().map(|service| name(service).to_owned()).collect(),
         bytes: catalog.size(node, volume).or(entry.backup.as_ref().map(|last| last.bytes)),
-        backup: entry.backup,
+        backup: entry.backup.filter(|last| !catalog.has_vanished(node, last)),
         is_skipped: entry.presence == Presence::Skipped
             || rule_for(&catalog.rules, volume).is_some_and(|rule| !rule.is_copied()),
         binds: catalog.volume(node, volume).and_then(|own| own.binds.clone()),

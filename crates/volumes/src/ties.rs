@@ -22,7 +22,7 @@ use skep_stack::tasks::{node_name, state};
 use super::copies::{how_to_choose, is_unique, used_on, warning};
 use super::hold::Hold;
 use super::new_place::{self, allows, followers};
-use super::{Catalog, Whereabouts};
+use super::{Catalog, Repositories, Whereabouts};
 
 /// What a deployment does about its volumes.
 #[derive(Debug, Default)]
@@ -118,6 +118,13 @@ pub fn plan(volumes: &BTreeSet<String>, specs: &[Value], catalog: &Catalog, sile
             format!("skep takes {} for new, but cannot see the volumes of {}", list(&new), list(silent));
         ties.warnings
             .push(Finding::warning(message).remedy("if your data are there, deploy while all nodes are on"));
+    }
+    let unchecked: Vec<_> = new.iter().filter(|volume| catalog.is_copied(volume)).collect();
+    if let Repositories::Failed(fault) = &catalog.repositories
+        && !unchecked.is_empty()
+    {
+        let message = format!("skep takes {} for new, but cannot read the backups: {fault}", list(&unchecked));
+        ties.warnings.push(Finding::warning(message).remedy("if your data are there, deploy while the target is on"));
     }
     for volume in new {
         // If no node fits, the plan names the constraint that none meets.

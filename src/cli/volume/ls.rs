@@ -16,7 +16,7 @@ use skep_view::report::{Cell, Level, Table, Tone, finding};
 use skep_volumes::folders::{self, is_unchosen};
 use skep_volumes::listing::{Row, RowState, doubled, missed, rows};
 use skep_volumes::snapshots::Listed;
-use skep_volumes::{Catalog, Repositories};
+use skep_volumes::{Catalog, Repositories, vanished};
 
 use super::WhichBackup;
 use crate::run::failure::Failure;
@@ -34,10 +34,12 @@ pub(super) async fn run(common: &Common, volume: Option<&str>, which: &WhichBack
     let flow = Workflow::open(run, false).await?;
     let (names, sizes) =
         (&Vec::from_iter(volume.map(str::to_owned)), if volume.is_some() { Sizes::No } else { Sizes::Yes });
-    let catalog = catalog::read_for(&flow, &Wanted { sizes, names, target, ..Wanted::default() }).await;
+    let mut catalog = catalog::read_for(&flow, &Wanted { sizes, names, target, ..Wanted::default() }).await;
     let listed = match volume {
         Some(volume) => backups(&flow, &catalog, &catalog.data_name(volume), target).await,
         None => {
+            let nodes: Vec<_> = flow.view().chosen().map(|node| node.name.clone()).collect();
+            catalog::confirm_backups(&flow, &mut catalog, &nodes, target).await;
             volumes(&flow, &catalog);
             Ok(())
         }
@@ -107,12 +109,17 @@ fn volumes(flow: &Workflow<'_>, catalog: &Catalog) {
             Finding::warning(format!("the backups of other nodes cannot be read: {fault}"))
                 .remedy(fault.help.clone().unwrap_or_default()),
         ),
-        _ => None,
+        _ => catalog.held.iter().find_map(|(node, held)| {
+            let fault = held.as_ref().err()?;
+            let message = format!("skep cannot check that the target has the backups of {node}: {fault}");
+            Some(Finding::warning(message).remedy(fault.help.clone().unwrap_or_default()))
+        }),
     };
     for warning in missed(catalog)
         .into_iter()
         .chain(doubled(catalog))
         .chain(unread)
+        .chain(vanished::warning(catalog))
         .chain(shrunk)
         .chain(lacking_targets(flow))
         .chain(folders::warning(specs, inventory))

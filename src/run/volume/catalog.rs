@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join;
 use serde_json::Value;
-use skep_agent::backup::State;
 use skep_agent::backup::folders::{folder_name, is_folder};
 use skep_agent::backup::places::{SETTINGS, state_file};
 use skep_agent::backup::stored::{Answer, Question};
 use skep_agent::backup::volume::{SHARE, Volume, VolumeKind};
+use skep_agent::backup::{State, lost};
 use skep_agent::host::Fault;
 use skep_docker::{Mount, Service, Spec};
-use skep_exec::apply::backup::stored_states;
+use skep_exec::apply::backup::{held_snapshots, stored_states};
 use skep_exec::apply::stack::Manager;
 use skep_exec::fleet::HostSession;
 use skep_inventory::model::{Inventory, NodeName};
@@ -183,6 +183,19 @@ async fn add_stored(flow: &Workflow<'_>, catalog: &mut Catalog, wanted: &Wanted<
             let states = ask(target).await.into_iter().flat_map(|answer| answer.states.into_values());
             states.for_each(|state| catalog.add_other_target(target, &state));
         }
+    }
+}
+
+/// Asks the target whether it still has the backups that these nodes have noted.
+pub(crate) async fn confirm_backups(flow: &Workflow<'_>, catalog: &mut Catalog, nodes: &[NodeName], target: usize) {
+    let nodes = Vec::from_iter(catalog.noted_repositories(nodes));
+    if let Repositories::Failed(fault) = &catalog.repositories {
+        // A second question would wait as long as the first one.
+        catalog.held = nodes.into_iter().map(|node| (node, Err(fault.clone()))).collect();
+    } else if !nodes.is_empty()
+        && let Some(reader) = reader(flow)
+    {
+        catalog.held = held_snapshots(reader, &lost::Question { target, nodes }).await;
     }
 }
 

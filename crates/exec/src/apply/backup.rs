@@ -20,7 +20,7 @@ use skep_plan::cluster::volume_backups::age;
 use skep_plan::plan::backup::{BackupAction, has_target};
 use skep_volumes::Catalog;
 
-pub use repository::{counted, listed_files, stored_states, write_part};
+pub use repository::{counted, held_snapshots, listed_files, stored_states, write_part};
 pub use repository::{listed_snapshots, stored_state, stored_swarm};
 
 use super::Executor;
@@ -46,7 +46,7 @@ impl Executor<'_> {
     pub(super) async fn backup(&self, node: &NodeName, action: &BackupAction) -> Result<(), Fault> {
         use BackupAction::*;
         let job = match action {
-            Install { texts, .. } => return self.install_backups(node, texts).await,
+            Install { texts, rechecks, .. } => return self.install_backups(node, texts, *rechecks).await,
             Remove => {
                 return self.backup_script(node, "end backups", include_str!("backup/remove.sh"), &[]).await;
             }
@@ -126,7 +126,7 @@ impl Executor<'_> {
         Ok(())
     }
 
-    async fn install_backups(&self, node: &NodeName, texts: &[String; 3]) -> Result<(), Fault> {
+    async fn install_backups(&self, node: &NodeName, texts: &[String; 3], rechecks: bool) -> Result<(), Fault> {
         let session = self.session(node)?;
         session.output_of(&format!("rm -rf {NEW_SETTINGS}"), MOST_PRINTED).await?;
         let secrets = self.inventory.backup.as_ref().and_then(|backup| backup.secrets.as_ref().ok());
@@ -143,7 +143,8 @@ impl Executor<'_> {
             session.send_file(&format!("{NEW_SETTINGS}/{name}"), text.as_bytes()).await?;
         }
         let (share, repository) = self.served_repository(node).unwrap_or_default();
-        let values = [("@SHARE@", &*share), ("@REPOSITORY@", &repository)];
+        let rechecks = rechecks.to_string();
+        let values = [("@SHARE@", &*share), ("@REPOSITORY@", &repository), ("@RECHECK@", &rechecks)];
         let installed =
             self.backup_script(node, "set up backups", include_str!("backup/install.sh"), &values).await;
         self.explained(node, "open", installed).await

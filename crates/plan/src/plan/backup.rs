@@ -34,12 +34,21 @@ pub(super) fn packages(inventory: &Inventory) -> BTreeSet<&'static str> {
 
 /// Adds the steps of all hosts.
 pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
+    let losers = nodes_without_repository(view);
+    if !losers.is_empty() && view.inventory.backup.is_some() {
+        let message = format!(
+            "the backups of {} are gone from the target, so each node checks its repository, and makes a new one if needed",
+            list(&losers)
+        );
+        draft.plan.warn([Finding::warning(message).remedy("run `skep volume backup` afterwards")]);
+    }
     for (node, host) in view.seen() {
+        let rechecks = !losers.is_empty() && host.facts.backup.is_some();
         let (node, has) = (&node.name, host.facts.backup.as_deref());
         draft.plan.warn(has.and_then(|has| volume_backups::on_node(node, has)));
         let actions = match &view.inventory.backup {
             None => Ok(Vec::from_iter(has.map(|_| BackupAction::Remove))),
-            Some(backup) => install(view.inventory, backup, node, has)
+            Some(backup) => install(view.inventory, backup, node, has, rechecks)
                 .map(|install| install.into_iter().chain(restore(view, node, has, draft)).collect()),
         };
         match actions {
@@ -50,6 +59,15 @@ pub(super) fn arrange(view: &View<'_>, draft: &mut Draft) {
             Err(refusal) => refusal.merge_into(&mut draft.plan.refusals),
         }
     }
+}
+
+/// The chosen nodes whose last job has found no repository. The other nodes may not have noticed the same loss yet.
+fn nodes_without_repository<'v>(view: &View<'v>) -> Vec<&'v NodeName> {
+    // The facts have a lost state without a repository if the node's own file is missing.
+    let is_gone = |state: &State| state.is_lost && !state.repository.is_empty();
+    let chosen = view.hosts.iter().filter(|(node, _)| view.choices.includes(node));
+    let losers = chosen.filter(|(_, host)| host.facts.backup.iter().flat_map(|has| has.states()).any(is_gone));
+    losers.map(|(node, _)| node).collect()
 }
 
 /// Takes the backups, with their password, from hosts that leave the inventory. For one that is off, another node closes its
@@ -74,6 +92,7 @@ fn install(
     backup: &Backup,
     node: &NodeName,
     has: Option<&Installed>,
+    rechecks: bool,
 ) -> Result<Option<BackupAction>, Finding> {
     let own = has.map(|has| &has.secrets).filter(|hash| !hash.is_empty());
     let secrets = match (&backup.secrets, own) {
@@ -98,7 +117,7 @@ fn install(
         has.sum == sum && has.is_current && has.states().all(|state| !state.is_lost && !state.is_replaced)
     });
     let (target, at) = (list(&Vec::from_iter(backup.targets().map(|(to, _)| to))), backup.at.clone());
-    Ok((!is_whole).then_some(BackupAction::Install { target, at, texts }))
+    Ok((rechecks || !is_whole).then_some(BackupAction::Install { target, at, texts, rechecks }))
 }
 
 /// A machine gets the volumes before it joins the swarm, so that no service starts without them.

@@ -128,3 +128,21 @@ fn a_stopped_update_whose_task_was_rejected_does_not_run() {
         assert!(!states.contains(&Start::Runs), "{desired}: {states:?}");
     }
 }
+
+#[test]
+fn only_the_target_knows_whether_a_backup_exists() {
+    let removal = |catalog: &Catalog| warnings(catalog, &["n2".into()], Departure::Removal).remove(0).message;
+    let fault = skep_agent::host::Fault::new("the target", "it does not answer");
+    let mut catalog = database().label("n2", "here");
+    catalog.held.insert("n2".to_owned(), Ok(Vec::new()));
+    assert!(removal(&catalog).ends_with("data (no backup)"));
+    assert!(crate::vanished::warning(&catalog).is_some());
+
+    catalog.held.insert("n2".to_owned(), Err(fault.clone()));
+    assert!(removal(&catalog).ends_with("data (backup 5 h old, but the target cannot be read)"));
+
+    let mut catalog = catalog.off("n2");
+    catalog.states.remove(&"n2".into());
+    catalog.repositories = crate::Repositories::Failed(fault);
+    assert!(removal(&catalog).ends_with("data (backup unknown: the target cannot be read)"));
+}

@@ -1,6 +1,7 @@
 # Opens the repository with the files that skep has sent, and only then puts them in their places.
 set -eu
 new=@NEW@ settings=@SETTINGS@ program=@PROGRAM@ service=@SERVICE@ timer=@TIMER@ again=@AGAIN@ share=@SHARE@ repository=@REPOSITORY@
+recheck=@RECHECK@
 trap 'rm -rf "$new"' EXIT
 umask 077
 if [ ! -f "$new/password" ]; then
@@ -13,6 +14,8 @@ if [ "$share" ] && mountpoint -q "$share"; then
 fi
 # The agent has started this script.
 agent=/proc/$PPID/exe
+# The old settings may be damaged, and the new ones replace them.
+[ "$recheck" = false ] || "$agent" backup recheck 2>/dev/null || true
 # If this fails, skep reads the cause from a file.
 "$agent" backup open 2>/dev/null
 # restic lets the group read new files if it may read the file `config`.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::Value;
 use skep_agent::backup::places::{PROGRAM, SWARM_FILE, repository_parts};
 use skep_agent::backup::stored::{Answer, Question};
-use skep_agent::backup::{State, restic_cause, restic_fault};
+use skep_agent::backup::{State, lost, restic_cause, restic_fault};
 use skep_agent::host::Fault;
 use skep_base::words::shell_word;
 use skep_inventory::model::NodeName;
@@ -34,10 +34,24 @@ pub async fn stored_states(reader: &HostSession, question: &Question) -> Answer 
             reader.output_of_agent("backup states", &serde_json::json!(question).to_string()).await?;
         serde_json::from_str(&printed).map_err(|error| Fault::new("the backups", error))
     };
-    // A share whose server is off lets the agent wait for ever.
-    let late = |_| Err(Fault::new("the target", "it does not answer").help("check that the target is on"));
-    let answer = timeout(Duration::from_secs(120), read).await.unwrap_or_else(late);
+    let answer = within_limit(read).await;
     answer.unwrap_or_else(|fault| Answer { fault: Some(fault), ..Answer::default() })
+}
+
+/// What the target has in the repositories of some nodes. If it cannot be read, each of them has that fault.
+pub async fn held_snapshots(reader: &HostSession, question: &lost::Question) -> lost::Held {
+    let read = async {
+        let printed = reader.output_of_agent(lost::COMMAND, &serde_json::json!(question).to_string()).await?;
+        serde_json::from_str(&printed).map_err(|error| Fault::new("the backups", error))
+    };
+    let held = within_limit(read).await;
+    held.unwrap_or_else(|fault| question.nodes.iter().map(|node| (node.clone(), Err(fault.clone()))).collect())
+}
+
+/// A share whose server is off lets the agent wait for ever.
+async fn within_limit<T>(read: impl Future<Output = Result<T, Fault>>) -> Result<T, Fault> {
+    let late = |_| Err(Fault::new("the target", "it does not answer").help("check that the target is on"));
+    timeout(Duration::from_secs(120), read).await.unwrap_or_else(late)
 }
 
 /// The snapshots in a repository, as restic lists them.

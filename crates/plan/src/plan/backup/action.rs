@@ -24,6 +24,9 @@ pub enum BackupAction {
         /// The texts of the settings, the service and the timer. A `before` command may contain a password.
         #[serde(skip)]
         texts: [String; 3],
+        /// Whether it asks the target for its repository even if its settings are the same.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        rechecks: bool,
     },
     /// Takes program, settings, password and timer from the node.
     Remove,
