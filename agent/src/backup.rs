@@ -30,6 +30,7 @@ pub mod stored;
 mod swap;
 mod take_over;
 mod target;
+mod unbound;
 mod upkeep;
 pub mod volume;
 

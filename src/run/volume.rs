@@ -7,6 +7,7 @@ pub(crate) mod restore;
 pub(crate) mod swarm_file;
 mod ties;
 
+use skep_agent::backup::folders::is_folder;
 use skep_agent::backup::{Purpose, Unrepairable};
 use skep_docker::Service;
 use skep_event::Command;
@@ -40,9 +41,12 @@ pub(crate) async fn back_up(
     let inventory = with_backups(common)?;
     let mut flow = Workflow::begin(common, &inventory, Command::VolumeBackup, &[]).await?;
     flow.run.words = names.to_vec();
-    let catalog =
-        catalog::read_for(&flow, &Wanted { names, history: History::OfNodesThatAnswer, ..Wanted::default() })
-            .await;
+    // No container shows a chosen folder that is not bound.
+    let rules = inventory.backup.iter().flat_map(|backup| &backup.volumes);
+    let chosen = rules.filter(|(name, rule)| is_folder(name) && rule.is_copied()).map(|(name, _)| name);
+    let sought: Vec<_> = names.iter().chain(chosen).cloned().collect();
+    let wanted = Wanted { names: &sought, history: History::OfNodesThatAnswer, ..Wanted::default() };
+    let catalog = catalog::read_for(&flow, &wanted).await;
     let names = &Vec::from_iter(names.iter().map(|name| catalog.data_name(name)));
     let view = flow.view();
     let reached = view.chosen().map(|node| node.name.clone()).filter(|node| view.hosts.contains_key(node));

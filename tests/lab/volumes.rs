@@ -2,6 +2,7 @@
 
 mod contents;
 mod databases;
+mod folders;
 mod history;
 mod house;
 mod real_copy;
@@ -36,6 +37,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_former_member_gets_the_volumes_of_the_node_that_it_replaces", successors::former_member),
         ("backups_that_the_target_has_lost_are_not_listed", target::emptied),
         ("a_target_that_is_off_may_have_backups_and_a_restore_prints_their_age", target::off),
+        ("a_rule_for_a_folder_copies_all_below_it", folders::all_below),
     ]
 }
 

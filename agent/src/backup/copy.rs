@@ -1,5 +1,6 @@
 //! Copies volumes into the repository: one pass while their containers run, then a short one while they are frozen.
 
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::files::{count_files, disk_use};
@@ -8,6 +9,7 @@ use super::freeze::{self, Freeze};
 use super::job::{self, Worker};
 use super::places::{COPY_TAG, GENERATION_TAG, IMAGE_TAG, volume_tag};
 use super::restic::{LONG, Pass};
+use super::unbound::Paths;
 use super::upkeep::UNFINISHED;
 use super::volume::{SHARE, Volume, VolumeKind, groups};
 use super::{Mode, Presence, Purpose, Snapshot, disk, now};
@@ -45,6 +47,7 @@ impl Worker<'_> {
         }
         self.open()?;
         let volumes = self.volumes()?;
+        let names = &if purpose == Purpose::Usual { with_all_below(names, &volumes) } else { names.to_vec() };
         for name in names.iter().filter(|name| volumes.iter().all(|volume| volume.name != **name)) {
             if purpose != Purpose::Forced {
                 return Err(Fault::new(name, "the node has no such volume"));
@@ -101,6 +104,10 @@ impl Worker<'_> {
     /// The volumes, folders and shares that can be copied.
     pub(super) fn volumes(&self) -> Result<Vec<Volume>, Fault> {
         let mut volumes = self.engine.volumes()?;
+        if self.settings.volumes.keys().any(|name| is_folder(name)) {
+            let unbound = Paths::read(self.engine, self.settings, &self.state, &volumes)?.unbound_folders();
+            volumes.extend(unbound);
+        }
         // A folder stays when its containers are gone.
         let is_unbound =
             |name: &&String| is_folder(name) && volumes.iter().all(|volume| volume.name != **name);
@@ -108,7 +115,7 @@ impl Worker<'_> {
             .state
             .volumes
             .iter()
-            .filter(|(_, entry)| entry.presence != Presence::Gone)
+            .filter(|(_, entry)| entry.presence != Presence::Gone && entry.left_out.is_none())
             .map(|(name, _)| name);
         volumes.extend(kept.filter(is_unbound).map(|name| Volume::folder(name)).collect::<Vec<_>>());
         // A look at a folder without a rule could hang on its file server.
@@ -168,6 +175,10 @@ impl Worker<'_> {
                 self.state.lose(&name);
             }
         }
+        // A failure makes an entry too, which must not look like that of a service's folder.
+        for volume in volumes.iter().filter(|volume| volume.left_out.is_some()) {
+            self.state.entry(&volume.name).left_out.get_or_insert_default();
+        }
         for volume in volumes.iter().filter(|volume| self.settings.mode(&volume.name).is_skipped()) {
             let entry = self.state.entry(&volume.name);
             (entry.presence, entry.failure) = (Presence::Skipped, None);
@@ -217,9 +228,11 @@ impl Worker<'_> {
             self.engine.exec(&self.dumping_container(first)?, command)?;
             self.dumped.insert(first.name.clone());
         }
-        if first.kind == VolumeKind::Share || matches!(mode, Mode::Live | Mode::Before(_)) {
+        let has_nothing_to_freeze =
+            first.kind == VolumeKind::Share || (first.left_out.is_some() && first.writers().next().is_none());
+        if has_nothing_to_freeze || matches!(mode, Mode::Live | Mode::Before(_)) {
             self.report(&format!("copying {}", first.name));
-            return Ok(vec![self.restic.backup(&first.path, &self.tags(first), Pass::Live, LONG)?]);
+            return Ok(vec![self.restic.backup_volume(first, &self.tags(first), Pass::Live, LONG)?]);
         }
         // A task may restart at any moment. That spoils a pass, but is unlikely to happen again.
         for _ in 0..3 {
@@ -260,14 +273,14 @@ impl Worker<'_> {
     fn copy_at_rest(&self, group: &[&Volume]) -> Result<Option<Vec<Snapshot>>, Fault> {
         let look = || -> Result<Vec<Volume>, Fault> {
             let mut volumes = self.engine.volumes()?;
-            volumes.retain(|volume| group.iter().any(|own| own.name == volume.name));
+            volumes.retain(|volume| group.iter().any(|own| has_users_of(own, volume)));
             Ok(volumes)
         };
         let is_used = look()?.iter().any(|volume| volume.writers().next().is_some());
         for volume in group {
             self.report(&format!("copying {}", volume.name));
             if is_used {
-                self.restic.backup(&volume.path, &[UNFINISHED.to_owned()], Pass::First, LONG)?;
+                self.restic.backup_volume(volume, &[UNFINISHED.to_owned()], Pass::First, LONG)?;
             }
         }
         let (volumes, begun) = (look()?, Instant::now());
@@ -281,7 +294,7 @@ impl Worker<'_> {
         let copied = group.iter().try_for_each(|volume| {
             let left = limit.saturating_sub(begun.elapsed());
             self.restic
-                .backup(&volume.path, &self.tags(volume), Pass::AtRest, left)
+                .backup_volume(volume, &self.tags(volume), Pass::AtRest, left)
                 .map(|made| snapshots.push(made))
         });
         let (after, frozen) = (look(), begun.elapsed());
@@ -306,14 +319,18 @@ impl Worker<'_> {
 
     fn succeed(&mut self, volume: &Volume, snapshot: Snapshot, purpose: Purpose) {
         self.report(&format!("{}: snapshot {}", volume.name, snapshot.id.get(..8).unwrap_or_default()));
-        let snapshot = Snapshot { disk: Some(disk_use(&volume.path)), ..snapshot };
+        let snapshot = Snapshot { disk: Some(disk_use(&volume.path, volume.left_out())), ..snapshot };
         let is_skipped = self.settings.mode(&volume.name).is_skipped();
         let entry = self.state.entry(&volume.name);
+        // A folder is smaller once a service binds a part of it.
+        let has_lost_a_part = volume.left_out().iter().any(|path| !entry.left_out.iter().flatten().any(|own| own == path));
+        let is_comparable = !entry.is_new && purpose != Purpose::Forced && !has_lost_a_part;
         let earlier = entry
             .larger
             .take()
             .or(entry.backup.take())
-            .filter(|_| !entry.is_new && purpose != Purpose::Forced);
+            .filter(|_| is_comparable);
+        entry.left_out.clone_from(&volume.left_out);
         entry.larger = earlier.filter(|earlier| snapshot.has_shrunk_from(earlier));
         if purpose == Purpose::Forced {
             (entry.is_held, entry.missing) = (false, None);
@@ -350,6 +367,23 @@ impl Worker<'_> {
         entry.failure = Some(fault.clone());
         fault
     }
+}
+
+/// These names, with the volumes below each folder in its place. A name that leads to no volume stays.
+fn with_all_below(names: &[String], volumes: &[Volume]) -> Vec<String> {
+    let mut all = Vec::new();
+    for name in names {
+        let is_meant = |own: &&String| *own == name || (is_folder(name) && Path::new(own).starts_with(name));
+        let meant: Vec<_> = volumes.iter().map(|volume| &volume.name).filter(is_meant).cloned().collect();
+        all.extend(if meant.is_empty() { vec![name.clone()] } else { meant });
+    }
+    all
+}
+
+/// Whether the containers of a volume in the engine's list may write to `own`.
+fn has_users_of(own: &Volume, listed: &Volume) -> bool {
+    let is_above = own.left_out.is_some() && is_folder(&listed.name) && own.path.starts_with(&listed.path);
+    own.name == listed.name || is_above
 }
 
 /// Whether the same containers had the volumes at both looks, and all that could write were frozen.

@@ -7,9 +7,9 @@ use nix::sys::statvfs::statvfs;
 use nix::unistd::{AccessFlags, access};
 
 use super::engine::LocalEngine;
-use super::files::count_files;
+use super::files::has_files_outside;
 use super::folders::is_folder;
-use super::{Presence, Settings, State};
+use super::{Entry, Presence, Settings, State};
 use crate::host::Fault;
 
 /// The path itself if it exists, else the nearest folder above it that does.
@@ -48,11 +48,12 @@ pub(super) fn find_awaited(
     state: &State,
 ) -> Vec<(String, Option<String>)> {
     let awaited = state.volumes.iter().filter(|(_, entry)| entry.presence == Presence::Awaited);
-    let found = |name: &String| {
-        let path = place(engine, settings, name).ok().filter(|path| count_files(path, 1) > 0)?;
+    let found = |name: &String, entry: &Entry| {
+        let left_out = entry.left_out.as_deref().unwrap_or_default();
+        let path = place(engine, settings, name).ok().filter(|path| has_files_outside(path, left_out))?;
         Some((name.clone(), copy_id(&path)))
     };
-    awaited.filter_map(|(name, _)| found(name)).collect()
+    awaited.filter_map(|(name, entry)| found(name, entry)).collect()
 }
 
 /// Fails unless a restore could make this path. Returns the folder that is on its disk.

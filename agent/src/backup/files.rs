@@ -27,19 +27,30 @@ pub(super) fn is_set_aside(path: &Path) -> bool {
 
 /// The regular files below a folder, or the file itself. Only the path itself may be a link.
 pub(super) fn files_below(path: &Path) -> impl Iterator<Item = (PathBuf, Metadata)> {
+    files_outside(path, &[])
+}
+
+/// The same without some paths, which are relative to the folder.
+pub(super) fn files_outside(path: &Path, left_out: &[PathBuf]) -> impl Iterator<Item = (PathBuf, Metadata)> + use<> {
     let mut open = Vec::from_iter(path.canonicalize());
+    let left_out: Vec<_> = open.iter().flat_map(|real| left_out.iter().map(|inner| real.join(inner))).collect();
     std::iter::from_fn(move || {
         loop {
             let path = open.pop()?;
             match path.symlink_metadata() {
                 Ok(file) if file.is_file() => return Some((path, file)),
                 Ok(file) if file.is_dir() => {
-                    open.extend(entries(&path).into_iter().filter(|one| !is_set_aside(one)))
+                    open.extend(entries(&path).into_iter().filter(|one| !is_set_aside(one) && !left_out.contains(one)))
                 }
                 _ => {}
             }
         }
     })
+}
+
+/// Whether a folder has a regular file outside of these relative paths.
+pub(super) fn has_files_outside(folder: &Path, left_out: &[PathBuf]) -> bool {
+    files_outside(folder, left_out).next().is_some()
 }
 
 /// Counts the regular files below a folder, until it has found `enough`.
@@ -48,9 +59,9 @@ pub(super) fn count_files(folder: &Path, enough: u64) -> u64 {
 }
 
 /// The room that the files below a folder need. Holes do not count, and hard links count once.
-pub(super) fn disk_use(folder: &Path) -> u64 {
+pub(super) fn disk_use(folder: &Path, left_out: &[PathBuf]) -> u64 {
     let mut linked = BTreeSet::new();
-    let files = files_below(folder).filter(|(_, file)| file.nlink() == 1 || linked.insert(file.ino()));
+    let files = files_outside(folder, left_out).filter(|(_, file)| file.nlink() == 1 || linked.insert(file.ino()));
     files.map(|(_, file)| file.len().min(file.blocks() * 512)).sum()
 }
 
@@ -124,6 +135,6 @@ mod tests {
         fs::write(folder.path().join("a"), [1; 8192]).unwrap();
         fs::hard_link(folder.path().join("a"), folder.path().join("b")).unwrap();
         File::create(folder.path().join("holes")).unwrap().set_len(1 << 30).unwrap();
-        assert_eq!(disk_use(folder.path()), 8192);
+        assert_eq!(disk_use(folder.path(), &[]), 8192);
     }
 }

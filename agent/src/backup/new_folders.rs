@@ -23,7 +23,7 @@ fn note(host: &Host, folders: &str) -> Result<(), Fault> {
         return Ok(());
     }
     let mut state = State::required(host, 0)?;
-    folders.lines().filter(|name| is_folder(name)).for_each(|name| _ = state.entry(name));
+    folders.lines().filter(|name| is_folder(name)).for_each(|name| state.entry(name).left_out = None);
     state.write(host)
 }
 

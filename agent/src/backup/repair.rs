@@ -43,7 +43,7 @@ impl Worker<'_> {
         let (began, own) = (now(), &self.restic.own());
         for volume in self.volumes()?.iter().filter(|volume| !self.settings.mode(&volume.name).is_skipped()) {
             self.report(&format!("reading all files of {}", volume.name));
-            self.restic.backup(&volume.path, &[UNFINISHED.to_owned()], Pass::Everything, LONG)?;
+            self.restic.backup_volume(volume, &[UNFINISHED.to_owned()], Pass::Everything, LONG)?;
         }
         self.copy_all(&[], Purpose::Usual)?;
         self.tidy(false)?;

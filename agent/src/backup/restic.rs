@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use super::cause::is_final;
-use super::files::{count_files, has_changed_since};
+use super::files::{has_changed_since, has_files_outside};
 use super::folders::is_remote;
 use super::owner::{Owner, Tagged};
 use super::places::{
@@ -15,7 +15,7 @@ use super::places::{
     repository_parts, state_file,
 };
 use super::restic_output::{cause, is_absence, minor_version, only_vanished, summary};
-use super::volume::{REPLACED, STAGED};
+use super::volume::{REPLACED, STAGED, Volume};
 use super::{Settings, Snapshot, State, Target, now};
 use crate::host::{Command, CommandOutput, Fault, Host, http, mounts, text};
 use crate::resource::file::sha256;
@@ -232,6 +232,18 @@ impl<'h> Restic<'h> {
         pass: Pass,
         limit: Duration,
     ) -> Result<Snapshot, Fault> {
+        self.backup_volume(&Volume { path: path.to_owned(), ..Volume::default() }, tags, pass, limit)
+    }
+
+    /// The same for a volume, without the paths that are not a part of it.
+    pub(super) fn backup_volume(
+        &self,
+        volume: &Volume,
+        tags: &[String],
+        pass: Pass,
+        limit: Duration,
+    ) -> Result<Snapshot, Fault> {
+        let path = &volume.path;
         let (node, begun, since) = (&self.own(), Instant::now(), now());
         // restic would store a link, and not the folder that it leads to.
         let real = self.host.path(path).canonicalize().unwrap_or_default();
@@ -239,7 +251,9 @@ impl<'h> Restic<'h> {
             return Err(Fault::new(path.display(), "it does not exist"));
         };
         let tags = [tags, &[format!("{MACHINE_TAG}{}", self.machine)]].concat();
-        let (tags, had_files) = (tags.join(","), count_files(&real, 1) > 0);
+        let tags = tags.join(",");
+        let has_files = || has_files_outside(&real, volume.left_out());
+        let had_files = has_files();
         let [staged, replaced] =
             [format!("{}/**/*{STAGED}", escaped(&real)), format!("{}/**/*{REPLACED}*", escaped(&real))];
         let arguments = [
@@ -257,7 +271,8 @@ impl<'h> Restic<'h> {
         ];
         let command =
             self.command(node, &arguments, limit).args((pass == Pass::Everything).then_some("--force"));
-        let command = command.args(["--", &name.to_string_lossy()]).folder(folder);
+        let left_out = volume.left_out().iter().map(|inner| format!("--exclude={}", escaped(&real.join(inner))));
+        let command = command.args(left_out).args(["--", &name.to_string_lossy()]).folder(folder);
         let output = command.run().map_err(|fault| self.fault(node, &fault.cause))?;
         let Some(snapshot) = summary(&output.stdout) else { return Err(self.fault(node, &cause(&output))) };
         let is_whole = match pass {
@@ -270,7 +285,7 @@ impl<'h> Restic<'h> {
             false => {
                 Fault::new(path.display(), cause(&output)).help("some files cannot be read; look at `dmesg`")
             }
-            true if snapshot.files == 0 && had_files && count_files(&real, 1) > 0 => {
+            true if snapshot.files == 0 && had_files && has_files() => {
                 Fault::new(path.display(), "it has files, but restic has copied none")
             }
             true => return Ok(snapshot),

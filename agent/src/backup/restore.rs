@@ -12,9 +12,9 @@ use super::folders::is_folder;
 use super::job::Worker;
 use super::places::repository_name;
 use super::restic_output::unrestored;
-use super::swap::{Site, in_use, take_out_of_use};
+use super::swap::{Site, in_use, staying_in, take_out_of_use};
 use super::volume::{SHARE, STAGED, Volume};
-use super::{Mode, Presence, Snapshot, Source};
+use super::{Mode, Presence, Snapshot, Source, unbound};
 use crate::host::{Fault, http};
 
 /// The folder that restic writes to.
@@ -176,14 +176,22 @@ impl Worker<'_> {
         self.state.write(self.host)
     }
 
-    fn swap_volume(&self, name: &str, labels: &BTreeMap<String, String>) -> Result<(), Fault> {
+    fn swap_volume(&mut self, name: &str, labels: &BTreeMap<String, String>) -> Result<(), Fault> {
         let site = Site::of(self.engine, name)?;
         let restored = restored_in(&site.staging()?).ok_or_else(|| not_fetched(name))?;
-        if self.engine.volume(name)?.is_some_and(|volume| volume.alive().next().is_some()) {
+        let unbound = unbound::find(self.engine, name)?;
+        if self.engine.volume(name)?.iter().chain(&unbound).any(|volume| volume.alive().next().is_some()) {
             return Err(in_use(name));
         }
-        site.clear()?.iter().for_each(|place| self.report(&format!("the replaced data are in {place}")));
-        site.fill(&restored, labels)?;
+        let mut staying = unbound.as_ref().map(staying_in).unwrap_or_default();
+        // Users make empty folders on each node, because the swarm binds only what exists.
+        staying.retain(|inner| !(is_empty_folder(&Path::new(name).join(inner)) && restored.join(inner).exists()));
+        let replaced = site.clear_around(&staying)?;
+        replaced.iter().for_each(|place| self.report(&format!("the replaced data are in {place}")));
+        site.fill_around(&restored, labels, &staying)?;
+        if !staying.is_empty() {
+            self.state.entry(name).left_out.get_or_insert(staying);
+        }
         // The files are in their place, so their services must start.
         site.remove_staging()
             .err()
@@ -235,6 +243,12 @@ impl Worker<'_> {
         }
         self.state.write(self.host)
     }
+}
+
+/// A mount point does not count, because it cannot be replaced.
+fn is_empty_folder(path: &Path) -> bool {
+    let device = |path: &Path| path.metadata().map(|folder| folder.dev()).ok();
+    path.is_dir() && device(path) == path.parent().and_then(device) && entries(path).is_empty()
 }
 
 /// The restored folder in a place for restores. None unless it is complete.

@@ -36,6 +36,9 @@ pub struct Settings {
     /// The service in which the `before` command of a volume runs, if the inventory names one.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub dumping: BTreeMap<String, String>,
+    /// The paths of `files` in chosen folders. skep places them before a new machine gets its backups.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub placed: Vec<PathBuf>,
 }
 
 /// A place with repositories.

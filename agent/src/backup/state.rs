@@ -1,7 +1,7 @@
 //! What a node knows about its backups. Its repository has a copy, so that others can read it if the node is lost.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
@@ -116,6 +116,9 @@ pub struct Entry {
     /// Whether the machine had files in its place when it began to await it. They may be newer than the backup.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_found: bool,
+    /// For a chosen folder that no container binds: the relative paths that its newest backup has left out.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub left_out: Option<Vec<PathBuf>>,
 }
 
 /// Whether a node has a volume.
@@ -216,6 +219,7 @@ impl State {
             history: entry.history.clone(),
             generation: entry.generation,
             copy: entry.copy.take(),
+            left_out: entry.left_out.take(),
             ..Entry::default()
         };
         if entry.backup.is_none() {
@@ -262,6 +266,7 @@ impl State {
             let entry = self.entry(name);
             (entry.presence, entry.is_held, entry.is_new, entry.generation) =
                 (decided.presence, decided.is_held, decided.is_new, decided.generation);
+            entry.left_out.clone_from(&decided.left_out);
         }
     }
 }

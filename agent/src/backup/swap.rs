@@ -1,7 +1,8 @@
 //! Puts restored files in the place of a volume or folder, and keeps the files that were there.
 //!
 //! Each step may be killed, and repeated. A volume has all its old data, all its new data, or no folder at all, and an
-//! engine starts no container with such a volume. Only a mount point is filled file by file.
+//! engine starts no container with such a volume. Only a mount point, and a folder of which some paths stay, are filled file by
+//! file.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,10 +13,10 @@ use std::time::{Duration, Instant};
 
 use super::disk::check_writable;
 use super::engine::LocalEngine;
-use super::files::{entries, is_set_aside, make_folders, remove_all, rename};
+use super::files::{entries, has_files_outside, is_set_aside, make_folders, remove_all, rename};
 use super::folders::is_folder;
-use super::volume::{REPLACED, STAGED};
-use super::{job, now};
+use super::volume::{REPLACED, STAGED, Volume};
+use super::{job, now, unbound};
 use crate::host::{Fault, Host, mounts, text};
 
 /// How long containers may take to stop.
@@ -127,6 +128,76 @@ impl<'h> Site<'h> {
     }
 }
 
+impl Site<'_> {
+    /// As [`Self::clear`], but these relative paths stay in their places.
+    pub(super) fn clear_around(&self, staying: &[PathBuf]) -> Result<Option<String>, Fault> {
+        let Some(path) = self.folder_around(staying) else { return self.clear() };
+        let old = self.copy(&format!("{REPLACED}{}", now()))?;
+        let has_data = has_files_outside(path, staying);
+        move_around(path, &old, staying)?;
+        Ok(has_data.then(|| old.display().to_string()))
+    }
+
+    /// As [`Self::fill`], after [`Self::clear_around`].
+    pub(super) fn fill_around(
+        &self,
+        restored: &Path,
+        labels: &BTreeMap<String, String>,
+        staying: &[PathBuf],
+    ) -> Result<(), Fault> {
+        match self.folder_around(staying) {
+            Some(path) => move_around(restored, path, staying),
+            None => self.fill(restored, labels),
+        }
+    }
+
+    /// None if nothing stays, so that the folder is replaced as a whole.
+    fn folder_around(&self, staying: &[PathBuf]) -> Option<&Path> {
+        match self {
+            Self::Path(path) | Self::Mount(path) if !staying.is_empty() => Some(path),
+            _ => None,
+        }
+    }
+}
+
+/// Moves all that is in a folder into another one, except for these relative paths and the folders that lead to them.
+fn move_around(from: &Path, to: &Path, staying: &[PathBuf]) -> Result<(), Fault> {
+    for entry in entries(from) {
+        let name = Path::new(entry.file_name().unwrap_or_default());
+        let below: Vec<_> = staying.iter().flat_map(|path| path.strip_prefix(name)).map(Path::to_owned).collect();
+        let stays = below.iter().any(|path| path.as_os_str().is_empty());
+        if stays || is_set_aside(&entry) || entry.ends_with("lost+found") {
+            continue;
+        }
+        if below.is_empty() {
+            make_like(to, from)?;
+            rename(&entry, &to.join(name))?;
+        } else if !entry.is_symlink() {
+            make_like(to, from)?;
+            move_around(&entry, &to.join(name), &below)?;
+        }
+    }
+    Ok(())
+}
+
+/// Makes a folder with the owner and the mode of another one, unless it exists.
+fn make_like(folder: &Path, model: &Path) -> Result<(), Fault> {
+    if folder.exists() {
+        return Ok(());
+    }
+    let make = |model: fs::Metadata| {
+        fs::create_dir(folder)?;
+        chown(folder, Some(model.uid()), Some(model.gid()))?;
+        fs::set_permissions(folder, model.permissions())
+    };
+    model.metadata().and_then(make).map_err(|error| Fault::new(folder.display(), error))
+}
+
+/// The paths in an unbound folder that are not a part of it, and that the node has.
+pub(super) fn staying_in(folder: &Volume) -> Vec<PathBuf> {
+    folder.left_out().iter().filter(|inner| folder.path.join(inner).symlink_metadata().is_ok()).cloned().collect()
+}
+
 fn move_into(paths: &[PathBuf], folder: &Path) -> Result<(), Fault> {
     paths.iter().try_for_each(|path| rename(path, &folder.join(path.file_name().unwrap_or_default())))
 }
@@ -142,7 +213,8 @@ pub(super) fn set_aside(host: &Host, name: &str) -> Result<(), Fault> {
 /// Returns where the files are afterwards.
 pub(super) fn take_out_of_use(engine: LocalEngine<'_>, name: &str) -> Result<Option<String>, Fault> {
     await_stop(engine, &[name.to_owned()])?;
-    let kept = Site::of(engine, name)?.clear()?;
+    let staying = unbound::find(engine, name)?.as_ref().map(staying_in).unwrap_or_default();
+    let kept = Site::of(engine, name)?.clear_around(&staying)?;
     if let Some(volume) = engine.volume(name)?.filter(|_| !is_folder(name)) {
         // The engine refuses to remove a volume whose folder is somewhere else.
         if volume.path.is_symlink() {
@@ -169,4 +241,30 @@ pub(super) fn await_stop(engine: LocalEngine<'_>, names: &[String]) -> Result<()
 pub(super) fn in_use(name: &str) -> Fault {
     Fault::new(name, "a container still uses it")
         .help(format!("`docker ps --filter volume={name}` on the node shows it"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backup::files::files_below;
+    use crate::host::tests::host;
+
+    #[test]
+    fn the_paths_that_stay_are_neither_moved_nor_replaced() {
+        let (root, _) = host(&[
+            ("/apps/wiki/db/rows", "live"),
+            ("/apps/wiki/settings", "mistake"),
+            ("/backup/wiki/db/rows", "stale"),
+            ("/backup/wiki/settings", "good"),
+        ]);
+        let read = |path: &Path| fs::read_to_string(path).unwrap();
+        let apps = root.path().join("apps");
+        let staying = ["wiki/db".into()];
+        let site = Site::Path(apps.clone());
+        let old = PathBuf::from(site.clear_around(&staying).unwrap().unwrap());
+        site.fill_around(&root.path().join("backup"), &BTreeMap::new(), &staying).unwrap();
+        assert_eq!(read(&apps.join("wiki/db/rows")), "live");
+        assert_eq!(read(&apps.join("wiki/settings")), "good");
+        assert_eq!(Vec::from_iter(files_below(&old).map(|(path, _)| read(&path))), ["mistake"]);
+    }
 }

@@ -89,7 +89,7 @@ fn between_prefix_tags(xml: &str) -> Option<String> {
 }
 
 /// The path in `sftp:nas:PATH` or `sftp://nas/PATH`.
-fn remote_folder(repository: &str) -> &str {
+pub(super) fn remote_folder(repository: &str) -> &str {
     let parts = match repository.strip_prefix("sftp://") {
         Some(url) => url.split_once('/'),
         None => repository.trim_start_matches("sftp:").split_once(':'),

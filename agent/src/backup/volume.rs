@@ -29,6 +29,8 @@ pub struct Volume {
     pub users: Vec<Container>,
     /// The folder that it binds, if it has the option `bind`.
     pub binds: Option<String>,
+    /// For a chosen folder that no container binds: the relative paths in it that are not a part of it.
+    pub left_out: Option<Vec<PathBuf>>,
 }
 
 /// Where the files of a volume are.
@@ -128,7 +130,13 @@ impl Volume {
             labels: volume.labels().to_map(),
             users: Vec::new(),
             binds,
+            left_out: None,
         }
+    }
+
+    /// The relative paths in it that are not a part of it.
+    pub(super) fn left_out(&self) -> &[PathBuf] {
+        self.left_out.as_deref().unwrap_or_default()
     }
 
     /// The containers that have processes.

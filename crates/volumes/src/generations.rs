@@ -31,11 +31,19 @@ impl Catalog {
         };
         match self.valid_on(volume).len() {
             _ if volume.starts_with(SHARE) => false,
+            0 if self.is_unbound(volume) => false,
             0 if self.services(volume).is_empty() => self.recorded(volume).is_some() || kept().count() < 2,
             _ if is_unique(volume, self.specs()) => true,
             0 => self.is_followed(volume),
             labelled => labelled == 1,
         }
+    }
+
+    /// Whether it is a chosen folder that no service binds. It belongs to its node, and gets no label.
+    pub(super) fn is_unbound(&self, volume: &str) -> bool {
+        let is_unbound = |(_, entry): (_, &Entry)| entry.left_out.is_some();
+        let mut kept = self.entries(volume).filter(|(_, entry)| entry.presence != Presence::Gone);
+        self.entries(volume).any(is_unbound) && kept.all(is_unbound) && self.services(volume).is_empty()
     }
 
     /// The node that has the real copy of a volume, as the backups say.

@@ -55,6 +55,7 @@ pub fn warnings(catalog: &Catalog, nodes: &[NodeName], departure: Departure) -> 
     }
     // A drained node still serves its shares.
     rows.retain(|row| departure != Departure::Drain || !row.volume.starts_with(SHARE));
+    rows.retain(|row| departure != Departure::Drain || !catalog.is_unbound(&row.volume));
     let is_free =
         |other: &&NodeName| !nodes.contains(other) && catalog.member(other).is_some_and(takes_tasks);
     let other = |volume: &str| {
@@ -69,7 +70,7 @@ pub fn warnings(catalog: &Catalog, nodes: &[NodeName], departure: Departure) -> 
         let own: Vec<_> = rows.iter().filter(|row| row.node == *node).collect();
         let first = own.iter().min_by_key(|row| {
             (
-                row.volume.starts_with(SHARE),
+                row.volume.starts_with(SHARE) || catalog.is_unbound(&row.volume),
                 is_folder(&row.volume) && !catalog.is_copied(&row.volume),
                 row.state == RowState::NodeOff && row.backup.is_none(),
             )
@@ -147,7 +148,7 @@ fn help(
         Departure::Replacement => {
             "the new machine gets them from their backups, unless you add `--no-restore`".to_owned()
         }
-        _ if catalog.volumes.contains_key(node) && !volume.starts_with(SHARE) => {
+        _ if catalog.volumes.contains_key(node) && !volume.starts_with(SHARE) && !catalog.is_unbound(volume) => {
             format!("to take each along, stop here and run `skep volume move {volume} {other}`")
         }
         _ => format!("`skep volume restore --all --of {node} --on {other}` restores them, also later"),

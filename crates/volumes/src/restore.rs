@@ -118,7 +118,8 @@ fn steps_of(catalog: &Catalog, wanted: &Restore, group: &[Backup]) -> Result<Vec
             (snapshot.repository.as_ref().unwrap_or(&route.of).clone(), Some(snapshot.chosen(catalog.now)));
         fetches.push(step(on, BackupAction::Fetch { volume, of, snapshot }));
     }
-    if wanted.into.is_some() || group[0].0.volume.starts_with(SHARE) {
+    let first = &group[0].0.volume;
+    if wanted.into.is_some() || first.starts_with(SHARE) || catalog.is_unbound(first) {
         return Ok([fetches, swaps].concat());
     }
     let volumes: Vec<_> = group.iter().map(|(route, _)| route.volume.clone()).collect();
@@ -138,7 +139,7 @@ fn steps_of(catalog: &Catalog, wanted: &Restore, group: &[Backup]) -> Result<Vec
 fn destination(
     catalog: &Catalog,
     wanted: &Restore,
-    Route { volume, on, .. }: &Route,
+    Route { volume, of, on }: &Route,
 ) -> Result<String, Finding> {
     let is_share = volume.starts_with(SHARE);
     if is_folder(volume) && wanted.into.is_none() && !catalog.is_copied(volume) {
@@ -150,6 +151,11 @@ fn destination(
             format!("the inventory does not choose the folder {volume} for backups"),
             help,
         ));
+    }
+    let has_its_own = catalog.is_unbound(volume) && catalog.entry(on, volume).is_some_and(|it| it.presence.is_copied());
+    if has_its_own && of != on && wanted.into.is_none() {
+        let help = format!("`skep volume restore {volume} --of {of} --on {on} --as NAME` puts those of {of} into a volume");
+        return Err(Finding::of(on, format!("{on} has files of its own in {volume}"), help));
     }
     if is_share && catalog.volume(on, volume).is_none() {
         return Err(Finding::of(on, format!("{on} does not serve {volume}"), "name its server with `--on`"));
@@ -249,6 +255,14 @@ pub(super) fn refuse_open_move(catalog: &Catalog, volumes: &[String]) -> Result<
 /// Why a service may not work with the restored files.
 fn doubts(catalog: &Catalog, (route, snapshot): &Backup, group: &[Backup]) -> Vec<Finding> {
     let (Route { volume, on, .. }, mut doubts) = (route, Vec::new());
+    let left_out = catalog.entry(&route.of, volume).and_then(|entry| entry.left_out.as_ref());
+    let left_out = left_out.into_iter().flatten().map(|inner| format!("{volume}/{}", inner.display()));
+    let is_restored = |name: &String| group.iter().any(|(route, _)| route.volume == *name);
+    let apart: Vec<_> = left_out.filter(|name| catalog.volume(on, name).is_some() && !is_restored(name)).collect();
+    if !apart.is_empty() {
+        let message = format!("the backups of {volume} leave out {}, so that stays as it is", list(&apart));
+        doubts.push(Finding::new(&[], message, "restore each such folder by its own name"));
+    }
     for service in catalog.services(volume) {
         let (image, service_name) = (Service(service).spec().image(), name(service));
         if let Some(then) =

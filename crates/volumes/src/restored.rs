@@ -18,7 +18,8 @@ pub fn plan(catalog: &Catalog, via: &NodeName) -> Plan {
     for (node, state) in catalog.states.iter().filter(|(node, _)| catalog.ready.contains(node)) {
         let restored = state.volumes.iter().filter(|(_, entry)| entry.presence == Presence::Restored);
         let mut volumes: Vec<_> = restored.map(|(volume, _)| volume.clone()).collect();
-        volumes.retain(|volume| !volume.starts_with(SHARE) && follows(catalog, node, volume));
+        volumes.retain(|volume| !volume.starts_with(SHARE) && !catalog.is_unbound(volume));
+        volumes.retain(|volume| follows(catalog, node, volume));
         steps.extend(tie(catalog, node, &volumes, via));
         steps.extend(release(catalog, node, &volumes, via));
     }

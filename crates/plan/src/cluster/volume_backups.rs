@@ -65,7 +65,7 @@ pub fn after_restore(node: &NodeName, has: &Installed, is_meant: impl Fn(&String
             let message = format!(
                 "{node} is a new machine, and its files in {name} may not be those of the earlier one"
             );
-            let keep = if name.starts_with(SHARE) {
+            let keep = if name.starts_with(SHARE) || entry.left_out.is_some() {
                 accept(name)
             } else {
                 format!("`skep volume use {word} {node}`")

@@ -4,6 +4,7 @@ mod action;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use skep_agent::backup::folders::rule_for;
 use skep_agent::backup::places::PROGRAM;
 use skep_agent::backup::volume::SHARE;
 use skep_agent::backup::{Installed, Mode, Presence, Settings, State, Target};
@@ -179,6 +180,9 @@ fn settings(inventory: &Inventory, backup: &Backup, node: &NodeName, secrets: &s
     });
     let shares =
         served(inventory, node).filter(|share| backup.targets().all(|(to, _)| !has_target(share, to)));
+    let placed = inventory.files.iter().filter(|files| {
+        files.on.contains(node) && rule_for(&backup.volumes, &files.to.to_string_lossy()).is_some()
+    });
     Settings {
         node: node.0.clone(),
         target: backup.to.to_string(),
@@ -198,6 +202,7 @@ fn settings(inventory: &Inventory, backup: &Backup, node: &NodeName, secrets: &s
             .map(|one| Target { folder: one.to.to_string(), server: one.to.server() })
             .collect(),
         dumping: dumping.collect(),
+        placed: placed.map(|files| files.to.clone()).collect(),
     }
 }
 

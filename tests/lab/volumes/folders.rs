@@ -1,0 +1,33 @@
+//! A rule for a folder covers all files below it.
+
+use super::store::{self, RESTIC, in_task, lose_all, shows};
+use super::skep;
+
+const FILES: &str = "cd /srv/app; cat notes wiki/settings wiki/db/page | xargs";
+
+pub(super) fn all_below() {
+    let bench = &store::lab("below", 3, None);
+    bench.lab().stop_node("n2").expect("the spare node goes off");
+    bench.on("n1", "mkdir -p /srv/app/wiki/db /srv/app/cache");
+    bench.on("n1", "cd /srv/app; echo notes >notes; echo settings >wiki/settings; echo big >cache/film");
+    store::write(bench, "web.yml", "services: {db: {<<: *store, volumes: [/srv/app/wiki/db:/data]}}\n");
+    let rules = "  volumes: {/srv/app: freeze, /srv/app/cache: skip}\n";
+    store::inventory(bench, &["n1"], "{web: {files: [web.yml]}}", rules);
+    skep(bench, "up").exits(0);
+    bench.on("n1", &in_task("web_db", "echo first >/data/page"));
+    skep(bench, "volume backup").exits(0);
+    let stored = format!("{RESTIC} n1 ls --tag volume=/srv/app latest | grep ^/ | xargs");
+    assert_eq!(bench.on("n1", &stored), "/app /app/notes /app/wiki /app/wiki/settings\n");
+
+    let task = bench.on("n1", "docker ps -q");
+    bench.on("n1", &format!("rm /srv/app/wiki/settings; {}", in_task("web_db", "echo second >/data/page")));
+    skep(bench, "volume restore /srv/app").exits(0).prints("leave out /srv/app/wiki/db");
+    assert_eq!(bench.on("n1", FILES), "notes settings second\n");
+    assert_eq!(bench.on("n1", "cat /srv/app/cache/film; docker ps -q"), format!("big\n{task}"));
+
+    skep(bench, "volume backup /srv/app").exits(0);
+    lose_all(bench, &["n1"]).exits(0);
+    shows(bench, "n1", "web_db", "second");
+    assert_eq!(bench.on("n1", FILES), "notes settings second\n");
+    skep(bench, "status").exits(0);
+}
