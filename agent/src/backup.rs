@@ -14,6 +14,7 @@ mod in_place;
 mod installed;
 mod job;
 pub mod lost;
+mod mapped;
 pub mod new_folders;
 mod open;
 pub mod owner;

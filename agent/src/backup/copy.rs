@@ -7,6 +7,7 @@ use super::files::{count_files, disk_use};
 use super::folders::{is_folder, is_remote};
 use super::freeze::{self, Freeze};
 use super::job::{self, Worker};
+use super::mapped::Flushed;
 use super::places::{COPY_TAG, GENERATION_TAG, IMAGE_TAG, volume_tag};
 use super::restic::{LONG, Pass};
 use super::unbound::Paths;
@@ -228,6 +229,16 @@ impl Worker<'_> {
             self.engine.exec(&self.dumping_container(first)?, command)?;
             self.dumped.insert(first.name.clone());
         }
+        let flushed = Flushed::flush(group);
+        let copied = self.copy_files(group, &flushed);
+        // Their pages may still be unwritten, so the next backup cannot trust their times either.
+        flushed.mark_written();
+        copied
+    }
+
+    fn copy_files(&self, group: &[&Volume], flushed: &Flushed<'_>) -> Result<Vec<Snapshot>, Fault> {
+        let first = group[0];
+        let mode = self.settings.mode(&first.name);
         let has_nothing_to_freeze =
             first.kind == VolumeKind::Share || (first.left_out.is_some() && first.writers().next().is_none());
         if has_nothing_to_freeze || matches!(mode, Mode::Live | Mode::Before(_)) {
@@ -236,7 +247,7 @@ impl Worker<'_> {
         }
         // A task may restart at any moment. That spoils a pass, but is unlikely to happen again.
         for _ in 0..3 {
-            if let Some(snapshots) = self.copy_at_rest(group)? {
+            if let Some(snapshots) = self.copy_at_rest(group, flushed)? {
                 return Ok(snapshots);
             }
         }
@@ -270,7 +281,7 @@ impl Worker<'_> {
     }
 
     /// None if a container has run during the last pass.
-    fn copy_at_rest(&self, group: &[&Volume]) -> Result<Option<Vec<Snapshot>>, Fault> {
+    fn copy_at_rest(&self, group: &[&Volume], flushed: &Flushed<'_>) -> Result<Option<Vec<Snapshot>>, Fault> {
         let look = || -> Result<Vec<Volume>, Fault> {
             let mut volumes = self.engine.volumes()?;
             volumes.retain(|volume| group.iter().any(|own| has_users_of(own, volume)));
@@ -290,6 +301,7 @@ impl Worker<'_> {
         let freeze = Freeze::begin(self.engine, job::file(self.host, self.id, freeze::LIST), &volumes)?;
         let limit = if is_used { Duration::from_secs(self.settings.longest_freeze) } else { LONG };
         let before = look();
+        flushed.mark_written();
         let mut snapshots = Vec::new();
         let copied = group.iter().try_for_each(|volume| {
             let left = limit.saturating_sub(begun.elapsed());
