@@ -18,6 +18,7 @@ use crate::run::failure::Failure;
 use crate::run::image::{ensure, obtainable};
 use crate::run::options::Common;
 use crate::run::stack::hosts;
+use crate::run::volume::ages;
 use crate::run::volume::catalog::{self, History};
 use crate::run::workflow::{DO_THIS, Workflow};
 use crate::run::{exit, manager};
@@ -139,6 +140,7 @@ impl Workflow<'_> {
         let (accounts, ()) = tokio::join!(Box::pin(apply::execute_checked(plan, options, ask)), refill);
         let went_well = !apply::any_failed(&accounts);
         apply::add(&mut self.accounts, accounts);
+        Box::pin(ages::print_restored(self, plan)).await;
         went_well
     }
 

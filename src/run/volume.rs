@@ -1,5 +1,6 @@
 //! `skep volume backup`, `restore` and `move`, and what other commands have to do with the data in volumes.
 
+pub(super) mod ages;
 pub(crate) mod backups;
 pub(crate) mod catalog;
 pub(crate) mod measure;

@@ -335,13 +335,10 @@ impl Worker<'_> {
         let is_skipped = self.settings.mode(&volume.name).is_skipped();
         let entry = self.state.entry(&volume.name);
         // A folder is smaller once a service binds a part of it.
-        let has_lost_a_part = volume.left_out().iter().any(|path| !entry.left_out.iter().flatten().any(|own| own == path));
+        let has_lost_a_part =
+            volume.left_out().iter().any(|path| !entry.left_out.iter().flatten().any(|own| own == path));
         let is_comparable = !entry.is_new && purpose != Purpose::Forced && !has_lost_a_part;
-        let earlier = entry
-            .larger
-            .take()
-            .or(entry.backup.take())
-            .filter(|_| is_comparable);
+        let earlier = entry.larger.take().or(entry.backup.take()).filter(|_| is_comparable);
         entry.left_out.clone_from(&volume.left_out);
         entry.larger = earlier.filter(|earlier| snapshot.has_shrunk_from(earlier));
         if purpose == Purpose::Forced {

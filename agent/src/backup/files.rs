@@ -31,17 +31,21 @@ pub(super) fn files_below(path: &Path) -> impl Iterator<Item = (PathBuf, Metadat
 }
 
 /// The same without some paths, which are relative to the folder.
-pub(super) fn files_outside(path: &Path, left_out: &[PathBuf]) -> impl Iterator<Item = (PathBuf, Metadata)> + use<> {
+pub(super) fn files_outside(
+    path: &Path,
+    left_out: &[PathBuf],
+) -> impl Iterator<Item = (PathBuf, Metadata)> + use<> {
     let mut open = Vec::from_iter(path.canonicalize());
-    let left_out: Vec<_> = open.iter().flat_map(|real| left_out.iter().map(|inner| real.join(inner))).collect();
+    let left_out: Vec<_> =
+        open.iter().flat_map(|real| left_out.iter().map(|inner| real.join(inner))).collect();
     std::iter::from_fn(move || {
         loop {
             let path = open.pop()?;
             match path.symlink_metadata() {
                 Ok(file) if file.is_file() => return Some((path, file)),
-                Ok(file) if file.is_dir() => {
-                    open.extend(entries(&path).into_iter().filter(|one| !is_set_aside(one) && !left_out.contains(one)))
-                }
+                Ok(file) if file.is_dir() => open.extend(
+                    entries(&path).into_iter().filter(|one| !is_set_aside(one) && !left_out.contains(one)),
+                ),
                 _ => {}
             }
         }
@@ -61,7 +65,8 @@ pub(super) fn count_files(folder: &Path, enough: u64) -> u64 {
 /// The room that the files below a folder need. Holes do not count, and hard links count once.
 pub(super) fn disk_use(folder: &Path, left_out: &[PathBuf]) -> u64 {
     let mut linked = BTreeSet::new();
-    let files = files_outside(folder, left_out).filter(|(_, file)| file.nlink() == 1 || linked.insert(file.ino()));
+    let files =
+        files_outside(folder, left_out).filter(|(_, file)| file.nlink() == 1 || linked.insert(file.ino()));
     files.map(|(_, file)| file.len().min(file.blocks() * 512)).sum()
 }
 

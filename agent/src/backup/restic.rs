@@ -271,7 +271,8 @@ impl<'h> Restic<'h> {
         ];
         let command =
             self.command(node, &arguments, limit).args((pass == Pass::Everything).then_some("--force"));
-        let left_out = volume.left_out().iter().map(|inner| format!("--exclude={}", escaped(&real.join(inner))));
+        let left_out =
+            volume.left_out().iter().map(|inner| format!("--exclude={}", escaped(&real.join(inner))));
         let command = command.args(left_out).args(["--", &name.to_string_lossy()]).folder(folder);
         let output = command.run().map_err(|fault| self.fault(node, &fault.cause))?;
         let Some(snapshot) = summary(&output.stdout) else { return Err(self.fault(node, &cause(&output))) };

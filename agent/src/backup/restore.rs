@@ -185,7 +185,9 @@ impl Worker<'_> {
         }
         let mut staying = unbound.as_ref().map(staying_in).unwrap_or_default();
         // Users make empty folders on each node, because the swarm binds only what exists.
-        staying.retain(|inner| !(is_empty_folder(&Path::new(name).join(inner)) && restored.join(inner).exists()));
+        staying.retain(|inner| {
+            !(is_empty_folder(&Path::new(name).join(inner)) && restored.join(inner).exists())
+        });
         let replaced = site.clear_around(&staying)?;
         replaced.iter().for_each(|place| self.report(&format!("the replaced data are in {place}")));
         site.fill_around(&restored, labels, &staying)?;

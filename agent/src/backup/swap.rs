@@ -164,7 +164,8 @@ impl Site<'_> {
 fn move_around(from: &Path, to: &Path, staying: &[PathBuf]) -> Result<(), Fault> {
     for entry in entries(from) {
         let name = Path::new(entry.file_name().unwrap_or_default());
-        let below: Vec<_> = staying.iter().flat_map(|path| path.strip_prefix(name)).map(Path::to_owned).collect();
+        let below: Vec<_> =
+            staying.iter().flat_map(|path| path.strip_prefix(name)).map(Path::to_owned).collect();
         let stays = below.iter().any(|path| path.as_os_str().is_empty());
         if stays || is_set_aside(&entry) || entry.ends_with("lost+found") {
             continue;
@@ -195,7 +196,12 @@ fn make_like(folder: &Path, model: &Path) -> Result<(), Fault> {
 
 /// The paths in an unbound folder that are not a part of it, and that the node has.
 pub(super) fn staying_in(folder: &Volume) -> Vec<PathBuf> {
-    folder.left_out().iter().filter(|inner| folder.path.join(inner).symlink_metadata().is_ok()).cloned().collect()
+    folder
+        .left_out()
+        .iter()
+        .filter(|inner| folder.path.join(inner).symlink_metadata().is_ok())
+        .cloned()
+        .collect()
 }
 
 fn move_into(paths: &[PathBuf], folder: &Path) -> Result<(), Fault> {

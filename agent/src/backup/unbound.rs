@@ -95,7 +95,8 @@ impl<'a> Paths<'a> {
     }
 
     fn has_data(&self, folder: &Volume) -> bool {
-        let is_known = self.state.volumes.get(&folder.name).is_some_and(|entry| entry.presence != Presence::Gone);
+        let is_known =
+            self.state.volumes.get(&folder.name).is_some_and(|entry| entry.presence != Presence::Gone);
         (is_known && folder.path.exists()) || has_files_outside(&folder.path, folder.left_out())
     }
 
@@ -113,9 +114,11 @@ impl<'a> Paths<'a> {
         let mounted = self.mounts.iter().map(|row| row.at.as_path());
         let foreign = self.foreign.iter().map(PathBuf::as_path);
         let others = self.folders_of_services().chain(ruled).chain(mounted).chain(foreign);
-        let below = others.filter_map(|path| path.strip_prefix(folder).or_else(|_| path.strip_prefix(&real)).ok());
+        let below =
+            others.filter_map(|path| path.strip_prefix(folder).or_else(|_| path.strip_prefix(&real)).ok());
         let below: BTreeSet<_> = below.filter(|path| !path.as_os_str().is_empty()).collect();
-        let outermost = below.iter().filter(|path| !path.ancestors().skip(1).any(|above| below.contains(above)));
+        let outermost =
+            below.iter().filter(|path| !path.ancestors().skip(1).any(|above| below.contains(above)));
         outermost.map(|path| path.to_path_buf()).collect()
     }
 }
@@ -167,7 +170,8 @@ mod tests {
         let root = root.path().canonicalize().unwrap();
         let name = |path: &str| format!("{}/{path}", root.display());
         let rules = [("apps", Mode::Freeze), ("apps/cache", Mode::Skip), ("only", Mode::Freeze)];
-        let settings = Settings { volumes: rules.map(|(path, mode)| (name(path), mode)).into(), ..Settings::default() };
+        let settings =
+            Settings { volumes: rules.map(|(path, mode)| (name(path), mode)).into(), ..Settings::default() };
         let mut state = State::default();
         state.entry(&name("only/db"));
         let paths = Paths {

@@ -196,7 +196,12 @@ fn judge_writers(input: &Deployment<'_>, swarm: &Observed, Planned { shown, work
 }
 
 /// Whether these writers are new, are bound to meet on one node, and have files that matter.
-fn adds_a_writer(change: &ServiceChange, writers: &Writers<'_>, swarm: &Observed, inventory: &Inventory) -> bool {
+fn adds_a_writer(
+    change: &ServiceChange,
+    writers: &Writers<'_>,
+    swarm: &Observed,
+    inventory: &Inventory,
+) -> bool {
     let spec = Spec(&change.spec);
     let running = change.running.as_ref().map(|service| skep_docker::Service(service).spec());
     let earlier = running.and_then(|running| Writers::of(running, &inventory.shares));

@@ -70,7 +70,12 @@ impl Home {
         }];
         let files = [(
             "n2".into(),
-            TaskFiles { filled: vec!["/srv/db".into()], anonymous, standalone: vec!["revived".into()], ..TaskFiles::default() },
+            TaskFiles {
+                filled: vec!["/srv/db".into()],
+                anonymous,
+                standalone: vec!["revived".into()],
+                ..TaskFiles::default()
+            },
         )]
         .into();
         GateInput { files, ..GateInput::new(&self.swarm, layout, self.world.view().hosts) }

@@ -80,7 +80,8 @@ fn judge_slow_stop(input: &GateInput<'_>, one: &Disruption, next: Spec<'_>, verd
     let kept = &data::written(input, before) & &data::written(input, next);
     for node in one.stops_on.intersection(&one.starts_on) {
         let answer = input.files.get(node);
-        let is_at_risk = |name: &&String| answer.is_none_or(|it| !it.has_one_writer && it.filled.contains(name));
+        let is_at_risk =
+            |name: &&String| answer.is_none_or(|it| !it.has_one_writer && it.filled.contains(name));
         let Some(files) = kept.iter().find(is_at_risk) else { continue };
         let message = format!(
             "{} may take {} s to stop, but the swarm starts its next task after 60 s, so both could write to {files} on {node}",

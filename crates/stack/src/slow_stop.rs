@@ -49,7 +49,10 @@ mod tests {
             ("stop_grace_period: 61s, volumes: ['/srv/db:/db']", true),
             ("stop_grace_period: 1m, volumes: ['/srv/db:/db']", false),
             ("stop_grace_period: 2m, volumes: ['/srv/db:/db:ro']", false),
-            ("stop_grace_period: 2m, volumes: ['/srv/db:/db'], deploy: {labels: {skep.several-writers: 'true'}}", false),
+            (
+                "stop_grace_period: 2m, volumes: ['/srv/db:/db'], deploy: {labels: {skep.several-writers: 'true'}}",
+                false,
+            ),
         ] {
             assert_eq!(risky_grace(Spec(&spec(keys))).is_some(), is_risky, "{keys}");
         }

@@ -65,10 +65,7 @@ impl<'s> Writers<'s> {
             Overlap::Replicas => "",
             Overlap::StartFirst => "during an update with `start-first`, ",
         };
-        format!(
-            "{when}two tasks can write to {} on one node, which destroys most databases",
-            list(&files)
-        )
+        format!("{when}two tasks can write to {} on one node, which destroys most databases", list(&files))
     }
 
     /// What to write into its compose file.

@@ -148,7 +148,10 @@ fn help(
         Departure::Replacement => {
             "the new machine gets them from their backups, unless you add `--no-restore`".to_owned()
         }
-        _ if catalog.volumes.contains_key(node) && !volume.starts_with(SHARE) && !catalog.is_unbound(volume) => {
+        _ if catalog.volumes.contains_key(node)
+            && !volume.starts_with(SHARE)
+            && !catalog.is_unbound(volume) =>
+        {
             format!("to take each along, stop here and run `skep volume move {volume} {other}`")
         }
         _ => format!("`skep volume restore --all --of {node} --on {other}` restores them, also later"),

@@ -90,7 +90,8 @@ pub fn part(catalog: &Catalog, (Route { volume, of, on }, snapshot): &Backup, pa
         return Plan::refused(vec![refusal]);
     }
     let (of, path) = (snapshot.repository.as_ref().unwrap_or(of).clone(), format!("{}{path}", snapshot.top));
-    let action = BackupAction::FetchPart { volume: volume.clone(), of, snapshot: snapshot.chosen(catalog.now), path };
+    let action =
+        BackupAction::FetchPart { volume: volume.clone(), of, snapshot: snapshot.chosen(catalog.now), path };
     Plan::of(PhaseName::Backup, vec![step(on, action)])
 }
 
@@ -152,9 +153,12 @@ fn destination(
             help,
         ));
     }
-    let has_its_own = catalog.is_unbound(volume) && catalog.entry(on, volume).is_some_and(|it| it.presence.is_copied());
+    let has_its_own =
+        catalog.is_unbound(volume) && catalog.entry(on, volume).is_some_and(|it| it.presence.is_copied());
     if has_its_own && of != on && wanted.into.is_none() {
-        let help = format!("`skep volume restore {volume} --of {of} --on {on} --as NAME` puts those of {of} into a volume");
+        let help = format!(
+            "`skep volume restore {volume} --of {of} --on {on} --as NAME` puts those of {of} into a volume"
+        );
         return Err(Finding::of(on, format!("{on} has files of its own in {volume}"), help));
     }
     if is_share && catalog.volume(on, volume).is_none() {
@@ -258,7 +262,8 @@ fn doubts(catalog: &Catalog, (route, snapshot): &Backup, group: &[Backup]) -> Ve
     let left_out = catalog.entry(&route.of, volume).and_then(|entry| entry.left_out.as_ref());
     let left_out = left_out.into_iter().flatten().map(|inner| format!("{volume}/{}", inner.display()));
     let is_restored = |name: &String| group.iter().any(|(route, _)| route.volume == *name);
-    let apart: Vec<_> = left_out.filter(|name| catalog.volume(on, name).is_some() && !is_restored(name)).collect();
+    let apart: Vec<_> =
+        left_out.filter(|name| catalog.volume(on, name).is_some() && !is_restored(name)).collect();
     if !apart.is_empty() {
         let message = format!("the backups of {volume} leave out {}, so that stays as it is", list(&apart));
         doubts.push(Finding::new(&[], message, "restore each such folder by its own name"));

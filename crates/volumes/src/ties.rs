@@ -123,8 +123,10 @@ pub fn plan(volumes: &BTreeSet<String>, specs: &[Value], catalog: &Catalog, sile
     if let Repositories::Failed(fault) = &catalog.repositories
         && !unchecked.is_empty()
     {
-        let message = format!("skep takes {} for new, but cannot read the backups: {fault}", list(&unchecked));
-        ties.warnings.push(Finding::warning(message).remedy("if your data are there, deploy while the target is on"));
+        let message =
+            format!("skep takes {} for new, but cannot read the backups: {fault}", list(&unchecked));
+        ties.warnings
+            .push(Finding::warning(message).remedy("if your data are there, deploy while the target is on"));
     }
     for volume in new {
         // If no node fits, the plan names the constraint that none meets.

@@ -116,7 +116,8 @@ impl Catalog {
         let word = typed_word(volume);
         let restore = format!("`skep volume restore {word} --on {on}");
         let newer = self.newer_at_other_target(volume).map(|(target, _)| target - 1);
-        let own = self.newest_backup(volume).filter(|(of, last)| newer.is_none() && !self.has_vanished(of, last));
+        let own =
+            self.newest_backup(volume).filter(|(of, last)| newer.is_none() && !self.has_vanished(of, last));
         let backup = match (own, newer.as_ref().or(self.at_other_target.get(volume))) {
             (Some((_, last)), _) if self.repositories == super::Repositories::Read => {
                 Some(format!("{restore}` starts it from its newest backup, which is {}", age(last, self.now)))

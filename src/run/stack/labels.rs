@@ -36,7 +36,8 @@ pub(super) async fn plan(flow: &Workflow<'_>, stack: &Stack, specs: &[Value], ob
     volumes.retain(|name| !is_remote(name));
     if flow.run.common.caller == Caller::ServeAlone {
         // It cannot look at folders. It deploys no service with an unplaced one, but compares it with the swarm.
-        volumes.retain(|name| !ties::is_in_share(name, inventory) && !ties::is_unplaced_folder(name, observed));
+        volumes
+            .retain(|name| !ties::is_in_share(name, inventory) && !ties::is_unplaced_folder(name, observed));
     }
     let names = inventory.nodes.iter().map(|node| node.name.clone());
     let silent: Vec<_> = names

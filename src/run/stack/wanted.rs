@@ -87,9 +87,9 @@ impl Stacks {
         self.0.iter().flat_map(|(_, stack)| &stack.services).map(|service| Spec(&service.spec))
     }
 
-    /// Adds what the hosts need for these stacks, unless the caller knows that already or `--limit` has left them unread.
+    /// Adds what the hosts need for these stacks, unless the caller knows that already or the run leaves the stacks unread.
     pub(crate) fn inform(&self, mut choices: Choices) -> Choices {
-        if choices.limit.is_none() {
+        if choices.limit.is_none() && !choices.hosts_only {
             choices.has_slow_writer.get_or_insert_with(|| has_slow_writer(&self.0));
         }
         choices

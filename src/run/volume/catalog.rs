@@ -187,7 +187,12 @@ async fn add_stored(flow: &Workflow<'_>, catalog: &mut Catalog, wanted: &Wanted<
 }
 
 /// Asks the target whether it still has the backups that these nodes have noted.
-pub(crate) async fn confirm_backups(flow: &Workflow<'_>, catalog: &mut Catalog, nodes: &[NodeName], target: usize) {
+pub(crate) async fn confirm_backups(
+    flow: &Workflow<'_>,
+    catalog: &mut Catalog,
+    nodes: &[NodeName],
+    target: usize,
+) {
     let nodes = Vec::from_iter(catalog.noted_repositories(nodes));
     if let Repositories::Failed(fault) = &catalog.repositories {
         // A second question would wait as long as the first one.

@@ -103,7 +103,9 @@ impl Deployment<'_> {
         }
         let inventory = &self.files.inventory;
         let followed = ties::wanted(specs, swarm, inventory);
-        followed.iter().any(|name| ties::is_unplaced_folder(name, swarm) && !ties::is_in_share(name, inventory))
+        followed
+            .iter()
+            .any(|name| ties::is_unplaced_folder(name, swarm) && !ties::is_in_share(name, inventory))
     }
 
     /// A restart would give the service its old files, and `skep up` would not restart it again.

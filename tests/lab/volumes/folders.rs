@@ -1,7 +1,7 @@
 //! A rule for a folder covers all files below it.
 
-use super::store::{self, RESTIC, in_task, lose_all, shows};
 use super::skep;
+use super::store::{self, RESTIC, in_task, lose_all, shows};
 
 const FILES: &str = "cd /srv/app; cat notes wiki/settings wiki/db/page | xargs";
 

@@ -1,7 +1,7 @@
 //! A program writes through a shared mapping, as LMDB does. That does not always change the times of its file.
 
-use super::store::{self, RESTIC};
 use super::skep;
+use super::store::{self, RESTIC};
 
 /// Counts in a mapped page. A gap between two counts is a freeze, so it prints the count that the backup must have.
 const COUNTER: &str = r#"
@@ -29,7 +29,8 @@ pub(super) fn run() {
     bench.on("n1", &format!("{run} /usr/bin/python3 -c '{COUNTER}'; sleep 2"));
     for _ in 0..2 {
         skep(bench, "volume backup db").exits(0).says("its containers were frozen");
-        let stored = bench.on("n1", &format!("{RESTIC} n1 dump --tag volume=db latest _data/count | head -c 12"));
+        let stored =
+            bench.on("n1", &format!("{RESTIC} n1 dump --tag volume=db latest _data/count | head -c 12"));
         let stored: u64 = stored.parse().expect("a count");
         let freezes = bench.on("n1", "docker logs counter");
         let is_stored = |count: &str| count.parse::<u64>().expect("a count").abs_diff(stored) <= 1;

@@ -38,7 +38,7 @@ pub(super) fn off() {
     skep(bench, "up").never("no backup").prints("web_db (backup unknown").exits(1);
 
     bench.on(NAS, "iptables -D INPUT 1");
-    skep(bench, "up").exits(0).says("restored web_db from a backup that is ");
+    skep(bench, "up").exits(0).says("n2 has web_db from a backup that is ");
     shows(bench, "n2", "web_db", "rows");
     skep(bench, "volume restore web_db --as copy").exits(0).prints(" old, snapshot ");
 }

@@ -13,10 +13,9 @@ use skep_agent::backup::places::{
 };
 use skep_agent::backup::stored::Question;
 use skep_agent::backup::{Job, Presence, Snapshot, Source, State};
-use skep_agent::host::{Fault, Progress};
+use skep_agent::host::Fault;
 use skep_inventory::model::NodeName;
 use skep_inventory::sharing::served;
-use skep_plan::cluster::volume_backups::age;
 use skep_plan::plan::backup::{BackupAction, has_target};
 use skep_volumes::Catalog;
 
@@ -61,7 +60,9 @@ impl Executor<'_> {
                     self.backup_script(node, &name, "/proc/$PPID/exe backup aside @VOLUME@", &values).await;
                 return self.explained(node, "aside", done).await;
             }
-            RestoreAwaited { moved, .. } => return self.restore_awaited(node, moved).await,
+            RestoreAwaited { moved, .. } => {
+                Job::RestoreAwaited([moved.clone(), self.old_copies(node).await?].concat())
+            }
             Record { volumes, generation } => Job::Begin(volumes.clone(), *generation),
             Retire { of } => Job::Retire(of.0.clone()),
             Claim => Job::Claim,
@@ -108,25 +109,12 @@ impl Executor<'_> {
         self.job(node, &job).await
     }
 
-    /// The plan is made before the node has opened its repository, so only this step can print the age of the data.
-    async fn restore_awaited(&self, node: &NodeName, moved: &[String]) -> Result<(), Fault> {
-        let before = self.state(node, 0).await?;
-        let moved = [moved.to_vec(), self.old_copies(node).await?].concat();
-        self.job(node, &Job::RestoreAwaited(moved)).await?;
-        let now = jiff::Timestamp::now().as_second().unsigned_abs();
-        let report = self.reporter(node);
-        for (name, entry) in self.state(node, 0).await?.volumes {
-            let was_awaited = before.volumes.get(&name).is_some_and(|it| it.presence == Presence::Awaited);
-            // The folder of a disk that was carried over keeps its ID.
-            let is_from_backup = was_awaited && entry.presence == Presence::Restored && entry.copy.is_none();
-            if is_from_backup && let Some(last) = &entry.backup {
-                report(Progress::Line(format!("restored {name} from a backup that is {}", age(last, now))));
-            }
-        }
-        Ok(())
-    }
-
-    async fn install_backups(&self, node: &NodeName, texts: &[String; 3], rechecks: bool) -> Result<(), Fault> {
+    async fn install_backups(
+        &self,
+        node: &NodeName,
+        texts: &[String; 3],
+        rechecks: bool,
+    ) -> Result<(), Fault> {
         let session = self.session(node)?;
         session.output_of(&format!("rm -rf {NEW_SETTINGS}"), MOST_PRINTED).await?;
         let secrets = self.inventory.backup.as_ref().and_then(|backup| backup.secrets.as_ref().ok());

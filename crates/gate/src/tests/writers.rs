@@ -89,7 +89,8 @@ fn each_plan_knows_the_old_container_of_a_service() {
 #[test]
 fn a_task_that_may_outlast_the_wait_of_the_swarm_is_only_replaced_with_the_wrapper() {
     let mut home = Home::new();
-    home.swarm.services[0]["Spec"]["TaskTemplate"]["ContainerSpec"]["StopGracePeriod"] = 120_000_000_000_u64.into();
+    home.swarm.services[0]["Spec"]["TaskTemplate"]["ContainerSpec"]["StopGracePeriod"] =
+        120_000_000_000_u64.into();
     let restart = StackChange::restart(&[&home.swarm.services[0]], &home.swarm);
     assert!(said(&restart, &home).contains("error: db may take 120 s to stop"));
     let mut input = home.input();

@@ -67,7 +67,8 @@ fn nodes_without_repository<'v>(view: &View<'v>) -> Vec<&'v NodeName> {
     // The facts have a lost state without a repository if the node's own file is missing.
     let is_gone = |state: &State| state.is_lost && !state.repository.is_empty();
     let chosen = view.hosts.iter().filter(|(node, _)| view.choices.includes(node));
-    let losers = chosen.filter(|(_, host)| host.facts.backup.iter().flat_map(|has| has.states()).any(is_gone));
+    let losers =
+        chosen.filter(|(_, host)| host.facts.backup.iter().flat_map(|has| has.states()).any(is_gone));
     losers.map(|(node, _)| node).collect()
 }
 

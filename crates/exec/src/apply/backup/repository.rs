@@ -45,7 +45,9 @@ pub async fn held_snapshots(reader: &HostSession, question: &lost::Question) -> 
         serde_json::from_str(&printed).map_err(|error| Fault::new("the backups", error))
     };
     let held = within_limit(read).await;
-    held.unwrap_or_else(|fault| question.nodes.iter().map(|node| (node.clone(), Err(fault.clone()))).collect())
+    held.unwrap_or_else(|fault| {
+        question.nodes.iter().map(|node| (node.clone(), Err(fault.clone()))).collect()
+    })
 }
 
 /// A share whose server is off lets the agent wait for ever.
