@@ -47,6 +47,8 @@ backup: {{to: 'sftp:root@{address}:/srv/backup', password: {{file: password}}, c
     house.repository();
     let key = house.webhook("ssh-ed25519");
     house.bench.on("n1", &format!("mkdir /srv/git/.ssh; echo '{key}' >/srv/git/.ssh/authorized_keys"));
+    house.push(&["cluster.yml", "web.yml"]);
+    house.skep("serve now").exits(0);
     house
 }
 
