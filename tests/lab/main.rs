@@ -39,6 +39,7 @@ mod leaving;
 mod lifecycle;
 mod limit;
 mod lives;
+mod only_own;
 mod members;
 mod obstacles;
 mod odd_managers;
@@ -87,6 +88,7 @@ fn main() -> ExitCode {
         power::trials(),
         hardware::trials(),
         gate::trials(),
+        only_own::trials(),
         systems::trials(),
         watch::trials(),
         serve::trials(),
