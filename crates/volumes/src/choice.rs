@@ -31,6 +31,7 @@ pub struct Choice {
 pub fn plan(catalog: &Catalog, choice: &Choice) -> Plan {
     let mut plan = steps(catalog, choice)
         .map_or_else(|refusal| Plan::refused(vec![refusal]), |steps| Plan::of(PhaseName::Backup, steps));
+    plan.warn(super::stopped_containers::warnings(catalog, &plan));
     plan.warn(better_data(catalog, choice).filter(|_| !plan.is_empty()));
     plan
 }

@@ -21,6 +21,7 @@ pub mod restored;
 pub mod rules;
 pub mod snapshots;
 mod start;
+mod stopped_containers;
 #[cfg(test)]
 mod tests;
 pub mod ties;

@@ -38,7 +38,9 @@ pub struct Move {
 
 /// Plans a move, or what is left of one. A move to the node that has the volume only ties the services to it.
 pub fn plan(catalog: &Catalog, wanted: &Move) -> Plan {
-    make(catalog, wanted).unwrap_or_else(|refusal| Plan::refused(vec![refusal]))
+    let mut plan = make(catalog, wanted).unwrap_or_else(|refusal| Plan::refused(vec![refusal]));
+    plan.warn(super::stopped_containers::warnings(catalog, &plan));
+    plan
 }
 
 /// Lets the services run on the old node again, if a move has failed before the new node had the data.

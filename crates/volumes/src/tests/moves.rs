@@ -84,3 +84,19 @@ fn a_disk_that_is_not_mounted_is_named_and_its_data_do_not_count_as_lost() {
     catalog.volumes.insert("n2".into(), Vec::new());
     assert_refused(&plan(&catalog, &to("n3")), "the disk for /mnt/disk on n2 is not mounted");
 }
+
+#[test]
+fn a_stopped_container_of_the_user_is_named_before_it_goes() {
+    let mut catalog = database();
+    assert_eq!(plan(&catalog, &to("n3")).warnings, []);
+    let volumes = catalog.volumes.get_mut(&NodeName::from("n2")).unwrap();
+    let data = volumes.iter_mut().find(|volume| volume.name == "data").unwrap();
+    data.users.push(Container {
+        id: "0f3a".into(),
+        image: "mine".into(),
+        is_alive: false,
+        ..container(None)
+    });
+    let warnings = plan(&catalog, &to("n3")).warnings;
+    assert_eq!(warnings[0].message, "these stopped containers are removed with data on n2: 0f3a (mine)");
+}
