@@ -4,6 +4,7 @@ use std::hash::{BuildHasher, Hasher, RandomState};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use serde_json::Value;
 use skep_exec::fleet::first_login::password::ARMBIAN;
 use skep_import::swarm::Written;
 use skep_inventory::{HostArg, scaffold, schema, write_atomically};
@@ -75,11 +76,20 @@ async fn from_running(common: &Common, host: &HostArg) -> Result<u8, Failure> {
 pub(super) fn write(path: &Path, text: &str) -> Result<PathBuf, Failure> {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(".".as_ref());
     let schema_path = folder.join("schema.json");
+    if is_another_file(&schema_path) {
+        let message = format!("{} is not skep's schema, so skep does not replace it", schema_path.display());
+        return Err(Failure::usage(message).help("move it away, or keep the inventory in another folder"));
+    }
     let written = std::fs::create_dir_all(folder)
         .and_then(|()| write_atomically(&schema_path, &schema::schema()))
         .and_then(|()| write_atomically(path, text));
     written.map_err(|error| Failure::new(exit::FAILED, format!("{}: {error}", path.display())))?;
     Ok(schema_path)
+}
+
+fn is_another_file(schema_path: &Path) -> bool {
+    let title = |text: &[u8]| Some(serde_json::from_slice::<Value>(text).ok()?.get("title")?.clone());
+    std::fs::read(schema_path).is_ok_and(|there| title(&there) != title(schema::schema().as_bytes()))
 }
 
 /// A random name for the swarm. skep recognises its swarm by the name, so two swarms should not have the same.

@@ -46,6 +46,16 @@ fn init_writes_an_inventory_and_never_over_one() {
 }
 
 #[test]
+fn init_keeps_another_schema() {
+    let folder = folder();
+    fs::write(folder.path().join("schema.json"), r#"{"title": "mine"}"#).unwrap();
+    let ran = skep(&folder, &["-i", "cluster.yml", "init", "192.168.2.1"]);
+    assert!(ran.code == 2 && ran.stderr.contains("is not skep's schema"), "{}", ran.stderr);
+    assert_eq!(fs::read_to_string(folder.path().join("schema.json")).unwrap(), r#"{"title": "mine"}"#);
+    assert!(!folder.path().join("cluster.yml").exists());
+}
+
+#[test]
 fn an_inventory_in_utf_16_is_read_but_not_changed() {
     let folder = folder();
     let text = "\u{feff}nodes: {n1: {address: 127.0.0.1, port: 9, role: manager}}\n";
