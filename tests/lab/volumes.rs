@@ -39,6 +39,7 @@ pub(crate) fn trials() -> Vec<Test> {
         ("backups_that_the_target_has_lost_are_not_listed", target::emptied),
         ("a_target_that_is_off_may_have_backups_and_a_restore_prints_their_age", target::off),
         ("a_rule_for_a_folder_copies_all_below_it", folders::all_below),
+        ("a_restore_leaves_an_empty_folder_to_the_task_that_binds_it", folders::empty_and_in_use),
         ("a_backup_has_the_writes_through_a_shared_mapping", mapped::run),
     ]
 }

@@ -184,10 +184,15 @@ impl Worker<'_> {
             return Err(in_use(name));
         }
         let mut staying = unbound.as_ref().map(staying_in).unwrap_or_default();
+        let volumes = self.engine.volumes()?;
         // Users make empty folders on each node, because the swarm binds only what exists.
-        staying.retain(|inner| {
-            !(is_empty_folder(&Path::new(name).join(inner)) && restored.join(inner).exists())
-        });
+        let gets_files = |inner: &PathBuf| {
+            let folder = Path::new(name).join(inner);
+            let is_in_use =
+                volumes.iter().any(|it| it.path.starts_with(&folder) && it.alive().next().is_some());
+            is_empty_folder(&folder) && restored.join(inner).exists() && !is_in_use
+        };
+        staying.retain(|inner| !gets_files(inner));
         let replaced = site.clear_around(&staying)?;
         replaced.iter().for_each(|place| self.report(&format!("the replaced data are in {place}")));
         site.fill_around(&restored, labels, &staying)?;

@@ -31,3 +31,21 @@ pub(super) fn all_below() {
     assert_eq!(bench.on("n1", FILES), "notes settings second\n");
     skep(bench, "status").exits(0);
 }
+
+/// The backup is from before a service bound the folder.
+pub(super) fn empty_and_in_use() {
+    let bench = &store::lab("in-use", 3, None);
+    bench.lab().stop_node("n2").expect("the spare node goes off");
+    bench.on("n1", "mkdir -p /srv/app/db; cd /srv/app; echo notes >notes; echo old >db/page");
+    let rules = "  volumes: {/srv/app: freeze}\n";
+    store::inventory(bench, &["n1"], "{}", rules);
+    skep(bench, "up").exits(0);
+    skep(bench, "volume backup").exits(0);
+    bench.on("n1", "rm /srv/app/notes /srv/app/db/page; touch /srv/app/other");
+    store::write(bench, "web.yml", "services: {db: {<<: *store, volumes: [/srv/app/db:/data]}}\n");
+    store::inventory(bench, &["n1"], "{web: {files: [web.yml]}}", rules);
+    skep(bench, "up").exits(0);
+    skep(bench, "volume restore /srv/app").exits(0);
+    bench.on("n1", &in_task("web_db", "echo new >/data/page"));
+    assert_eq!(bench.on("n1", "cat /srv/app/notes /srv/app/db/page | xargs"), "notes new\n");
+}
