@@ -218,7 +218,8 @@ fn resources(view: &View<'_>, node: &Node, host: &Host) -> Vec<Resource> {
 /// The default leaves a host alone that has its own runc in the place of the wrapper.
 fn has_one_writer(view: &View<'_>, host: &Host) -> bool {
     let inventory = view.inventory;
-    let is_taken = matches!(host.observed.get(&Key::Devices(())), Some(Ok(Observed::Devices(it))) if it.is_taken());
+    let is_taken =
+        matches!(host.observed.get(&Key::Devices(())), Some(Ok(Observed::Devices(it))) if it.is_taken());
     // Backups pin services, so their tasks start again on the same node. A single node is never cut off.
     let may_be_cut_off = inventory.backup.is_some() && inventory.nodes.len() > 1;
     let has_slow_writer = view.choices.has_slow_writer.unwrap_or_else(|| lists_one_writer(host));
