@@ -32,6 +32,7 @@ fn removal(host: &Host) -> Option<Change> {
 #[test]
 fn skeps_files_go_and_the_users_stay() {
     let (_folder, host) = host(&[&SKEPS[..], &USERS].concat());
+    fs::create_dir_all(host.path("/run/systemd/system")).unwrap();
     program(&host, "systemctl", r#"echo "$*" >>calls; [ "$1" != show ] || echo LoadState=loaded"#);
     Footprint::apply(&removal(&host).unwrap(), &host, &mut |_| {}).unwrap();
     for (path, _) in SKEPS {
