@@ -33,7 +33,8 @@ fn removal(host: &Host) -> Option<Change> {
 fn skeps_files_go_and_the_users_stay() {
     let (_folder, host) = host(&[&SKEPS[..], &USERS].concat());
     fs::create_dir_all(host.path("/run/systemd/system")).unwrap();
-    program(&host, "systemctl", r#"echo "$*" >>calls; [ "$1" != show ] || echo LoadState=loaded"#);
+    let state = r"LoadState=loaded\nActiveState=inactive\n";
+    program(&host, "systemctl", &format!(r#"echo "$*" >>calls; [ "$1" != show ] || printf '{state}'"#));
     Footprint::apply(&removal(&host).unwrap(), &host, &mut |_| {}).unwrap();
     for (path, _) in SKEPS {
         assert!(!host.path(path).exists(), "{path}");
