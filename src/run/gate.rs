@@ -21,14 +21,19 @@ use crate::run::stack::hosts;
 use crate::run::volume::ages;
 use crate::run::volume::catalog::{self, History};
 use crate::run::workflow::{DO_THIS, Workflow};
-use crate::run::{exit, manager};
+use crate::run::{exit, manager, restoring};
 
 impl Workflow<'_> {
     /// Lets the gate judge a plan of hosts. Asks nobody if the plan leaves all tasks alone.
     pub(crate) async fn check(&self, mut plan: Plan) -> Checked<Plan> {
         if let Some(manager) = self.manager_for(&plan) {
             match Box::pin(manager.observe()).await {
-                Ok(swarm) => return Box::pin(self.check_on(&manager, &swarm, &plan)).await,
+                Ok(mut swarm) => {
+                    if restoring::is_due(self) {
+                        restoring::drop_tasks_of_backup(&mut swarm);
+                    }
+                    return Box::pin(self.check_on(&manager, &swarm, &plan)).await;
+                }
                 // A restart may be what the swarm needs.
                 Err(error) => plan.warn([Finding::warning(format!(
                     "skep cannot check what this does to services: {error}"
@@ -49,7 +54,11 @@ impl Workflow<'_> {
         let forecast =
             if plan.is_refused() { skep_gate::Forecast::default() } else { plan.forecast(&input, &[]) };
         input.files = task_files(self, forecast.stopping()).await;
-        let leaving = forecast.departures();
+        let mut leaving = forecast.departures();
+        if restoring::is_due(self) {
+            // The labels say where the volumes were at the time of the backup. They are corrected later in this run.
+            leaving.retain(|_, departure| *departure != Departure::Replacement);
+        }
         if !leaving.is_empty() {
             let knows =
                 |node| self.observation.hosts.get(node).is_some_and(|host| host.facts.backup.is_some());

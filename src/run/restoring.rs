@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use skep_base::words::list;
-use skep_docker::Node;
+use skep_docker::{Node, Task};
 use skep_exec::apply::stack::Manager;
 use skep_plan::cluster::{Finding, restoring, waits};
 use skep_plan::plan::Plan;
@@ -23,6 +23,13 @@ use crate::run::workflow::Workflow;
 pub(super) fn is_due(flow: &Workflow<'_>) -> bool {
     let common = flow.run.common;
     common.caller == Caller::User && common.limit.is_empty() && restoring::backup_time(&flow.view()).is_some()
+}
+
+/// Leaves out the tasks of the members that have not come back. They ran at the time of the backup, and seem to run until
+/// the swarm has given their member up.
+pub(super) fn drop_tasks_of_backup(swarm: &mut Observed) {
+    let back = Vec::from_iter(swarm.nodes.iter().map(Node).filter(|member| member.state() == "ready"));
+    swarm.tasks.retain(|task| back.iter().any(|member| Task(task).is_on(*member)));
 }
 
 /// Takes the labels of volumes from the members that do not have their data. Returns whether that is done.

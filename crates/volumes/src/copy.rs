@@ -24,7 +24,11 @@ pub fn plan(catalog: &Catalog, nodes: &[NodeName], names: &[String], purpose: Pu
         catalog.volume(node, name).is_some_and(|volume| is_copied(volume.kind)) || is_awaited
     };
     let unknown = names.iter().filter(|name| !nodes.iter().any(|node| has(node, name)));
-    let refusals: Vec<_> = unknown.map(|name| refusal(catalog, name)).collect();
+    let refuse = |name: &String| match catalog.volumes.keys().find(|node| has(node, name)) {
+        Some(node) => outside_the_limit(name, node),
+        None => refusal(catalog, name),
+    };
+    let refusals: Vec<_> = unknown.map(refuse).collect();
     if !refusals.is_empty() {
         return Plan::refused(refusals);
     }
@@ -50,6 +54,11 @@ pub fn plan(catalog: &Catalog, nodes: &[NodeName], names: &[String], purpose: Pu
         }
     }
     Plan { problems, ..Plan::of(PhaseName::Backup, steps) }
+}
+
+fn outside_the_limit(name: &str, node: &NodeName) -> Finding {
+    let message = format!("{name} is on {node}, which `--limit` leaves out");
+    Finding::of(node, message, format!("add {node} to `--limit`"))
 }
 
 fn refusal(catalog: &Catalog, name: &str) -> Finding {

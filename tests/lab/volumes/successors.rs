@@ -57,6 +57,7 @@ pub(super) fn late_node() {
     set_up(bench, &["n1", "n2"], "n1");
     let restore = back_up_swarm(bench);
     skep(bench, "volume move web_db n2").exits(0);
+    skep(bench, "volume backup web_db --limit n1").exits(6).prints("is on n2, which `--limit` leaves out");
     bench.on("n2", &in_task("web_db", "echo moved >/data/page"));
     skep(bench, "volume backup").exits(0);
     write_stack(bench, "new");
@@ -108,7 +109,8 @@ pub(super) fn other_name() {
     let broken =
         stack.replace("services:\n", "networks: {default: {external: true, name: gone}}\nservices:\n");
     fs::write(bench.file("web.yml"), broken).expect("the stack is written");
-    skep(bench, &restore).exits(1).says("the restore of the swarm is not finished");
+    let unfinished = skep(bench, &restore).exits(1).says("the restore of the swarm is not finished");
+    unfinished.never("had the availability").never("stays down").never("the old machine");
     skep(bench, "status").prints("the restore of the swarm is not finished");
     skep(bench, "node activate n1").exits(6).prints("run `skep up`");
     assert_eq!(bench.on("n1", "docker node ls --format '{{.Availability}}' | xargs"), "Pause Pause\n");

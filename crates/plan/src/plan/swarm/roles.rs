@@ -6,7 +6,7 @@ use skep_inventory::model::{Node, NodeName, Role};
 use crate::cluster::membership::{is_manager, is_reachable, is_ready, role};
 use crate::cluster::on_disk::ip;
 use crate::cluster::quorum::Shift;
-use crate::cluster::{Finding, View};
+use crate::cluster::{Finding, View, restoring};
 use crate::plan::swarm::SwarmAction;
 use crate::plan::swarm::steps::Planner;
 
@@ -35,11 +35,13 @@ impl<'a> Planner<'a> {
     }
 
     fn forget_one(&mut self, name: &NodeName, ghost: &SwarmNode) -> Result<SwarmAction, Finding> {
-        let (manager, had) = (is_manager(ghost), &ghost.availability);
+        let manager = is_manager(ghost);
         if manager {
             self.managers.shift(Shift::Forget, "remove the old record of", name)?;
         }
-        if had != "active" {
+        let had = &ghost.availability;
+        let is_paused_by_restore = had == "pause" && restoring::backup_time(self.view).is_some();
+        if had != "active" && !is_paused_by_restore {
             let message = format!(
                 "{name} had the availability {had} before it was reinstalled, and joins again as active"
             );
