@@ -1,6 +1,7 @@
 //! The functions that the fuzz targets in `fuzz/` call, one per target. They take any bytes and must not panic. What
 //! they read must mean the same after it is written and read again. `tests/seeds.rs` calls them with the seeds.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde::Serialize;
@@ -8,6 +9,7 @@ use serde::de::DeserializeOwned;
 use skep_agent::facts::system::assignments;
 use skep_agent::host::dpkg::Status;
 use skep_agent::resource::exports::parse;
+use skep_agent::resource::packages::follow_apt_log;
 use skep_agent::wire::{Reply, Request, frame, parse_hello};
 use skep_inventory::import::import_text;
 use skep_inventory::show::show;
@@ -92,6 +94,9 @@ pub fn backup(bytes: &[u8]) {
     let managers = [("a".to_owned(), [10, 0, 0, 1].into())].into();
     let mut readdresser = skep_agent::raft::Readdresser::new(&String::from_utf8_lossy(bytes), &managers);
     let _ = (readdresser.snapshot(bytes), readdresser.segment(bytes));
+    let hold = skep_agent::raft::hold::Hold { swarm_label: ("a", "b"), availability_label: "c" };
+    let mut rewriter = hold.rewriter("");
+    let _ = (rewriter.snapshot(bytes), rewriter.segment(bytes));
     use skep_inventory::backup::{BackupTarget, s3_login};
     let text = String::from_utf8_lossy(bytes);
     if let Ok(target) = BackupTarget::read(&text) {
@@ -188,10 +193,13 @@ pub fn exports(bytes: &[u8]) {
     }
 }
 
-/// An os-release file. Then the same bytes as dpkg's status file.
+/// An os-release file. Then the same bytes as dpkg's status file, and as apt's log.
 pub fn os_release(bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes);
     assignments(&text);
     let status = Status::parse(bytes).expect("memory can be read");
     assert!(status.broken.iter().all(|name| status.unfinished.contains(name)));
+    let mut own = BTreeSet::new();
+    follow_apt_log(bytes, &mut own);
+    assert!(own.is_empty() || text.contains("APT::Status-Fd=3"), "a package of the user has become skep's");
 }

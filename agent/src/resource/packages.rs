@@ -22,6 +22,7 @@ pub mod version;
 mod words;
 
 pub use needs::Need;
+pub use own::follow_apt_log;
 
 pub(super) use apt::Apt;
 

@@ -57,11 +57,16 @@ impl Transaction {
 pub(in crate::resource) fn read(host: &Host) -> BTreeSet<String> {
     let mut own = noted(host);
     for log in logs(host) {
-        for transaction in transactions(&log) {
-            transaction.apply_to(&mut own);
-        }
+        follow_apt_log(&log, &mut own);
     }
     own
+}
+
+/// Brings the list of skep's packages up to the end of a log of apt.
+pub fn follow_apt_log(log: &[u8], own: &mut BTreeSet<String>) {
+    for transaction in transactions(log) {
+        transaction.apply_to(own);
+    }
 }
 
 /// Adds a step to the note.
