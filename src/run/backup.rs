@@ -12,7 +12,6 @@ use std::time::Duration;
 use secrecy::{ExposeSecret, SecretString};
 use skep_agent::backup::places::SETTINGS;
 use skep_agent::host::Fault;
-use skep_base::atomic;
 use skep_base::words::{shell_word, typed_word};
 use skep_engine::Engine;
 use skep_event::Command;
@@ -50,10 +49,21 @@ pub(crate) async fn save(
 ) -> Result<u8, Failure> {
     let inventory = load_without_files(common)?;
     let path = output.unwrap_or_else(|| notes::default_name(&inventory.name));
-    output::check(&path)?;
+    let lookalike = output::check(&path)?;
     let readers = if recipients.is_empty() { new_passphrase(ask)? } else { Readers::Keys(keys(recipients)?) };
     let mut flow = Workflow::begin(common, &inventory, Command::SwarmBackup, &[]).await?;
-    let Some(plan) = flow.propose(DO_THIS, rescue::backup).await else { return Ok(flow.end().await) };
+    let plan = |view: &View<'_>| {
+        let mut plan = rescue::backup(view);
+        if let Some(earlier) = &lookalike {
+            plan.warn([Finding::warning(format!(
+                "{} exists, and skep cannot tell that it is an earlier backup, so that file is kept as {}",
+                path.display(),
+                earlier.kept_as.display()
+            ))]);
+        }
+        plan
+    };
+    let Some(plan) = flow.propose(DO_THIS, plan).await else { return Ok(flow.end().await) };
     let mut fetched = None;
     if let Some((node, _)) = plan.swarm_actions().find(|(_, it)| matches!(it, SwarmAction::SaveState { .. }))
     {
@@ -88,9 +98,7 @@ async fn write(
     path: &Path,
 ) -> Result<(Backup, usize), Failure> {
     let content = backup.encrypt(readers)?;
-    output::check(path)?;
-    atomic::write(path, &content, 0o600)
-        .map_err(|error| Failure::failed(format!("{}: {error}", path.display())))?;
+    output::write(path, &content)?;
     let Manifest { name, swarm, made, node, .. } = &backup.manifest;
     notes::saved(name, path);
     // Only the status and the messages read the label, so the backup is good without it.

@@ -159,4 +159,12 @@ fn other_file() {
     let first = fs::read(bench.file("daily.age")).unwrap();
     backup(&bench, "daily.age");
     assert!(fs::read(bench.file("daily.age")).unwrap() != first);
+    assert!(!bench.file("daily.age.old").exists());
+
+    let photos = age::encrypt(&age::pq::Identity::generate().to_public(), &[7; 10240]).unwrap();
+    for kept_as in ["photos.tar.age.old", "photos.tar.age.old-2"] {
+        fs::write(bench.file("photos.tar.age"), &photos).unwrap();
+        backup(&bench, "photos.tar.age");
+        assert!(fs::read(bench.file(kept_as)).unwrap() == photos);
+    }
 }

@@ -2,7 +2,10 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read};
-use std::path::Path;
+use std::path::{Path, PathBuf};
+
+use skep_base::atomic;
+use skep_exec::apply::backup_notes as notes;
 
 use crate::run::backup::file::MOST;
 use crate::run::failure::Failure;
@@ -19,22 +22,65 @@ const TAR_BLOCK: u64 = 512;
 /// Two parts with their headers, and the end of the archive.
 const FEWEST_BLOCKS: u64 = 6;
 
-/// Fails if writing to this path would destroy anything but an earlier backup.
-pub(super) fn check(path: &Path) -> Result<(), Failure> {
+/// A file that looks like a backup, but that this computer has not written. It may be any encrypted archive.
+pub(super) struct Lookalike {
+    content: Vec<u8>,
+    /// The free name under which it is kept.
+    pub(super) kept_as: PathBuf,
+}
+
+/// Writes a backup. Fails if that would destroy anything but an earlier one.
+pub(super) fn write(path: &Path, content: &[u8]) -> Result<(), Failure> {
+    let write = |path: &Path, content: &[u8]| {
+        atomic::write(path, content, 0o600)
+            .map_err(|error| Failure::failed(format!("{}: {error}", path.display())))
+    };
+    if let Some(earlier) = check(path)? {
+        write(&earlier.kept_as, &earlier.content)?;
+    }
+    notes::add_own(content);
+    write(path, content)
+}
+
+/// Returns the file at this path if it has to be kept. Fails if it is certainly not a backup.
+pub(super) fn check(path: &Path) -> Result<Option<Lookalike>, Failure> {
     let unusable = |error: io::Error| Failure::usage(format!("{}: {error}", path.display()));
     let there = match fs::metadata(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         there => there.map_err(unusable)?,
     };
-    if there.is_file() && (there.len() == 0 || is_backup(path, there.len()).map_err(unusable)?) {
-        return Ok(());
+    if there.is_file() && there.len() == 0 {
+        return Ok(None);
     }
-    let message = format!("{} exists, and is not a backup of a swarm", path.display());
-    Err(Failure::usage(message).help("name another file with `-o`"))
+    if !there.is_file() || !may_be_backup(path, there.len()).map_err(unusable)? {
+        let message = format!("{} exists, and is not a backup of a swarm", path.display());
+        return Err(Failure::usage(message).help("name another file with `-o`"));
+    }
+    let content = fs::read(path).map_err(unusable)?;
+    if notes::is_own(&content) {
+        return Ok(None);
+    }
+    Ok(Some(Lookalike { content, kept_as: free_name(path) }))
+}
+
+/// `FILE.old`, or else `FILE.old-2`, and so on.
+fn free_name(path: &Path) -> PathBuf {
+    let with_ending = |ending: &str| {
+        let mut name = path.as_os_str().to_owned();
+        name.push(ending);
+        PathBuf::from(name)
+    };
+    let mut name = with_ending(".old");
+    let mut number = 1;
+    while name.symlink_metadata().is_ok() {
+        number += 1;
+        name = with_ending(&format!(".old-{number}"));
+    }
+    name
 }
 
 /// skep has no key for an earlier backup. But its length shows that it holds an archive, and not a secret of a stack.
-fn is_backup(path: &Path, length: u64) -> io::Result<bool> {
+fn may_be_backup(path: &Path, length: u64) -> io::Result<bool> {
     let mut start = Vec::new();
     File::open(path)?.take(1 << 20).read_to_end(&mut start)?;
     let Some(content) = content_length(&start, length) else { return Ok(false) };

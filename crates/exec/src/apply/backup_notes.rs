@@ -1,19 +1,20 @@
-//! What this computer notes about backups: the newest one of each swarm.
+//! What this computer notes about backups: the newest one of each swarm, and which files it has written.
 //!
-//! The notes only improve advice, so it is not an error if they cannot be written.
+//! It is not an error if the notes cannot be written. Then skep gives less advice, and keeps more files.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
+use skep_agent::resource::file::sha256;
 use skep_base::atomic;
 use skep_inventory::model::Inventory;
 
 use crate::apply::{former_names, state_dir};
 
-/// A file with one line.
-fn note(kind: &str, swarm: &str) -> PathBuf {
-    state_dir().join("backups").join(format!("{kind}-{}", swarm.replace('/', "_")))
+/// A file with at most one line.
+fn note(kind: &str, subject: &str) -> PathBuf {
+    state_dir().join("backups").join(format!("{kind}-{}", subject.replace('/', "_")))
 }
 
 fn write(path: &Path, text: &str) {
@@ -26,6 +27,16 @@ pub fn saved(swarm: &str, backup: &Path) {
     if let Ok(backup) = fs::canonicalize(backup) {
         write(&note("newest", swarm), &backup.to_string_lossy());
     }
+}
+
+/// Notes that this computer has written a backup with this content.
+pub fn add_own(content: &[u8]) {
+    write(&note("own", &sha256(content)), "");
+}
+
+/// Whether this computer has written a backup with this content.
+pub fn is_own(content: &[u8]) -> bool {
+    note("own", &sha256(content)).exists()
 }
 
 /// The name of a backup if the user gives none.
