@@ -95,7 +95,7 @@ fn fstab() {
 }
 
 fn containerd_images() {
-    let bench = &swarm("containerd-images", "");
+    let bench = &swarm("image-list", "");
     bench.inventory(&ONE, "engine: {options: {features: {containerd-snapshotter: true}}}\n");
     skep(bench, "up").exits(0);
     bench.give_sleeper(&["n1"]);
@@ -142,6 +142,10 @@ fn placed_files() {
     bench.inventory(&ONE, "");
     skep(bench, "plan")
         .prints("web_app binds /srv/app.conf, and loses the files that this plan removes there on n1");
+    skep(bench, "up").exits(0);
+    let task = bench.on("n1", "docker ps -q");
+    skep(bench, "stack restart web").exits(1).prints("web_app cannot start again on n1");
+    assert_eq!(bench.on("n1", "docker ps -q"), task);
 }
 
 fn stopped_container() {

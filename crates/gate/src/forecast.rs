@@ -34,6 +34,8 @@ pub struct Forecast {
     pub(super) orphans: Vec<Value>,
     /// Whether the containers that removed services have replaced run again.
     pub(super) revives: bool,
+    /// Whether services restart or roll back. No deployment has checked their binds then.
+    pub(super) is_without_files: bool,
     /// The images of the new specifications.
     pub(super) new_images: Needs,
     /// The engines that get another store, and so lose their images.

@@ -5,6 +5,7 @@ use skep_docker::{NODE_LABEL, Network, Spec};
 use skep_plan::plan::task_effect::{Absence, Interruption};
 use skep_stack::placement::{Unfit, required_label, unfit};
 use skep_stack::plan::advice;
+use skep_stack::slow_stop::risky_grace;
 use skep_stack::{networks, pins};
 
 use super::data::how_to_move;
@@ -12,6 +13,7 @@ use super::forecast::{Cause, Disruption, Forecast, Nodes, places};
 use super::{GateInput, Verdict};
 
 const FOR_GOOD: &str = "for good";
+const A_MOMENT: &str = "a moment";
 
 pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Verdict) {
     for one in forecast.losses() {
@@ -28,7 +30,13 @@ pub(super) fn judge(input: &GateInput<'_>, forecast: &Forecast, verdict: &mut Ve
             Some(next) => {
                 verdict.moved.extend(one.ends_on.is_disjoint(&one.runs_on).then(|| one.service.clone()));
                 let (what, downtime) = comes_back(one, Spec(next));
-                (what, downtime.to_owned())
+                let grace = one.before.as_ref().and_then(|before| risky_grace(Spec(before)));
+                match grace {
+                    Some(grace) if downtime == A_MOMENT => {
+                        (what, format!("until its task has ended, at most {} s", grace.as_secs()))
+                    }
+                    _ => (what, downtime.to_owned()),
+                }
             }
         };
         verdict.table.push(Interruption { service: one.service.clone(), what, downtime });
@@ -50,17 +58,17 @@ fn comes_back(one: &Disruption, next: Spec<'_>) -> (String, &'static str) {
     let (from, others) = (all(&one.stops_on), &one.starts_on - &one.runs_on);
     let has_spare = one.runs_on.len() > 1;
     let (short, must_move) =
-        (if has_spare { "none" } else { "a moment" }, one.ends_on.is_disjoint(&one.runs_on));
+        (if has_spare { "none" } else { A_MOMENT }, one.ends_on.is_disjoint(&one.runs_on));
     let shrinks = one.before.as_ref().is_some_and(|before| next.replicas() < Spec(before).replicas());
     match one.cause {
         Cause::Data if must_move => (format!("moves to {}", any(&others)), "until its data are there"),
         Cause::Data => (format!("stops on {from}"), "until its data are there"),
-        Cause::Specification if must_move => (format!("moves to {}", any(&others)), "a moment"),
+        Cause::Specification if must_move => (format!("moves to {}", any(&others)), A_MOMENT),
         Cause::Specification if shrinks => ("loses tasks".to_owned(), "at most a moment"),
         Cause::Specification if has_spare || !pins::is_single(next) || next.updates_start_first() => {
             ("restarts as its `update_config` says".to_owned(), "at most a moment")
         }
-        Cause::Specification => ("restarts".to_owned(), "a moment"),
+        Cause::Specification => ("restarts".to_owned(), A_MOMENT),
         Cause::Node(_) if one.waits && others.is_empty() => {
             (format!("waits until {from} is back"), "a part of this run")
         }

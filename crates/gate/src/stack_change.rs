@@ -35,6 +35,8 @@ pub struct StackChange {
     pub spreads: bool,
     /// The containers that new services replace.
     pub switch: Switch,
+    /// Whether the specifications come from the swarm, and not from compose files.
+    pub is_without_files: bool,
 }
 
 impl StackChange {
@@ -69,7 +71,7 @@ impl StackChange {
             planned.work.iter().flat_map(|work| &work.running).map(|service| Labels::of(service).stack());
         planned.shown.stack =
             stacks.reduce(|one, other| one.filter(|_| one == other)).flatten().unwrap_or("*").to_owned();
-        Self { planned, ..Self::default() }
+        Self { planned, is_without_files: true, ..Self::default() }
     }
 
     /// Replaces the tasks of services by new ones of the same kind.
@@ -164,6 +166,7 @@ impl Subject for StackChange {
                 .map(|service| Service(service).spec().0.clone())
                 .collect(),
             members: after.nodes.clone(),
+            is_without_files: self.is_without_files,
             revives: !self.switch.containers.is_empty() && planned.work.is_empty(),
             ..Forecast::default()
         };

@@ -95,5 +95,7 @@ fn a_task_that_may_outlast_the_wait_of_the_swarm_is_only_replaced_with_the_wrapp
     assert!(said(&restart, &home).contains("error: db may take 120 s to stop"));
     let mut input = home.input();
     input.files.values_mut().for_each(|files| files.has_one_writer = true);
-    assert!(!check(&restart, &input).is_refused());
+    let checked = check(&restart, &input);
+    assert!(!checked.is_refused());
+    assert_eq!(checked.verdict.table[0].downtime, "until its task has ended, at most 120 s");
 }
