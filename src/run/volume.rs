@@ -41,6 +41,9 @@ pub(crate) async fn back_up(
 ) -> Result<u8, Failure> {
     let inventory = with_backups(common)?;
     let mut flow = Workflow::begin(common, &inventory, Command::VolumeBackup, &[]).await?;
+    if flow.observation.busy {
+        return Ok(flow.end_for_all().await);
+    }
     flow.run.words = names.to_vec();
     // No container shows a chosen folder that is not bound.
     let rules = inventory.backup.iter().flat_map(|backup| &backup.volumes);

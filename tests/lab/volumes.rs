@@ -40,6 +40,8 @@ pub(crate) fn trials() -> Vec<Test> {
         ("a_target_that_is_off_may_have_backups_and_a_restore_prints_their_age", target::off),
         ("a_rule_for_a_folder_copies_all_below_it", folders::all_below),
         ("a_restore_leaves_an_empty_folder_to_the_task_that_binds_it", folders::empty_and_in_use),
+        ("each_node_gets_its_own_backup_of_an_unbound_folder", folders::on_two_nodes),
+        ("a_new_service_waits_for_a_node_that_may_have_its_folder", folders::on_a_node_that_is_off),
         ("a_backup_has_the_writes_through_a_shared_mapping", mapped::run),
     ]
 }

@@ -46,6 +46,11 @@ impl Catalog {
         self.entries(volume).any(is_unbound) && kept.all(is_unbound) && self.services(volume).is_empty()
     }
 
+    /// Whether it is such a folder, and this node has files in it.
+    pub(super) fn is_own_folder(&self, node: &NodeName, volume: &str) -> bool {
+        self.is_unbound(volume) && self.entry(node, volume).is_some_and(|entry| entry.presence.is_copied())
+    }
+
     /// The node that has the real copy of a volume, as the backups say.
     pub fn recorded(&self, volume: &str) -> Option<NodeName> {
         // The repository of a node's earlier name has the same generation.

@@ -1,6 +1,7 @@
 //! The lines of `skep volume ls`.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use serde::Serialize;
 use skep_agent::backup::folders::{is_folder, rule_for};
@@ -14,7 +15,7 @@ use skep_stack::pins;
 use skep_stack::tasks::name;
 
 use super::copies::{is_unique, warning};
-use super::{Catalog, Whereabouts};
+use super::{Catalog, Repositories, Whereabouts};
 
 /// A volume of one node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -121,6 +122,24 @@ fn absent(catalog: &Catalog, node: &NodeName, volume: &str, entry: &Entry) -> Op
 pub fn missed(catalog: &Catalog) -> Vec<Finding> {
     let followed: BTreeSet<_> = catalog.specs().flat_map(pins::of).collect();
     followed.iter().filter_map(|volume| catalog.missed(volume)).collect()
+}
+
+/// The warnings about chosen folders of which nothing is in a backup. If no service binds such a folder, it has no row.
+pub fn folders_without_backup(catalog: &Catalog) -> Vec<Finding> {
+    if catalog.repositories != Repositories::Read {
+        return Vec::new();
+    }
+    let rows = rows(catalog);
+    let is_shown = |folder: &String| {
+        let mut below = rows.iter().filter(|row| Path::new(&row.volume).starts_with(folder));
+        below.any(|row| row.volume == *folder || row.backup.is_some())
+    };
+    let warning = |folder| {
+        Finding::warning(format!("no node has a backup of the chosen folder {folder}"))
+            .remedy("run `skep volume backup`")
+    };
+    let chosen = catalog.rules.keys().filter(|name| is_folder(name) && catalog.is_copied(name));
+    chosen.filter(|folder| !is_shown(folder)).map(warning).collect()
 }
 
 /// The warnings about volumes that have several copies.

@@ -153,9 +153,7 @@ fn destination(
             help,
         ));
     }
-    let has_its_own =
-        catalog.is_unbound(volume) && catalog.entry(on, volume).is_some_and(|it| it.presence.is_copied());
-    if has_its_own && of != on && wanted.into.is_none() {
+    if catalog.is_own_folder(on, volume) && of != on && wanted.into.is_none() {
         let help = format!(
             "`skep volume restore {volume} --of {of} --on {on} --as NAME` puts those of {of} into a volume"
         );

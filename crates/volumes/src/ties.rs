@@ -210,6 +210,9 @@ impl<'a> Question<'a> {
         if used.is_empty() {
             self.check_silent()?;
         }
+        if used.is_empty() && copies.iter().all(is_empty) {
+            self.check_folders_above()?;
+        }
         match Vec::from_iter(&copies)[..] {
             [] => self.check_backups(None, false).map(|()| Answer::New),
             [node] => catalog
@@ -253,6 +256,30 @@ impl<'a> Question<'a> {
             typed_word(volume)
         );
         Err(Finding::new(&[], message, help))
+    }
+
+    /// Fails if a node that does not answer has files in a chosen folder above this one. Its state does not list them.
+    fn check_folders_above(&self) -> Result<(), Finding> {
+        let Self { volume, catalog, specs, .. } = *self;
+        let is_off = |node: &NodeName| !catalog.volumes.contains_key(node) && !catalog.former.contains(node);
+        for (node, state) in catalog.states.iter().filter(|(node, _)| is_off(node)) {
+            let is_above = |folder: &&String| is_folder(folder) && Path::new(volume).starts_with(folder);
+            let Some(folder) =
+                state.volumes.keys().filter(is_above).find(|it| catalog.is_own_folder(node, it))
+            else {
+                continue;
+            };
+            let other = new_place::choose(volume, specs, catalog, &[]).map_or("NODE", node_name);
+            let message = format!(
+                "no node that answers has files in {volume}, and {node} may have them: it has {folder}"
+            );
+            let help = format!(
+                "switch {node} on, and deploy again; if the folder is new, run `skep volume use {} {other} --empty`",
+                typed_word(volume)
+            );
+            return Err(Finding::new(&[], message, help));
+        }
+        Ok(())
     }
 
     /// Fails if a volume that no node has, or not its `real` node, has had data.

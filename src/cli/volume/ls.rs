@@ -14,7 +14,7 @@ use skep_plan::cluster::volume_backups::{age, shrunk};
 use skep_plan::cluster::{Finding, Obstacle};
 use skep_view::report::{Cell, Level, Table, Tone, finding};
 use skep_volumes::folders::{self, is_unchosen};
-use skep_volumes::listing::{Row, RowState, doubled, missed, rows};
+use skep_volumes::listing::{Row, RowState, doubled, folders_without_backup, missed, rows};
 use skep_volumes::snapshots::Listed;
 use skep_volumes::{Catalog, Repositories, vanished};
 
@@ -106,8 +106,10 @@ fn volumes(flow: &Workflow<'_>, catalog: &Catalog) {
     let shrunk = entries.filter_map(|(node, name, entry)| shrunk(node, name, entry));
     let unread = match &catalog.repositories {
         Repositories::Failed(fault) => Some(
-            Finding::warning(format!("the backups of other nodes cannot be read: {fault}"))
-                .remedy(fault.help.clone().unwrap_or_default()),
+            Finding::warning(format!(
+                "the target cannot be read, so these backups are only what the nodes have noted: {fault}"
+            ))
+            .remedy(fault.help.clone().unwrap_or_default()),
         ),
         _ => catalog.held.iter().find_map(|(node, held)| {
             let fault = held.as_ref().err()?;
@@ -119,6 +121,7 @@ fn volumes(flow: &Workflow<'_>, catalog: &Catalog) {
         .into_iter()
         .chain(doubled(catalog))
         .chain(unread)
+        .chain(folders_without_backup(catalog))
         .chain(vanished::warning(catalog))
         .chain(shrunk)
         .chain(lacking_targets(flow))

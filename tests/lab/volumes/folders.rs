@@ -1,7 +1,7 @@
 //! A rule for a folder covers all files below it.
 
 use super::skep;
-use super::store::{self, RESTIC, in_task, lose_all, shows};
+use super::store::{self, RESTIC, in_task, lose_all, shows, switch_off, switch_on};
 
 const FILES: &str = "cd /srv/app; cat notes wiki/settings wiki/db/page | xargs";
 
@@ -32,6 +32,48 @@ pub(super) fn all_below() {
     skep(bench, "status").exits(0);
 }
 
+pub(super) fn on_two_nodes() {
+    let bench = &store::lab("two-folders", 3, None);
+    for node in ["n1", "n2"] {
+        bench.on(node, &format!("mkdir -p /srv/app; echo {node} >/srv/app/notes"));
+    }
+    store::inventory(bench, &["n1", "n2"], "{}", "  volumes: {/srv/app: freeze}\n");
+    skep(bench, "up").exits(0);
+    skep(bench, "volume backup").exits(0);
+    for node in ["n1", "n2"] {
+        bench.on(node, "rm /srv/app/notes; touch /srv/app/other");
+        skep(bench, &format!("volume restore /srv/app --on {node}")).exits(0);
+        assert_eq!(bench.on(node, "cat /srv/app/notes"), format!("{node}\n"));
+    }
+}
+
+/// Only the backup of the folder above it shows that a node may have the files of a new service.
+pub(super) fn on_a_node_that_is_off() {
+    let bench = &store::lab("folder-off", 3, None);
+    bench.on("n1", "mkdir -p /srv/app/db /srv/app/new");
+    bench.on("n2", "mkdir -p /srv/app/db; echo rows >/srv/app/db/page");
+    let rules = "  volumes: {/srv/app: freeze}\n";
+    store::inventory(bench, &["n1", "n2"], "{}", rules);
+    skep(bench, "up").exits(0);
+    skep(bench, "volume backup").exits(0);
+    switch_off(bench, "n2");
+
+    for (stack, folder) in [("web", "db"), ("blog", "new")] {
+        let text = format!("services: {{db: {{<<: *store, volumes: [/srv/app/{folder}:/data]}}}}\n");
+        store::write(bench, &format!("{stack}.yml"), &text);
+    }
+    store::inventory(bench, &["n1", "n2"], "{web: {files: [web.yml]}, blog: {files: [blog.yml]}}", rules);
+    skep(bench, "stack deploy web").prints("n2 may have them");
+    skep(bench, "stack deploy blog").prints("`skep volume use /srv/app/new n1 --empty`");
+    assert_eq!(bench.on("n1", "docker service ls -q"), "");
+    skep(bench, "volume use /srv/app/new n1 --empty");
+    skep(bench, "stack deploy blog").prints("1/1 running");
+
+    switch_on(bench, "n2");
+    skep(bench, "up").exits(0);
+    shows(bench, "n2", "web_db", "rows");
+}
+
 /// The backup is from before a service bound the folder.
 pub(super) fn empty_and_in_use() {
     let bench = &store::lab("in-use", 3, None);
@@ -40,7 +82,9 @@ pub(super) fn empty_and_in_use() {
     let rules = "  volumes: {/srv/app: freeze}\n";
     store::inventory(bench, &["n1"], "{}", rules);
     skep(bench, "up").exits(0);
+    skep(bench, "volume ls").exits(0).says("no node has a backup of the chosen folder /srv/app");
     skep(bench, "volume backup").exits(0);
+    skep(bench, "volume ls").exits(0).never("no node has a backup");
     bench.on("n1", "rm /srv/app/notes /srv/app/db/page; touch /srv/app/other");
     store::write(bench, "web.yml", "services: {db: {<<: *store, volumes: [/srv/app/db:/data]}}\n");
     store::inventory(bench, &["n1"], "{web: {files: [web.yml]}}", rules);

@@ -207,7 +207,10 @@ pub fn source_of(
     let has_backup = |node: &&NodeName| catalog.entry(node, volume).is_some_and(|it| it.backup.is_some());
     let is_single = catalog.is_single(volume);
     // Each node of a service for several nodes has data of its own.
-    if let Some(own) = on.filter(|_| !is_single && !catalog.services(volume).is_empty()).filter(has_backup) {
+    let is_one_of_several = !is_single && !catalog.services(volume).is_empty();
+    if let Some(own) = on.filter(has_backup)
+        && (is_one_of_several || catalog.is_own_folder(own, volume))
+    {
         return Ok(own.clone());
     }
     let (home, newest) = (catalog.home(volume).filter(|_| is_single), catalog.newest_backup(volume));
