@@ -135,7 +135,7 @@ fn plant_packages(bench: &Bench) -> Vec<Plant> {
             "error",
             "n2",
             "is listed with several keys",
-            "rm /etc/apt/sources.list.d/docker.sources",
+            "mv -n /etc/apt/sources.list.d/docker.sources",
         ),
         (
             "pending-reboot",

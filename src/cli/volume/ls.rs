@@ -79,10 +79,16 @@ fn volumes(flow: &Workflow<'_>, catalog: &Catalog) {
         return rows.iter().for_each(|row| printer.result(&json!(row).to_string()));
     }
     if rows.is_empty() {
-        return printer.note("the nodes have no volumes");
+        printer.note("the nodes have no volumes");
+    } else {
+        printer.result(&table_of(&rows, flow, catalog).render(printer.stdout()));
     }
+    print_warnings(flow, catalog);
+}
+
+fn table_of(rows: &[Row], flow: &Workflow<'_>, catalog: &Catalog) -> Table<'static> {
     let mut table = Table::new(&["node", "volume", "service", "size>", "backup", "note"]);
-    for row in &rows {
+    for row in rows {
         let name =
             if row.state == RowState::Anonymous { shortened(&row.volume, 12) } else { row.volume.clone() };
         let bytes = row.bytes.map(small_size);
@@ -96,7 +102,11 @@ fn volumes(flow: &Workflow<'_>, catalog: &Catalog) {
             .concat(),
         );
     }
-    printer.result(&table.render(printer.stdout()));
+    table
+}
+
+fn print_warnings(flow: &Workflow<'_>, catalog: &Catalog) {
+    let printer = flow.run.common.printer();
     let specs = catalog.swarm.services.iter().map(|service| Service(service).spec().0);
     let entries = catalog
         .states
@@ -125,7 +135,7 @@ fn volumes(flow: &Workflow<'_>, catalog: &Catalog) {
         .chain(vanished::warning(catalog))
         .chain(shrunk)
         .chain(lacking_targets(flow))
-        .chain(folders::warning(specs, inventory))
+        .chain(folders::warning(specs, flow.run.inventory))
     {
         printer.note(&finding(Level::Warning, &warning, printer.stderr()));
     }

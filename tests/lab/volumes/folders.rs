@@ -67,7 +67,8 @@ pub(super) fn on_a_node_that_is_off() {
     skep(bench, "stack deploy blog").prints("`skep volume use /srv/app/new n1 --empty`");
     assert_eq!(bench.on("n1", "docker service ls -q"), "");
     skep(bench, "volume use /srv/app/new n1 --empty");
-    skep(bench, "stack deploy blog").prints("1/1 running");
+    skep(bench, "stack deploy blog");
+    bench.settles_to("n1", "docker ps -q -f name=blog_db | wc -l", "1");
 
     switch_on(bench, "n2");
     skep(bench, "up").exits(0);

@@ -14,8 +14,6 @@ use crate::deployment::Deployment;
 const NAMES: [&str; SAFEGUARDS.len()] =
     ["data", "place", "image", "anonymous", "writer", "hardware", "binds", "files", "address"];
 const MOVES: &str = "data place image anonymous hardware binds address";
-/// The nodes of a specification were checked for its paths when it was deployed.
-const CHANGES: &str = "data place image anonymous hardware address";
 
 /// The safeguards that add something to a plan.
 fn acting(plan: &impl Subject) -> String {
@@ -52,6 +50,7 @@ fn arrival() -> Plan {
 
 /// Renames `db`, and changes the others.
 fn renaming(mut change: StackChange) -> StackChange {
+    change.is_without_files = false;
     change.planned.shown.services[0].fate = ServiceAction::Removed;
     change.planned.work[0].running = None;
     change.planned.work[0].spec["Name"] = "store".into();
@@ -87,7 +86,7 @@ fn each_command_meets_the_safeguards_that_its_steps_concern() {
         Shutdown: on_n2([PauseTasks]) => "data place anonymous";
         VolumeMove | VolumeRestore | VolumeUse: arrival() => "data place image anonymous hardware binds";
         StackDeploy | StackDiff | Serve: renaming(restart.clone()) => "data place image anonymous writer hardware address";
-        StackRestart | StackRollback | StackSpread: restart, StackChange { spreads: true, ..restart.clone() } => CHANGES;
+        StackRestart | StackRollback | StackSpread: restart, StackChange { spreads: true, ..restart.clone() } => MOVES;
         StackRm: StackChange::remove("web", &swarm) => "data place anonymous address";
         NodeAdd: plan("n4", [Action::Swarm(Join { role, advertise })]) => "";
         NodeActivate | Start: on_n2([set("active"), ResumeTasks { node_ids: vec![id()] }]) => "";
